@@ -8,7 +8,10 @@
 
 # An assertion of doctest expands into much code, on which an optimiser and the sanitizers would
 # spend more than half of the time that all suites take to build.
-add_compile_options(${COPPICE_QUICK_OPTIONS})
+option(COPPICE_OPTIMIZE_TESTS "Optimise the tests like the libraries, for long simulations" OFF)
+if(NOT COPPICE_OPTIMIZE_TESTS)
+  add_compile_options(${COPPICE_QUICK_OPTIONS})
+endif()
 
 # For tests that have to know it; the compilers tell it in different ways.
 if(COPPICE_SANITIZE MATCHES "address")
