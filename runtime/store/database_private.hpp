@@ -6,9 +6,18 @@
 #include <cstdint>
 #include <span>
 #include <stop_token>
+#include <string_view>
 #include <vector>
 
 namespace coppice::store {
+
+/// Keys with this prefix are reserved for the records of durable actors.
+inline constexpr std::string_view actor_record_prefix = "s/";
+
+/// Whether the value expires, see `husk_format`. The SQL engines repeat this test in `sweep`.
+constexpr bool is_tombstone(std::string_view key, std::string_view value) noexcept {
+  return key.starts_with(actor_record_prefix) && value.starts_with(static_cast<char>(husk_format));
+}
 
 /// What keeps the records: a file, or servers on other machines. Its functions block. Not
 /// thread-safe.
@@ -33,8 +42,8 @@ class database {
   virtual result<std::vector<record>> read_together(std::span<const look> all);
   /// Greater than all numbers before it, and than what the clock says in microseconds.
   virtual result<std::uint64_t> take_number() = 0;
-  /// Deletes what was erased a day ago, see `husk_format`, or a part of it: each minute, while
-  /// others wait.
+  /// Deletes some or all of the tombstones that are older than a day. Called periodically; other
+  /// requests wait meanwhile.
   virtual void sweep() {}
 
   /// Requested: nobody waits for an answer any more.

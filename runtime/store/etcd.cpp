@@ -185,13 +185,14 @@ result<std::uint64_t> etcd::lease() {
   return lease_ = number_of(*granted, "ID");
 }
 
+/// `key` is the store's key, without the cluster's prefix.
 result<void> etcd::put(transaction& to, const std::string& key, const std::string& value) {
-  if (value.empty()) return to.drop(key), result<void>{};
-  if (static_cast<std::uint64_t>(value.front()) != husk_format)
-    return to.put(key, value), result<void>{};
+  const std::string full_key = record_key(key);
+  if (value.empty()) return to.drop(full_key), result<void>{};
+  if (!is_tombstone(key, value)) return to.put(full_key, value), result<void>{};
   const auto until = lease();
   if (!until) return until.error();
-  to.put(key, value, *until);
+  to.put(full_key, value, *until);
   return {};
 }
 
@@ -199,9 +200,9 @@ result<void> etcd::put(transaction& to, const std::string& key, const std::strin
 result<void> etcd::add(transaction& to, const change& c, std::uint64_t seen) {
   to.compare(record_key(c.key), seen);
   if (c.confirms) return {};
-  if (auto well = put(to, record_key(c.key), c.value); !well) return well;
+  if (auto well = put(to, c.key, c.value); !well) return well;
   for (const piece* p : last_of_each(c.pieces))
-    if (auto well = put(to, record_key(p->key), p->value); !well) return well;
+    if (auto well = put(to, p->key, p->value); !well) return well;
   return {};
 }
 
@@ -278,9 +279,8 @@ result<written> etcd::write_in_steps(const change& c, std::uint64_t seen) {
     if (auto put = ask(part); !put) return put.error();
   }
   transaction one;
-  const std::string key = record_key(c.key);
-  one.compare(key, seen);
-  if (auto well = put(one, key, c.value); !well) return well.error();
+  one.compare(record_key(c.key), seen);
+  if (auto well = put(one, c.key, c.value); !well) return well.error();
   one.put(note_key(c.key), parts + '/' + std::to_string(count));
   const auto answer = ask(one);
   if (!answer) return answer.error();
@@ -322,7 +322,7 @@ result<void> etcd::finish(const std::string& key, const json::value& note) {
     for (std::size_t n = 0; at < pieces.size() && n < etcd_operations; ++n, ++at) {
       bytes += pieces[at].key.size() + pieces[at].value.size() + operation_bytes;
       if (n > 0 && bytes > etcd_bytes) break;
-      if (auto well = put(some, record_key(pieces[at].key), pieces[at].value); !well) return well;
+      if (auto well = put(some, pieces[at].key, pieces[at].value); !well) return well;
     }
     if (auto done = ask(some); !done) return done.error();
   }

@@ -130,14 +130,15 @@ constexpr statement count_up{"count_up", R"(
   SET number = greatest(number + 1, (extract(epoch FROM clock_timestamp()) * 1000000)::int8)
   WHERE cluster = convert_from($1::bytea, 'UTF8') RETURNING number)"};
 
-/// Looks over all records of a small table, and over some of a large one: 200 pages, by chance.
-constexpr const char* drop_husks = R"(
+/// Scans all of a small table, and about 200 random pages of a large one. $1 is the key prefix of
+/// this cluster's durable actors.
+constexpr statement drop_tombstones{"drop_tombstones", R"(
   DELETE FROM coppice_records r USING (
     SELECT key, version FROM coppice_records TABLESAMPLE SYSTEM
       (least(100, 200 * 8192 * 100.0 / greatest(pg_relation_size('coppice_records'), 1)))
-    WHERE substr(value, 1, 1) = '\x03'
+    WHERE substr(key, 1, length($1::bytea)) = $1::bytea AND substr(value, 1, 1) = '\x03'
       AND version < (extract(epoch FROM now()) * 1000000)::int8 - 86400000000) old
-  WHERE r.key = old.key AND r.version = old.version)";
+  WHERE r.key = old.key AND r.version = old.version)"};
 
 /// A parameter or an array of them, in the binary form.
 class parameter {
@@ -219,7 +220,7 @@ class postgresql : public database {
   result<record> read(const look& l) override;
   result<std::vector<record>> read_together(std::span<const look> all) override;
   result<std::uint64_t> take_number() override;
-  void sweep() override { static_cast<void>(run(drop_husks)); }  // what it cannot now it can later
+  void sweep() override;
 
  private:
   result<void> open_store();
@@ -289,8 +290,8 @@ result<void> postgresql::open_store() {
   if (auto there = run("SELECT FROM coppice_stores LIMIT 0"); !there)
     if (auto made = run(make_tables); !made) return made.error();
   static_cast<void>(run(drop_old_index));
-  for (const statement* s :
-       {&write_all, &update_all, &read_records, &read_rows, &count_up, &add_store, &find_store}) {
+  for (const statement* s : {&write_all, &update_all, &read_records, &read_rows, &count_up,
+                             &add_store, &find_store, &drop_tombstones}) {
     if (!PQsendPrepare(to_, s->name, s->text, 0, nullptr)) return away(PQerrorMessage(to_));
     if (auto done = await(); !done) return done.error();
   }
@@ -467,6 +468,13 @@ result<std::uint64_t> postgresql::take_number() {
   const auto next = ask(count_up, {&cluster});
   if (!next) return next.error();
   return number_in(*next, 0, 0);
+}
+
+void postgresql::sweep() {
+  parameter prefix{bytea};
+  prefix.text(folder_);
+  prefix.text(actor_record_prefix);
+  static_cast<void>(ask(drop_tombstones, {&prefix}));  // the next sweep makes up for a failure
 }
 
 }  // namespace

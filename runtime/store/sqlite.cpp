@@ -190,7 +190,10 @@ std::uint64_t sqlite_file::write_one(const change& c, int& code) {
 
 /// Each statement does nothing unless `seen` is so.
 std::uint64_t sqlite_file::write_record(const change& c, int& code) {
-  const std::uint64_t version = last_ + 1;
+  // `sweep` reads a tombstone's version as the time of its commit, but the counter falls behind the
+  // clock while the file is open.
+  const std::uint64_t version =
+      std::max(last_ + 1, is_tombstone(c.key, c.value) ? microseconds_now() : 0);
   if (c.confirms || (c.value.empty() && c.seen == 0)) {
     query now{get_};
     const int got = now.with(c.key).step();
@@ -243,8 +246,12 @@ result<std::uint64_t> sqlite_file::take_number() {
 
 void sqlite_file::sweep() {
   constexpr std::uint64_t day = 86'400'000'000;
-  const std::string sql = "DELETE FROM records WHERE substr(value, 1, 1) = x'03' AND version < " +
-                          std::to_string(microseconds_now() - day);
+  // With a key range instead of `substr`, SQLite would scan all actors and not the index `erased`.
+  static_assert(actor_record_prefix == "s/" && husk_format == 3);
+  const std::string sql =
+      "DELETE FROM records WHERE substr(key, 1, 2) = CAST('s/' AS BLOB)"
+      " AND substr(value, 1, 1) = x'03' AND version < " +
+      std::to_string(microseconds_now() - day);
   run(sql.c_str());  // what it cannot delete now it can later
 }
 

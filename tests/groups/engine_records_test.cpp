@@ -2,6 +2,7 @@
 // What the first release with engines on servers has left there is read. `golden/` has a backup of
 // each, as users make them.
 #include "engine_tools.hpp"
+#include "store_model.hpp"
 
 #include <cstdlib>
 
@@ -101,4 +102,11 @@ TEST_CASE("while PostgreSQL's standby is away, who drops the old index holds up 
   CHECK_MESSAGE(!coppice::store::open_servers(to), "it waits for the standby");
   CHECK(both.sql("SET lock_timeout = '1s'; SELECT count(*) FROM coppice_records") == "0");
   CHECK(both.sql("SELECT count(*) FROM pg_indexes WHERE indexname = 'coppice_erased'") == "0");
+}
+
+TEST_CASE("PostgreSQL expires tombstones, and no other value that starts with byte 3") {
+  const servers::postgresql one;
+  server_options to = options_of(one);
+  const auto shop = opened(to);
+  expires_only_tombstones(shop, [&one] { one.sql("UPDATE coppice_records SET version = 1"); });
 }

@@ -6,7 +6,11 @@
 
 #include <span>
 
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+
 #include "engine_tools.hpp"
+#include "store_model.hpp"
 
 TEST_CASE(
     "a record with more beside it than one transaction takes is written whole or not at all") {
@@ -162,4 +166,15 @@ TEST_CASE("what is overwritten does not fill etcd, and a full one goes on when t
     servers::wait_until("room", [&] { return shop->write({&gone, 1}).has_value(); });
   }
   CHECK(put("new", 0, 1'000'000));
+}
+
+TEST_CASE("etcd expires tombstones, and no other value that starts with byte 3") {
+  const servers::etcd one{1};
+  server_options to = options_of(one);
+  const auto shop = opened(to);
+  expires_only_tombstones(shop, [&one] {
+    const auto answer = boost::json::parse(one.ask(0, "lease/leases", "{}"));
+    for (const auto& lease : list_of(answer, "leases"))
+      one.ask(0, "lease/revoke", boost::json::serialize(lease));
+  });
 }

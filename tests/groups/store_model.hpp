@@ -78,3 +78,33 @@ void answers_as_a_table(Open open, int rounds) {
     }
   }
 }
+
+/// Writes a tombstone and values that resemble one, and checks that only the tombstone expires.
+/// `pass_a_day` makes everything in `store` older than a day; it may reopen `store`.
+template <class Pointer, class PassADay>
+void expires_only_tombstones(Pointer& store, PassADay pass_a_day) {
+  using namespace coppice::store;
+  const std::string format_3 = "\x03 value";
+  const change tombstone{"s/pages/erased", 0, format_3};
+  std::vector<change> kept{{"s/jobs/1", 0, "\x02 state", false, {{"q/jobs/1/e/1", format_3}}},
+                           {"s", 0, format_3},
+                           {"s0", 0, format_3},
+                           {"c/s/lease", 0, format_3}};
+  // More rows than fit into one etcd transaction.
+  for (int i = 0; i < 130; ++i) kept.back().pieces.push_back({"q/" + std::to_string(i), format_3});
+  REQUIRE(store->write({&tombstone, 1}));
+  for (const change& c : kept) REQUIRE(store->write({&c, 1}));
+  store->sweep();
+  CHECK(store->read({tombstone.key}).value().value == format_3);
+
+  pass_a_day();
+  store->sweep();
+
+  CHECK(store->read({tombstone.key}).value().version == 0);
+  std::size_t rows = 0;
+  for (const change& c : kept) {
+    CHECK_MESSAGE(store->read({c.key}).value().value == c.value, c.key);
+    rows += c.pieces.size();
+  }
+  CHECK(store->read({{}, 1'000, "q/", "q0"}).value().rows.size() == rows);
+}

@@ -57,6 +57,26 @@ TEST_CASE("a file answers as a table does, over its being closed and opened") {
   answers_as_a_table([&] { return opened(here.file()); }, 3'000);
 }
 
+TEST_CASE("SQLite expires tombstones, and no other value that starts with byte 3") {
+  const folder here;
+  auto file = opened(here.file());
+  expires_only_tombstones(file, [&] {
+    file.reset();
+    const std::string age = "sqlite3 '" + here.file() + "' 'UPDATE records SET version = 1'";
+    REQUIRE(std::system(age.c_str()) == 0);  // NOLINT(concurrency-mt-unsafe): one thread
+    file = opened(here.file());
+  });
+}
+
+TEST_CASE("SQLite counts a tombstone's age from its commit, not from when the file was opened") {
+  const folder here;
+  const auto file = opened(here.file());
+  const change state = put("s/pages/home", 0, "\x02 state");
+  const change erased = put(state.key, file->write({&state, 1})->front().version, "\x03 erased");
+  const std::uint64_t before_commit = microseconds_now();
+  CHECK(file->write({&erased, 1})->front().version >= before_commit);
+}
+
 TEST_CASE("a change that is refused leaves no trace, and stops no other") {
   const folder here;
   const auto file = opened(here.file());

@@ -12,8 +12,9 @@
 /// is an actor that takes `change` and `look`, and answers a change when it is on the disk.
 namespace coppice::store {
 
-/// The first byte of a value that says only who has asked for what: its state was erased. An engine
-/// deletes it a day later, when nobody can wait for an answer any more.
+/// The first byte of a tombstone: a durable actor's record (key `s/...`) whose state was erased and
+/// that holds only its deduplication table. An engine deletes a tombstone a day after it was
+/// written. Under any other key this byte has no meaning, and the value never expires.
 inline constexpr std::uint64_t husk_format = 3;
 
 struct written {
