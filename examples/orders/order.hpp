@@ -49,7 +49,9 @@ class order : public coppice::durable<progress, place, look_up> {
   }
   coppice::done end(const place& p, progress last) {
     change() = std::move(last);
-    send(stock_, settled{p.article, p.order});  // these leave when the end is on the disk
+    // These are sent after the commit, so a kill can lose them. They only free space: anything
+    // that must happen is requested with `ask` before the order ends.
+    send(stock_, settled{p.article, p.order});
     send(accounts_, settled{p.customer, p.order});
     return {};
   }

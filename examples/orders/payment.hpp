@@ -14,7 +14,7 @@ struct money {
   std::set<std::string> paid{};  ///< the last orders
 };
 
-/// One for each customer.
+/// One for each customer. The balance never rises, so a refused charge is refused again.
 class account : public coppice::durable<money, charge, settled, forget, get_balance> {
  public:
   coppice::result<coppice::done> on(const charge& c) {

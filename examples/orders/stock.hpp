@@ -6,25 +6,32 @@
 #include <coppice/runtime/groups/durable.hpp>
 
 #include <map>
+#include <utility>
 
 /// What is on one shelf. It is on the disk before anybody is told.
 struct goods {
   std::int64_t left = 1'000;
-  std::map<std::string, std::int64_t> orders{};  ///< so much each of the last ones has
+  std::map<std::string, std::int64_t> orders{};  ///< quantity of each recent order; 0: refused
 };
 
 /// One for each article. However often an order asks, it has its goods once.
+///
+/// A refusal is final, even if goods are returned later. After a pause two nodes may run the same
+/// order, and one of them must not take goods and money while the other records a refusal.
 class shelf : public coppice::durable<goods, reserve, settled, forget, count_stock> {
  public:
   coppice::result<price> on(const reserve& r) {
-    const auto had = state().orders.find(r.order);
-    const std::int64_t before = had == state().orders.end() ? 0 : had->second;
-    if (r.quantity - before > state().left)
-      return coppice::fail("sold out");  // an answer, no crash
-    if (r.quantity != before) {
+    if (!state().orders.contains(r.order)) {
       goods& now = change();
-      now.left -= r.quantity - before;
-      now.orders[r.order] = r.quantity;
+      const std::int64_t granted = r.quantity <= now.left ? r.quantity : 0;
+      now.left -= granted;
+      now.orders[r.order] = granted;
+      if (granted < r.quantity) return coppice::fail("sold out");  // an answer, no crash
+    } else if (r.quantity == 0) {
+      goods& now = change();
+      now.left += std::exchange(now.orders[r.order], 0);
+    } else if (state().orders.at(r.order) == 0) {
+      return coppice::fail("sold out or not paid");
     }
     return price{static_cast<std::int64_t>(10 * r.article.size())};
   }
