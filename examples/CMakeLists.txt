@@ -48,3 +48,9 @@ target_link_libraries(tickets PRIVATE coppice_runtime)
 coppice_instrument(tickets)
 set_target_properties(tickets PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/tickets)
+
+# tests/upgrade/run.sh compiles this service itself. The target gives clang-tidy a compile command.
+add_executable(upgrade_service EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/tests/upgrade/service.cpp)
+target_compile_definitions(upgrade_service PRIVATE APPENDED_FIELD)
+target_link_libraries(upgrade_service PRIVATE coppice_runtime)
+coppice_instrument(upgrade_service)
