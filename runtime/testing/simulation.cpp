@@ -23,6 +23,8 @@ namespace {
 constexpr span carrier_period = 10ms;
 /// How often a process that says goodbye is looked at.
 constexpr span parting_period = 5ms;
+/// The longest times that `node::stop` spends on draining and on leaving the cluster.
+constexpr std::chrono::milliseconds longest_drain = 10s, longest_leave = 2s;
 
 std::string in_milliseconds(span time) {
   return std::to_string(std::chrono::duration_cast<std::chrono::milliseconds>(time).count()) +
@@ -155,6 +157,8 @@ struct simulated_node::implementation {
   std::chrono::milliseconds advanced{0};
   std::optional<time_point> wake;  ///< of the carrier
   std::optional<time_point> due;   ///< of the actors
+  supervisor_ref top;
+  bool shutting_down = false;
   bool parting = false;
   time_point parts_by{};
 
@@ -179,6 +183,7 @@ coppice::system& simulated_node::system() noexcept { return impl_->executor->sys
 coppice::cluster& simulated_node::cluster() noexcept { return *impl_->cluster; }
 
 void simulated_node::plant(const supervisor_ref& top) {
+  impl_->top = top;
   cluster_shell_access::of(*impl_->cluster).directory().plant(top);
 }
 
@@ -254,7 +259,7 @@ struct simulation::implementation {
     n.born = time.now();
     n.advanced = 0ms;
     n.wake.reset();
-    n.parting = false;
+    n.shutting_down = n.parting = false;
     n.stalled = span{0};
     n.stalls.clear();
     n.stalled_since.reset();
@@ -308,6 +313,7 @@ struct simulation::implementation {
     auto& n = at(i);
     n.events = nullptr;
     n.actors.listen({});
+    n.top = {};
     if (options.on_end) options.on_end(*nodes[i]);
     cluster_shell_access::of(*n.cluster).stop(0ms);
     (void)n.executor->system().stop(0ms);
@@ -332,6 +338,33 @@ struct simulation::implementation {
       return;
     }
     time.after(parting_period, [=, this] { parting(i, life); });
+  }
+
+  /// Calls `next` on the node once `ready` holds or `deadline` has passed, unless its process ends.
+  void when(std::size_t i, const std::function<bool()>& ready, time_point deadline,
+            const std::function<void()>& next) {
+    time.after(parting_period, [=, this, life = at(i).life] {
+      auto& n = at(i);
+      if (n.life != life || !n.executor) return;
+      if (n.stalled_since || (!ready() && time.now() < deadline))
+        return when(i, ready, deadline, next);
+      n.catch_up();
+      next();
+      n.work();
+    });
+  }
+
+  /// The steps of `supervised_tree::stop`, without blocking.
+  void stop_tree(std::size_t i, time_point deadline, const std::function<void()>& next) {
+    coppice::detail::cell* const top = detail_ref::get(at(i).top);
+    if (!top) return next();
+    say(at(i).name, "stops its tree");
+    top->stop(exit_reason::shutdown(), 0);
+    const auto ended = [top] { return top->state() == coppice::detail::cell_state::ended; };
+    when(i, ended, deadline - (deadline - time.now()) / 10, [=, this] {
+      if (!ended()) top->kill(exit_reason::killed());
+      when(i, ended, deadline, next);
+    });
   }
 
   void go_on(std::size_t i) {
@@ -420,6 +453,29 @@ void simulation::start() {
   for (std::size_t i = 0; i < size(); ++i) start(i);
 }
 void simulation::start(std::size_t node) { impl_->start(node); }
+
+bool simulation::run_on(std::size_t node, const std::function<void(simulated_node&)>& action) {
+  auto& n = impl_->at(node);
+  if (!n.executor || n.stalled_since) return false;
+  n.catch_up();
+  action(*impl_->nodes[node]);
+  n.work();
+  return true;
+}
+
+void simulation::shut_down(std::size_t node, std::chrono::milliseconds deadline) {
+  auto& n = impl_->at(node);
+  if (!n.executor || n.parting || std::exchange(n.shutting_down, true)) return;
+  impl_->say(n.name, "shuts down gracefully within " + in_milliseconds(deadline));
+  group_hosts& hosts = cluster_shell_access::of(*n.cluster).hosts();
+  const bool alone = size() == 1;
+  if (!alone) hosts.drain(true);
+  const time_point began = impl_->time.now();
+  const auto drained = [&hosts, alone] { return alone || hosts.has_left(); };
+  const auto leave = [=, this] { stop(node, std::min(deadline / 2, longest_leave)); };
+  impl_->when(node, drained, began + std::min(deadline / 2, longest_drain),
+              [=, this] { impl_->stop_tree(node, began + deadline, leave); });
+}
 
 void simulation::stop(std::size_t node, std::chrono::milliseconds deadline) {
   auto& n = impl_->at(node);
