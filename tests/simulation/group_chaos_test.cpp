@@ -4,6 +4,7 @@
 #include <coppice/supervision/errand_private.hpp>
 
 #include "office.hpp"
+#include "planted_fault.hpp"
 #include "seeds.hpp"
 
 using namespace simulated_office;
@@ -107,14 +108,8 @@ totals play(std::uint64_t seed, troubles which = troubles::all) {
 /// With this rule left out a promise is broken in one of some runs.
 bool is_needed(bool detail::group_rules::*rule, int totals::*broken,
                troubles which = troubles::all) {
-  struct left_out {
-    explicit left_out(bool detail::group_rules::*r) : which(r) { detail::rules.*which = false; }
-    ~left_out() { detail::rules.*which = true; }
-    bool detail::group_rules::*which;
-  } without{rule};
-  for (std::uint64_t seed = 1; seed <= 40; ++seed)
-    if (play(seed, which).*broken > 0) return true;
-  return false;
+  return some_seed_fails_without(rule,
+                                 [&](std::uint64_t seed) { return play(seed, which).*broken > 0; });
 }
 
 }  // namespace

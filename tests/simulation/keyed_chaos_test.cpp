@@ -3,6 +3,7 @@
 // that serve them, and takes their store away; and that each rule which keeps a promise is needed
 // for it.
 #include "ledger.hpp"
+#include "planted_fault.hpp"
 #include "seeds.hpp"
 
 #include <functional>
@@ -140,14 +141,7 @@ totals play(std::uint64_t seed) {
 
 /// With this rule left out a promise is broken in one of some runs.
 bool is_needed(bool detail::group_rules::*rule, int totals::*broken) {
-  struct left_out {
-    explicit left_out(bool detail::group_rules::*r) : which(r) { detail::rules.*which = false; }
-    ~left_out() { detail::rules.*which = true; }
-    bool detail::group_rules::*which;
-  } without{rule};
-  for (std::uint64_t seed = 1; seed <= 60; ++seed)
-    if (play(seed).*broken > 0) return true;
-  return false;
+  return some_seed_fails_without(rule, [&](std::uint64_t seed) { return play(seed).*broken > 0; });
 }
 
 }  // namespace

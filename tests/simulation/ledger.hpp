@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include "shared_store.hpp"
+
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/groups/durable.hpp>
-#include <coppice/runtime/store/table_private.hpp>
 #include <coppice/runtime/testing/simulation.hpp>
 #include <coppice/supervision/errand_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
@@ -13,14 +14,11 @@
 
 #include <algorithm>
 #include <chrono>
-#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
-#include <random>
 #include <string>
 #include <utility>
-#include <variant>
 #include <vector>
 
 /// Durable accounts that several simulated nodes serve, and the store that they share.
@@ -28,70 +26,6 @@ namespace simulated_ledger {
 
 using namespace coppice;
 using namespace std::chrono_literals;
-
-/// What survives the nodes.
-struct shared_store {
-  store::table all;
-  bool away = false;
-  std::uint64_t last_life = 0;
-};
-
-/// As a node sees it: one thing after another, each some time away. Now and then the connection is
-/// lost before the answer has come, and the same is asked again.
-class connection : public actor<store::change, store::look, struct go_on> {
- public:
-  connection(shared_store* to, std::uint64_t seed)
-      : to_(to), chance_(static_cast<std::minstd_rand::result_type>(seed)) {}
-  void on(store::change c, reply_slot<store::written> slot);
-  void on(store::look l, reply_slot<store::record> slot);
-  void on(const go_on&);
-
- private:
-  using commit = std::pair<store::change, reply_slot<store::written>>;
-  using read = std::pair<store::look, reply_slot<store::record>>;
-  void begin();
-
-  shared_store* to_;
-  std::minstd_rand chance_;
-  std::deque<std::variant<commit, read>> line_;
-  std::optional<store::written> done_;
-  std::optional<store::record> found_;
-};
-struct go_on {};
-
-inline void connection::on(store::change c, reply_slot<store::written> slot) {
-  line_.emplace_back(commit{std::move(c), std::move(slot)});
-  if (line_.size() == 1) begin();
-}
-inline void connection::on(store::look l, reply_slot<store::record> slot) {
-  line_.emplace_back(read{std::move(l), std::move(slot)});
-  if (line_.size() == 1) begin();
-}
-inline void connection::begin() { send_after(std::chrono::milliseconds{chance_() % 3}, go_on{}); }
-inline void connection::on(const go_on&) {
-  if (to_->away) {
-    send_after(5ms, go_on{});
-    return;
-  }
-  auto& first = line_.front();
-  if (auto* const c = std::get_if<commit>(&first)) {
-    if (!done_) {
-      done_ = to_->all.write(c->first);
-      if (chance_() % 50 == 0) done_.reset();  // the answer is lost
-      return begin();
-    }
-    c->second.answer(*std::exchange(done_, std::nullopt));
-  } else {
-    auto& r = std::get<read>(first);
-    if (!found_) {
-      found_ = to_->all.read(r.first);
-      return begin();
-    }
-    r.second.answer(*std::exchange(found_, std::nullopt));
-  }
-  line_.pop_front();
-  if (!line_.empty()) begin();
-}
 
 struct book {
   std::vector<int> entries;
@@ -150,11 +84,7 @@ struct ledger {
              .on_start =
                  [this, seed, besides = std::move(besides)](testing::simulated_node& n) {
                    world = &run;
-                   const auto engine =
-                       n.system().spawn<connection>({.id = "store"}, &store, seed + n.life());
-                   detail::core& core = detail::core_of(n.system());
-                   core.open_store = [engine] { return detail::cell_ptr{detail_ref::get(engine)}; };
-                   core.last_call = ++store.last_life << 32;
+                   connect_store(n, store, seed);
                    trees[n.index()].emplace(n.system(), "bank", [&](children& bank) {
                      accounts[n.index()] = bank.keyed<account>(
                          {.id = "accounts", .child = {.backoff = {.first = 1ms, .most = 50ms}}});
@@ -197,7 +127,7 @@ struct ledger {
     return *now.take();
   }
 
-  shared_store store;
+  simulated_store::shared_store store;
   std::optional<supervised_tree> trees[8];
   ref<note, read_all> accounts[8];
   testing::simulation run;

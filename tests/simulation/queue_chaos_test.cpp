@@ -3,6 +3,7 @@
 // hand its events out, and takes their store away; and that each rule which keeps a promise is
 // needed for it.
 #include "ledger.hpp"
+#include "planted_fault.hpp"
 #include "seeds.hpp"
 
 #include <coppice/runtime/groups/queue.hpp>
@@ -20,6 +21,7 @@ struct paid {
   static constexpr std::string_view name = "test.paid";
   std::string account;
   int number = 0;
+  bool slow = false;  ///< takes a second, and does not fail
   static constexpr auto key = &paid::account;
   using reply = done;
 };
@@ -35,10 +37,10 @@ class payee : public durable<book, paid, statement> {
  public:
   explicit payee(testing::simulation* run) : run_(run) {}
   task<result<done>> on(const paid& p) {
-    if (run_->any(4) == 0) co_return fail("not today");
-    if (run_->any(6) == 0) co_return not_now("it is closed");
-    if (run_->any(3) == 0) {
-      auto working = pause(std::chrono::milliseconds{run_->any(15)});
+    if (!p.slow && run_->any(4) == 0) co_return fail("not today");
+    if (!p.slow && run_->any(6) == 0) co_return not_now("it is closed");
+    if (p.slow || run_->any(3) == 0) {
+      auto working = pause(p.slow ? 1s : std::chrono::milliseconds{run_->any(15)});
       co_await working;
     }
     change().entries.push_back(p.number);
@@ -185,18 +187,99 @@ totals play(std::uint64_t seed) {
   return t;
 }
 
-/// With this rule left out a promise is broken in one of some runs; `first`: no earlier one shows
-/// it.
-bool is_needed(bool detail::group_rules::*rule, const std::function<bool(const totals&)>& broken,
-               std::uint64_t first = 1) {
-  struct left_out {
-    explicit left_out(bool detail::group_rules::*r) : which(r) { detail::rules.*which = false; }
-    ~left_out() { detail::rules.*which = true; }
-    bool detail::group_rules::*which;
-  } without{rule};
-  for (std::uint64_t seed = first; seed < first + 60; ++seed)
-    if (broken(play(seed))) return true;
-  return false;
+/// With this rule left out a promise is broken in one of some runs.
+bool is_needed(bool detail::group_rules::*rule, const std::function<bool(const totals&)>& broken) {
+  return some_seed_fails_without(rule, [&](std::uint64_t seed) { return broken(play(seed)); });
+}
+
+/// A node loses the store while each key has one message in flight, receives a second one for each,
+/// and is killed. A third message then gets the sequence number of the second, which was never
+/// committed. Returns how many of the third messages the consumers have missed.
+int lost_after_uncommitted_enqueue() {
+  constexpr int accounts = 24;  // enough for some to have partition and consumer on different nodes
+  ref<paid> payments[3];
+  ref<statement> statements;
+  ledger l{1, {"alpha", "beta", "gamma"}, [&](testing::simulated_node& n, children& bank) {
+             const auto payees = bank.keyed<payee>("payees", &l.run);
+             payments[n.index()] = bank.queue<paid>("payments", payees);
+             if (n.index() == 0) statements = payees;
+           }};
+  const auto pay_all = [&](std::size_t from, int number) {
+    l.run.run_on(from, [&](testing::simulated_node& n) {
+      for (int k = 0; k < accounts; ++k)
+        n.run().begin_ask(payments[from], paid{std::to_string(k), number, true});
+    });
+  };
+  l.store.loses_replies = false;
+  l.run.advance(2s);
+  pay_all(0, 1);
+  l.run.advance(500ms);
+  l.store.away_from = "beta";
+  pay_all(1, 2);
+  l.run.advance(3s);
+  payments[1] = {};
+  l.run.end(1, testing::crash::killed);
+  pay_all(0, 3);
+  l.run.advance(20s);
+  int lost = 0;
+  for (int k = 0; k < accounts; ++k) {
+    auto asked = l.run[0].run().begin_ask(statements, statement{std::to_string(k)});
+    REQUIRE(l.run.advance_until([&] { return asked.answered(); }, 11s));
+    const std::vector<int> entries = asked.take().value().entries;
+    lost += std::count(entries.begin(), entries.end(), 3) == 0;
+  }
+  for (auto& p : payments) p = {};
+  statements = {};
+  return lost;
+}
+
+constexpr int poison_job = 0, healthy_jobs = 10, most_deaths = 8;
+
+struct poison_outcome {
+  bool dying = false;
+  int deaths = 0, dead_letters = 0;
+  std::set<int> handled{};
+};
+
+/// Asks the test to kill its process when it receives the poison message.
+class fragile_worker : public actor<job> {
+ public:
+  explicit fragile_worker(poison_outcome* outcome) : outcome_(outcome) {}
+  task<done> on(const job& j) {
+    outcome_->dying = j.number == poison_job;
+    auto working = pause(500ms);
+    co_await working;
+    outcome_->handled.insert(j.number);
+    co_return done{};
+  }
+
+ private:
+  poison_outcome* outcome_;
+};
+
+/// Enqueues a poison message ahead of healthy ones, and restarts the node each time that it dies.
+poison_outcome play_poison() {
+  poison_outcome outcome;
+  ref<job> jobs;
+  ledger l{1, {"alpha"}, [&](testing::simulated_node&, children& bank) {
+             jobs = bank.queue("jobs", ref<job>{bank.add<fragile_worker>("worker", &outcome)});
+           }};
+  l.store.loses_replies = false;
+  l.run.run_on(0, [&](testing::simulated_node& n) {
+    for (int number = poison_job; number <= healthy_jobs; ++number) n.run().send(jobs, job{number});
+  });
+  while (outcome.deaths < most_deaths && l.run.advance_until([&] { return outcome.dying; }, 30s)) {
+    l.run.advance(100ms);  // the healthy messages are committed by then
+    jobs = {};
+    l.run.end(0, testing::crash::killed);
+    outcome.dying = false;
+    ++outcome.deaths;
+    l.run.start(0);
+  }
+  for (const auto& [key, value] : l.store.all.all())
+    outcome.dead_letters += key.starts_with("q/") && key.find("/d/") != std::string::npos;
+  jobs = {};
+  return outcome;
 }
 
 }  // namespace
@@ -221,13 +304,29 @@ TEST_CASE("without knowing what was delivered, events are handled twice") {
                   [](const totals& t) { return t.doubled > 0; }));
 }
 
-TEST_CASE("without writing down first what became of an event, one is lost, or out of order") {
-  CHECK(is_needed(
-      &detail::group_rules::settle_first, [](const totals& t) { return t.lost + t.disordered > 0; },
-      859));
+TEST_CASE(
+    "a delivery that does not wait for the partition's commit makes a later message get lost") {
+  CHECK(lost_after_uncommitted_enqueue() == 0);
+  const planted_fault planted{&detail::group_rules::settle_first};
+  CHECK(lost_after_uncommitted_enqueue() > 0);
 }
 
 TEST_CASE("without knowing what was put, events are there twice") {
   CHECK(is_needed(&detail::group_rules::know_repeated,
                   [](const totals& t) { return t.doubled > 0; }));
+}
+
+TEST_CASE("a message that kills its process becomes a dead letter, and the others are handled") {
+  const poison_outcome outcome = play_poison();
+  CHECK(outcome.deaths == 4);  // one raises the suspicion, and three confirm it
+  CHECK(outcome.dead_letters == 1);
+  CHECK(outcome.handled.size() == healthy_jobs);
+}
+
+TEST_CASE("without suspecting messages after a death, a poison message causes a crash loop") {
+  const planted_fault planted{&detail::group_rules::suspect_after_death};
+  const poison_outcome outcome = play_poison();
+  CHECK(outcome.deaths == most_deaths);
+  CHECK(outcome.dead_letters == 0);
+  CHECK(outcome.handled.empty());
 }

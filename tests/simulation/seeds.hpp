@@ -3,18 +3,36 @@
 
 #include <cstdint>
 #include <cstdlib>
+#include <optional>
 
-/// The runs of a simulation: the one that COPPICE_SEED names; else a few, three times as many for
-/// `./dev check`, and `many` for `./dev soak`.
+/// The seeds that a simulation plays, from `first` up to but excluding `end`.
+///
+///     COPPICE_SEED=n        replays this seed only, and overrides the other variables
+///     COPPICE_FIRST_SEED=n  the first seed; 1 by default
+///     COPPICE_SEEDS=n       the number of seeds; by default `few`, three times as many with
+///                           COPPICE_CHECK, and `many` with COPPICE_SOAK
 struct seeds {
   std::uint64_t first = 1, end = 1;
 
   seeds(std::uint64_t few, std::uint64_t many) {
-    if (const char* const one = std::getenv("COPPICE_SEED")) {
-      first = std::strtoull(one, nullptr, 10);
+    if (const auto one = variable("COPPICE_SEED")) {
+      first = *one;
       end = first + 1;
-    } else {
-      end += std::getenv("COPPICE_SOAK") ? many : std::getenv("COPPICE_CHECK") ? 3 * few : few;
+      return;
     }
+    const std::uint64_t count = std::getenv("COPPICE_SOAK")    ? many
+                                : std::getenv("COPPICE_CHECK") ? 3 * few
+                                                               : few;
+    first = variable("COPPICE_FIRST_SEED").value_or(1);
+    end = first + variable("COPPICE_SEEDS").value_or(count);
+  }
+
+  static bool replaying() { return variable("COPPICE_SEED").has_value(); }
+
+ private:
+  static std::optional<std::uint64_t> variable(const char* name) {
+    const char* const text = std::getenv(name);
+    if (!text || !*text) return std::nullopt;
+    return std::strtoull(text, nullptr, 10);
   }
 };

@@ -2,6 +2,7 @@
 // Clusters of two to four nodes live through random faults of their network, their machines and
 // their actors, while those send, ask and watch; all that is promised of that is checked all the
 // time, see workload.hpp.
+#include "seeds.hpp"
 #include "workload.hpp"
 
 #include <doctest/doctest.h>
@@ -261,28 +262,21 @@ class world {
   std::uint64_t opinions_ = 0;
 };
 
-/// Also where the machine has no time to give.
-constexpr std::uint64_t fewest_seeds = 5;
-
 }  // namespace
 
 TEST_CASE("a cluster keeps its promises through all that can happen to it") {
-  const char* only = std::getenv("COPPICE_SEED");
-  const bool soak = std::getenv("COPPICE_SOAK") != nullptr;
-  std::uint64_t seed = only ? std::strtoull(only, nullptr, 10) : soak ? std::random_device{}() : 1;
-  const auto until = std::chrono::steady_clock::now() + (soak ? 180s : 6s);
+  const seeds all{5, 1'000};
   std::function<void(const std::string&)> aloud;
-  if (only) aloud = [](const std::string& line) { std::puts(line.c_str()); };
+  if (seeds::replaying()) aloud = [](const std::string& line) { std::puts(line.c_str()); };
   tally counts;
-  do {
+  for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     try {
       world w{seed, counts, aloud};
       w.live();
     } catch (const std::runtime_error& f) {
       FAIL(std::string{f.what()} << "\nreplay: ./dev replay " << seed);
     }
-    ++seed;
-  } while (!only && (counts.seeds < fewest_seeds || std::chrono::steady_clock::now() < until));
+  }
 
   const auto n = [](std::uint64_t x) { return static_cast<unsigned long long>(x); };
   std::printf("%llu seeds: %llu lives, %llu faults, %llu sessions, %llu resumed, %llu opinions\n",

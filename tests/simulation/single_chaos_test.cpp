@@ -4,6 +4,7 @@
 #include <coppice/runtime/groups/single.hpp>
 
 #include "ledger.hpp"
+#include "planted_fault.hpp"
 #include "seeds.hpp"
 
 using namespace simulated_ledger;
@@ -130,9 +131,6 @@ TEST_CASE("whatever happens, the turns of a single are never those of two") {
 }
 
 TEST_CASE("a single that begins turns after its claim has ended does so beside another one") {
-  detail::rules.end_with_claim = false;
-  int disorder = 0;
-  for (std::uint64_t seed = 1; seed <= 20 && disorder == 0; ++seed) disorder = play(seed).disorder;
-  detail::rules.end_with_claim = true;
-  CHECK(disorder > 0);
+  CHECK(some_seed_fails_without(&detail::group_rules::end_with_claim,
+                                [](std::uint64_t seed) { return play(seed).disorder > 0; }));
 }
