@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include "history.hpp"
+#include "plan.hpp"
+
+#include <coppice/runtime/groups/durable.hpp>
+#include <coppice/runtime/testing/simulation.hpp>
+
+#include <map>
+#include <stdexcept>
+
+/// The messages, the producer, and the two actor classes that serve as relays and consumers.
+namespace topology {
+
+struct payload {
+  std::string label;  ///< `#` and the message id, which is easy to find in a dead letter's JSON
+  /// 0 from the producer, and unique each time that a relay forwards the message. Relays are
+  /// at-least-once, so later stages promise to apply each forward once, not each message.
+  std::size_t forward = 0;
+};
+inline std::string label_of(std::size_t message) { return '#' + std::to_string(message); }
+inline std::size_t message_in(const std::string& text) {
+  return std::stoul(text.substr(text.find('#') + 1));
+}
+
+struct keyed_message {
+  static constexpr std::string_view name = "topology.keyed";
+  std::string account;
+  payload body;
+  static constexpr auto key = &keyed_message::account;
+  using reply = done;
+};
+struct keyless_message {
+  static constexpr std::string_view name = "topology.keyless";
+  payload body;
+  using reply = done;
+};
+
+struct stored_state {
+  std::vector<std::size_t> executions;
+  std::size_t saves = 0;
+};
+struct read_state {
+  static constexpr std::string_view name = "topology.read_state";
+  std::string account;
+  static constexpr auto key = &read_state::account;
+  using reply = stored_state;
+};
+
+/// The address of a stage. A run uses either `keyed` or `keyless`.
+struct inlet {
+  ref<keyed_message> keyed{};
+  ref<keyless_message> keyless{};
+  ref<read_state> state{};
+};
+
+/// Shared by all actors of a run.
+struct context {
+  const plan& planned;
+  testing::simulation* run = nullptr;
+  history seen{};
+  bool misbehaving = true;  ///< false: handlers no longer fail or overrun on purpose
+  std::map<std::size_t, int> failures{};  ///< deliberate ones, by message
+  int overruns = 0;
+};
+
+struct produce {
+  inlet to;
+  std::size_t message;
+  milliseconds timeout;
+};
+/// A durable actor's sends leave after its commit, so a receipt proves that commit.
+struct receipt {
+  std::size_t execution;
+};
+
+class producer : public actor<produce, receipt> {
+ public:
+  explicit producer(context* shared) : shared_(*shared) {}
+
+  void on(const produce& p) {
+    const auto record = [this, id = p.message](const result<done>& reply) {
+      request_record& request = shared_.seen.requests[id];
+      request.acknowledged = reply.has_value();
+      request.sent_before_ack = shared_.seen.requests.size();
+      if (!reply) request.failure = reply.error();
+      shared_.run->note(label_of(id) + ": " + (reply ? "acknowledged" : reply.error().message()));
+    };
+    const std::string& key = shared_.seen.requests[p.message].key;
+    const payload body{label_of(p.message)};
+    if (key.empty()) ask(p.to.keyless, keyless_message{body}, p.timeout).then(record);
+    else ask(p.to.keyed, keyed_message{key, body}, p.timeout).then(record);
+  }
+  void on(const receipt& r) { shared_.seen.executions[r.execution].applied = true; }
+
+ private:
+  context& shared_;
+};
+
+struct handler_options {
+  context* shared;
+  std::size_t node, stage;
+  inlet next;
+  ref<receipt> receipts;
+};
+
+/// Records one call of a handler, and decides how the handler behaves in it.
+class handler_call {
+ public:
+  handler_call(const handler_options& at, const payload& body)
+      : id(at.shared->seen.executions.size()),
+        message(message_in(body.label)),
+        relays(at.stage + 1 < at.shared->planned.stages.size()),
+        shared_(*at.shared),
+        began_(shared_.run->now()) {
+    shared_.seen.executions.push_back({at.stage, message, body.forward});
+    shared_.run->note(body.label + ": execution " + std::to_string(id) + " in " +
+                      shared_.planned.stages[at.stage].id + " on " + node_name(at.node));
+  }
+  /// A relay is as slow as the stages behind it, so health is measured instead of planned.
+  ~handler_call() {
+    const milliseconds limit =
+        std::min(shared_.planned.attempt_timeout, child_spec{}.shutdown.deadline());
+    if (shared_.run->now() - began_ > limit / 2) shared_.seen.handlers_healthy = false;
+  }
+  handler_call(const handler_call&) = delete;
+  handler_call& operator=(const handler_call&) = delete;
+
+  /// Fails or throws for some messages, at most three times for each.
+  result<done> misbehave() const {
+    const handler_plan& h = shared_.planned.handlers;
+    if (!shared_.misbehaving || message % 8 != 1 || shared_.failures[message] == 3) return done{};
+    const bool enabled[] = {h.fails, h.defers, h.throws};
+    const auto choice = shared_.run->any(std::size(enabled));
+    if (!enabled[choice]) return done{};
+    ++shared_.failures[message];
+    shared_.seen.handlers_healthy = false;
+    if (choice == 2) throw std::runtime_error{"deliberate exception"};
+    return choice == 0 ? fail("deliberate failure") : not_now("deliberate delay");
+  }
+
+  milliseconds work() const {
+    const plan& p = shared_.planned;
+    if (p.handlers.overruns && shared_.misbehaving && shared_.overruns < 3 &&
+        shared_.run->any(20) == 0) {
+      ++shared_.overruns;
+      return p.attempt_timeout + 200ms;
+    }
+    return relays ? 0ms : p.handlers.work;
+  }
+
+  execution& record() const { return shared_.seen.executions[id]; }
+
+  const std::size_t id, message;
+  const bool relays;
+
+ private:
+  context& shared_;
+  const testing::simulation::span began_;
+};
+
+/// The steps that plain and durable handlers share.
+template <class Base>
+class handler : public Base {
+ public:
+  explicit handler(handler_options options) : options_(std::move(options)) {}
+
+ protected:
+  /// Works on the message and, in a relay, returns the next stage's reply.
+  task<result<done>> process(const handler_call& call) {
+    if (const milliseconds time = call.work(); time > 0ms) {
+      auto working = this->pause(time);
+      co_await working;
+    }
+    result<done> reply = done{};
+    if (!call.relays) co_return reply;
+    history& seen = options_.shared->seen;
+    const std::string account = seen.requests[call.message].key;
+    const payload body{label_of(call.message), call.id + 1};
+    if (account.empty()) {
+      auto forwarded = this->ask(options_.next.keyless, keyless_message{body}, relay_timeout);
+      reply = co_await forwarded;
+    } else {
+      auto forwarded = this->ask(options_.next.keyed, keyed_message{account, body}, relay_timeout);
+      reply = co_await forwarded;
+    }
+    if (!reply) seen.handlers_healthy = false;
+    co_return reply;
+  }
+
+  const handler_options options_;
+
+ private:
+  /// Longer than any backlog, so that a relay does not overload the next stage with repeats.
+  static constexpr milliseconds relay_timeout = 5min;
+};
+
+class plain_handler : public handler<actor<keyed_message, keyless_message, read_state>> {
+ public:
+  using handler::handler;
+  task<result<done>> on(const keyed_message& m) { return apply(m.body); }
+  task<result<done>> on(const keyless_message& m) { return apply(m.body); }
+  stored_state on(const read_state&) { return {}; }
+
+ private:
+  task<result<done>> apply(payload body) {
+    const handler_call call{options_, body};
+    if (auto healthy = call.misbehave(); !healthy) co_return healthy;
+    auto processing = process(call);
+    auto reply = co_await processing;
+    // A relay that passes an error on has been executed. Only `not_now` says otherwise.
+    call.record().applied = reply || reply.error().code() != errc::later;
+    co_return reply;
+  }
+};
+
+class durable_handler
+    : public handler<durable<stored_state, keyed_message, keyless_message, read_state>> {
+ public:
+  using handler::handler;
+  task<result<done>> on(const keyed_message& m) { return apply(m.body); }
+  task<result<done>> on(const keyless_message& m) { return apply(m.body); }
+  stored_state on(const read_state&) { return state(); }
+
+ private:
+  task<result<done>> apply(payload body) {
+    const handler_call call{options_, body};
+    if (auto healthy = call.misbehave(); !healthy) co_return healthy;
+    auto processing = process(call);
+    auto reply = co_await processing;
+    if (!reply) co_return reply;
+    const handler_plan& planned = options_.shared->planned.handlers;
+    if (planned.erases && call.message % 3 == 0) {
+      auto erasing = archive_and_erase(call);
+      co_await erasing;
+      co_return reply;
+    }
+    stored_state& changed = change();
+    if (planned.saves && call.message % 5 == 0) {
+      ++changed.saves;
+      auto saved = save_so_far();
+      co_await saved;
+    }
+    changed.executions.push_back(call.id);
+    co_return reply;
+  }
+
+  /// Waits until the state is committed, so that the history can take over what is erased.
+  task<> archive_and_erase(const handler_call& call) {
+    auto saved = save_so_far();
+    co_await saved;
+    for (const std::size_t id : state().executions)
+      options_.shared->seen.executions[id].applied = true;
+    erase();
+    call.record().erased = true;
+    send(options_.receipts, receipt{call.id});
+  }
+};
+
+}  // namespace topology

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include "../shared_store.hpp"
+#include "stages.hpp"
+
+#include <coppice/runtime/groups/queue_office.hpp>
+#include <coppice/supervision/supervised_tree.hpp>
+
+#include <cstdio>
+#include <deque>
+#include <memory>
+
+namespace topology {
+
+/// Adds the supervisors' reports to the simulation's log, as a real node logs them.
+struct report_logger final : supervision_observer {
+  report_logger(testing::simulation& to, std::string name) : run(to), node(std::move(name)) {}
+  void on_report(const supervisor_report& r) noexcept override {
+    if (muted || r.reason.clean()) return;
+    run.note(node + ':' + r.child() + ' ' + std::string{name(r.about)} + ": " + r.reason.text());
+  }
+  testing::simulation& run;
+  std::string node;
+  bool muted = false;  ///< the process has ended, and its teardown is not part of the run
+};
+
+/// Simulated nodes that each run the plan's chain and a producer. One deployment exists at a time.
+class deployment {
+ public:
+  struct process {
+    std::unique_ptr<supervised_tree> tree;
+    std::vector<inlet> stages;
+    producer::address client;
+    queue_office::address office;
+  };
+
+  deployment(const plan& p, bool verbose)
+      : shared{p}, processes(p.nodes), run{options(p, verbose)} {
+    current_ = shared.run = &run;
+    store.loses_replies = p.has_abrupt_faults();
+    for (std::size_t node = 0; node < p.nodes; ++node) loggers.emplace_back(run, node_name(node));
+  }
+
+  /// Starts the nodes that are down, and waits until all nodes see each other.
+  bool start_all() {
+    run.start();
+    for (const auto deadline = run.now() + 60s; run.now() < deadline; run.advance(50ms))
+      if (run.all_up()) return true;
+    return false;
+  }
+
+  /// Sends a message with a random key, unless the node is down or paused.
+  void send_from(std::size_t node, milliseconds timeout) {
+    run.run_on(node, [&](testing::simulated_node& n) {
+      const std::size_t id = shared.seen.requests.size(), keys = shared.planned.keys;
+      const std::string key = keys == 0 ? "" : std::to_string(run.any(keys));
+      shared.seen.requests.push_back({key, producer_on(node)});
+      run.note(label_of(id) + ": sent by " + n.name() + " with key '" + key + "'");
+      n.run().send(processes[node].client, produce{processes[node].stages[0], id, timeout});
+    });
+  }
+
+  /// Schedules a burst of messages from random nodes, beginning after `delay`.
+  void send_burst(milliseconds delay = 0ms) {
+    const plan& p = shared.planned;
+    for (std::size_t i = 0; i < p.burst_size; ++i)
+      run.after(delay + milliseconds{run.any(p.burst_duration.count())},
+                [this, &p] { send_from(run.any(p.nodes), p.request_timeout); });
+  }
+
+  std::string producer_on(std::size_t node) {
+    return run[node].name() + '/' + std::to_string(run[node].life());
+  }
+
+  /// Sends a request from a node, and runs the simulation until it ends.
+  template <class E>
+  result<typename E::reply> ask(std::size_t node, const ref<E>& to, const E& request) {
+    constexpr milliseconds timeout = 10s;
+    std::optional<testing::executor::question<E>> asked;
+    run.run_on(
+        node, [&](testing::simulated_node& n) { asked = n.run().begin_ask(to, request, timeout); });
+    if (!asked) return error{errc::unreachable, "the node is down or paused"};
+    auto& pending = *asked;
+    if (run.advance_until([&] { return pending.answered(); }, timeout)) return pending.take();
+    return error{errc::timeout, "no reply"};
+  }
+
+  context shared;
+  simulated_store::shared_store store;
+  std::deque<report_logger> loggers;  ///< by node
+  std::vector<process> processes;
+  testing::simulation run;  ///< last, because its nodes use the other members
+
+ private:
+  testing::simulation_options options(const plan& p, bool verbose) {
+    testing::simulation_options o{.seed = p.seed, .nodes = {}};
+    for (std::size_t node = 0; node < p.nodes; ++node) o.nodes.push_back(node_name(node));
+    if (p.fast_detection) o.liveness = loopback_liveness;
+    o.on_start = [this](testing::simulated_node& n) { boot(n); };
+    o.on_end = [this](testing::simulated_node& n) {
+      loggers[n.index()].muted = true;
+      processes[n.index()] = {};
+    };
+    if (verbose) o.tell = [](const std::string& line) { std::puts(line.c_str()); };
+    return o;
+  }
+
+  void boot(testing::simulated_node& n) {
+    const auto engine = connect_store(n, store, run.any(1'000'000));
+    n.system().spawn<detail::claims>({.id = detail::claims::id}, engine, 5'000, &lease_clock,
+                                     nullptr);
+    process& here = processes[n.index()];
+    here.client = n.system().spawn<producer>({.id = "producer"}, &shared);
+    here.office = n.system().spawn<queue_office>({.id = "office"});
+    here.stages.resize(shared.planned.stages.size());
+    const children::builder build = [this, &here, node = n.index()](children& tree) {
+      inlet next;
+      for (std::size_t i = here.stages.size(); i-- > 0;)
+        next = here.stages[i] = add_stage(tree, {&shared, node, i, next, here.client});
+    };
+    loggers[n.index()].muted = false;
+    here.tree = std::make_unique<supervised_tree>(n.system(), "chain", build, &loggers[n.index()]);
+    n.run().run_until_idle();
+    if (const auto why = here.tree->ended()) throw std::logic_error{why->text()};
+    n.plant(here.tree->root());
+  }
+
+  /// Leases take their clock as a plain function pointer.
+  static detail::claim_time lease_clock() { return current_->now() / 1ms; }
+  static inline testing::simulation* current_ = nullptr;
+};
+
+}  // namespace topology

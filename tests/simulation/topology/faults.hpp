@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include "deployment.hpp"
+
+#include <coppice/runtime/cluster/cluster_private.hpp>
+
+namespace topology {
+
+/// Plays the plan's fault schedule under load. A graceful operation completes before the next
+/// fault begins. Abrupt faults heal in the background, so they overlap with later ones.
+class fault_injector {
+ public:
+  explicit fault_injector(deployment& target)
+      : target_(target), run_(target.run), plan_(target.shared.planned) {}
+
+  /// Returns when every fault has healed and every message has been sent.
+  void play() {
+    target_.send_burst();
+    for (const fault& f : plan_.faults) {
+      run_.advance(f.delay);
+      target_.send_burst();
+      run_.advance(plan_.burst_duration / 2);
+      run_.note(std::string{"fault: "} + name_of(f.kind) + ' ' + node_name(f.node));
+      inject(f);
+    }
+    run_.advance_until([this] { return unhealed_ == 0; }, 1h);
+    run_.advance(plan_.burst_duration);
+  }
+
+ private:
+  void inject(const fault& f) {
+    const std::size_t node = f.node, next = (node + 1) % plan_.nodes;
+    switch (f.kind) {
+      case fault_kind::drain:
+        set_drained(node, true);
+        run_.advance(f.duration);
+        target_.send_burst();
+        return set_drained(node, false);
+      case fault_kind::restart: return restart(node, f.duration);
+      case fault_kind::rolling_restart:
+        for (std::size_t i = 0; i < plan_.nodes; ++i)
+          restart((node + i) % plan_.nodes, f.duration / 3);
+        return;
+      case fault_kind::kill:
+      case fault_kind::power_off:
+        run_.end(node,
+                 f.kind == fault_kind::kill ? testing::crash::killed : testing::crash::powered_off);
+        return heal_later(f, [this, node] { run_.start(node); });
+      case fault_kind::pause: run_.stall(node, f.duration); return heal_later(f, [] {});
+      case fault_kind::store_outage:
+        target_.store.away = true;
+        return heal_later(f, [this] { target_.store.away = false; });
+      case fault_kind::store_partition:
+        target_.store.away_from = node_name(node);
+        return heal_later(f, [this] { target_.store.away_from.clear(); });
+      case fault_kind::partition:
+        for (std::size_t other = 0; other < plan_.nodes; ++other) {
+          run_.cut(node, other);
+          run_.cut(other, node);
+        }
+        return heal_later(f, [this] { run_.mend(); });
+      case fault_kind::one_way_partition:
+        run_.cut(node, next);
+        return heal_later(f, [this] { run_.mend(); });
+      case fault_kind::link_reset: return run_.reset(node, next);
+    }
+  }
+
+  void heal_later(const fault& f, const std::function<void()>& heal) {
+    ++unhealed_;
+    target_.send_burst(std::max(f.duration - plan_.burst_duration / 4, 0ms));
+    run_.after(f.duration, [this, heal] {
+      heal();
+      --unhealed_;
+    });
+  }
+
+  void set_drained(std::size_t node, bool drained) {
+    run_.go_on(node);
+    run_.run_on(node, [drained](testing::simulated_node& n) {
+      cluster_shell_access::of(n.cluster()).hosts().drain(drained);
+    });
+  }
+
+  void restart(std::size_t node, milliseconds downtime) {
+    run_.shut_down(node);
+    run_.advance_until([&] { return !run_[node].running(); }, 1min);
+    run_.advance(downtime);
+    target_.send_burst();
+    target_.start_all();
+  }
+
+  deployment& target_;
+  testing::simulation& run_;
+  const plan& plan_;
+  int unhealed_ = 0;
+};
+
+}  // namespace topology

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include "plan.hpp"
+
+#include <initializer_list>
+#include <random>
+
+namespace topology {
+
+/// Derives a plan from a seed. The plan does not depend on the runtime's scheduling.
+class generator {
+ public:
+  static plan generate(std::uint64_t seed) { return generator{seed}.plan_; }
+
+ private:
+  explicit generator(std::uint64_t seed) : random_(seed) {
+    plan_.seed = seed;
+    plan_.nodes = one_in(3) ? 1 : 3;
+    plan_.keys = pick({0u, 0u, 1u, 5u, 12u, 24u});
+    plan_.small_limits = one_in(2);
+    plan_.fast_detection = !one_in(6);
+    if (plan_.small_limits) plan_.attempt_timeout = 1s;
+    choose_handlers();
+    choose_chain();
+    choose_faults();
+    choose_workload();
+    if (one_in(7)) make_backlog();
+  }
+
+  std::uint64_t below(std::uint64_t limit) { return random_() % limit; }
+  bool one_in(std::uint64_t n) { return below(n) == 0; }
+  template <class T>
+  T pick(std::initializer_list<T> choices) {
+    return choices.begin()[below(choices.size())];
+  }
+
+  milliseconds slow_work() const { return plan_.small_limits ? 150ms : 2'100ms; }
+
+  void choose_handlers() {
+    handler_plan& h = plan_.handlers;
+    // Exceeding the default attempt timeout takes minutes, which heartbeats make costly to
+// simulate.
+    const bool may_be_slow = plan_.small_limits || plan_.nodes == 1 || one_in(8);
+    h.work = pick({0ms, 0ms, 3ms, 15ms});
+    if (may_be_slow && one_in(3)) h.work = slow_work();
+    h.erases = one_in(4);
+    h.saves = one_in(5);
+    if (one_in(2)) return;
+    h.fails = one_in(2);
+    h.defers = one_in(2);
+    h.throws = one_in(2);
+    h.overruns = may_be_slow && one_in(2);
+  }
+
+  /// A chain is one to three segments. Each is an actor with some queues and guards in front.
+  void choose_chain() {
+    using enum part;
+    const std::vector<part> fronts[] = {{},
+                                        {},
+                                        {guard},
+                                        {queue},
+                                        {queue},
+                                        {queue},
+                                        {queue, queue},
+                                        {queue, guard},
+                                        {guard, queue},
+                                        {queue, guard, queue}};
+    for (int segments = pick({1, 1, 1, 1, 1, 2, 2, 3}); segments > 0; --segments) {
+      if (plan_.stages.size() < 3)
+        for (const part kind : fronts[below(std::size(fronts))]) add_stage(kind);
+      add_handler();
+    }
+  }
+
+  void add_handler() {
+    using enum part;
+    if (plan_.keys > 0 && one_in(2)) add_stage(pick({keyed, durable_keyed, durable_keyed}));
+    else add_stage(pick({plain, replicas, singleton, durable_singleton, durable_singleton}));
+  }
+
+  void add_stage(part kind) {
+    stage s{kind, name_of(kind) + std::to_string(plan_.stages.size())};
+    s.group.id = s.group.child.id = s.guard.id = s.queue.id = s.id;
+    s.queue.each = plan_.attempt_timeout;
+    if (kind == part::replicas) s.group.copies = pick({1u, 3u});
+    if (kind == part::plain) {  // otherwise a few exceptions would stop the whole tree
+      s.group.child.backoff = {};
+      s.group.child.park = true;
+    }
+    if (plan_.small_limits) shrink_limits(s);
+    plan_.stages.push_back(std::move(s));
+  }
+
+  void shrink_limits(stage& s) {
+    s.group.child.backoff = {1ms, 50ms, 1'000};
+    if (one_in(4)) s.group.child.capacity = 4;
+    if (s.kind == part::replicas) s.group.in_hand = pick({0u, 1u});
+    if (s.is_keyed()) {
+      s.group.idle = pick({100ms, 2'000ms, 61'000ms});
+      if (one_in(3)) s.group.most = 3;
+    }
+    s.guard.in_hand = pick({0u, 1u, 4u});
+    s.guard.breaker = {50ms, 500ms, 3};
+    if (plan_.handlers.overruns) s.guard.each = pick({0ms, 500ms});
+    s.queue.in_hand = pick({1u, 4u, 16u, 64u});
+    s.queue.retry = {20ms, 400ms, pick({1u, 2u, 3u, 1'000u})};
+    // `most` also bounds the dead letters, and a deleted one could not be told from a lost message.
+    if (s.queue.retry.tries == 1'000) s.queue.most = pick({64u, 256u});
+  }
+
+  fault_kind choose_fault(bool graceful) {
+    using enum fault_kind;
+    if (graceful) return plan_.nodes == 1 ? restart : pick({drain, restart, rolling_restart});
+    if (plan_.nodes == 1) return pick({kill, kill, pause, store_outage});
+    return pick({kill, power_off, pause, pause, pause, store_outage, store_partition, partition,
+                 one_way_partition, link_reset});
+  }
+
+  void choose_faults() {
+    if (one_in(plan_.nodes == 1 ? 2 : 6)) return;
+    const bool only_graceful = one_in(3);
+    for (auto count = 1 + below(5); count > 0; --count) add_fault(only_graceful || one_in(5));
+  }
+
+  void add_fault(bool graceful) {
+    plan_.faults.push_back({choose_fault(graceful), below(plan_.nodes), milliseconds{below(2'000)},
+                            milliseconds{50 + below(plan_.fast_detection ? 2'500 : 8'000)}});
+  }
+
+  void choose_workload() {
+    const std::size_t messages = plan_.handlers.work > 100ms ? 80 : pick({100u, 250u});
+    plan_.burst_size = messages / (1 + 2 * plan_.faults.size());
+    plan_.burst_duration = pick({10ms, 100ms, 400ms});
+    plan_.request_timeout = pick({500ms, 5'000ms, 10'000ms});
+    // Long enough for an erased actor to be passivated and for its record to be deleted.
+    if (plan_.handlers.erases && (plan_.nodes == 1 || one_in(4))) plan_.dead_letter_age = 130s;
+  }
+
+  /// Turns the plan into a backlog in front of a slow, healthy consumer, with at most one graceful
+  /// fault. Independent choices would rarely combine all of these.
+  void make_backlog() {
+    if (!plan_.small_limits && !one_in(4)) plan_.nodes = 1;
+    plan_.keys = pick({0u, 60u});
+    plan_.handlers = {.work = slow_work()};
+    plan_.stages.clear();
+    add_stage(part::queue);
+    if (one_in(4)) add_stage(part::guard);
+    add_handler();
+    plan_.faults.clear();
+    if (one_in(3)) add_fault(true);
+    choose_workload();
+  }
+
+  std::mt19937_64 random_;
+  plan plan_;
+};
+
+}  // namespace topology

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include "history.hpp"
+#include "plan.hpp"
+
+#include <map>
+#include <set>
+#include <tuple>
+
+namespace topology {
+
+/// Compares a history with the guarantees of the plan's topology.
+class safety_checker {
+ public:
+  safety_checker(const plan& p, const history& seen) : plan_(p), seen_(seen) {
+    for (const dead_letter_record& dead : seen.dead_letters) dead_.insert(dead.message);
+  }
+
+  /// `complete`: the queues have drained and all durable state has been read.
+  violations check(bool complete) {
+    if (complete) {
+      check_losses();
+      check_order();
+    }
+    check_repeats();
+    check_refusals();
+    check_dead_letters();
+    return found_;
+  }
+
+ private:
+  void report(violation_kind kind, std::size_t message, const std::string& text) {
+    const char* const note = dead_.contains(message) ? " (a retried dead letter) " : " ";
+    found_.push_back({kind, '#' + std::to_string(message) + note + text});
+  }
+  bool in_consumer(const execution& e) const { return e.stage + 1 == plan_.stages.size(); }
+
+  /// Whether a queue lies between this stage and the relay or producer before it.
+  bool is_fed_by_queue(std::size_t i) const {
+    for (; i > 0 && !plan_.stages[i - 1].has_handler(); --i)
+      if (plan_.stages[i - 1].kind == part::queue) return true;
+    return false;
+  }
+
+  void check_losses() {
+    std::set<std::size_t> applied;
+    for (const execution& e : seen_.executions)
+      if (in_consumer(e) && (e.applied || e.erased)) applied.insert(e.message);
+    for (std::size_t id = 0; id < seen_.requests.size(); ++id)
+      if (seen_.requests[id].acknowledged && !applied.contains(id))
+        report(violation_kind::lost, id, "was acknowledged but never applied");
+  }
+
+  /// Only a plain actor behind a queue may apply a message twice, and only after a failure.
+  void check_repeats() {
+    const bool flawless = plan_.faults.empty() && seen_.handlers_healthy;
+    std::set<std::tuple<std::size_t, std::size_t, std::size_t>> executed, applied;
+    for (const execution& e : seen_.executions) {
+      const stage& s = plan_.stages[e.stage];
+      const std::tuple request{e.stage, e.message, e.forward};
+      if (flawless && !executed.insert(request).second)
+        report(violation_kind::needless_execution, e.message, "ran again in " + s.id);
+      const bool once = s.is_durable() || !is_fed_by_queue(e.stage);
+      if (once && e.applied && !applied.insert(request).second)
+        report(violation_kind::duplicate, e.message, "was applied again by " + s.id);
+    }
+  }
+
+  void check_refusals() {
+    for (const execution& e : seen_.executions) {
+      const auto& failure = seen_.requests[e.message].failure;
+      if (e.applied && e.forward == 0 && failure && failure->not_executed())
+        report(violation_kind::executed_but_refused, e.message,
+               "was applied by " + plan_.stages[e.stage].id + " despite " + failure->message());
+    }
+  }
+
+  /// Two acknowledged messages with one key are first applied in order if the second was sent after
+  /// the ack of the first, or if one producer sent both directly to a queue or a durable consumer.
+  /// A dead letter gives up its position.
+  void check_order() {
+    if (plan_.keys == 0) return;
+    const stage& entry = plan_.stages.front();
+    const bool pipelined =
+        entry.kind == part::queue || (entry.is_durable() && plan_.stages.size() == 1);
+    std::set<std::size_t> skipped = dead_;
+    std::map<std::string, std::vector<std::size_t>> applied;
+    for (const execution& e : seen_.executions) {
+      const request_record& request = seen_.requests[e.message];
+      if (!in_consumer(e) || !request.acknowledged || !(e.applied || e.erased)) continue;
+      // After an erase without a receipt, the position of the first application is unknown.
+      if (!skipped.insert(e.message).second || !e.applied) continue;
+      for (const std::size_t other : applied[request.key]) {
+        const bool same_producer = seen_.requests[other].producer == request.producer;
+        if (other >= request.sent_before_ack || (pipelined && same_producer && other > e.message))
+          report(violation_kind::reordered, e.message,
+                 "was applied after #" + std::to_string(other));
+      }
+      applied[request.key].push_back(e.message);
+    }
+  }
+
+  /// A dead letter has used up its attempts after real failures, or is a suspected poison message.
+  void check_dead_letters() {
+    const bool abrupt = plan_.has_abrupt_faults();
+    for (const auto& [i, message, letter] : seen_.dead_letters) {
+      const stage& s = plan_.stages[i];
+      const auto code = static_cast<errc>(letter.causes.back().code);
+      // A guard's own timeout includes the time that a request waits for the next stage.
+      const bool guard_timeout = code == errc::timeout && plan_.stages[i + 1].kind == part::guard &&
+                                 plan_.stages[i + 1].guard.each > 0ms;
+      const bool may_fail = abrupt || !seen_.handlers_healthy || guard_timeout;
+      if (may_fail && letter.tries >= s.queue.retry.tries) continue;
+      if (abrupt && code == errc::crashed) continue;
+      report(violation_kind::needless_dead_letter, message,
+             "in " + s.id + " after " + std::to_string(letter.tries) +
+                 " attempt(s): " + std::string{name(code)} + ": " + letter.causes.back().why);
+    }
+  }
+
+  const plan& plan_;
+  const history& seen_;
+  std::set<std::size_t> dead_;
+  violations found_;
+};
+
+}  // namespace topology
