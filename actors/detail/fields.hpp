@@ -35,6 +35,10 @@ template <std::size_t I, class T>
 using field_t =
     typename boost::pfr::detail::sequence_tuple::tuple_element<I, decltype(tied_fields(
                                                                       std::declval<T&>()))>::type;
+template <std::size_t I, class T>
+constexpr auto& field_at(T& x) noexcept {
+  return boost::pfr::detail::sequence_tuple::get<I>(tied_fields(x));
+}
 
 /// Calls `f` with each field in turn.
 template <class T, class F>
@@ -49,6 +53,10 @@ template <class T>
 inline constexpr std::size_t field_count = boost::pfr::tuple_size_v<T>;
 template <std::size_t I, class T>
 using field_t = boost::pfr::tuple_element_t<I, T>;
+template <std::size_t I, class T>
+constexpr auto& field_at(T& x) noexcept {
+  return boost::pfr::get<I>(x);
+}
 
 /// Calls `f` with each field in turn.
 template <class T, class F>

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/fields.hpp>
+#include <coppice/actors/event.hpp>
+
+#include <cstddef>
+#include <memory>
+#include <string_view>
+
+#if __has_include(<boost/pfr/core_name.hpp>)
+#include <boost/pfr/core_name.hpp>
+#endif
+
+/// The names of an aggregate's fields, without a macro. A compiler prints a member's name in the
+/// signature of a function template that takes the member's address as an argument.
+namespace coppice::detail {
+
+/// Gives the fields of a `T` constant addresses without constructing one. Unlike an `extern`
+/// declaration, this also works for local types.
+template <class T>
+union unconstructed {
+  constexpr unconstructed() noexcept : unused{} {}
+  constexpr ~unconstructed() {}
+  char unused;
+  T coppice_object;
+};
+template <class T>
+inline constinit unconstructed<T> unconstructed_object{};
+
+/// clang 14 accepts the address of a member as a template argument only inside a struct.
+template <class Field>
+struct field_address {
+  const Field* of;
+};
+
+template <std::size_t I, class T>
+constexpr auto address_of_field() noexcept {
+  return field_address<field_t<I, T>>{
+      std::addressof(field_at<I>(unconstructed_object<T>.coppice_object))};
+}
+
+/// The last identifier in `signature`, if that names a member of `coppice_object`.
+constexpr std::string_view member_named_in(std::string_view signature) noexcept {
+  constexpr std::string_view object = "coppice_object.";
+  const std::size_t found = signature.rfind(object);
+  if (found == std::string_view::npos) return {};
+  const std::string_view rest = signature.substr(found + object.size());
+  const std::string_view path = rest.substr(0, rest.find_last_not_of(")}] ") + 1);
+  return path.substr(path.find_last_of(":.") + 1);
+}
+
+template <class T, auto Address>
+constexpr auto printed_field_name() noexcept {
+  return member_named_in(__PRETTY_FUNCTION__);
+}
+
+/// The name of field `I` of `T`. Empty if the compiler does not reveal it.
+template <std::size_t I, class T>
+constexpr std::string_view field_name() noexcept {
+  // Boost.PFR does not compile for local and unnamed types, which only g++ lets us recognise.
+#if defined(BOOST_PFR_CORE_NAME_ENABLED) && BOOST_PFR_CORE_NAME_ENABLED && __GNUC__ >= 13
+  if constexpr (pretty_name<T>().find_first_of("({<") == std::string_view::npos)
+    return boost::pfr::get_name<I, T>();
+#endif
+  if constexpr (requires { printed_field_name<T, address_of_field<I, T>()>(); })
+    return printed_field_name<T, address_of_field<I, T>()>();
+  else return {};
+}
+template <std::size_t I, class T>
+inline constexpr std::string_view field_name_of = field_name<I, T>();
+
+}  // namespace coppice::detail
