@@ -182,7 +182,9 @@ class reply_slot {
     detail::answer(std::exchange(waiting_, nullptr));
   }
   void answer(const error& e) noexcept {
-    if (waiting_) detail::answer_failed(std::exchange(waiting_, nullptr), e.code(), e.why());
+    if (!waiting_) return;
+    waiting_->note_error(e);
+    detail::answer_failed(std::exchange(waiting_, nullptr), e.code(), e.why());
   }
   void answer(result<R> outcome) noexcept {
     if (outcome) answer(std::move(*outcome));

@@ -55,13 +55,19 @@ inline result<void> validate(const backoff& b, const std::string& whose) {
 
 namespace detail {
 
+/// The upper bound of `pause_after`.
+constexpr std::chrono::milliseconds longest_pause_after(const backoff& b,
+                                                        std::uint32_t failures) noexcept {
+  std::chrono::milliseconds whole = b.first;
+  for (; failures > 1 && whole < b.most; --failures) whole *= 2;
+  return std::min(whole, b.most);
+}
+
 /// The pause after so many failures in a row, counted from 1. `chance` is any number, drawn anew
 /// for each pause.
 constexpr std::chrono::milliseconds pause_after(const backoff& b, std::uint32_t failures,
                                                 std::uint64_t chance) noexcept {
-  std::int64_t whole = b.first.count();
-  for (; failures > 1 && whole < b.most.count(); --failures) whole *= 2;
-  whole = std::min<std::int64_t>(whole, b.most.count());
+  const std::int64_t whole = longest_pause_after(b, failures).count();
   const std::int64_t half = (whole + 1) / 2;
   const auto choices = static_cast<std::uint64_t>(whole - half + 1);
   return std::chrono::milliseconds{half + static_cast<std::int64_t>(chance % choices)};

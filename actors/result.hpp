@@ -19,8 +19,8 @@ namespace coppice {
 
 /// How an ask, an offer or an administrative call can fail.
 ///
-/// The codes up to `moved`, `limit` and `later` say that the event was **not executed**: sending it
-/// again is safe.
+/// The runtime uses the codes up to `moved`, `limit` and `later` for an event that was **not
+/// executed**. A handler may pass such a code on, so ask `error::not_executed` before a retry.
 /// From `crashed` on the outcome is unknown, except `failed`, which is the handler's own answer.
 ///
 /// The numbers travel between nodes: none ever changes, and a new code stands at the end.
@@ -77,6 +77,16 @@ cause_ptr make_cause(std::string what, std::string where = {}, std::uint32_t inc
 /// The whole chain in one line, the near end first: `a (at /x#2), because b (at /x/y#7)`.
 std::string to_string(const cause_ptr& chain);
 
+namespace detail {
+/// What an error knows about the execution of its request, beyond what its code says.
+enum class execution : std::uint8_t {
+  by_code,
+  possible,  ///< a handler has run, or may have
+  refused  ///< a handler of the runtime returns it, and has done nothing
+};
+struct error_access;
+}  // namespace detail
+
 /// A code and the chain of causes behind it. Cheap to copy.
 class [[nodiscard]] error {
  public:
@@ -89,16 +99,32 @@ class [[nodiscard]] error {
 
   /// True if the event was certainly not handled, so that asking again cannot do it twice. Of what
   /// was refused permanently (`invalid`, `not_found`, ...) it is false: asking again is no use.
+  /// It is also false of every error that a handler has returned, except `not_now`.
   bool not_executed() const noexcept {
-    return code_ <= errc::moved || code_ == errc::limit || code_ == errc::later;
+    if (code_ == errc::later) return true;
+    return execution_ != detail::execution::possible &&
+           (code_ <= errc::moved || code_ == errc::limit);
   }
 
   /// One line: the code's name, then the chain.
   std::string message() const;
 
  private:
+  friend struct detail::error_access;
+
   errc code_;
+  detail::execution execution_ = detail::execution::by_code;
   cause_ptr why_;
+};
+
+struct detail::error_access {
+  static error with(error e, execution known) noexcept {
+    e.execution_ = known;
+    return e;
+  }
+  /// For the runtime's own handlers: the caller sees the error as not executed.
+  static error refusal(error e) noexcept { return with(std::move(e), execution::refused); }
+  static bool is_refusal(const error& e) noexcept { return e.execution_ == execution::refused; }
 };
 
 /// A handler's way to refuse: `return coppice::fail("no such article");`

@@ -13,9 +13,10 @@ bool call_book::has(const std::string& key) const {
 
 keyed_call::keyed_call(std::shared_ptr<call_book> book, std::string key, std::uint64_t order,
                        std::string_view from, const call_mark* delivery)
-    : book_(std::move(book)), order_(order), lane_(delivery ? delivery->lane : ""), mark_{from} {
+    : book_(std::move(book)), order_(order), lane_(delivery ? delivery->lane : "") {
+  if (delivery) mark_ = delivery->passed_on();
+  mark_.from = from;
   mark_.lane = lane_;
-  if (delivery) mark_.event = delivery->event;
   std::lock_guard lock{book_->guard_};
   at_ = &*book_->lines_.try_emplace(std::move(key)).first;
   ++at_->second.users;
@@ -52,11 +53,11 @@ void keyed_call::goes_to(std::size_t place, std::uint64_t number) {
   away_ = true;
 }
 
-void keyed_call::comes_back(bool lost, errc code) {
+void keyed_call::comes_back(request_stage stage, errc code) {
   std::lock_guard lock{book_->guard_};
-  lost_ = lost;
+  lost_ = stage == request_stage::lost;
   refused_ = code;
-  uncertain_ = uncertain_ || lost;
+  uncertain_ = uncertain_ || stage != request_stage::waiting;
   at_->second.broken = true;
   at_->second.away -= away_;
   away_ = false;

@@ -67,8 +67,8 @@ class keyed_call {
   bool found_nobody() const noexcept { return lost_ || refused_ == errc::unreachable; }
   /// It is sent there. `number`: for the first time.
   void goes_to(std::size_t place, std::uint64_t number);
-  /// It comes back without an answer. `lost`: its node may have executed it.
-  void comes_back(bool lost, errc code);
+  /// It comes back without an answer.
+  void comes_back(request_stage stage, errc code);
 
  private:
   const std::shared_ptr<call_book> book_;

@@ -325,8 +325,9 @@ class children {
         requires { sizeof(lane); },
         "coppice: include <coppice/runtime/groups/queue.hpp> to use a queue");
     const group_spec group = lanes_of(spec, detail_ref::get(consumer) != nullptr);
-    auto post = std::make_shared<detail::queue_post>(
-        parent_, spec, detail::cell_ptr{detail_ref::get(consumer)}, detail::event_type_of<E>);
+    auto post = std::make_shared<detail::queue_post>(parent_, spec,
+                                                     detail::cell_ptr{detail_ref::get(consumer)},
+                                                     detail::event_type_of<E>, lane::own_schema());
     const auto made = keyed<lane>(group, post);
     note_queue(spec.id, detail_ref::get(made));
     ref<E> lanes = detail_ref::make<ref<E>>(detail_ref::get(made));

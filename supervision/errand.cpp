@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/errand_private.hpp>
 
+#include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/core.hpp>
 
 #include <algorithm>
@@ -38,6 +39,7 @@ class errand final : public answer_sink {
         twice_(twice),
         losses_(x.losses),
         came_back_(x.came_back),
+        mark_(call_ ? &call_->mark() : x.what->mark()),
         asker_(x.what->redirect(this)),
         remote_(x.what->remote) {
     ++ledger_->in_hand[place_];
@@ -48,6 +50,7 @@ class errand final : public answer_sink {
 
   void answered(request* x) noexcept override {
     x->restore(asker_);
+    keep_doubt(*x);
     call_.reset();  // the caller may ask again at once
     answer(x);
     if (came_back_ != moment{}) ledger_->note_detour(came_back_);
@@ -59,11 +62,17 @@ class errand final : public answer_sink {
   bool takes_back(request* x, errc code, const cause_ptr& because) noexcept override {
     const bool lost = x->stage == request_stage::lost && sends_again(*x);
     // Of one that may have been executed no refusal is the answer.
-    const bool open = may_go_elsewhere(code, call_ != nullptr) || (call_ && call_->is_uncertain());
-    if (!lost && (x->stage != request_stage::waiting || !open)) return false;
+    // A delivery that is told `later` goes back to its queue, which deduplicates the next one.
+    const bool open = may_go_elsewhere(code, call_ != nullptr) ||
+                      (call_ && call_->is_uncertain() && code != errc::later);
+    const bool unanswered =
+        x->stage == request_stage::waiting || (twice_ && x->stage == request_stage::replayed);
+    if (!lost && (!unanswered || !open)) return false;
+    if (attempt* const a = attempt_of(*x)) a->enter(attempt::phase::waiting);
     x->restore(asker_);
     leave();
-    if (call_) call_->comes_back(lost, code);
+    if (call_) call_->comes_back(x->stage, code);
+    keep_doubt(*x);
     if (lost && ++losses_ == most_losses) {
       call_.reset();
       answer_failed(x, errc::crashed,
@@ -81,9 +90,14 @@ class errand final : public answer_sink {
     return twice_ ||
            (lost.type->event && (lost.type->event->idempotent || !rules.only_idempotent_twice));
   }
-  const call_mark* mark() const noexcept override { return call_ ? &call_->mark() : nullptr; }
+  const call_mark* mark() const noexcept override { return mark_; }
 
  private:
+  /// A refusal says nothing about an earlier try whose outcome is unknown.
+  void keep_doubt(request& x) const noexcept {
+    if (x.stage == request_stage::waiting && (losses_ > 0 || (call_ && call_->is_uncertain())))
+      x.stage = request_stage::begun;
+  }
   void leave() noexcept {
     --ledger_->in_hand[place_];
     if (remote_) --ledger_->for_others;
@@ -99,6 +113,7 @@ class errand final : public answer_sink {
   const bool twice_;
   std::uint32_t losses_;
   moment came_back_;
+  const call_mark* const mark_;
   const std::uintptr_t asker_;
   const bool remote_;
 };
@@ -108,7 +123,7 @@ class errand final : public answer_sink {
 const node_type group_news::type_record{&discard, nullptr, node_kind::control};
 
 void give_up(open_ask x, errc code, cause_ptr because) noexcept {
-  const bool uncertain = x.call && x.call->is_uncertain();
+  const bool uncertain = x.losses > 0 || (x.call && x.call->is_uncertain());
   x.what->stage = uncertain ? request_stage::begun : request_stage::waiting;
   x.call.reset();
   answer_failed(x.what, uncertain && code != errc::timeout ? errc::disconnected : code,

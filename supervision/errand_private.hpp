@@ -27,7 +27,10 @@ struct group_rules {
   bool one_place_at_a_time = true;  ///< a key's asks are all at one node, so that they keep order
   bool know_repeated = true;  ///< an ask that has been executed is answered, and not executed
   bool confirm_reads = true;  ///< what a turn says that has changed nothing is confirmed first
+  bool release_orphaned_requests = true;  ///< an actor that ends returns its uncommitted requests
   // Of queues:
+  bool track_delivery_ranges = true;  ///< a consumer of many keys keeps more than the last number
+  bool waiting_is_no_attempt = true;  ///< the attempt timeout starts with the handler
   bool know_delivered = true;  ///< an event that a durable actor has handled is not handled again
   bool settle_first = true;  ///< what became of an event is on the disk before the next of its key
   bool suspect_after_death = true;  ///< after a death events are handed out one by one at first

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/detail/guard.hpp>
 
+#include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/supervision/guard_rules_private.hpp>
@@ -43,6 +44,7 @@ class guard::desk {
   void serve();
   void line_changed() noexcept { waiting_.value = static_cast<double>(line_.size()); }
   void ask(guarded_ask& x);
+  request* prepare(guarded_ask& x, request* event);
   void answered(guarded_ask& x);
   void note_end(const guarded_ask& x, bool well, errc code);
   void give_up(guarded_ask& x, errc code, std::string why);
@@ -76,7 +78,9 @@ struct guard::desk::guarded_ask : waiting {
     if (!what) return;
     const bool may_have_run = at == stage::asked || uncertain;
     what->stage = may_have_run ? request_stage::begun : request_stage::waiting;
-    answer_failed(what, may_have_run ? errc::unanswered : errc::stopped,
+    // A queue delivers its message again, without counting an attempt.
+    const errc interrupted = attempt_of(*what) ? errc::later : errc::unanswered;
+    answer_failed(what, may_have_run ? interrupted : errc::stopped,
                   make_cause("the guard has ended, or is being restarted"));
   }
   static void* operator new(std::size_t n) { return allocate(n); }
@@ -102,6 +106,7 @@ struct guard::desk::guarded_ask : waiting {
   bool uncertain = false;
   bool has_crashed = false;  ///< the actor that was asked, by this
   bool probe = false;
+  attempt_timer timer;  ///< of a queue's delivery
   stage at = stage::in_line;
 };
 
@@ -144,7 +149,7 @@ void guard::desk::take(request* x, const guarded_type& type) {
 
 void guard::desk::go_on(guarded_ask& x) {
   using enum guarded_ask::stage;
-  if (x.at == asked) return answered(x);
+  if (x.at == asked) return x.timer.extend(x) ? void() : answered(x);
   if (x.at == pausing) return enter(x);
   if (x.what->until - 1 > here().now()) {  // time lets the first one in
     x.wait_until(x.what->until - 1, in_line);
@@ -227,20 +232,34 @@ void guard::desk::ask(guarded_ask& x) {
     return give_up(x, errc::failed, "the event's copy constructor has thrown");
   }
   if (++x.tries > 1) repeats_.add(1);
-  // A moment less than the asker waits, who so learns what became of it.
-  const std::int64_t left = x.what->until - x.asked - 2;
-  request* const copy =
-      here().prepare_ask(to_.get(), event, x, each_ ? std::min(each_, left) : left);
+  request* const copy = prepare(x, event);
   if (!copy) return;  // its answer is on the way
   copy->held = x.what->held;
   copy->chain = copy->held ? x.what->chain : nullptr;
   if (copy->chain) copy->chain->references.fetch_add(1, std::memory_order_relaxed);
-  if (const call_mark* const mark = x.what->mark(); mark && !mark->lane.empty())
-    put_mark(*copy, {{}, 0, 0, 0, mark->lane, mark->event});  // it may know that it has done it
   to_->ask(copy);
 }
 
+/// A try ends a moment before its caller's deadline, so that the caller learns its outcome.
+request* guard::desk::prepare(guarded_ask& x, request* event) {
+  const auto limited = [this](tick left) { return each_ ? std::min<tick>(each_, left) : left; };
+  const call_mark* const mark = x.what->mark();
+  if (!mark || !mark->delivery) {
+    request* const copy =
+        here().prepare_ask(to_.get(), event, x, limited(x.what->until - x.asked - 2));
+    if (copy && mark) put_mark(*copy, mark->passed_on());
+    return copy;
+  }
+  call_mark own = mark->passed_on();
+  own.delivery = std::make_shared<attempt>(
+      here().home(), limited(std::max<tick>(mark->delivery->timeout - 2, 1)),
+      mark->delivery->progress,
+      [outer = mark->delivery](attempt::phase next) { return outer->enter(next); });
+  return x.timer.prepare(here(), to_.get(), event, x, own, x.what->until - 1);
+}
+
 void guard::desk::answered(guarded_ask& x) {
+  x.timer.end();
   request* const answer = x.answer;  // none: it is late
   if (answer && !answer->failed()) {
     note_end(x, true, errc{});
@@ -249,8 +268,10 @@ void guard::desk::answered(guarded_ask& x) {
     delete &x;
     return serve();
   }
-  const errc code = answer ? answer->status : errc::timeout;
-  const bool begun = !answer || answer->stage != request_stage::waiting;
+  const errc code = answer                      ? answer->status
+                    : x.timer.expired_waiting() ? errc::expired
+                                                : errc::timeout;
+  const bool begun = answer ? answer->stage != request_stage::waiting : code == errc::timeout;
   const outcome_verdict verdict = judge_outcome(code, begun, x.type.idempotent(*x.what));
   note_end(x, verdict.well, code);
   const bool may_have_run = begun && code != errc::later;
@@ -266,6 +287,7 @@ void guard::desk::answered(guarded_ask& x) {
   const tick now = here().now();
   const tick pause =
       again ? rules_.pause_before_next(x.tries, now, x.what->until, now - x.asked, chance_()) : 0;
+  if (attempt* const a = attempt_of(*x.what); a && pause > 0) a->enter(attempt::phase::waiting);
   if (pause > 0) x.wait_until(now + pause, guarded_ask::stage::pausing);
   else give_up(x, code, {});
   serve();
@@ -311,7 +333,8 @@ guard::~guard() = default;
 
 task<> guard::stopping(const exit_reason& why) {
   desk_->close();
-  while (why.clean() && desk_->tries()) {  // after a crash nobody hears how they end
+  // After a crash nobody hears how they end.
+  while (why.clean() && desk_->tries() && !cell_->home().attempts.expired) {
     auto short_pause = pause(look_again);
     co_await short_pause;
   }

@@ -71,11 +71,7 @@ dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on) {
 }
 
 void keyed_group::serve(std::string&& key, node* x) {
-  const call_mark* const which =
-      x->type->kind == node_kind::request ? static_cast<request*>(x)->mark() : nullptr;
   if (entry* const e = find_or_make(std::move(key))) {
-    if (which && which->is_sent_on() && rules.one_place_at_a_time && !comes_in_turn(*e, *which))
-      return refuse(x, errc::moved, "an ask that comes before it is still on its way");
     if (const tick now = cell_->now(); e->asked_at != now) {
       e->asked_at = now;
       by_age_.splice(by_age_.end(), by_age_, e->place);
@@ -103,8 +99,24 @@ bool keyed_group::comes_in_turn(entry& e, const call_mark& which) {
 }
 
 void keyed_group::give(entry& to, node* x) const {
-  if (x->type->kind == node_kind::request) to.actor->ask(static_cast<request*>(x));
-  else to.actor->send(x);
+  if (x->type->kind != node_kind::request) return to.actor->send(x);
+  auto* const r = static_cast<request*>(x);
+  const call_mark* const which = r->mark();
+  if (which && which->is_sent_on() && rules.one_place_at_a_time && !comes_in_turn(to, *which))
+    return refuse(x, errc::moved, "an ask that comes before it is still on its way");
+  // Only the actor knows whether its handler really waits.
+  const bool may_be_cycle = waits_for(*to.actor, *r);
+  to.actor->ask(r);
+  if (may_be_cycle) to.actor->tell(control::refuse_cycles);
+}
+
+/// Replaces an actor whose address has ended. The requests in its mailbox went back to their
+/// senders, and later ones must not overtake them.
+void keyed_group::remake(entry& e) {
+  e.leaving = false;
+  e.arrived.clear();
+  made_ = &e;
+  make_(*this, *e.key);
 }
 
 /// Null: there are too many.
@@ -112,10 +124,7 @@ keyed_group::entry* keyed_group::find_or_make(std::string&& key) {
   if (const auto found = all_.find(key); found != all_.end()) {
     entry& e = found->second;
     // Somebody has ended it by hand.
-    if (has_ended(e)) {
-      made_ = &e;
-      make_(*this, *e.key);
-    }
+    if (has_ended(e)) remake(e);
     return &e;
   }
   if (all_.size() >= limits_.most && !put_away_oldest()) return nullptr;
@@ -141,9 +150,12 @@ void keyed_group::start_keyed(const std::string& key, const actor_type& type, fa
 
 // ---- putting away -----------------------------------------------------------------------------
 
+/// An actor that is parked or waits for its restart is idle too, unless events wait for it.
 bool keyed_group::is_idle(const entry& e) {
-  return !e.leaving && e.actor->state() == cell_state::running && e.actor->is_idle() &&
-         e.actor->waits() == 0;
+  if (e.leaving) return false;
+  const cell& actor = *e.actor;
+  if (actor.state() == cell_state::down) return actor.incarnation() > 0 && actor.depth() == 0;
+  return actor.state() == cell_state::running && actor.is_idle() && actor.waits() == 0;
 }
 
 /// By itself, or by somebody's hand.
@@ -167,10 +179,11 @@ bool keyed_group::put_away_oldest() {
       forget(e);
       return true;
     }
+    // A busy actor goes to the back as well, or 64 of them would hide all idle ones.
+    by_age_.splice(by_age_.end(), by_age_, e.place);
+    e.asked_at = cell_->now();
     if (!is_idle(e)) continue;
-    e.leaving = true;
-    by_age_.splice(by_age_.end(), by_age_, e.place);  // the next one looks at others
-    put_away(e.index);
+    leave(e);
     return true;
   }
   return false;
@@ -187,9 +200,7 @@ void keyed_group::on_alarm() {
     // One at work, or that is leaving already, is looked at again later.
     e.asked_at = cell_->now();
     by_age_.splice(by_age_.end(), by_age_, e.place);
-    if (!is_idle(e)) continue;
-    e.leaving = true;
-    put_away(e.index);
+    if (is_idle(e)) leave(e);
   }
   set_alarm();
 }
@@ -221,10 +232,9 @@ void keyed_group::put_away_all_that(const std::function<bool(const std::string& 
 
 /// One that waits for its restart is gone at once, and nobody reports it.
 void keyed_group::leave(entry& e) {
-  const bool is_down = e.actor->state() == cell_state::down;
   e.leaving = true;
   put_away(e.index);
-  if (is_down) forget(e);
+  if (!supervises(e)) forget(e);
 }
 
 bool keyed_group::serves(const std::string& key) {
@@ -243,7 +253,8 @@ void keyed_group::keep_up() {
     }
 }
 
-std::string keyed_group::any_key() {
+std::string keyed_group::any_key(const call_mark* mark) {
+  if (mark && !mark->lane.empty()) return std::to_string(route_hash(mark->lane) % limits_.always);
   constexpr std::uint32_t in_a_row = 200;  // what one actor has at a time is one commit
   const std::uint32_t turn = turn_++ / in_a_row;
   return std::to_string(at_home_.empty() ? turn % limits_.always
@@ -277,7 +288,7 @@ void keyed_group::child_report(control_node& report) {
     return;
   }
   entry* const e = report.index < by_index_.size() ? by_index_[report.index] : nullptr;
-  if (e && report.report == report_kind::ended && e->actor == report.from) {
+  if (e && report.report != report_kind::started && e->actor == report.from) {
     const bool is_back = limits_.always > 0 && serves(*e->key);  // it has been put away in vain
     if (e->leaving && e->line.empty() && !is_back) {
       forget(*e);
@@ -298,10 +309,8 @@ void keyed_group::on(const reopen& r) {
     if (!serves(r.key)) leave(e);
     return;
   }
-  if (e.actor->state() != cell_state::ended) return;  // it is told again
-  e.leaving = false;
-  made_ = &e;
-  make_(*this, *e.key);
+  if (supervises(e)) return;  // it is told again
+  remake(e);
   for (node* x : std::exchange(e.line, {})) give(e, x);
 }
 

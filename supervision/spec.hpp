@@ -283,7 +283,7 @@ struct queue_spec {
   /// it is a dead letter. With these an event is tried over some ten hours.
   backoff retry{std::chrono::milliseconds{1'000}, std::chrono::milliseconds{3'600'000}, 20};
 
-  /// How long a consumer may take. 10 ms to 24 h.
+  /// The attempt timeout, from the start of the handler: waiting does not count. 10 ms to 24 h.
   std::chrono::milliseconds each{60'000};
 
   /// What is older is a dead letter, and those are deleted after as long again. 1 s to 10 years.
@@ -292,8 +292,9 @@ struct queue_spec {
   /// With consumers, on each node. 1 to 60,000, a mailbox.
   std::uint32_t in_hand = 64;
 
-  /// Events that wait, a 32nd of them in each lane: for one more there is no room. 32 to
-  /// 100,000,000; a million take some 100 MiB in memory, whatever they hold.
+  /// Messages in the whole queue; one key may use all of it. On several nodes the queue may exceed
+  /// it by an eighth, or by 32 if that is more. 32 to 100,000,000; a million take some 100 MiB in
+  /// memory, whatever they hold.
   std::uint64_t most = 1'000'000;
 };
 

@@ -73,9 +73,9 @@ error supervisor::refusal(errc code, std::string_view id) const {
     case errc::not_found: return error{code, "there is no " + child, path()};
     case errc::running: return error{code, child + " runs: terminate it first", path()};
     case errc::restarting:
-      return error{code,
-                   child + " is being started, stopped or restarted: ask again, or terminate it",
-                   path()};
+      return detail::error_access::refusal(
+          error{code, child + " is being started, stopped or restarted: ask again, or terminate it",
+                path()});
     case errc::already_present:
       return error{code, child + " is there and does not run: restart or delete it", path()};
     case errc::already_started: return error{code, child + " is there already and runs", path()};
@@ -114,7 +114,9 @@ void supervisor::close(const action& a) {
         make_cause("the child could not be started: " + std::string{coppice::name(a.reason.what())},
                    cell_of(a.child).path(), a.incarnation, a.reason.why()));
   } else {
-    detail::answer_failed(call.waiting, a.code, refusal(a.code, cell_of(a.child).id()).why());
+    const error refused = refusal(a.code, cell_of(a.child).id());
+    call.waiting->note_error(refused);
+    detail::answer_failed(call.waiting, a.code, refused.why());
   }
 }
 
@@ -149,7 +151,9 @@ void supervisor::start_numbered(const detail::child_maker& maker, detail::open_c
     const error full{
         errc::limit,
         "it has " + std::to_string(dynamic_->most) + " children, and may not have more", path()};
-    if (call.waiting) detail::answer_failed(call.waiting, full.code(), full.why());
+    if (!call.waiting) return;
+    call.waiting->stage = detail::request_stage::waiting;
+    detail::answer_failed(call.waiting, full.code(), full.why());
     return;
   }
   char id[20];
@@ -276,10 +280,10 @@ void supervisor::on(which_children, reply_slot<child_list> slot) {
   // From the first row on, so that a follower of the tree misses nothing after it.
   mind_->note_changes(scope_->followed.load(std::memory_order_relaxed));
   if (listings_.size() == most_listings)
-    return slot.answer(error{
+    return slot.answer(detail::error_access::refusal(error{
         errc::limit,
         "a supervisor writes at most " + std::to_string(most_listings) + " lists at the same time",
-        path()});
+        path()}));
   listing l{std::move(slot), {}, mind_->first()};
   l.list.children.reserve(mind_->size());
   if (write_slice(l)) return;

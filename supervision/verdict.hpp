@@ -36,6 +36,7 @@ inline verdict judge(restart kind, const exit_reason& reason) noexcept {
 inline bool ordinary_stop(restart kind, const shutdown& how, const exit_reason& reason) noexcept {
   if (how.what() == shutdown::kind::brutal && reason.what() == exit_reason::kind::killed)
     return true;
+  if (reason.what() == exit_reason::kind::renewed) return true;  // another node has taken over
   if (kind != restart::permanent) return reason.clean();
   return reason.what() == exit_reason::kind::shutdown && !reason.why();
 }

@@ -108,6 +108,8 @@ class reader {
 
   /// Bytes not read yet; none after a failure.
   std::size_t left() const noexcept { return static_cast<std::size_t>(end_ - at_); }
+  /// Those bytes.
+  std::span<const std::byte> rest() const noexcept { return {at_, left()}; }
   /// All was read, without a failure.
   bool at_end() const noexcept { return at_ == end_ && ok(); }
   ref_port* refs() const noexcept { return refs_; }

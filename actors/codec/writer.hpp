@@ -36,6 +36,8 @@ class writer {
   void real(float x) { close(real(open(), x)); }
   void text(std::string_view x) { close(text(open(), x)); }
   void bytes(std::span<const std::byte> x) { close(bytes(open(), x)); }
+  /// Values that are encoded already.
+  void raw(std::span<const std::byte> x) { out_.insert(out_.end(), x.begin(), x.end()); }
   /// `n` values follow.
   void array(std::size_t n) { close(array(open(), n)); }
   /// `n` keys follow, each with its value.

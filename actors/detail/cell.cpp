@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <coppice/actors/actor.hpp>
+#include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/deadline.hpp>
 
 namespace coppice::detail {
@@ -46,7 +47,8 @@ cell::cell(core& home, const actor_type& type, const factory_type& made_by,
       yields_(false),
       closing_(false),
       has_run_(false),
-      is_cleared_(false) {}
+      is_cleared_(false),
+      continues_asks_(false) {}
 
 cell::~cell() {
   lane_.synchronize();
@@ -394,10 +396,7 @@ bool cell::not_for_us(node* x) noexcept {
     }
     case node_kind::request: {
       auto* r = static_cast<request*>(x);
-      if (r->until > now()) {
-        if (!type_->proxy) r->stage = request_stage::begun;
-        break;
-      }
+      if (r->until > now()) break;
       leaves_mailbox(*x);
       answer_failed(r, errc::expired, make_cause("its deadline had passed in the mailbox", path()));
       return true;
@@ -409,7 +408,22 @@ bool cell::not_for_us(node* x) noexcept {
     drop(x, dead_letter_reason::evicted);
     return true;
   }
-  return false;
+  return x->type->kind == node_kind::request && !type_->proxy &&
+         !begin_request(*static_cast<request*>(x));
+}
+
+/// False: it is a delivery that may not start any more, and has been answered.
+bool cell::begin_request(request& r) noexcept {
+  if (attempt* const a = r.sink() && !type_->forwards ? attempt_of(r) : nullptr) [[unlikely]] {
+    if (home().attempts.closed || !a->enter(attempt::phase::running)) {
+      leaves_mailbox(r);
+      answer_failed(&r, errc::later,
+                    make_cause("the node is stopping, or the delivery was withdrawn", path()));
+      return false;
+    }
+  }
+  r.stage = request_stage::begun;
+  return true;
 }
 
 /// Whether the oldest event makes way for others. If there is too much weight, a light one stays:
@@ -458,6 +472,7 @@ void cell::dispatch(node* x) {
 // Not in `dispatch`: its many temporaries would make every event, and every unwinding, dearer.
 void cell::not_accepted(node* x) noexcept {
   if (x->type->kind == node_kind::request) {
+    static_cast<request*>(x)->stage = request_stage::waiting;
     answer_failed(static_cast<request*>(x), errc::unknown_event,
                   make_cause("the actor does not accept this event", path()));
   } else {

@@ -73,6 +73,7 @@ struct actor_type {
   /// a supervisor never leaves a child behind.
   void (*killed)(void* object);
   const proxy_type* proxy;  ///< null: it is the actor itself
+  bool forwards;  ///< a group or a guard: taking a request is not the start of its handler
 };
 
 /// One constant per actor class and constructor signature: how an incarnation is made, afresh
@@ -85,6 +86,9 @@ struct factory_type {
   void (*destroy)(void* factory) noexcept;
   /// The same as `construct`, for an address with one incarnation. Null: there is no other way.
   void (*construct_once)(void* factory, void* where) = nullptr;
+  /// No incarnation will follow soon: puts the events that were kept for one back into the mailbox,
+  /// which is about to be dropped. `final`: the address ends. Null: nothing is kept.
+  void (*return_events)(const void* factory, cell& here, bool final) noexcept = nullptr;
 };
 
 /// Which factory, and where it is now; the cell that is made of it moves it.
@@ -126,6 +130,7 @@ enum class control : std::uint8_t {
   park,  ///< as `hold`, with `parked`
   clear,  ///< drop what came for incarnations that are over; the next start drops nothing more
   give_back,  ///< what waits will wait for long: who can ask others has its requests back
+  refuse_cycles,  ///< a group has passed on a request that this actor's own handler waits for
 };
 
 enum class report_kind : std::uint8_t {
@@ -338,6 +343,8 @@ class cell {
   node* take_waiting_event() noexcept;
   /// These wait ahead of all others, as if they had never been handled.
   void handle_again(node* first) noexcept;
+  /// An ask goes on in a continuation, so the turn that made it does not wait for it.
+  void note_continuation() noexcept { continues_asks_ = continues_asks_ || turn_; }
   void await_room(cell* to, waiting& w, std::int64_t ms);
   request* detach_in_hand() noexcept;
 
@@ -415,7 +422,12 @@ class cell {
   void drop(node* x, dead_letter_reason why) noexcept;
   void drop_mailbox(dead_letter_reason why) noexcept;
   void gather() noexcept;
+  template <class Take>
+  void remove_requests(Take take) noexcept;
   void give_back() noexcept;
+  void refuse_cycles() noexcept;
+  bool begin_request(request& r) noexcept;
+  bool runs_delivery() const noexcept;
 
   void handle_system();
   void on_control(control_node& c);
@@ -515,6 +527,7 @@ class cell {
   bool closing_ : 1;  ///< `stopping` runs, or has run
   bool has_run_ : 1;  ///< since the mailbox was cleared
   bool is_cleared_ : 1;  ///< the mailbox: what waits in it is for the next incarnation
+  bool continues_asks_ : 1;  ///< its place in a call chain does not prove that it waits
 };
 
 inline void retain(cell* x) noexcept { x->references_.fetch_add(1, std::memory_order_relaxed); }
@@ -536,7 +549,7 @@ void replace_factory(cell& x, void* factory) noexcept;
 /// Null: there are too many.
 chain_link* chain_behind(const request& r);
 
-/// Whether `who` waits for the answer to `r`, and so could not give it.
+/// Whether `who` asks `r` or waits for its answer, and so could not give it.
 bool waits_for(const cell& who, const request& r) noexcept;
 
 /// Sends `x`, which holds an answer now, to its asker.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include <coppice/actors/actor.hpp>
+#include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/construction.hpp>
 
 namespace coppice::detail {
@@ -203,11 +204,22 @@ void cell::finish_incarnation(exit_reason why) noexcept {
   end_address(why);
 }
 
+bool cell::runs_delivery() const noexcept {
+  for (const turn* t = turns_; t; t = t->next)
+    if (t->envelope && t->envelope->type->kind == node_kind::request &&
+        attempt_of(*static_cast<const request*>(t->envelope)))
+      return true;
+  return false;
+}
+
 /// What becomes of an event that was in hand when its incarnation ended.
 void cell::settle(node* x, const exit_reason& why) noexcept {
   if (x->type->kind == node_kind::request) {
+    // A delivery that an orderly stop interrupts has not failed, and uses no attempt.
+    const bool interrupted = stop_wanted_ && why.what() == exit_reason::kind::killed &&
+                             attempt_of(*static_cast<request*>(x));
     answer_failed(
-        static_cast<request*>(x), errc::crashed,
+        static_cast<request*>(x), interrupted ? errc::later : errc::crashed,
         make_cause("the actor ended with the event in hand: " + std::string{name(why.what())},
                    path(), incarnation(), why.why()));
     return;
@@ -238,7 +250,9 @@ void cell::gather() noexcept {
   }
 }
 
-void cell::give_back() noexcept {
+/// Offers each waiting request to `take`, which returns whether it owns the request from now on.
+template <class Take>
+void cell::remove_requests(Take take) noexcept {
   gather();
   node_queue stay;
   while (held_first_) {
@@ -249,9 +263,7 @@ void cell::give_back() noexcept {
       continue;
     }
     const std::uint32_t weight = weight_of(*x);
-    auto* r = x->type->kind == node_kind::request ? static_cast<request*>(x) : nullptr;
-    answer_sink* const sink = r ? r->sink() : nullptr;
-    if (sink && sink->takes_back(r, errc::restarting, nullptr)) {
+    if (x->type->kind == node_kind::request && take(static_cast<request*>(x))) {
       lane_.consumed(1);
       take_off(weight);
     } else {
@@ -262,14 +274,31 @@ void cell::give_back() noexcept {
   held_last_ = stay.last;
 }
 
+void cell::give_back() noexcept {
+  remove_requests(
+      [](request* r) { return r->sink() && r->sink()->takes_back(r, errc::restarting, nullptr); });
+}
+
+void cell::refuse_cycles() noexcept {
+  if (!turns_ || continues_asks_) return;
+  remove_requests([this](request* r) {
+    if (!waits_for(*this, *r)) return false;
+    answer_failed(r, errc::cycle,
+                  make_cause("a cycle of asks: " + path() + " waits for this answer", path()));
+    return true;
+  });
+}
+
 void cell::handle_again(node* first) noexcept {
   if (!first) return;
   node* last = first;
   for (node* x = first; x; last = x, x = x->next) {
     lane_.returned(1);
     weight_.fetch_add(weight_of(*x), std::memory_order_relaxed);
-    if (x->type->kind == node_kind::request)
-      static_cast<request*>(x)->stage = request_stage::waiting;
+    if (x->type->kind != node_kind::request) continue;
+    auto& r = *static_cast<request*>(x);
+    r.stage = request_stage::replayed;
+    if (attempt* const a = attempt_of(r)) a->enter(attempt::phase::waiting);
   }
   last->next = held_first_;
   if (!held_first_) held_last_ = last;
@@ -278,6 +307,8 @@ void cell::handle_again(node* first) noexcept {
 }
 
 void cell::drop_mailbox(dead_letter_reason why) noexcept {
+  if (factory_->return_events && why != dead_letter_reason::restarting)
+    factory_->return_events(factory(), *this, why == dead_letter_reason::gone);
   gather();
   while (held_first_) {
     node* x = std::exchange(held_first_, held_first_->next);

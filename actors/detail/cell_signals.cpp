@@ -54,7 +54,9 @@ void cell::on_control(control_node& c) {
         finish_incarnation(std::move(c.reason));
       } else if (s == cell_state::running) {
         mark_stop(std::move(c.reason), stop_node::deadline_of(c));
-        stop_if_idle();
+        // A second grace period would use up the time that the rest of the tree has to stop.
+        if (home().attempts.expired && runs_delivery()) kill_incarnation(exit_reason::killed());
+        else stop_if_idle();
       } else if (s == cell_state::starting) {
         kill_incarnation(std::move(c.reason));
       } else if (s == cell_state::down) {
@@ -95,6 +97,9 @@ void cell::on_control(control_node& c) {
       break;
     case control::give_back:
       if (s != cell_state::ended) give_back();
+      break;
+    case control::refuse_cycles:
+      if (alive) refuse_cycles();
       break;
     case control::wake: on_wake(now()); break;
     case control::suspend: suspended_ = true; break;

@@ -29,6 +29,7 @@ void waiting::forget() noexcept {
 }
 
 void hand_over(waiting& from, waiting& to) noexcept {
+  from.here->note_continuation();
   to.here = from.here;
   to.until = from.until;
   to.seq = from.seq;
@@ -240,6 +241,7 @@ chain_link* chain_behind(const request& r) {
 bool waits_for(const cell& who, const request& r) noexcept {
   if (!r.held || (who.type().is_interleaved && who.type().is_interleaved(r.type->event)))
     return false;
+  if (r.asker() == &who) return true;
   const chain_link* l = r.chain;
   while (l && l->who.get() != &who) l = l->next;
   return l;

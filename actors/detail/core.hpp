@@ -174,6 +174,13 @@ class overdue_work {
 
 class event_broker;
 
+/// Lets a node that stops finish the queued messages that its handlers have started.
+struct attempt_gate {
+  std::atomic<int> active{0};  ///< attempts that are running, or waiting on another node
+  std::atomic<bool> closed{false};  ///< no further attempt starts on this node
+  std::atomic<bool> expired{false};  ///< those still running have had their time
+};
+
 /// What all cells of a system share and CAF has no part in.
 struct core {
   core(tick (*reader)() noexcept, std::uint64_t bytes, std::uint32_t asks) noexcept;
@@ -201,6 +208,7 @@ struct core {
   dead_letter_office letters;
   metric_registry metrics;
   overdue_work overdue;
+  attempt_gate attempts;
   observer* watch = nullptr;
   std::uint64_t mailbox_bytes;  ///< see `system_options`, these two
   std::uint32_t pending_asks;
@@ -221,6 +229,8 @@ struct core {
   std::mutex store_guard;
   std::unordered_map<std::string, std::string> durable_groups;  ///< by id, their paths
   std::map<std::string, cell_ptr> queues;  ///< by id
+  /// Hashes of the field names of the events that this node has queues for.
+  std::unordered_map<const event_type*, std::string> queued_names;
   std::mutex stop_guard;
   std::unordered_map<const cell*, std::stop_source> stop_sources;
 };

@@ -19,7 +19,9 @@
 /// What travels: envelopes of events, of requests that become their own answers, of credits.
 namespace coppice::detail {
 
+class attempt;
 class cell;
+struct original_message;
 struct request;
 
 void retain(cell* x) noexcept;
@@ -159,8 +161,14 @@ struct call_mark {
   std::string_view lane{};  ///< whose it is; empty: it is none
   std::uint64_t event = 0;  ///< for the same key it rises with each event
   std::string_view key{};  ///< that the group has chosen; empty: the event has one itself
+  std::shared_ptr<attempt> delivery{};  ///< null: no delivery, or one from an older node
+  std::shared_ptr<const original_message> original{};  ///< null: this build knows all its fields
 
   bool is_sent_on() const noexcept { return number != 0; }  ///< by a group
+  /// What stays with the message when a group or a guard passes it on.
+  call_mark passed_on() const noexcept {
+    return {{}, 0, 0, 0, lane, event, {}, delivery, original};
+  }
 };
 
 /// Gives a request a mark, which it keeps until it is answered.
@@ -200,7 +208,8 @@ inline constexpr int max_call_chain = 64;
 enum class request_stage : std::uint8_t {
   waiting,
   begun,  ///< a handler has been given it
-  lost  ///< the node was lost that had it: it may have been handled
+  lost,  ///< the node was lost that had it: it may have been handled
+  replayed  ///< a durable actor has handled it without a confirmed commit, and it waits again
 };
 
 /// A request, and later its answer: one envelope goes there and back. `type->kind` tells which.
@@ -225,6 +234,16 @@ struct request : node {
     return std::exchange(to_, reinterpret_cast<std::uintptr_t>(sink) | 1);
   }
   void restore(std::uintptr_t asker) noexcept { to_ = asker; }
+  /// To be called before a handler's error becomes the answer.
+  void note_error(const error& e) noexcept {
+    if (error_access::is_refusal(e)) stage = request_stage::waiting;
+  }
+  /// The error of a failed answer, as its caller sees it.
+  error as_error(cause_ptr why) const noexcept {
+    return error_access::with(error{status, std::move(why)}, stage == request_stage::waiting
+                                                                 ? execution::by_code
+                                                                 : execution::possible);
+  }
 
   chain_link* chain = nullptr;  ///< owned; beyond the asker itself
   tick until = 0;  ///< deadline; past it the request is not handled any more
@@ -266,10 +285,13 @@ struct request_node : request {
     type = &as_reply;
     ::new (&reply) reply_type(std::move(r));
   }
-  void fail(const error& e) noexcept { fail_with(this, e.code(), e.why()); }
+  void fail(const error& e) noexcept {
+    note_error(e);
+    fail_with(this, e.code(), e.why());
+  }
 
   result<reply_type> outcome() noexcept {
-    if (failed()) return error{status, std::move(why)};
+    if (failed()) return as_error(std::move(why));
     return std::move(reply);
   }
 

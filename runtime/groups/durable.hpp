@@ -8,7 +8,6 @@
 
 #include <chrono>
 #include <concepts>
-#include <span>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -31,9 +30,11 @@
 ///     ...
 ///     coppice::ref<visit> pages = site.keyed<page>("pages");
 ///
-/// A turn, one event with all that its handler waits for, is kept whole or not at all: what it has
-/// changed, its answer and its sends take effect together, when they are on the disk. A handler
-/// that throws has changed nothing.
+/// A turn is one event with all that its handler waits for. Its changes are committed whole or not
+/// at all, and its reply and sends leave after the commit. A handler that throws changes nothing.
+///
+/// Sends are not stored: if the process is killed after the commit, they are lost. For a message
+/// that must arrive see "Messages that must arrive" in docs/concepts/state.md.
 namespace coppice {
 
 /// An ask of a durable actor: awaited or continued as any other.
@@ -85,6 +86,14 @@ consteval bool may_be_old() {
   else return false;
 }
 
+template <class State>
+state_codec codec_for(State& state, bool keeps_confirmed) {
+  return {&state,
+          [](const void* x, writer& to) { detail::encode(to, *static_cast<const State*>(x)); },
+          [](void* x, reader& from) { return detail::decode(from, *static_cast<State*>(x)); },
+          schema_of<State>(), keeps_confirmed};
+}
+
 }  // namespace detail
 
 template <class State, class... Es>
@@ -100,21 +109,22 @@ class durable : public actor<Es...> {
  protected:
   using milliseconds = actor_base::milliseconds;
 
-  durable()
-      : keeper_(*this->cell_, {&state_, &encode, shape(), (detail::may_be_old<Es>() || ...)}) {}
+  durable() : keeper_(*this->cell_, detail::codec_for(state_, (detail::may_be_old<Es>() || ...))) {}
 
   const State& state() const noexcept { return state_; }
-  /// The state, to be changed. Within a turn it stays the same object, over a `co_await` too.
+  /// The state, to be changed. The reference may be used until the turn ends, also after a
+  /// `co_await` or `save_so_far`.
   State& change() {
-    keeper_.touch();
+    keeper_.lend();
     return state_;
   }
   /// The state is as new, and its record is deleted.
   void erase() {
     keeper_.erase();
     state_ = State{};
+    keeper_.watch_state();
   }
-  /// What the handler has changed and sent so far is kept, whatever becomes of the rest: after a
+  /// Commits the handler's changes and releases its sends, whatever becomes of the rest: after a
   /// failure the event is handled from its beginning, on that state.
   ///
   ///     auto saved = save_so_far();
@@ -153,14 +163,6 @@ class durable : public actor<Es...> {
   template <detail::request_event E>
   friend class detail::queue_lane;
 
-  static void encode(const void* state, detail::writer& to) {
-    detail::encode(to, *static_cast<const State*>(state));
-  }
-  static const std::string& shape() {
-    static const std::string text = detail::shape_of<State>();
-    return text;
-  }
-  void read(std::span<const std::byte> record);
   /// Runs `f` on the state that the store has.
   template <class F>
   void with_confirmed(const F& f) {
@@ -174,7 +176,7 @@ class durable : public actor<Es...> {
     };
     if (keeper_.is_confirmed()) return f();
     const exchanged meanwhile{*this};
-    if (const auto record = keeper_.confirmed(); !record.empty()) read(record);
+    keeper_.read_confirmed();
     f();
   }
 
@@ -184,14 +186,13 @@ class durable : public actor<Es...> {
 
 namespace detail {
 
-/// As much as a record's state may take in memory.
-inline constexpr std::size_t most_state_bytes = std::size_t{64} << 20;
-
 /// How the turns of a durable actor run; see `handle` and `describe` in actor.hpp.
 struct durable_turns {
   /// Throws unless there is a store.
   static void check(const cell& parent, const group_spec& spec);
-  static std::shared_ptr<durable_place> place_of(const cell& group, const std::string& key);
+  /// `keyed`: the actor gets the events of one key only.
+  static std::shared_ptr<durable_place> place_of(const cell& group, const std::string& key,
+                                                 bool keyed);
 
   /// As `detail::factory`, with the place.
   template <class T, class... As>
@@ -208,6 +209,9 @@ struct durable_turns {
       ::new (to) factory(std::move(*static_cast<factory*>(from)));
     }
     static void destroy(void* self) noexcept { static_cast<factory*>(self)->~factory(); }
+    static void return_events(const void* self, cell& here, bool final) noexcept {
+      static_cast<const factory*>(self)->place->return_events(here, final);
+    }
     static const factory_type record;
   };
 
@@ -225,6 +229,8 @@ struct durable_turns {
         "answers with what that returns: the event may have to be handled again");
     using returned = decltype(object.on(event));
     keeper& k = object.keeper_;
+    if (!k.is_readable()) [[unlikely]]
+      return k.refuse_unreadable(x);
     if constexpr (may_be_old<E>()) {
       static_assert(request_event<E> && !is_task<returned>,
                     "coppice: an event that may be answered with an old state is a request whose "
@@ -247,6 +253,8 @@ struct durable_turns {
       return end(k, x, here);
     } else {
       auto outcome = object.on(event);
+      if constexpr (std::is_same_v<returned, result<done>>)
+        if (!asked_for && !outcome) k.count_refused_send(*x, outcome.error());
       if (!asked_for) return end(k, x, here);
       here.detach_in_hand();
       k.end(new held_answer<E>{static_cast<request_node<E>*>(x), std::move(outcome)});
@@ -297,8 +305,7 @@ struct durable_turns {
     auto asked =
         object.actor_base::ask(k.at(), k.question(), longest_wait);  // as the store is away
     auto found = co_await asked;
-    const std::span<const std::byte> record = k.loaded(found.value());
-    if (!record.empty()) object.read(record);
+    if (!k.load(found.value())) co_return;
     k.begin(true);
     if constexpr (requires { object.started(); }) {
       if constexpr (is_task<decltype(object.started())>) {
@@ -320,6 +327,7 @@ struct durable_turns {
   template <class T>
   task<> stop(T& object, const exit_reason& why) const {
     keeper& k = object.keeper_;
+    if (!k.is_readable()) co_return;
     if constexpr (requires { object.stopping(why); }) {
       k.begin(true);
       if constexpr (is_task<decltype(object.stopping(why))>) {
@@ -337,18 +345,8 @@ struct durable_turns {
 
 template <class T, class... As>
 constinit const factory_type durable_turns::factory<T, As...>::record{
-    sizeof(factory), alignof(factory), &construct, &move, &destroy};
+    sizeof(factory), alignof(factory), &construct, &move, &destroy, nullptr, &return_events};
 
 }  // namespace detail
-
-template <class State, class... Es>
-void durable<State, Es...>::read(std::span<const std::byte> record) {
-  detail::reader from{record, detail::most_state_bytes};
-  std::string_view theirs;
-  std::string why = from.text(theirs) ? detail::unreadable(theirs, shape()) : "it is damaged";
-  if (why.empty() && (!detail::decode(from, state_) || !from.at_end()))
-    why = from.failure() ? from.failure() : "something follows it";
-  if (!why.empty()) keeper_.cannot_read(why);
-}
 
 }  // namespace coppice

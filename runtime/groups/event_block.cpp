@@ -67,26 +67,21 @@ auto range_at(Ranges& all, std::uint64_t n) {
 
 }  // namespace
 
-bool number_set::has(std::uint64_t n) const noexcept {
-  const auto at = range_at(ranges, n);
-  return at != ranges.end() && at->from <= n;
+bool number_set::has_any(std::uint64_t from, std::uint64_t to) const noexcept {
+  const auto at = range_at(ranges, from);
+  return at != ranges.end() && at->from <= to;
 }
 
-void number_set::add(std::uint64_t n) {
-  const auto at = range_at(ranges, n);
-  if (at != ranges.end() && at->from <= n) return;
-  const bool joins_next = at != ranges.end() && at->from == n + 1;
-  const bool joins_last = at != ranges.begin() && std::prev(at)->to + 1 == n;
-  if (joins_next && joins_last) {
-    std::prev(at)->to = at->to;
-    ranges.erase(at);
-  } else if (joins_next) {
-    at->from = n;
-  } else if (joins_last) {
-    std::prev(at)->to = n;
-  } else {
-    ranges.insert(at, {n, n});
+void number_set::add(std::uint64_t from, std::uint64_t to) {
+  const auto first = range_at(ranges, from == 0 ? 0 : from - 1);
+  auto last = first;
+  while (last != ranges.end() && (last->from <= to || last->from - 1 == to)) ++last;
+  if (first == last) {
+    ranges.insert(first, {from, to});
+    return;
   }
+  *first = {std::min(from, first->from), std::max(to, std::prev(last)->to)};
+  ranges.erase(std::next(first), last);
 }
 
 void number_set::remove(std::uint64_t from, std::uint64_t to) {

@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/groups/durable.hpp>
+#include <coppice/runtime/groups/detail/keeper.hpp>
 
-#include <coppice/actors/codec/shape.hpp>
-#include <coppice/actors/detail/cell_private.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/supervision/errand_private.hpp>
 
 #include <memory>
-#include <mutex>
 #include <stdexcept>
 #include <utility>
 
@@ -15,90 +12,18 @@ namespace coppice::detail {
 
 namespace {
 
-/// Of one record. What is larger belongs into several.
-constexpr std::size_t most_record_bytes = std::size_t{1} << 20;
 /// Turns that wait for the disk, beside those of the commit that is in flight: as many as a
 /// mailbox holds by default. Further events stay in the mailbox.
 constexpr std::uint32_t most_turns = 10'000;
-/// What a record begins with: one that several nodes may write tells of their asks before the
-/// state.
-constexpr std::uint64_t lone_format = 1, shared_format = 2;
 /// After the last ask, by which time a caller that waits for an answer has asked again.
 constexpr std::int64_t answers_are_kept_ms = 60'000;
 /// Until a full disk is tried again.
 constexpr std::int64_t retry_ms = 100;
 
-thread_local std::shared_ptr<durable_place> place_now;
-
-/// A segment of a key, so that `a/1` is not below `a`, and what follows a key is none of it.
-void append_segment(std::string& to, std::string_view segment) {
-  for (const char c : segment) {
-    if (c == '/' || c == '%') to += c == '/' ? "%2F" : "%25";
-    else to += c;
-  }
-}
-
 }  // namespace
 
-held_event::~held_event() {
-  if (!event_) return;
-  if (event_->type->kind == node_kind::request) {
-    answer_failed(static_cast<request*>(event_), errc::crashed,
-                  make_cause("the actor has ended before it could handle the event again"));
-    return;
-  }
-  home_.dead(dead_letter_reason::crashed, event_->type->event, nullptr);
-  destroy(event_);
-}
-held_send::~held_send() {
-  if (!x_) return;
-  // The turn that said it is given up, and nobody waits; but what goes with a request wants its
-// end.
-  if (x_->type->kind == node_kind::request && static_cast<request*>(x_)->sink())
-    answer_failed(static_cast<request*>(x_), errc::stopped, {});
-  else destroy(x_);
-}
-
-place_of_new::place_of_new(std::shared_ptr<durable_place> x) noexcept { place_now = std::move(x); }
-place_of_new::~place_of_new() { place_now.reset(); }
-
-/// Of an ask whose reply is `done`.
-std::vector<std::byte> well_outcome() {
-  std::vector<std::byte> bytes;
-  writer to{bytes};
-  to.unsigned_integer(0);
-  encode(to, done{});
-  return bytes;
-}
-
-std::vector<std::byte> failed_outcome(const error& why) {
-  std::vector<std::byte> bytes;
-  writer to{bytes};
-  to.unsigned_integer(static_cast<std::uint64_t>(why.code()));
-  to.text(why.why() ? why.why()->what : std::string{});
-  return bytes;
-}
-
-held_bytes::~held_bytes() {
-  if (x_)
-    answer_failed(x_, errc::crashed,
-                  make_cause("the actor has ended before its record was confirmed"));
-}
-void held_bytes::release() noexcept {
-  request* const x = std::exchange(x_, nullptr);
-  reader from{bytes_, bytes_.size() * 64 + 65'536};
-  std::uint64_t code = 0;
-  std::string_view why = "its outcome cannot be read";
-  if (from.unsigned_integer(code) && code == 0 && x->type->event->wire->decode_reply(x, from))
-    return answer(x);
-  if (code != 0) from.text(why);
-  x->stage = request_stage::begun;
-  answer_failed(x, code != 0 ? static_cast<errc>(code) : errc::unanswered,
-                make_cause(std::string{why}));
-}
-
 keeper::keeper(cell& here, state_codec state)
-    : here_(here), state_(state), place_(place_now), shared_(here.home().nodes > 1) {
+    : here_(here), state_(state), place_(place_of_new::current()), shared_(here.home().nodes > 1) {
   if (!place_)
     throw bad_result{error{errc::invalid,
                            "a durable actor is one of a keyed group: add it by children::keyed",
@@ -117,130 +42,71 @@ keeper::~keeper() {
   place_->unsent = unsent_.left_behind();
 }
 
-// ---- the record -------------------------------------------------------------------------------
-
-/// Takes what others have left there, and returns the state's part.
-std::span<const std::byte> keeper::open(std::string_view value) {
-  const auto whole = std::as_bytes(std::span{value});
-  if (whole.empty()) return {};
-  reader from{whole, most_state_bytes};
-  std::uint64_t format = 0;
-  if (!from.unsigned_integer(format)) cannot_read("it is damaged");
-  if (format != lone_format && format != shared_format && format != store::husk_format)
-    cannot_read("it has format " + std::to_string(format) + ": a newer build wrote it");
-  if (format != lone_format && !calls_.read(from)) cannot_read("it is damaged");
-  return whole.last(from.left());
-}
-
-std::span<const std::byte> keeper::confirmed() {
-  const calls newer = std::exchange(calls_, {});
-  const auto state = open(on_disk_);
-  calls_ = newer;
-  return state;
-}
-
-std::span<const std::byte> keeper::loaded(const store::record& found) {
-  const auto state = open(found.value);
-  if (state_.keeps_confirmed) on_disk_ = found.value;
-  loaded_ = true;
-  version_ = found.version;
-  held_list sent = std::move(place_->sent), unsent = std::move(place_->unsent);
-  // Without other nodes only this actor can have changed the record.
-  const bool written =
-      shared_ ? place_->commit != 0 && calls_.last_commit_of(here_.home().node) == place_->commit
-              : version_ != place_->sent_on;
-  if (written) sent.release_all();
-  sent.add(std::move(unsent));
-  node_queue again;
-  while (held* x = sent.pop()) {
-    if (node* event = x->take_back()) {
-      event->next = nullptr;
-      again.append(event);
-    }
-    delete x;
-  }
-  here_.handle_again(again.first);
-  gone_ = state.empty();
-  called_at_ = here_.now();
-  keeps_answers_ = calls_.has_answers();
-  return state;
-}
-
-void keeper::cannot_read(const std::string& why) const {
-  throw bad_result{
-      error{errc::invalid, "the record of '" + key() + "' cannot be read: " + why, here_.path()}};
-}
-
-std::string unreadable(std::string_view theirs, std::string_view mine) {
-  if (auto why = shapes_differ(mine, theirs)) return "the state has changed: " + *why;
-  if (has_more_fields(theirs, mine))
-    return "its state has fields that this build does not know: a newer one wrote it";
-  return {};
-}
-
-/// Nothing: there is none.
-void keeper::encode_state(writer& to) const {
-  if (gone_) return;
-  to.text(state_.shape);
-  state_.encode(state_.state, to);
-}
-
-/// Empty: there shall be no record. Nothing: it would be too large.
-std::optional<std::string> keeper::encoded() {
-  if (gone_ && (tidies_ || (!shared_ && calls_.empty()))) return std::string{};
-  bytes_.clear();
-  writer to{bytes_};
-  const bool empty = half_ ? before_.empty() : gone_;
-  const bool tells = shared_ || !calls_.empty();
-  to.unsigned_integer(!tells ? lone_format : empty ? store::husk_format : shared_format);
-  if (tells) calls_.write(to);
-  const std::size_t others = bytes_.size();
-  if (half_) bytes_.insert(bytes_.end(), before_.begin(), before_.end());
-  else encode_state(to);
-  if (!to.ok() || bytes_.size() - others > most_record_bytes) return std::nullopt;
-  return std::string{reinterpret_cast<const char*>(bytes_.data()), bytes_.size()};
-}
-
 // ---- turns ------------------------------------------------------------------------------------
 
 bool keeper::knows(request* x) {
   again_ = false;
   const call_mark* const which = x->mark();
-  if (!which) return false;
-  if (!which->lane.empty() && rules.know_delivered && !calls_.is_new(which->lane, which->event)) {
-    here_.detach_in_hand();
-    begin(false);
-    end(new held_bytes{x, well_outcome()});
-    return true;
+  if (which && (knows_delivery(x, *which) || knows_call(x, *which))) return true;
+  mark_ = which;
+  return false;
+}
+
+/// The reply leaves once the record that it comes from is confirmed.
+void keeper::answer_from_record(request* x, std::vector<std::byte> outcome) {
+  here_.detach_in_hand();
+  begin(false);
+  end(new held_bytes{x, std::move(outcome)});
+}
+
+bool keeper::knows_delivery(request* x, const call_mark& which) {
+  if (which.lane.empty() || !rules.know_delivered) return false;
+  const consumer_scope scope =
+      rules.track_delivery_ranges ? place_->scope : consumer_scope::one_key;
+  switch (calls_.judge(which, scope)) {
+    case delivery_verdict::fresh: return false;
+    case delivery_verdict::duplicate: answer_from_record(x, well_outcome()); break;
+    case delivery_verdict::postponed:
+      answer_failed(here_.detach_in_hand(), errc::later,
+                    make_cause("the delivery is outdated, or too many applied messages have not "
+                               "been acknowledged",
+                               here_.path()));
   }
-  if (!which->is_sent_on() || !rules.know_repeated) return false;
+  return true;
+}
+
+bool keeper::knows_call(request* x, const call_mark& which) {
+  if (!which.is_sent_on() || !rules.know_repeated) return false;
   called_at_ = here_.now();
-  switch (calls_.look_up(*which)) {
+  const auto turn_down = [this](errc code, std::string why) {
+    answer_failed(here_.detach_in_hand(), code, make_cause(std::move(why), here_.path()));
+    return true;
+  };
+  const bool delivery = !which.lane.empty();  // which is known not to have been applied
+  switch (calls_.look_up(which)) {
     case calls::known::nothing:
-      if (!calls_.has_too_many_answers()) return false;
-      // Sent again, it tells which answers have arrived.
-      x->stage = request_stage::waiting;
-      answer_failed(here_.detach_in_hand(), errc::moved,
-                    make_cause("as many answers as a record keeps have not arrived", here_.path()));
-      return true;
-    case calls::known::no_change: again_ = true; return false;
-    case calls::known::answered:
-      here_.detach_in_hand();
-      begin(false);
-      end(new held_bytes{x, calls_.answer()});
-      return true;
+      if (calls_.admits(which)) return false;
+      x->stage = may_be_replay() ? request_stage::replayed : request_stage::waiting;
+      return turn_down(errc::moved, "the reply cache of key '" + key() +
+                                        "' is full of replies that node " +
+                                        std::string{which.from} + " has not acknowledged");
+    case calls::known::no_change: again_ = !delivery; return false;
+    case calls::known::answered: answer_from_record(x, calls_.answer()); return true;
+    case calls::known::overtaken:
+      return !delivery &&
+             turn_down(errc::unanswered,
+                       "the reply was lost in a failover, and later requests have been executed "
+                       "since; this one changed nothing, send it again");
     case calls::known::over: break;
   }
-  answer_failed(
-      here_.detach_in_hand(), errc::disconnected,
-      make_cause("it has been executed, and nobody waited for its answer any more", here_.path()));
-  return true;
+  return turn_down(errc::disconnected,
+                   "it has been executed, and nobody waited for its answer any more");
 }
 
 void keeper::begin(bool waits) noexcept {
   open_ = true;
   waits_ = waits;
-  changed_ = asked_ = confirmed_ = saved_ = false;
+  changed_ = asked_ = confirmed_ = saved_ = lent_ = has_asked_ = false;
 }
 
 void keeper::touch() {
@@ -254,22 +120,59 @@ void keeper::touch() {
   // Half a turn is never written, so what the turns before it have made is kept aside.
   if (!changed_ && waits_ && (dirty_ || on_its_way_)) {
     before_.clear();
-    writer to{before_};
-    encode_state(to);
+    if (!gone_) encode_known(before_);
+    unknown_before_ = unknown_;
     half_ = true;
   }
   changed_ = true;
   gone_ = false;
 }
 
+void keeper::erase() {
+  touch();
+  gone_ = true;
+  unknown_.reset();
+}
+
+void keeper::watch_state() {
+  watched_.clear();
+  if (lent_) encode_known(watched_);
+}
+
+void keeper::detect_changes() {
+  if (watched_.empty()) return;
+  std::vector<std::byte> now;
+  encode_known(now);
+  if (now == std::exchange(watched_, {})) return;
+  changed_ = true;
+  gone_ = false;
+}
+
+void keeper::pause_input(bool on) noexcept {
+  input_paused_ = on;
+  block_input(input_blocked_);
+}
+
+void keeper::block_input(bool on) noexcept {
+  input_blocked_ = on;
+  here_.listen(on || input_paused_ ? listening::to_none : listening::to_all);
+}
+
+void keeper::count_refused_send(const node& x, const error& why) noexcept {
+  if (error_access::is_refusal(why))
+    here_.home().dead(dead_letter_reason::overflow, x.type->event, &here_);
+}
+
 void keeper::end(held* x) {
+  detect_changes();
   open_ = false;
+  mark_ = nullptr;
   if (broken_) return x ? unsent_.add(x) : void();
   const request* const r = x ? x->asked() : nullptr;
   const call_mark* const which = r ? r->mark() : nullptr;
   if (which && !which->lane.empty() && x->well() && (is_worth_keeping() || saved_)) {
     changed_ = true;
-    calls_.delivered(which->lane, which->event);
+    calls_.delivered(*which);
   }
   if (which && which->is_sent_on()) {
     changed_ = is_worth_keeping() || saved_;
@@ -282,7 +185,7 @@ void keeper::end(held* x) {
   changed_ = again_ = false;
   unsent_.add(std::move(turn_));
   keep_pieces();
-  if (++turns_ == most_turns) here_.listen(listening::to_none);
+  if (++turns_ == most_turns) block_input(true);
   go_on();
 }
 
@@ -311,6 +214,8 @@ void keeper::refuse(held* x) {
       "which has 1 MiB and 400 levels at most";
   if (node* event = x ? x->take_back() : nullptr) {
     if (event->type->kind == node_kind::request) {
+      // The turn is rolled back, but what it has saved or asked of others stays.
+      if (!saved_ && !has_asked_) static_cast<request*>(event)->stage = request_stage::waiting;
       answer_failed(static_cast<request*>(event), errc::limit, make_cause(what, here_.path()));
     } else {
       here_.home().dead(dead_letter_reason::crashed, event->type->event, &here_);
@@ -324,6 +229,7 @@ void keeper::refuse(held* x) {
 void keeper::ask(cell* to, request* x, waiting& w, std::int64_t ms) {
   request* const ready = here_.prepare_ask(to, x, w, ms);
   if (!ready) return;
+  has_asked_ = true;
   if (idle() && (!shared_ || confirmed_)) return to->ask(ready);
   asked_ = confirmed_ = true;
   unsent_.add(new held_send{cell_ptr{to}, ready});
@@ -387,7 +293,7 @@ void keeper::answered() {
     unsent_ = std::move(sent_);
     dirty_ = std::exchange(writes_, false) || dirty_;
     pausing_ = true;
-    here_.listen(listening::to_none);
+    block_input(true);
     return here_.expect(commit_, here_.deadline_in(retry_ms));
   }
   if (!got)
@@ -403,7 +309,7 @@ void keeper::answered() {
   }
   on_its_way_ = false;
   sent_pieces_.clear();
-  here_.listen(listening::to_all);  // it may have had too many turns in hand, or a full disk
+  block_input(false);  // it may have had too many turns in hand, or a full disk
   held_list done = std::move(sent_);
   done.release_all();
   go_on();
@@ -418,6 +324,8 @@ void keeper::keep_pieces() {
 
 task<> keeper::save() {
   if (!open_) throw std::logic_error{"a durable actor saves while it handles an event"};
+  detect_changes();
+  watch_state();
   if (changed_) half_ = false;
   dirty_ = dirty_ || changed_;
   changed_ = false;
@@ -431,7 +339,8 @@ task<> keeper::save() {
 
 task<> keeper::settled() {
   // Who asks with a number and has not had an answer for so long has given up.
-  if (idle() && (shared_ || !calls_.empty()) && version_ != 0 && (gone_ || keeps_answers_) &&
+  const bool deletable = gone_ && !calls_.has_deliveries();
+  if (idle() && version_ != 0 && (deletable || keeps_answers_) &&
       here_.now() - called_at_ > answers_are_kept_ms) {
     tidies_ = dirty_ = true;
     calls_.forget_answers();
@@ -447,35 +356,6 @@ task<> keeper::until_idle() {
   here_.expect(p, 0);
   until_settled_ = &p;
   co_await p;
-}
-
-// ---- places -----------------------------------------------------------------------------------
-
-void durable_turns::check(const cell& parent, const group_spec& spec) {
-  if (!parent.home().open_store)
-    throw bad_result{error{errc::invalid,
-                           "the actors of \"" + spec.id +
-                               "\" are durable, and there is no store here: a node has one, see "
-                               "coppice::run and coppice::node",
-                           parent.path()}};
-  parent.home().open_store();
-  const std::string path = parent.path() + '/' + spec.id;
-  std::lock_guard lock{parent.home().store_guard};
-  const auto [known, added] = parent.home().durable_groups.emplace(spec.id, path);
-  if (!added && known->second != path)
-    throw bad_result{error{errc::invalid,
-                           "the durable group at " + known->second + " has the id \"" + spec.id +
-                               "\" already, by which its state is found: choose another one",
-                           parent.path()}};
-}
-
-std::shared_ptr<durable_place> durable_turns::place_of(const cell& group, const std::string& key) {
-  auto place = std::make_shared<durable_place>();
-  place->key = key;
-  append_segment(place->record = "s/", group.id());
-  append_segment(place->record += '/', key);
-  place->at = detail_ref::make<store::address>(group.home().open_store().get());
-  return place;
 }
 
 }  // namespace coppice::detail

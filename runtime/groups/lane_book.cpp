@@ -32,6 +32,16 @@ const lane_book::event* lane_book::find(std::uint64_t number) const noexcept {
   return found == all_.end() ? nullptr : &found->second;
 }
 
+std::uint64_t lane_book::before(std::uint64_t number) const noexcept {
+  if (all_.empty() || number <= all_.begin()->first) return 0;
+  return std::prev(all_.lower_bound(number))->first;
+}
+
+std::optional<std::uint64_t> lane_book::from(std::uint64_t number) const noexcept {
+  if (all_.empty() || number > all_.rbegin()->first) return std::nullopt;
+  return number <= all_.begin()->first ? all_.begin()->first : all_.lower_bound(number)->first;
+}
+
 bool lane_book::has_ready(tick now) {
   while (!later_.empty() && later_.begin()->first <= now) {
     ready_.insert(later_.begin()->second);

@@ -42,22 +42,23 @@ class queue_lane final
   using look_around = lane_look;
 
   /// Events with one key are in one lane, and so keep their order.
-  static std::string key_for(keyed_group& group, const E& event) {
+  static std::string key_for(keyed_group& group, const E& event, const call_mark* mark) {
     if constexpr (keyed_event<E>) return std::to_string(route_hash(key_of(event)) % always);
-    else return group.any_key();
+    else return group.any_key(mark);
   }
 
-  static std::string key_for(keyed_group& group, const queue_stray&) { return group.any_key(); }
+  static std::string key_for(keyed_group& group, const queue_stray&, const call_mark* mark) {
+    return group.any_key(mark);
+  }
+  static const schema& own_schema() { return schema_of<E>(); }
 
   explicit queue_lane(const std::shared_ptr<queue_post>& post)
       : desk_(*this, this->keeper_, this->state_, post) {}
 
   result<done> on(const E& event) {
-    std::vector<std::byte>& fields = desk_.blank();
-    writer to{fields};
+    writer to{desk_.blank()};
     encode(to, event);
-    if (const auto fits = check_size(fields.size(), to.failure()); !fits) return fits.error();
-    return desk_.put(hash_of(event));
+    return desk_.put(hash_of(event), to.failure());
   }
   result<done> on(const queue_stray& event) { return desk_.put(event); }
   task<result<queue_report>> on(const queue_call& call) {
@@ -67,6 +68,13 @@ class queue_lane final
       const auto found = co_await asked;
       if (!found) co_return found.error();
       question = desk_.read(call, *found, std::move(*question), report);
+      if (!question) break;
+      auto saved = this->save_so_far();  // one commit cannot hold all dead letters
+      co_await saved;
+    }
+    while (desk_.drop_some(call, report)) {
+      auto saved = this->save_so_far();
+      co_await saved;
     }
     desk_.answer(call, report);
     co_return report;
@@ -87,6 +95,7 @@ class queue_lane final
     while (desk_.is_busy()) {
       auto short_pause = this->pause(std::chrono::milliseconds{5});
       co_await short_pause;
+      this->keeper_.hold(new held_nothing);  // it ends at once when another node has taken over
       auto saved = this->save_so_far();  // it may be killed before the last one has ended
       co_await saved;
     }
@@ -135,11 +144,11 @@ class queue_front final : public actor<E, look_at_broker> {
       : post_(std::move(post)),
         lanes_(std::move(lanes)),
         strays_(detail_ref::make<ref<queue_stray>>(detail_ref::get(lanes_))),
-        consumer_(detail_ref::make<ref<E>>(post_->consumer.get())),
         takes_(takes && post_->consumer),
         puts_(std::move(to), [this] { return this->cell_->home().time(); }) {}
 
   void started() {
+    if (!is_bare<E>()) puts_.attach_names(post_->own.names);
     if (takes_)
       source_.emplace(this->cell_->home().open_broker(post_->spec.id),
                       [this] { return this->cell_->home().time(); });
@@ -149,20 +158,27 @@ class queue_front final : public actor<E, look_at_broker> {
   /// What is in hand is handled, and confirmed.
   task<> stopping(const exit_reason&) {
     takes_ = false;
-    while (asked_ > 0 || leaving_ > 0 || puts_.size() > 0) {
+    while ((asked_ > 0 && !this->cell_->home().attempts.expired) || leaving_ > 0 ||
+           puts_.size() > 0) {
       auto short_pause = this->pause(std::chrono::milliseconds{10});
       co_await short_pause;
       go_on();
     }
   }
   void on(const E& event, reply_slot<done> slot) {
+    const request* const asked = detail_slot::peek(slot);
+    if (const call_mark* const mark = asked ? asked->mark() : nullptr; mark && mark->original) {
+      const original_message& m = *mark->original;
+      return put_in_store(strays_, queue_stray{m.shape, m.fields, std::string{names_of(m)}},
+                          std::move(slot));
+    }
     const char* wrong = nullptr;
     std::string body = body_of(event, wrong);
-    if (const auto fits = check_size(body.size(), wrong); !fits) return slot.answer(fits.error());
+    if (const auto fits = check_size(body.size(), wrong); !fits) return refuse(slot, fits.error());
     if (puts_.size() >= post_->spec.most || puts_.bytes() > most_bytes)
-      return slot.answer(
-          error{errc::overloaded,
-                "the broker is slow, and " + std::to_string(puts_.size()) + " events wait for it"});
+      return refuse(
+          slot, error{errc::overloaded, "the broker is slow, and " + std::to_string(puts_.size()) +
+                                            " events wait for it"});
     puts_.add(std::move(body), std::move(slot));
     go_on();
   }
@@ -187,7 +203,7 @@ class queue_front final : public actor<E, look_at_broker> {
       return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
     }
   }
-  static bool read(const std::string& body, E& into) {
+  static bool read(const std::string& body, std::string_view names, E& into) {
     if constexpr (is_bare<E>()) {
       auto& [text] = into;
       text = body;
@@ -195,18 +211,43 @@ class queue_front final : public actor<E, look_at_broker> {
     } else {
       reader from{std::as_bytes(std::span{body}), 64 * body.size() + 65'536};
       std::string_view theirs;
-      return from.text(theirs) && unreadable(theirs, shape_of<E>()).empty() && decode(from, into);
+      return from.text(theirs) && schema_conflict({theirs, names}, schema_of<E>()).empty() &&
+             !has_more_fields(theirs, schema_of<E>().shape) && decode(from, into);
     }
   }
   static E event_in(const std::string& body) {
     E event{};
-    read(body, event);
+    read(body, {}, event);
     return event;
+  }
+
+  void refuse(reply_slot<done>& slot, const error& why) {
+    post_->refused.add(1);
+    fail_put(slot, error_access::refusal(why));
+  }
+  void fail_put(reply_slot<done>& slot, const error& why) {
+    if (slot) return slot.answer(why);
+    this->cell_->home().dead(dead_letter_reason::overflow, &post_->event, this->cell_);
+  }
+  template <class Message>
+  void put_in_store(const ref<Message>& to, Message message, reply_slot<done> from) {
+    ++leaving_;
+    this->ask(to, std::move(message), store_time)
+        .then([this, slot = std::make_shared<reply_slot<done>>(std::move(from))](
+                  const result<done>& kept) {
+          --leaving_;
+          if (kept) slot->answer(kept);
+          else fail_put(*slot, kept.error());  // no refusal: the broker may have it as well
+        });
+  }
+  bool delivers() const {
+    return takes_ && post_->open_lanes.load(std::memory_order_relaxed) > 0 &&
+           !this->cell_->home().attempts.closed;
   }
 
   /// How many events may come. What is in hand is not given up for less.
   std::uint32_t in_hand() {
-    const bool open = takes_ && post_->open_lanes.load(std::memory_order_relaxed) > 0;
+    const bool open = delivers();
     if (open || asked_ == 0) in_hand_ = open ? post_->spec.in_hand : 0;
     return in_hand_;
   }
@@ -216,15 +257,8 @@ class queue_front final : public actor<E, look_at_broker> {
     broker_window::actions put = puts_.go_on(0);
     for (reply_slot<done>& slot : put.kept) slot.answer(done{});
     post_->puts.add(static_cast<double>(put.kept.size()));
-    for (broker_window::put& p : put.to_store) {
-      ++leaving_;
-      this->ask(lanes_, event_in(p.body), store_time)
-          .then([this, slot = std::make_shared<reply_slot<done>>(std::move(p.slot))](
-                    const result<done>& kept) {
-            --leaving_;
-            slot->answer(kept);
-          });
-    }
+    for (broker_window::put& p : put.to_store)
+      put_in_store(lanes_, event_in(p.body), std::move(p.slot));
     if (!put.trouble.empty() && !std::exchange(in_trouble_, true))
       log(*this, log_level::warning, "the broker is away; meanwhile events go into the store",
           {{"queue", post_->spec.id}, {"why", put.trouble}});
@@ -243,25 +277,30 @@ class queue_front final : public actor<E, look_at_broker> {
     if (source_->is_open()) cut_off_ = false;
     if (next.lost) taken_.clear();
     for (event_broker::taken& t : next.events) taken_.push_back(std::move(t));
-    if (takes_ && post_->open_lanes.load(std::memory_order_relaxed) > 0)
+    if (delivers())
       for (event_broker::taken& t : std::exchange(taken_, {})) hand_out(std::move(t));
     source_->wait(look);
   }
 
   void hand_out(event_broker::taken&& t) {
     E event{};
-    if (!read(t.body, event)) return keep_unread(std::move(t));
+    if (!read(t.body, t.names, event)) return keep_unread(std::move(t));
     // Its last consumer may have died of it: the lanes know what to do with such events.
     if (t.again) return keep(std::move(t));
     ++asked_;
-    this->ask(consumer_, std::move(event), std::min(post_->spec.each, longest_each))
-        .then([this, t = std::move(t)](const result<done>& handled) mutable {
+    deliver_from_broker(
+        *this->cell_, post_->consumer.get(), new request_node<E>(std::move(event)),
+        std::min(post_->spec.each, longest_each).count(),
+        [this, t = std::move(t)](const result<void>& handled) mutable {
           --asked_;
           if (handled) {
             post_->handled.add(1);
             return source_->confirm(t.tag);
           }
-          if (!is_nobody_there(handled.error().code())) return keep(std::move(t));
+          const error& why = handled.error();
+          // One that has waited too long goes there too, before the broker takes it back.
+          if (!why.not_executed() || !is_nobody_there(why.code()) || why.code() == errc::expired)
+            return keep(std::move(t));
           taken_.push_back(std::move(t));  // again at the next glance
         });
   }
@@ -280,7 +319,7 @@ class queue_front final : public actor<E, look_at_broker> {
   /// The lanes know what to do with these, too.
   void keep_unread(event_broker::taken&& t) {
     ++asked_;
-    queue_stray event = stray_in(t.body);
+    queue_stray event = stray_in(t);
     this->ask(strays_, std::move(event), store_time)
         .then([this, t = std::move(t)](const result<done>& kept) mutable {
           --asked_;
@@ -294,7 +333,6 @@ class queue_front final : public actor<E, look_at_broker> {
   const std::shared_ptr<queue_post> post_;
   const ref<E> lanes_;
   const ref<queue_stray> strays_;  ///< the same
-  const ref<E> consumer_;
   bool takes_;
   broker_window puts_;
   std::optional<broker_window> source_;  ///< of what is handed out

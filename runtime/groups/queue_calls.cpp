@@ -13,29 +13,14 @@ constexpr std::uint32_t letters_at_once = 100;
 
 std::optional<store::look> queue_desk::question(const queue_call& c) {
   using enum queue_call::verb;
-  called_at_ = wall_now();
   if (c.what == letter || (c.what == retry && c.number != 0)) {
     const std::string first = key_of('d', c.number);
     return store::look{{}, 1, first + '/', first + '0'};
   }
+  // A letter that fails again at once has a higher number, and is not retried a second time.
   if (c.what == letters || c.what == retry)
-    return store::look{{}, letters_at_once, base_ + "d/", base_ + "d0"};
+    return store::look{{}, letters_at_once, base_ + "d/", key_of('d', state_.last + 1)};
   return std::nullopt;
-}
-
-bool queue_desk::put_in_again(dead_event& letter) {
-  const auto at = letters_.find(letter.what.number);
-  event_row e;
-  block_reader from{std::make_shared<const std::string>(std::move(letter.event))};
-  if (at == letters_.end() || !from.next(e)) return false;
-  const auto body = std::as_bytes(std::span{e.body});
-  blank_.assign(body.begin(), body.end());
-  const std::uint32_t shape = std::exchange(shape_, e.shape);  // it may be an older one
-  const bool put_again = put(e.key).has_value();
-  shape_ = shape;
-  if (!put_again) return false;
-  drop_letter(at);
-  return true;
 }
 
 std::optional<store::look> queue_desk::read(const queue_call& c, const store::record& found,
@@ -47,8 +32,7 @@ std::optional<store::look> queue_desk::read(const queue_call& c, const store::re
         !decode(from, l))
       continue;
     if (c.what == retry) {
-      // One that dies again at once is not put in again and again.
-      if (l.what.died <= called_at_) to.changed += put_in_again(l);
+      to.changed += put_in_again(l);
       continue;
     }
     event_row e;
@@ -64,15 +48,6 @@ std::optional<store::look> queue_desk::read(const queue_call& c, const store::re
 
 void queue_desk::answer(const queue_call& c, queue_report& to) {
   using enum queue_call::verb;
-  if (c.what == drop) {
-    for (auto at = c.number == 0 ? letters_.begin() : letters_.find(c.number);
-         at != letters_.end();) {
-      const auto next = c.number == 0 ? std::next(at) : letters_.end();
-      drop_letter(at);
-      ++to.changed;
-      at = next;
-    }
-  }
   if ((c.what == pause || c.what == resume) && state_.paused != (c.what == pause)) {
     record_.touch();
     state_.paused = c.what == pause;

@@ -3,12 +3,10 @@
 #include <coppice/runtime/groups/queue_desk_private.hpp>
 
 #include <coppice/actors/backoff.hpp>
-#include <coppice/actors/codec/shape.hpp>
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
-#include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/supervision/errand_private.hpp>
 
@@ -21,9 +19,22 @@ namespace {
 /// An event that was in hand by itself so often when its process died is given up.
 constexpr std::size_t most_deaths = 3;
 constexpr std::size_t most_causes = 20, longest_why = 500;
-constexpr std::int64_t between_tidying = 600'000;
+/// A delivery that has not started by then gives up its permit for a moment.
+constexpr tick longest_start_wait = 600'000;
 /// A lane that waits for a place is told; should that be lost it looks by itself.
 constexpr tick glance = 1'000;
+
+/// Makes a node that stops wait until the outcome of a delivery is committed.
+class held_outcome final : public held {
+ public:
+  explicit held_outcome(attempt_gate& gate) noexcept : gate_(gate) { ++gate_.active; }
+  ~held_outcome() override { --gate_.active; }
+  void release() noexcept override {}
+  bool outlives() const noexcept override { return false; }
+
+ private:
+  attempt_gate& gate_;
+};
 
 }  // namespace
 
@@ -51,25 +62,27 @@ queue_desk::queue_desk(const actor_base& who, keeper& record, lane_state& state,
       post_(std::move(post)),
       name_(post_->spec.id + '/' + record.key()),
       base_('q' + record.record().substr(1) + '/'),
+      lane_(static_cast<std::uint32_t>(std::stoul(record.key()))),
       seat_{cell_ptr{&here_}},
       engine_(base_, state.gone),
       chance_(here_.home().clock.rouse ? std::random_device{}()
                                        : static_cast<std::minstd_rand::result_type>(
                                              here_.home().seed ^ here_.number())) {
   record_.keep_company(this);
-  alarm_.owner = reading_.owner = this;
+  if (here_.home().nodes > 1) quota_.emplace(post_->spec.most);
+  alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<wait&>(w).owner->on_alarm(); };
-  reading_.resume = [](waiting& w) { static_cast<wait&>(w).owner->have_read(); };
   metric_series* const all[] = {&post_->waiting, &post_->aside, &post_->in_hand, &post_->dead,
                                 &post_->paused};
   for (std::size_t i = 0; i < shown_.size(); ++i) all[i]->put_in(shown_[i]);
 }
 
 queue_desk::~queue_desk() {
+  release();
+  post_->messages -= book_.size();
+  post_->letters -= letters_.size();
   count(false);
   alarm_.forget();
-  reading_.forget();
-  drop_answer(reading_);
   post_->waiting.take_out(shown_[0]);
   post_->aside.take_out(shown_[1]);
   post_->in_hand.take_out(shown_[2]);
@@ -86,21 +99,32 @@ std::int64_t queue_desk::wall_now() const {
 
 // ---- handing out --------------------------------------------------------------------------------
 
-/// What is being read goes back, and nobody waits for a place.
+/// Takes back what is being read and what no handler has started.
 void queue_desk::close() {
   closed_ = true;
   count(false);
-  for (const auto& [number, p] : std::exchange(wanted_, {})) {
-    book_.give_back(number);
-    post_->give_back();
-  }
+  release();
   post_->forget(seat_);
+  for (const auto& [number, p] : std::exchange(wanted_, {})) give_back(*p);
+  for (parcel* const p : std::vector{in_flight_})
+    if (p->timer.withdraw()) give_back(*land(*p));
+}
+
+bool queue_desk::is_busy() const noexcept {
+  return !in_flight_.empty() && !here_.home().attempts.expired;
+}
+
+void queue_desk::give_back(const parcel& p) {
+  book_.give_back(p.number);
+  post_->give_back();
 }
 
 void queue_desk::hand_out() {
   const tick now = here_.now();
-  if (!letters_.empty()) wake_at(now + between_tidying);
-  if (closed_ || state_.paused || !post_->consumer) {
+  if (!letters_.empty()) wake_at(std::max(tidy_at_, now + 1));
+  watch_quota();
+  watch_predecessor();
+  if (closed_ || state_.paused || !post_->consumer || here_.home().attempts.closed) {
     post_->forget(seat_);
     return note();
   }
@@ -142,13 +166,16 @@ void queue_desk::deliver(std::unique_ptr<parcel> owned) {
     if (s.number == p.number && s.deaths.size() >= most_deaths)
       return bury(p, errc::crashed, true,
                   std::to_string(s.deaths.size()) + " processes have died with it in hand");
-  if (e.shape >= unreadable_.size() || e.body.empty())
+  if (e.shape >= verdicts_.size() || e.body.empty())
     return bury(p, errc::invalid, false, "what is in the store is damaged");
-  if (const std::string& why = unreadable_[e.shape]; !why.empty()) {
-    if (!has_more_fields(state_.shapes[e.shape], state_.shapes[shape_]))
-      return bury(p, errc::invalid, false, "it cannot be read: " + why);
-    return put_aside(p, errc::later, false, "a newer build has put it: " + why, false);
-  }
+  const shape_verdict& verdict = verdicts_[e.shape];
+  if (!verdict.conflict.empty())
+    return bury(p, errc::invalid, false, "it cannot be read: " + verdict.conflict);
+  // Without names an inserted field looks like an appended one.
+  if (verdict.newer && schema_at(e.shape).names.empty())
+    return put_aside(p, errc::later, false,
+                     "it has fields that this build does not know, and waits for a newer build",
+                     false);
   reader from{std::as_bytes(std::span{e.body}), e.body.size() * 64 + 65'536};
   request* const what = post_->event.wire->decode_request(from);
   if (!what) return bury(p, errc::invalid, false, std::string{"it is damaged: "} + from.failure());
@@ -156,29 +183,62 @@ void queue_desk::deliver(std::unique_ptr<parcel> owned) {
     touch();
     state_.alone = p.number;
   }
-  ++under_way_;
+  send(std::move(owned), what);
+}
+
+void queue_desk::send(std::unique_ptr<parcel> owned, request* what) {
+  parcel& p = *owned.release();
+  p.slot = in_flight_.size();
+  in_flight_.push_back(&p);
+  const event_row& e = p.what.event;
+  const tick timeout = post_->spec.each.count();
+  call_mark mark{.from = {}, .lane = name_, .event = p.number};
+  mark.delivery = std::make_shared<attempt>(here_.home(), timeout, ledger_.progress_for(p.number));
+  if (verdicts_[e.shape].newer) {
+    const stored_schema of = schema_at(e.shape);
+    mark.original = std::make_shared<const original_message>(
+        original_message{std::string{of.shape}, std::string{of.names}, std::string{e.body}});
+  }
+  const tick longest = std::min<tick>(longest_start_wait, post_->spec.life.count());
+  const tick may_wait = rules.waiting_is_no_attempt ? std::max(longest, timeout) : timeout;
   request* const ready =
-      here_.prepare_ask(post_->consumer.get(), what, *owned.release(), post_->spec.each.count());
+      p.timer.prepare(here_, post_->consumer.get(), what, p, mark, here_.deadline_in(may_wait));
   if (!ready) return;  // its answer is on the way
-  put_mark(*ready, {{}, 0, 0, 0, name_, p.number});
   if (rules.settle_first) hold(new held_send{post_->consumer, ready});
   else post_->consumer->ask(ready);
 }
 
+/// The delivery is no longer in flight.
+std::unique_ptr<queue_desk::parcel> queue_desk::land(parcel& p) noexcept {
+  in_flight_[p.slot] = in_flight_.back();
+  in_flight_[p.slot]->slot = p.slot;
+  in_flight_.pop_back();
+  return std::unique_ptr<parcel>{&p};
+}
+
 void queue_desk::answered(parcel& p) {
-  const std::unique_ptr<parcel> owned{&p};
-  --under_way_;
-  const request* const r = p.answer;  // none: it is late
-  const errc code = r ? r->status : errc::timeout;
-  const bool begun = !r || r->stage != request_stage::waiting;
-  const cause_ptr why = r && r->failed() ? r->type->event->wire->failure(r)
-                        : r              ? nullptr
-                                         : make_cause("no answer within the time for a consumer");
-  const bool alone = !record_.in_turn();
-  if (alone) record_.begin(false);
-  settle(p, code, begun, why);
-  hand_out();
-  if (alone) record_.end(nullptr);
+  const std::unique_ptr<parcel> owned = land(p);
+  errc code = errc::timeout;
+  bool begun = true;
+  cause_ptr why;
+  if (const request* const r = p.answer) {
+    code = r->status;
+    begun = r->stage == request_stage::begun || r->stage == request_stage::lost;
+    if (r->failed()) why = r->type->event->wire->failure(r);
+  } else if (p.timer.expired_waiting()) {
+    code = errc::expired;
+    begun = false;
+    why = make_cause("the consumer is busy, and has not started with it");
+  } else {
+    why = make_cause("no answer within the time for a consumer");
+  }
+  if (code == errc::expired && !rules.waiting_is_no_attempt) begun = true;
+  if (code != errc{}) ledger_.report_again(p.timer.get()->progress);
+  in_turn([&] {
+    if (attempt_gate& gate = here_.home().attempts; gate.closed) hold(new held_outcome{gate});
+    settle(p, code, begun, why);
+    hand_out();
+  });
 }
 
 void queue_desk::settle(parcel& p, errc code, bool begun, const cause_ptr& why) {
@@ -190,10 +250,13 @@ void queue_desk::settle(parcel& p, errc code, bool begun, const cause_ptr& why) 
   if (code == errc{}) {
     ++handled_;
     post_->handled.add(1);
-    return finish(p);
+    finish(p);
+    return settle_for_good(p.number);
   }
+  if (code == errc::later && !begun && here_.home().attempts.closed) return give_back(p);
   std::string text = why ? to_string(why) : std::string{};
-  if (code == errc::later) return put_aside(p, code, false, std::move(text), false);
+  if (code == errc::later || (code == errc::expired && !begun))
+    return put_aside(p, code, false, std::move(text), false);
   // It steps aside, so that the next try is with another one: its key alone may be the trouble.
   if (!begun && is_nobody_there(code))
     return put_aside(p, code, false, std::move(text), false, false);
@@ -218,6 +281,8 @@ void queue_desk::finish(const parcel& p) {
   else confirm(p.number);
   std::erase_if(state_.suspects, [&p](const queue_suspect& s) { return s.number == p.number; });
   book_.end(p.number);
+  --post_->messages;
+  if (quota_) quota_->shrink(book_.size());
   post_->leave(here_.now(), true, p.probe, chance_());
 }
 
@@ -237,14 +302,16 @@ void queue_desk::add_cause(trouble& t, errc code, bool begun, std::string why) c
 void queue_desk::put_aside(parcel& p, errc code, bool begun, std::string why, bool counts,
                            bool well) {
   trouble& t = p.past;
-  ++t.row;
+  const bool only_waited = code == errc::expired && !begun;
+  t.row += !only_waited;
   t.tries += counts;
   add_cause(t, code, begun, std::move(why));
   const std::int64_t now = wall_now();
   const std::int64_t end = ms_of(p.what.event.born) + post_->spec.life.count() + 1'000;
+  const std::int64_t delay =
+      only_waited ? glance : pause_after(post_->spec.retry, t.row, chance_()).count();
   const std::int64_t pause =
-      std::clamp<std::int64_t>(pause_after(post_->spec.retry, t.row, chance_()).count(), 1,
-                               std::max<std::int64_t>(end - now, 1));
+      std::clamp<std::int64_t>(delay, 1, std::max<std::int64_t>(end - now, 1));
   t.due = now + pause;
   block_writer own;
   own.add(p.what.event);
@@ -254,49 +321,6 @@ void queue_desk::put_aside(parcel& p, errc code, bool begun, std::string why, bo
   write(key_of('t', p.number), t);
   book_.put_aside(p.number, here_.now() + pause);
   post_->leave(here_.now(), well, p.probe, chance_());
-}
-
-// ---- letters ------------------------------------------------------------------------------------
-
-void queue_desk::bury(parcel& p, errc code, bool begun, std::string why) {
-  const std::int64_t now = wall_now();
-  add_cause(p.past, code, begun, std::move(why));
-  block_writer own;
-  own.add(p.what.event);
-  const std::uint32_t tries = p.past.tries + (begun || code == errc::failed);
-  dead_event l{{p.number, ms_of(p.what.event.born), now, tries, std::move(p.past.causes)},
-               own.take()};
-  log(who_, log_level::warning, "an event is given up: it is a dead letter",
-      {{"queue", post_->spec.id},
-       {"number", p.number * queue_lanes + hex_in<std::uint64_t>(record_.key())},
-       {"why", l.what.causes.back().why}});
-  touch();
-  write(letter_key(p.number, seconds_of(now)), l);
-  letters_.emplace(p.number, seconds_of(now));
-  finish(p);
-  if (letters_.size() <= post_->spec.most / queue_lanes) return;
-  drop_letter(letters_.begin());
-  post_->deleted.add(1);
-}
-
-void queue_desk::drop_letter(std::map<std::uint64_t, std::uint32_t>::iterator at) {
-  touch();
-  erase(letter_key(at->first, at->second));
-  letters_.erase(at);
-}
-
-void queue_desk::tidy() {
-  const std::int64_t now = wall_now();
-  if (now - tidied_ < between_tidying) return;
-  tidied_ = now;
-  for (auto at = letters_.begin(); at != letters_.end();) {
-    const auto next = std::next(at);
-    if (ms_of(at->second) + post_->spec.life.count() < now) {
-      drop_letter(at);
-      post_->deleted.add(1);
-    }
-    at = next;
-  }
 }
 
 // ---- time ---------------------------------------------------------------------------------------
@@ -309,11 +333,10 @@ void queue_desk::wake_at(tick then) {
 }
 
 void queue_desk::on_alarm() {
-  const bool alone = !record_.in_turn();
-  if (alone) record_.begin(false);
-  tidy();
-  hand_out();
-  if (alone) record_.end(nullptr);
+  in_turn([this] {
+    tidy();
+    hand_out();
+  });
 }
 
 void queue_desk::count(bool open) {

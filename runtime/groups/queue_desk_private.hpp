@@ -30,6 +30,14 @@ bool read_value(std::string_view value, T& into) {
   return decode(from, into);
 }
 
+template <class T>
+std::string row_value(const T& what) {
+  std::vector<std::byte> bytes;
+  writer to{bytes};
+  encode(to, what);
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
 inline std::int64_t ms_of(std::uint32_t seconds) { return std::int64_t{seconds} * 1'000; }
 inline std::uint32_t seconds_of(std::int64_t ms) { return static_cast<std::uint32_t>(ms / 1'000); }
 
@@ -39,7 +47,7 @@ struct queue_desk::parcel : waiting {
       : home(of), number(n), probe(is_probe) {
     resume = [](waiting& w) {
       auto& self = static_cast<parcel&>(w);
-      self.home.answered(self);
+      if (!self.timer.extend(self)) self.home.answered(self);
     };
     discard = [](waiting& w) noexcept { delete static_cast<parcel*>(&w); };
   }
@@ -52,14 +60,21 @@ struct queue_desk::parcel : waiting {
   const bool probe;
   queue_engine::taken what;
   trouble past;
+  attempt_timer timer;
+  std::size_t slot = 0;  ///< in `in_flight_`
 };
+
+template <class F>
+void queue_desk::in_turn(F f) {
+  if (record_.in_turn()) return f();
+  record_.begin(false);
+  f();
+  record_.end(nullptr);
+}
 
 template <class T>
 void queue_desk::write(std::string key, const T& what) {
-  std::vector<std::byte> bytes;
-  writer to{bytes};
-  encode(to, what);
-  record_.add({std::move(key), {reinterpret_cast<const char*>(bytes.data()), bytes.size()}});
+  record_.add({std::move(key), row_value(what)});
 }
 
 }  // namespace coppice::detail

@@ -20,6 +20,31 @@ constexpr std::size_t most_in_flight = 1'000;
 constexpr std::chrono::milliseconds broker_timeout = 1'500ms;
 /// Between two tries, after the first, which comes at once; each is twice as long.
 constexpr std::chrono::milliseconds first_broker_rest = 100ms, longest_broker_rest = 5s;
+/// How long a delivery may wait for the consumer. With the longest attempt that is less than the 30
+/// minutes after which RabbitMQ takes a message back.
+constexpr tick broker_start_wait = 240'000;
+
+struct broker_delivery : waiting {
+  explicit broker_delivery(std::function<void(const result<void>&)> f) : then(std::move(f)) {
+    resume = [](waiting& w) {
+      auto& self = static_cast<broker_delivery&>(w);
+      if (self.timer.extend(self)) return;
+      const std::unique_ptr<broker_delivery> owned{&self};
+      self.then(self.outcome());
+    };
+    discard = [](waiting& w) noexcept { delete static_cast<broker_delivery*>(&w); };
+  }
+  ~broker_delivery() { drop_answer(*this); }
+
+  result<void> outcome() const {
+    if (!answer) return error{timer.expired_waiting() ? errc::expired : errc::timeout};
+    if (answer->failed()) return answer->as_error({});
+    return {};
+  }
+
+  attempt_timer timer;
+  const std::function<void(const result<void>&)> then;
+};
 
 }  // namespace
 
@@ -32,15 +57,31 @@ result<void> check_size(std::size_t bytes, const char* wrong) {
                                 ": keep what is large elsewhere, and send where it is"};
 }
 
-queue_stray stray_in(const std::string& body) {
+queue_stray stray_in(const event_broker::taken& message) {
+  const std::string& body = message.body;
   constexpr std::size_t longest_shape = 4'096;  // many are kept, see `queue_desk::put`
   reader from{std::as_bytes(std::span{body}), body.size()};
   if (std::string_view shape;
       from.text(shape) && shape.starts_with('{') && shape.size() <= longest_shape)
-    return {std::string{shape}, body.substr(body.size() - from.left())};
+    return {std::string{shape}, body.substr(body.size() - from.left()),
+            message.names.substr(0, longest_shape)};
   std::vector<std::byte> bytes;
   writer{bytes}.text(body);
   return {{}, {reinterpret_cast<const char*>(bytes.data()), bytes.size()}};
+}
+
+std::string_view names_of(const original_message& message) noexcept {
+  return message.names.empty() ? std::string_view{"?"} : message.names;
+}
+
+void deliver_from_broker(cell& sender, cell* consumer, request* message, tick timeout,
+                         std::function<void(const result<void>&)> then) {
+  auto* const pending = new broker_delivery{std::move(then)};  // the sender's cell owns it
+  call_mark mark;
+  mark.delivery = std::make_shared<attempt>(sender.home(), timeout, delivery_progress{});
+  if (request* const ready = pending->timer.prepare(sender, consumer, message, *pending, mark,
+                                                    sender.deadline_in(broker_start_wait)))
+    consumer->ask(ready);
 }
 
 void broker_window::add(std::string body, reply_slot<done> slot) {

@@ -39,7 +39,7 @@ struct collected {
     if (one.oldest != 0) all.oldest = all.oldest ? std::min(all.oldest, one.oldest) : one.oldest;
     ++all.lanes;
     for (detail::queue_letter& l : one.letters) {
-      l.number = l.number * queue_lanes + lane;
+      l.number = detail::letter_number(l.number, lane);
       all.letters.push_back(std::move(l));
     }
   }

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/groups/detail/life.hpp>
+#include <coppice/runtime/groups/detail/schema.hpp>
 #include <coppice/supervision/guard_rules_private.hpp>
 
 #include <algorithm>
@@ -28,11 +29,13 @@ metric_series& series(cell& group, const queue_spec& q, metric_kind kind, const 
 
 }  // namespace
 
-queue_post::queue_post(cell& group, const queue_spec& how, cell_ptr to, const event_type& what)
+queue_post::queue_post(cell& group, const queue_spec& how, cell_ptr to, const event_type& what,
+                       const schema& fields)
     : spec(how),
       path(group.path() + '/' + how.id),
       consumer(std::move(to)),
       event(what),
+      own(fields),
       life(new_life(group.home())),
       waiting(series(group, how, metric_kind::gauge, "coppice_queue_waiting",
                      "Events of a queue that wait in lanes of this node.")),
@@ -50,9 +53,15 @@ queue_post::queue_post(cell& group, const queue_spec& how, cell_ptr to, const ev
                      "Events that a consumer has handled.")),
       failures(series(group, how, metric_kind::counter, "coppice_queue_failures_total",
                       "Tries that have failed.")),
-      deleted(series(group, how, metric_kind::counter, "coppice_queue_letters_deleted_total",
-                     "Dead letters that were deleted because they were too old, or too many.")),
-      breaker_(new guard_rules{breaker_of(how)}) {}
+      deleted(
+          series(group, how, metric_kind::counter, "coppice_queue_letters_deleted_total",
+                 "Dead letters that were deleted: too old, too many, or dropped by a command.")),
+      refused(series(group, how, metric_kind::counter, "coppice_queue_refused_total",
+                     "Messages that a queue has refused: it was full, or they were too large.")),
+      breaker_(new guard_rules{breaker_of(how)}) {
+  std::lock_guard lock{group.home().store_guard};
+  group.home().queued_names[&what] = own.names;
+}
 
 queue_post::~queue_post() = default;
 

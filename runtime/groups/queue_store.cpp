@@ -2,10 +2,11 @@
 // A queue's lane and its store: opening, putting, and reading what is not in memory.
 #include <coppice/runtime/groups/queue_desk_private.hpp>
 
+#include <coppice/actors/backoff.hpp>
 #include <coppice/actors/codec/shape.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
-#include <coppice/supervision/errand_private.hpp>
+#include <coppice/runtime/groups/detail/queue_front.hpp>
 
 #include <algorithm>
 #include <limits>
@@ -19,7 +20,7 @@ namespace {
 constexpr std::size_t most_uncommitted = std::size_t{8} << 20;
 constexpr std::uint32_t rows_at_once = 10'000;
 /// More than builds of an event; who sends something else may have any number.
-constexpr std::size_t most_shapes = 100;
+constexpr std::size_t most_shapes = 300;
 
 }  // namespace
 
@@ -43,17 +44,23 @@ std::string queue_desk::letter_key(std::uint64_t number, std::uint32_t died) con
 // ---- opening ------------------------------------------------------------------------------------
 
 std::optional<store::look> queue_desk::next_question() {
-  if (reads_ == part::all) return std::nullopt;
-  constexpr char kinds[] = {'t', 'i', 'd'};
-  const std::string folder = base_ + kinds[static_cast<std::size_t>(reads_)];
+  if (reads_ == part::sizes && quota_) return sizes_question();
+  if (reads_ >= part::sizes) return std::nullopt;
+  constexpr std::string_view first = "tido", last = "tidr";  // kinds of rows, by part
+  const auto at = static_cast<std::size_t>(reads_);
   return store::look{{},
                      rows_at_once,
-                     from_.empty() ? folder + '/' : from_,
-                     folder + '0',
+                     from_.empty() ? base_ + first[at] + '/' : from_,
+                     base_ + last[at] + '0',
                      reads_ == part::letters};
 }
 
 void queue_desk::take_rows(const store::record& found) {
+  if (reads_ == part::sizes) {
+    refresh_quota(found);
+    reads_ = part::all;
+    return;
+  }
   const std::size_t head = base_.size() + 2;  // what stands before the number
   for (const store::piece& row : found.rows) {
     const std::string_view key = std::string_view{row.key}.substr(head);
@@ -63,93 +70,125 @@ void queue_desk::take_rows(const store::record& found) {
       trouble t;
       read_value(row.value, t);
       block_reader event{std::make_shared<const std::string>(std::move(t.event))};
-      if (event.next(e))
-        found_[number] = {e.key, e.born, std::max<tick>(here_.now() + t.due - wall_now(), 1)};
+      // The wall clock may have been set back since the due time was stored.
+      const tick delay =
+          std::min<tick>(t.due - wall_now(), longest_pause_after(post_->spec.retry, t.row).count());
+      if (event.next(e)) found_[number] = {e.key, e.born, std::max<tick>(here_.now() + delay, 1)};
     } else if (reads_ == part::blocks) {
       engine_.open(number, row.value, [this](const event_row& one) {
         found_[one.number] = {one.key, one.born};
       });
+    } else if (reads_ == part::letters) {
+      post_->letters += letters_.emplace(number, hex_in<std::uint32_t>(key.substr(17, 8))).second;
     } else {
-      letters_.emplace(number, hex_in<std::uint32_t>(key.substr(17, 8)));
+      notes_.push_back(row);
     }
   }
   from_ = found.rows.empty() ? std::string{} : found.rows.back().key + '\0';
   if (found.rows.empty()) reads_ = static_cast<part>(static_cast<int>(reads_) + 1);
 }
 
-std::uint32_t queue_desk::shape_number(const std::string& shape) {
-  auto known = std::find(state_.shapes.begin(), state_.shapes.end(), shape);
-  if (known == state_.shapes.end()) known = state_.shapes.insert(known, shape);
-  const std::string mine = post_->event.wire->shape();
-  while (unreadable_.size() < state_.shapes.size()) {
-    const std::string& theirs = state_.shapes[unreadable_.size()];
-    unreadable_.push_back(theirs.empty() ? "it is no event of this queue"
-                                         : unreadable(theirs, mine));
+stored_schema queue_desk::schema_at(std::size_t number) const {
+  const std::vector<std::string>& all = state_.shapes;
+  const bool named = number + 1 < all.size() && all[number + 1].starts_with('#');
+  return {all[number], named ? std::string_view{all[number + 1]}.substr(1) : std::string_view{}};
+}
+
+std::uint32_t queue_desk::shape_number(stored_schema of) {
+  std::vector<std::string>& all = state_.shapes;
+  const bool own = of.shape == post_->own.shape && of.names == post_->own.names;
+  std::size_t at = 0;
+  while (at < all.size() && (all[at] != of.shape || schema_at(at).names != of.names)) ++at;
+  if (at == all.size()) {
+    if (!own && !of.shape.empty() && (at >= most_shapes || !of.shape.starts_with('{')))
+      return shape_number({});
+    // An older release uses the first entry with its shape, which must not have our names.
+    if (!of.names.empty() && std::find(all.begin(), all.end(), of.shape) == all.end())
+      all.emplace_back(of.shape);
+    at = all.size();
+    all.emplace_back(of.shape);
+    if (!of.names.empty()) all.push_back('#' + std::string{of.names});
   }
-  return static_cast<std::uint32_t>(known - state_.shapes.begin());
+  while (verdicts_.size() < all.size()) {
+    const stored_schema theirs = schema_at(verdicts_.size());
+    verdicts_.push_back({theirs.shape.empty() ? "it is no event of this queue"
+                                              : schema_conflict(theirs, post_->own),
+                         has_more_fields(theirs.shape, post_->own.shape)});
+  }
+  return static_cast<std::uint32_t>(at);
 }
 
 void queue_desk::open() {
   for (const auto& [number, e] : std::exchange(found_, {})) book_.add(number, e.key, e.due, e.born);
+  post_->messages += book_.size();
   record_.touch();
-  shape_ = shape_number(post_->event.wire->shape());
-  const std::uint64_t before = std::exchange(state_.owner, post_->life);
-  if (before != 0 && before != post_->life && rules.suspect_after_death) {
-    careful_ = static_cast<std::uint32_t>(std::min<std::size_t>(post_->spec.in_hand, book_.size()));
-    if (state_.alone != 0) {
-      const auto same = [this](const queue_suspect& s) { return s.number == state_.alone; };
-      auto at = std::find_if(state_.suspects.begin(), state_.suspects.end(), same);
-      if (at == state_.suspects.end()) at = state_.suspects.insert(at, queue_suspect{state_.alone});
-      if (std::find(at->deaths.begin(), at->deaths.end(), before) == at->deaths.end())
-        at->deaths.push_back(before);
-    }
+  shape_ = shape_number({post_->own.shape, post_->own.names});
+  take_over();
+  for (store::piece& row : std::exchange(notes_, {})) {
+    const char kind = row.key[base_.size()];
+    const auto number = hex_in<std::uint64_t>(std::string_view{row.key}.substr(base_.size() + 2));
+    if (kind == 'r') acquit(number);
+    if (kind != 'o') continue;
+    // An older release leaves the origin behind when it retries or deletes a dead letter.
+    const bool needed = book_.find(number) || letters_.contains(number);
+    if (letter_origin origin; needed && read_value(row.value, origin))
+      ledger_.track(number, origin);
+    else erase(std::move(row.key));
   }
-  state_.alone = 0;
   tidy();
   note();
   here_.push(new event_node<lane_go>({}));  // as soon as this is on the disk
 }
 
-void queue_desk::say_goodbye() {
-  record_.touch();
-  state_.owner = 0;
-  state_.alone = 0;
-}
-
 // ---- putting ------------------------------------------------------------------------------------
 
-result<done> queue_desk::put(std::uint32_t key) {
+result<done> queue_desk::put(std::uint32_t key, const char* wrong) {
+  std::string_view body{reinterpret_cast<const char*>(blank_.data()), blank_.size()};
+  std::optional<stored_schema> other;
+  if (const call_mark* const mark = record_.mark(); mark && mark->original) {
+    body = mark->original->fields;
+    other = stored_schema{mark->original->shape, names_of(*mark->original)};
+  }
+  if (const auto fits = check_size(body.size(), wrong); !fits) return refuse(fits.error());
+  return admit(key, other, body);
+}
+
+/// When its turn comes it is delivered if it only has more fields, or becomes a dead letter that a
+/// build which can read it may retry.
+result<done> queue_desk::put(const queue_stray& e) {
+  if (e.fields.size() > most_uncommitted)
+    return refuse(error{errc::invalid, "it has " + std::to_string(e.fields.size()) + " bytes"});
+  return admit(lane_book::no_key, stored_schema{e.shape, e.names}, e.fields);
+}
+
+error queue_desk::refuse(error why) {
+  post_->refused.add(1);
+  return error_access::refusal(std::move(why));
+}
+
+/// `other`: the message's schema, if it is not this build's.
+result<done> queue_desk::admit(std::uint32_t key, std::optional<stored_schema> other,
+                               std::string_view body) {
   if (engine_.uncommitted() > most_uncommitted)
-    return error{errc::overloaded, "the store is away or slow, and " +
-                                       std::to_string(engine_.uncommitted()) +
-                                       " bytes wait for it"};
-  if (book_.size() >= post_->spec.most / queue_lanes)
-    return error{errc::limit, "the queue is full: " + std::to_string(book_.size()) +
-                                  " events wait in this lane, a 32nd of `most`"};
-  record_.touch();
-  const std::uint64_t number = ++state_.last;
-  event_row e{number, key, seconds_of(wall_now()), shape_};
-  e.body = {reinterpret_cast<const char*>(blank_.data()), blank_.size()};
-  book_.add(number, key, 0, e.born);
-  engine_.put(e);
-  post_->puts.add(1);
+    return refuse(error{errc::overloaded, "the store is away or slow, and " +
+                                              std::to_string(engine_.uncommitted()) +
+                                              " bytes wait for it"});
+  if (!take_room())
+    return refuse(error{errc::limit, "the queue is full: '" + post_->spec.id +
+                                         "' has reached its `most` of " +
+                                         std::to_string(post_->spec.most) + " messages"});
+  append(key, other ? shape_number(*other) : shape_, body);
+  watch_quota();
   return done{};
 }
 
-/// When its turn comes it waits for a newer build, or is a dead letter that a build which can read
-/// it may put in again.
-result<done> queue_desk::put(const queue_stray& e) {
-  if (e.fields.size() > most_uncommitted)
-    return error{errc::invalid, "it has " + std::to_string(e.fields.size()) + " bytes"};
-  const auto& known = state_.shapes;
-  const bool fits =
-      known.size() < most_shapes || std::find(known.begin(), known.end(), e.shape) != known.end();
-  const auto fields = std::as_bytes(std::span{e.fields});
-  blank_.assign(fields.begin(), fields.end());
-  const std::uint32_t mine = std::exchange(shape_, shape_number(fits ? e.shape : std::string{}));
-  result<done> kept = put(lane_book::no_key);
-  shape_ = mine;
-  return kept;
+std::uint64_t queue_desk::append(std::uint32_t key, std::uint32_t shape, std::string_view body) {
+  record_.touch();
+  const event_row e{++state_.last, key, seconds_of(wall_now()), shape, body};
+  book_.add(e.number, key, 0, e.born);
+  engine_.put(e);
+  post_->puts.add(1);
+  return e.number;
 }
 
 /// What has been put since the last commit is handed out with this one.
@@ -158,6 +197,7 @@ void queue_desk::before_commit() {
   engine_.commit(put);
   for (store::piece& p : put) record_.add_beside(std::move(p));
   if (!record_.in_turn()) hand_out();  // else a turn waits, and does so when it ends
+  publish_size();
 }
 
 // ---- reading ------------------------------------------------------------------------------------
@@ -169,7 +209,7 @@ void queue_desk::add(queue_engine::pieces&& all) {
 
 /// An event that is aside is read by itself, others with those around them.
 void queue_desk::read_next() {
-  if (reading_.previous) return;
+  if (reading_) return;
   std::string key;
   reads_event_ = 0;
   if (!wanted_.empty()) {
@@ -180,12 +220,26 @@ void queue_desk::read_next() {
     key = engine_.with_gaps();
   }
   if (key.empty()) return;
-  reading_.complete = false;
-  const cell_ptr store{detail_ref::get(record_.at())};
-  request* const ready =
-      here_.prepare_ask(store.get(), new request_node<store::look>({std::move(key)}), reading_,
-                        std::numeric_limits<std::int64_t>::max());
-  if (ready) hold(new held_send{store, ready});
+  reading_ = true;
+  look({std::move(key)}, [this](const store::record& found) { have_read(found); });
+}
+
+void queue_desk::look(store::look what, std::function<void(const store::record&)> then) {
+  struct after_commit {
+    queue_desk& desk;
+    void ask(cell* to, request* x, waiting& w, std::int64_t ms) {
+      if (request* const ready = desk.here_.prepare_ask(to, x, w, ms))
+        desk.hold(new held_send{cell_ptr{to}, ready});
+    }
+  } asker{*this};
+  detail_asked::make(asker, detail_ref::get(record_.at()), std::move(what),
+                     std::numeric_limits<std::int64_t>::max())
+      .then([this, then = std::move(then)](const result<store::record>& found) {
+        in_turn([&] {
+          then(found.value());
+          hand_out();
+        });
+      });
 }
 
 /// Leaves when what was written before is on the disk.
@@ -194,15 +248,11 @@ void queue_desk::hold(held* x) {
   else record_.hold_beside(x);
 }
 
-void queue_desk::have_read() {
-  const std::unique_ptr<request_node<store::look>> x{
-      static_cast<request_node<store::look>*>(std::exchange(reading_.answer, nullptr))};
-  store::record found = x ? x->outcome().value() : store::record{};
-  const bool alone = !record_.in_turn();
-  if (alone) record_.begin(false);
+void queue_desk::have_read(const store::record& found) {
+  reading_ = false;
   if (reads_event_ == 0) {
     queue_engine::pieces anew;
-    engine_.has_read(std::move(found.value), anew);
+    engine_.has_read(found.value, anew);
     add(std::move(anew));
     for (auto at = wanted_.begin(); at != wanted_.end();) {
       const auto next = std::next(at);
@@ -221,8 +271,6 @@ void queue_desk::have_read() {
     if (!block_reader{p->what.bytes}.next(p->what.event)) p->what.event = {p->number};
     deliver(std::move(p));
   }
-  hand_out();
-  if (alone) record_.end(nullptr);
 }
 
 }  // namespace coppice::detail

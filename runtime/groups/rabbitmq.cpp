@@ -43,6 +43,19 @@ std::string text_of(const amqp_bytes_t& bytes) {
   return {static_cast<const char*>(bytes.bytes), bytes.len};
 }
 
+/// The header with the hashes of a message's field names.
+constexpr const char* names_header = "coppice-fields";
+
+std::string names_in(const amqp_basic_properties_t& about) {
+  if (!(about._flags & AMQP_BASIC_HEADERS_FLAG)) return {};
+  for (int i = 0; i < about.headers.num_entries; ++i) {
+    const amqp_table_entry_t& header = about.headers.entries[i];
+    if (header.value.kind == AMQP_FIELD_KIND_BYTES && text_of(header.key) == names_header)
+      return text_of(header.value.value.bytes);
+  }
+  return {};
+}
+
 /// Parts of `amqp://user@host:port,host/vhost`.
 struct amqp_url {
   bool tls = false;
@@ -77,6 +90,7 @@ class rabbitmq final : public event_broker {
         queue_(std::move(named)),
         next_(std::random_device{}() % url_.servers.size()),
         sender_(std::to_string(std::random_device{}()) + '-') {}
+  void attach_names(const std::string& names) override { names_ = names; }
   ~rabbitmq() override { close(); }
 
   result<void> open(std::uint32_t in_hand) override;
@@ -106,6 +120,7 @@ class rabbitmq final : public event_broker {
   const amqp_url url_;
   const std::string queue_;
   std::size_t next_;  ///< server
+  std::string names_;
   const std::string sender_;  ///< what the names of its messages begin with
   std::string where_;
   amqp_connection_state_t to_ = nullptr;
@@ -248,6 +263,12 @@ result<void> rabbitmq::put(std::uint64_t number, const std::string& body) {
   about.delivery_mode = AMQP_DELIVERY_PERSISTENT;
   const std::string name = sender_ + std::to_string(number);
   about.message_id = bytes_of(name);
+  amqp_table_entry_t header{amqp_cstring_bytes(names_header), {AMQP_FIELD_KIND_BYTES, {}}};
+  if (!names_.empty()) {
+    header.value.value.bytes = bytes_of(names_);
+    about._flags |= AMQP_BASIC_HEADERS_FLAG;
+    about.headers = {1, &header};
+  }
   const int how = amqp_basic_publish(to_, out, amqp_empty_bytes, bytes_of(queue_), 1, 0, &about,
                                      bytes_of(body));
   if (how != AMQP_STATUS_OK) return wrong(amqp_error_string2(how));
@@ -283,7 +304,7 @@ result<void> rabbitmq::take(const amqp_frame_t& frame, incoming& into) {
       const std::uint64_t tag = life_ << own_bits | event.delivery_tag;
       const bool again = event.redelivered != 0;
       if (auto read = answered(amqp_read_message(to_, in, &message, 0)); !read) return read;
-      into.events.push_back({tag, again, text_of(message.body)});
+      into.events.push_back({tag, again, text_of(message.body), names_in(message.properties)});
       amqp_destroy_message(&message);
       return {};
     }

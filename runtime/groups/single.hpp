@@ -142,7 +142,7 @@ class single_group final : public keyed_group {
     static constexpr std::uint32_t always = 1;
     template <class E>
       requires(keyed_event<E> || !wire_name<E>().empty())
-    static std::string key_for(keyed_group&, const E&) {
+    static std::string key_for(keyed_group&, const E&, const call_mark*) {
       return "0";
     }
   };
@@ -165,7 +165,7 @@ class single_group final : public keyed_group {
     auto& self = static_cast<single_group&>(group);
     if constexpr (is_durable) {
       using made_by = typename T::durable_turns::template factory<T, As...>;
-      made_by with_place{T::durable_turns::place_of(*self.cell_, key), {self.arguments_}};
+      made_by with_place{T::durable_turns::place_of(*self.cell_, key, false), {self.arguments_}};
       self.start_keyed(key, actor_type_of<T>, {&made_by::record, &with_place});
     } else {
       static constexpr actor_type type = claimed<T, As...>::describe();

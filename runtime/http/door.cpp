@@ -149,7 +149,8 @@ response door::refuse(const error& why) {
   // These say that the service is made wrongly: another try would help nobody.
   const bool is_wrong = why.code() == errc::unknown_event || why.code() == errc::gone ||
                         why.code() == errc::denied || why.code() == errc::cycle;
-  if (why.not_executed() && !is_wrong) {
+  // By the code alone: an error that a handler passes on keeps its status.
+  if (error{why.code()}.not_executed() && !is_wrong) {
     response r = refusal(503, "the service is busy", "try again in a moment");
     r.headers.emplace_back("Retry-After", "1");
     return r;

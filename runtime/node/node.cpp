@@ -8,6 +8,7 @@
 #include <coppice/runtime/node/node_private.hpp>
 
 #include <cstdlib>
+#include <thread>
 #include <utility>
 
 namespace coppice {
@@ -22,6 +23,19 @@ constexpr milliseconds thread_time{500};
 constexpr milliseconds drain_time{10'000};
 /// At most for what was sent to other nodes to be confirmed, and for saying goodbye.
 constexpr milliseconds farewell_time{2'000};
+
+/// Running jobs leave this fraction of the stop deadline to the rest of the stop.
+constexpr int rest_of_stop = 6;
+
+/// Starts no further queued message on this node, and waits for those that are running.
+void finish_attempts(detail::attempt_gate& gate, std::chrono::steady_clock::time_point until) {
+  constexpr milliseconds poll_interval{2};
+  gate.closed = true;
+  while (gate.active > 0 && !gate.expired) {
+    std::this_thread::sleep_for(poll_interval);
+    gate.expired = std::chrono::steady_clock::now() >= until;
+  }
+}
 
 /// A file's section `[actors]` says what the program has left as it was.
 void settle(node_options& options) {
@@ -98,7 +112,7 @@ node::implementation::implementation(node_options given, children::builder to_bu
   };
   part.ready = [this] {
     const supervised_tree* const now = tree_now();
-    return now && now->up() && !stopping && log.unready().empty();
+    return now && now->up() && !handing_over && log.unready().empty();
   };
   nodes = cluster_shell_access::make(*home, std::move(part), std::move(carrier));
 }
@@ -202,6 +216,9 @@ result<void> node::stop(milliseconds deadline) {
                                          until - std::chrono::steady_clock::now()));
   };
   impl_->stopping = true;
+  // Before other nodes take the partitions over, or they would run the same jobs again.
+  finish_attempts(detail::core_of(*impl_->home).attempts, until - deadline / rest_of_stop);
+  impl_->handing_over = true;
   if (impl_->tree) {
     if (impl_->tree->up())
       (void)cluster_shell_access::of(*impl_->nodes).hosts().leave(std::min(left() / 2, drain_time));

@@ -45,6 +45,7 @@ struct node::implementation {
   std::unique_ptr<http::server> server{};
   std::shared_ptr<const memory_keeper> keeper{};
   std::atomic<bool> stopping{false};
+  std::atomic<bool> handing_over{false};  ///< it stops, and its running jobs have ended
   std::atomic<bool> planted{false};  ///< there is a tree
   std::atomic<bool> stopped{false};
   std::atomic<bool> left_behind{false};  ///< a handler that did not return by the stop's deadline

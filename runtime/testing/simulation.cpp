@@ -25,6 +25,8 @@ constexpr span carrier_period = 10ms;
 constexpr span parting_period = 5ms;
 /// The longest times that `node::stop` spends on draining and on leaving the cluster.
 constexpr std::chrono::milliseconds longest_drain = 10s, longest_leave = 2s;
+/// As there, running jobs leave this fraction of the deadline to the rest of the stop.
+constexpr int rest_of_stop = 6;
 
 std::string in_milliseconds(span time) {
   return std::to_string(std::chrono::duration_cast<std::chrono::milliseconds>(time).count()) +
@@ -469,12 +471,20 @@ void simulation::shut_down(std::size_t node, std::chrono::milliseconds deadline)
   impl_->say(n.name, "shuts down gracefully within " + in_milliseconds(deadline));
   group_hosts& hosts = cluster_shell_access::of(*n.cluster).hosts();
   const bool alone = size() == 1;
-  if (!alone) hosts.drain(true);
-  const time_point began = impl_->time.now();
+  const time_point until = impl_->time.now() + deadline;
   const auto drained = [&hosts, alone] { return alone || hosts.has_left(); };
   const auto leave = [=, this] { stop(node, std::min(deadline / 2, longest_leave)); };
-  impl_->when(node, drained, began + std::min(deadline / 2, longest_drain),
-              [=, this] { impl_->stop_tree(node, began + deadline, leave); });
+  auto& attempts = coppice::detail::core_of(n.executor->system()).attempts;
+  const auto drain = [=, this, &hosts, &attempts] {
+    attempts.expired = attempts.active > 0;
+    if (!alone) hosts.drain(true);
+    const time_point now = impl_->time.now();
+    impl_->when(node, drained, now + std::min<span>((until - now) / 2, longest_drain),
+                [=, this] { impl_->stop_tree(node, until, leave); });
+  };
+  attempts.closed = true;
+  impl_->when(
+      node, [&attempts] { return attempts.active == 0; }, until - deadline / rest_of_stop, drain);
 }
 
 void simulation::stop(std::size_t node, std::chrono::milliseconds deadline) {

@@ -153,7 +153,7 @@ void actor_session::answer(lane on, request* x) noexcept {
     if (x->failed())
       refuse(on, x->seq, x->status,
              event ? event->wire->failure(x) : static_cast<const detail::credit_node*>(x)->why,
-             x->stage == detail::request_stage::waiting);
+             x->stage);
     // The session ends by that, and its asker is told `disconnected`.
     else if (reply(on, *x) == outlet::outcome::full && event)
       with_.home.dead(dead_letter_reason::overflow, event, nullptr);
@@ -171,17 +171,19 @@ outlet::outcome actor_session::reply(lane on, request& x) {
     refuse(on, x.seq, errc::unanswered,
            make_cause(to.ok() ? "the reply takes more bytes than limits.message_bytes"
                               : std::string{"the reply cannot be written: "} + to.failure()),
-           false);
+           detail::request_stage::begun);
   return outcome;
 }
 
 void actor_session::refuse(lane on, std::uint32_t correlation, errc code, const cause_ptr& why,
-                           bool untouched) {
+                           detail::request_stage stage) {
   draft to{message_kind::failure, this};
   to.unsigned_integer(correlation);
   to.unsigned_integer(static_cast<std::uint64_t>(code));
   put_causes(to, why, with_.options.node);
-  if (untouched) to.boolean(true);
+  const bool replayed = stage == detail::request_stage::replayed;
+  if (replayed || stage == detail::request_stage::waiting) to.boolean(true);
+  if (replayed) to.boolean(true);
   send_owed(on, to.bytes());
 }
 
@@ -255,6 +257,7 @@ bool actor_session::handle(message_kind what, lane on, reader& from) {
     case message_kind::unlink: return on_relation(what, from);
     case message_kind::signal: return on_signal(from);
     case message_kind::ended: return on_ended(from);
+    case message_kind::progress: return on_progress(from);
   }
   return true;
 }
@@ -306,14 +309,13 @@ bool actor_session::on_event(reader& from) {
     if (code != errc::gone) with_.violation(why);
     return true;
   }
+  const auto start = from.rest();
   detail::node* x = event->wire->decode_event(from);
   if (!x) {
     with_.home.dead(dead_letter_reason::malformed, event, who);
     return false;
   }
-  const bool good = get_route(from, *x, with_.name);
-  who->send(x);
-  return good;
+  return pass_on(lane::user, from, start, x);
 }
 
 bool actor_session::on_request(lane on, reader& from) {
@@ -350,6 +352,7 @@ bool actor_session::on_request(lane on, reader& from) {
     }
     good = from.ok();
   }
+  const auto start = from.rest();
   request* x = good ? event->wire->decode_request(from) : nullptr;
   if (!x) {
     detail::chain_link::release(chain);
@@ -368,9 +371,7 @@ bool actor_session::on_request(lane on, reader& from) {
   constexpr std::uint64_t most = detail::longest_wait.count();
   x->until = with_.home.clock.now() + static_cast<tick>(std::min(left, most)) + 1;
   await_answer(on, *x);
-  good = get_route(from, *x, with_.name);
-  who->ask(x);
-  return good;
+  return pass_on(on, from, start, x);
 }
 
 bool actor_session::on_reply(reader& from) {
@@ -395,13 +396,16 @@ bool actor_session::on_failure(reader& from) {
   std::uint32_t correlation = 0;
   std::uint8_t code = 0;
   cause_ptr why;
-  bool untouched = false;
+  bool untouched = false, replayed = false;
   if (!get_number(from, correlation) || !get_number(from, code) || !get_causes(from, why) ||
       (!from.at_end() && !from.boolean(untouched)))
     return false;
+  if (reader rest = from; !rest.at_end()) rest.boolean(replayed);
   request* x = withdraw(correlation);
   if (!x) return true;
-  x->stage = untouched ? detail::request_stage::waiting : detail::request_stage::begun;
+  x->stage = replayed    ? detail::request_stage::replayed
+             : untouched ? detail::request_stage::waiting
+                         : detail::request_stage::begun;
   detail::answer_failed(x, known_code(code), std::move(why));
   return true;
 }
@@ -505,8 +509,10 @@ void actor_session::time(tick now) {
     });
   }
   for (const late_end& e : ends) say_gone(e.correlation);
-  for (request* x : late)
+  for (request* x : late) {
+    x->stage = detail::request_stage::begun;
     detail::answer_failed(x, errc::timeout, make_cause("no answer within the deadline"));
+  }
 }
 
 std::size_t actor_session::pending() const {

@@ -124,6 +124,9 @@ class actor_session final : public detail::ref_port {
   bool handle(message_kind what, lane on, detail::reader& from);
   bool on_event(detail::reader& from);
   bool on_request(lane on, detail::reader& from);
+  bool pass_on(lane on, detail::reader& from, std::span<const std::byte> start, detail::node* x);
+  detail::attempt::listener progress_reporter(lane on, const detail::request& x, tick timeout);
+  bool on_progress(detail::reader& from);
   bool on_reply(detail::reader& from);
   bool on_failure(detail::reader& from);
   bool on_credit(lane on, detail::reader& from);
@@ -148,9 +151,8 @@ class actor_session final : public detail::ref_port {
   void say_ended(std::uint32_t correlation);
   void say_gone(std::uint32_t correlation);
   void say_unresolved(lane on, std::uint32_t correlation, errc code, std::string_view why);
-  /// `untouched`: no handler has seen the request.
   void refuse(lane on, std::uint32_t correlation, errc code, const cause_ptr& why,
-              bool untouched = true);
+              detail::request_stage stage = detail::request_stage::waiting);
   const char* obstacle(const cell& whom, std::string_view permission);
   void begin_watch(const cell_ptr& watcher, const cell_ptr& watched, std::uint32_t incarnation,
                    bool pinned);

@@ -22,46 +22,6 @@ constexpr std::size_t longest_path = 4'096;
 
 }  // namespace
 
-void put_route(writer& to, const detail::node& x) {
-  if (x.type->kind != detail::node_kind::request) {
-    if (x.type->sent_on == x.type) to.boolean(true);
-  } else if (const auto* const mark = static_cast<const detail::request&>(x).mark();
-             mark && (mark->is_sent_on() || !mark->lane.empty())) {
-    const bool more = !mark->lane.empty() || !mark->key.empty();
-    to.array(more ? 6 : 3);
-    to.unsigned_integer(mark->number);
-    to.unsigned_integer(mark->oldest);
-    to.unsigned_integer(mark->after);
-    if (!more) return;
-    to.text(mark->lane);
-    to.unsigned_integer(mark->event);
-    to.text(mark->key);
-  }
-}
-
-bool get_route(reader& from, detail::node& x, std::string_view peer) {
-  if (from.at_end()) return true;
-  if (x.type->kind != detail::node_kind::request) {
-    bool sent_on = false;
-    if (!from.boolean(sent_on)) return false;
-    if (sent_on && x.type->sent_on) x.type = x.type->sent_on;
-    return true;
-  }
-  std::size_t fields = 0;
-  detail::call_mark mark{peer};
-  if (!from.array(fields)) return false;
-  if (fields < 3) return from.fail("a call's number has too few fields");
-  if (!from.unsigned_integer(mark.number) || !from.unsigned_integer(mark.oldest) ||
-      !from.unsigned_integer(mark.after))
-    return false;
-  const bool more = fields >= 6;
-  if (more && (!from.text(mark.lane) || !from.unsigned_integer(mark.event) || !from.text(mark.key)))
-    return false;
-  if (!skip_rest(from, fields - (more ? 6 : 3))) return false;
-  detail::put_mark(static_cast<detail::request&>(x), mark);
-  return true;
-}
-
 std::vector<std::byte>& draft::kept() noexcept {
   thread_local std::vector<std::byte> bytes;
   return bytes;

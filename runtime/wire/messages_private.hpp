@@ -3,6 +3,7 @@
 
 #include <coppice/actors/codec/reader.hpp>
 #include <coppice/actors/codec/writer.hpp>
+#include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/exit_reason.hpp>
 #include <coppice/supervision/calls.hpp>
@@ -10,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -34,6 +36,7 @@ enum class message_kind : std::uint8_t {
   unlink = 13,
   signal = 14,
   ended = 15,
+  progress = 16,
 };
 
 /// Names of what is no event and yet needs a permission.
@@ -67,10 +70,27 @@ bool get_reason(detail::reader& from, exit_reason& why);
 void put_ended(detail::writer& to, std::uint32_t handle, const ended& e, std::uint32_t watcher,
                std::string_view node);
 
+/// The schema of an event that has fields which the receiver does not know.
+struct event_schema {
+  std::string_view shape, names;
+};
+/// What follows an event on the wire.
+struct route {
+  bool present = false;
+  bool sent_on = false;  ///< of a one-way event
+  detail::call_mark mark{};  ///< of a request, without `delivery` and `original`
+  detail::tick timeout = 0;  ///< of a delivery; 0: it is none
+  detail::delivery_progress progress{};
+  std::optional<event_schema> schema{};
+};
+
 /// Behind an event that a group has sent on: that it has, and which call it is.
-void put_route(detail::writer& to, const detail::node& x);
-/// The same from the peer `from`, if there is any.
-bool get_route(detail::reader& from, detail::node& x, std::string_view peer);
+void put_route(detail::writer& to, const detail::node& x,
+               const std::optional<event_schema>& schema = {});
+/// Reads the same, if there is any. Texts are views into the message.
+bool get_route(detail::reader& from, bool of_request, route& into);
+/// Marks `x`, which the node `peer` has sent, as the route says.
+void apply_route(route& found, detail::node& x, std::string_view peer);
 
 /// What a newer build has appended.
 bool skip_rest(detail::reader& from, std::size_t fields);

@@ -41,6 +41,8 @@ class proxy final : public proxy_base {
     errc refused;  ///< zero: it is taken
     std::string why;
     bool told;  ///< that it is refused, to those who read the log
+    /// The event's schema, if the target lacks some of its fields and may have to store them.
+    std::string shape{}, names{};
   };
   /// Goes on with what was held.
   void go_on() {
@@ -77,6 +79,8 @@ class proxy final : public proxy_base {
   }
   std::uint32_t handle_now() const;
   way_for& way(const event_type& event);
+  void note_schema(way_for& w) const;
+  void put_event(draft& to, const node& x, const way_for& w) const;
   outlet::outcome try_send(std::span<const std::byte> message);
   bool send(std::span<const std::byte> message);
   void send_owed(std::span<const std::byte> message);
@@ -187,10 +191,40 @@ proxy::way_for& proxy::way(const event_type& event) {
         w.why = "this node may not send " + std::string{event.wire_name} + " to that actor";
       } else if (w.why.empty()) {
         w.refused = errc{};
+        note_schema(w);
       }
     }
   }
   return ways_.emplace_back(std::move(w));
+}
+
+void proxy::note_schema(way_for& w) const {
+  std::string shape = w.event->wire->shape();
+  // The bytes of a ref mean something in this session only.
+  if (!detail::has_more_fields(shape, table_[w.index].shape) ||
+      shape.find('r') != std::string::npos)
+    return;
+  w.shape = std::move(shape);
+  detail::core& home = cell_->home();
+  std::lock_guard lock{home.store_guard};
+  const auto queued = home.queued_names.find(w.event);
+  if (queued != home.queued_names.end()) w.names = queued->second;
+}
+
+/// Writes the event and its route. A message from a newer build keeps its original bytes.
+void proxy::put_event(draft& to, const node& x, const way_for& w) const {
+  const bool asks = x.type->kind == node_kind::request;
+  const detail::call_mark* const mark = asks ? static_cast<const request&>(x).mark() : nullptr;
+  if (mark && mark->original &&
+      !detail::shapes_differ(table_[w.index].shape, mark->original->shape)) [[unlikely]] {
+    to.raw(std::as_bytes(std::span{mark->original->fields}));
+    return put_route(to, x, event_schema{mark->original->shape, mark->original->names});
+  }
+  w.event->wire->encode(&x, to);
+  const auto of_queue = [](const table_entry& e) { return e.name == "coppice.queue"; };
+  if (w.shape.empty() || (!asks && std::none_of(table_.begin(), table_.end(), of_queue)))
+    return put_route(to, x);
+  put_route(to, x, event_schema{w.shape, w.names});
 }
 
 bool proxy::forward_event(node* x) {
@@ -215,6 +249,11 @@ bool proxy::forward_event(node* x) {
                w.why});
     return true;
   }
+  if (detail::attempt* const a = asks ? attempt_of(*static_cast<request*>(x)) : nullptr;
+      a && !a->enter(detail::attempt::phase::remote)) {
+    refuse(x, {errc::later, {}, "the delivery was withdrawn"});
+    return true;
+  }
   draft to{asks ? message_kind::request : message_kind::event, with_.get()};
   to.unsigned_integer(handle_now());
   to.unsigned_integer(w.index);
@@ -237,8 +276,7 @@ bool proxy::forward_event(node* x) {
       for (const detail::chain_link* l = r->chain; l; l = l->next) with_->write(to, l->who.get());
     }
   }
-  event.wire->encode(x, to);
-  put_route(to, *x);
+  put_event(to, *x, w);
   const bool awaited = asks && to.ok();
   if (awaited && !with_->await(correlation, static_cast<request*>(x))) {
     if (with_->closed()) return false;  // just now: what comes of that decides

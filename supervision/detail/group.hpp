@@ -137,6 +137,7 @@ constexpr actor_type describe_group() {
   t.name = actor_type_of<T>.name;
   t.dispatch = &table::dispatch;
   t.events = table::table;
+  t.forwards = true;
   return t;
 }
 template <class T>

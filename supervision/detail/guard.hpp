@@ -108,6 +108,7 @@ constexpr actor_type describe_guard() {
   actor_type t = actor_type_of<guard>;
   t.dispatch = &guard_events<Es...>::dispatch;
   t.events = guard_events<Es...>::table;
+  t.forwards = true;
   t.is_interleaved = [](const event_type*) noexcept { return true; };  // it waits in no handler
   return t;
 }

@@ -41,7 +41,9 @@ class keyed_group;
 
 /// An event for one of the actors `T` of a group. Which one it is for its key says, or `T` itself.
 template <class T, class E>
-concept routed_by = requires(keyed_group& group, const E& event) { T::key_for(group, event); };
+concept routed_by = requires(keyed_group& group, const E& event, const call_mark* mark) {
+  T::key_for(group, event, mark);
+};
 template <class T, class E>
 concept routed_event = keyed_event<E> || routed_by<T, E>;
 
@@ -123,7 +125,8 @@ class keyed_group : public supervisor {
   /// Whether the key's actor runs on this node, or would.
   bool serves(const std::string& key);
   /// For an event that any of the actors that always run may have: one of this node, if it has any.
-  std::string any_key();
+  /// A delivery from another queue always gets the same key, whose actor can then deduplicate it.
+  std::string any_key(const call_mark* mark);
 
  protected:
   void start_keyed(const std::string& key, const actor_type& type, factory_ref made_by);
@@ -149,6 +152,8 @@ class keyed_group : public supervisor {
   void serve(std::string&& key, node* x);
   entry* find_or_make(std::string&& key);
   void give(entry& to, node* x) const;
+  void remake(entry& e);
+  bool supervises(const entry& e) const { return child_at(e.index) == e.actor.get(); }
   void refuse(node* x, errc code, std::string why) const;
   static bool comes_in_turn(entry& e, const call_mark& which);
   static bool is_idle(const entry& e);
@@ -199,7 +204,9 @@ class keyed_group_of final : public keyed_group {
     auto& self = static_cast<keyed_group_of&>(group);
     if constexpr (requires { typename T::durable_turns; }) {
       using made_by = typename T::durable_turns::template factory<T, As...>;
-      made_by with_place{T::durable_turns::place_of(*self.cell_, key), {self.arguments_}};
+      made_by with_place{T::durable_turns::place_of(
+                             *self.cell_, key, !requires { T::always; }),
+                         {self.arguments_}};
       self.start_keyed(key, actor_type_of<T>, {&made_by::record, &with_place});
     } else {
       factory<T, As...> plain{self.arguments_};
@@ -236,15 +243,16 @@ struct keyed_events {
 
  private:
   template <class E>
-  static std::string key_for(Group& group, const E& event) {
+  static std::string key_for(Group& group, const E& event, const call_mark* mark) {
     using actor_class = typename Group::actor_class;
-    if constexpr (routed_by<actor_class, E>) return actor_class::key_for(group, event);
+    if constexpr (routed_by<actor_class, E>) return actor_class::key_for(group, event, mark);
     else return key_of(event);
   }
   template <class E>
   static bool take_if(Group& group, node* x, dispatch_result& outcome) {
     if constexpr (is_routed<E>) {
       const E* event = nullptr;
+      const call_mark* mark = nullptr;
       bool sent_on = false;
       std::string key;
       if (x->type->event == &event_type_of<E> && x->type->kind == node_kind::event) {
@@ -255,11 +263,11 @@ struct keyed_events {
       if constexpr (request_event<E>)
         if (x->type == &request_node<E>::as_request) {
           event = &static_cast<request_node<E>*>(x)->value;
-          const call_mark* const mark = static_cast<request*>(x)->mark();
+          mark = static_cast<request*>(x)->mark();
           sent_on = mark && mark->is_sent_on();
           if (sent_on) key = mark->key;
         }
-      if (event) outcome = group.take(key.empty() ? key_for(group, *event) : key, x, sent_on);
+      if (event) outcome = group.take(key.empty() ? key_for(group, *event, mark) : key, x, sent_on);
       return event;
     } else {
       return false;
@@ -278,6 +286,7 @@ constexpr actor_type describe_keyed() {
   t.name = actor_type_of<T>.name;
   t.dispatch = &table::dispatch;
   t.events = table::table;
+  t.forwards = true;
   return t;
 }
 template <class T, class Group>

@@ -139,7 +139,7 @@ TEST_CASE("what cannot be read is a dead letter") {
   }
   SUBCASE("another one") {
     s.source->next.events = {{3, false, "\xa3{s}\x91\xa5hello"}};
-    why = "it cannot be read: the state has changed: field 1: an integer here, a text there";
+    why = "it cannot be read: a type has changed: field 1: an integer here, a text there";
   }
   SUBCASE("damaged") {
     s.source->next.events = {{3, false, "\xa3{i}\x91"}};

@@ -33,21 +33,25 @@ TEST_CASE("an ask that was executed is known, also from the record's bytes") {
   here.executed(mark("beta", 7, 7), outcome(1), true);
   here.executed(mark("beta", 8, 7), std::vector<std::byte>(1'000), false);
   here.executed(mark("beta", 9, 7), outcome(3), false);
+  here.executed(mark("beta", 10, 7), std::vector<std::byte>(1'000), false);
   here.wrote("alpha", 99);
   std::vector<std::byte> bytes;
   writer to{bytes};
-  here.write(to);
+  here.write(to, "ab");
   calls there;
   reader from{bytes, 10'000};
-  REQUIRE(there.read(from));
+  std::string names;
+  REQUIRE(there.read(from, names));
+  CHECK(names == "ab");
   CHECK(from.at_end());
   CHECK(there.last_commit_of("alpha") == 99);
   CHECK(there.last_commit_of("beta") == 0);
   REQUIRE(there.look_up(mark("beta", 7, 7)) == calls::known::answered);
   CHECK(there.answer() == outcome(1));
-  CHECK(there.look_up(mark("beta", 8, 7)) == calls::known::no_change);
+  CHECK(there.look_up(mark("beta", 8, 7)) == calls::known::answered);
   CHECK(there.look_up(mark("beta", 9, 7)) == calls::known::answered);
-  CHECK(there.look_up(mark("beta", 10, 7)) == calls::known::nothing);
+  CHECK(there.look_up(mark("beta", 10, 7)) == calls::known::no_change);
+  CHECK(there.look_up(mark("beta", 11, 7)) == calls::known::nothing);
   CHECK(there.look_up(mark("gamma", 7, 7)) == calls::known::nothing);
 }
 
@@ -66,18 +70,41 @@ TEST_CASE("an answer is kept until its node waits for later ones only") {
   CHECK(c.look_up(mark("beta", 2, 2)) == calls::known::no_change);
 }
 
-TEST_CASE("answers that have not arrived are bounded") {
+TEST_CASE("answers that have not arrived are bounded, and block no other node") {
   calls c;
   std::uint64_t n = 0;
-  while (!c.has_too_many_answers()) {
+  while (c.admits(mark("beta", n + 1, 1))) {
     ++n;
     CHECK(c.look_up(mark("beta", n, 1)) == calls::known::nothing);
     c.executed(mark("beta", n, 1), std::vector<std::byte>(1'000), true);
   }
   CHECK(n > 200);
   CHECK(n < 300);
-  c.look_up(mark("beta", n + 1, n));
-  CHECK_FALSE(c.has_too_many_answers());
+  for (std::uint64_t other = 1; other <= 1'000; ++other) {
+    c.look_up(mark("gamma", other, other));
+    REQUIRE(c.admits(mark("gamma", other, other)));
+    c.executed(mark("gamma", other, other), std::vector<std::byte>(10'000), true);
+  }
+  // A later request makes room, and must not overtake the refused one.
+  c.look_up(mark("beta", n + 2, n));
+  CHECK_FALSE(c.admits(mark("beta", n + 2, n)));
+  CHECK(c.admits(mark("beta", n + 1, n)));
+  CHECK(c.admits(mark("beta", n + 2, n)));
+}
+
+TEST_CASE("a read whose reply was too long to keep is not replayed after a later change") {
+  calls c;
+  c.executed(mark("beta", 1, 1), std::vector<std::byte>(300'000), false);
+  CHECK(c.look_up(mark("beta", 1, 1)) == calls::known::no_change);
+  c.executed(mark("beta", 2, 1), outcome(2), true);
+  CHECK(c.look_up(mark("beta", 1, 1)) == calls::known::overtaken);
+}
+
+TEST_CASE("a change whose reply was too long to keep is reported as executed") {
+  calls c;
+  c.executed(mark("beta", 1, 1), std::vector<std::byte>(140'000), true);
+  REQUIRE(c.look_up(mark("beta", 1, 1)) == calls::known::answered);
+  CHECK(static_cast<coppice::errc>(c.answer().front()) == coppice::errc::unanswered);
 }
 
 TEST_CASE("a key is served by the same node in every build, and keys are shared evenly") {

@@ -184,6 +184,7 @@ TEST_CASE("a letter can be looked at, put in again, and dropped") {
   w.put({5});
   w.run.advance(1s);
   CHECK(w.all(verb::drop).changed == 2);
+  CHECK(w.value("coppice_queue_letters_deleted_total") == 2);
   CHECK(w.all(verb::look).dead == 0);
   for (const auto& [key, value] : w.store.all.all()) CHECK(key.starts_with("s/"));
 }
@@ -298,10 +299,18 @@ TEST_CASE("more events than there is room for in memory are handled in their ord
 TEST_CASE("a queue that is full, and an event that is too large, are refused with a reason") {
   works<paid> w{{.most = 64}};
   w.all(verb::pause);
-  CHECK(w.put({"a", 1}) == "done");
-  CHECK(w.put({"a", 2}) == "done");
-  CHECK(w.put({"a", 3}).starts_with("limit: the queue is full: 2 events wait in this lane"));
-  CHECK(w.put({"b", 1}) == "done");
+  for (int i = 0; i < 64; ++i) REQUIRE(w.put({i < 60 ? "a" : "b", i}) == "done");
+  CHECK(w.put({"a", 64}).starts_with(
+      "limit: the queue is full: 'jobs' has reached its `most` of 64"));
+  CHECK(w.run.ask(w.queue, paid{"c", 0}, 5s).error().not_executed());
+  for (int i = 0; i < 10; ++i) w.run.send(w.queue, paid{"a", i});
+  w.run.run_until_idle();
+  CHECK(w.run.system().dead_letters()[static_cast<std::size_t>(dead_letter_reason::overflow)] ==
+        10);
+  CHECK(w.value("coppice_queue_refused_total") == 12);
+  w.all(verb::resume);
+  w.run.run_until_idle();
+  CHECK(w.put({"a", 65}) == "done");
   works<text> t;
   CHECK(t.put({1, std::string(500'000, 'x')}) == "done");
   CHECK(t.put({2, std::string(600'000, 'x')}).starts_with("limit: the event has 6000"));
@@ -376,13 +385,25 @@ TEST_CASE("an event that is too old is a dead letter, and that is deleted after 
 
 TEST_CASE("of too many dead letters the oldest is deleted, and counted") {
   works<paid> w{{.retry = {.first = 1s, .most = 1s, .tries = 1}, .most = 64}};
-  w.today.next = {how::fails, how::fails, how::fails};
-  for (int i = 1; i <= 3; ++i) {
+  w.today.next.assign(65, how::fails);
+  for (int i = 1; i <= 65; ++i) {
     w.put({"a", i});
     w.run.advance(1s);
   }
-  CHECK(w.all(verb::look).dead == 2);
+  CHECK(w.all(verb::look).dead == 64);
   CHECK(w.value("coppice_queue_letters_deleted_total") == 1);
+}
+
+TEST_CASE("a retry of all dead letters takes more than one commit holds, also into a full queue") {
+  works<text> w{{.retry = {.first = 1s, .most = 1s, .tries = 1}, .most = 128}};
+  w.today.next.assign(100, how::fails);
+  for (int i = 0; i < 100; ++i) REQUIRE(w.put({i, std::string(100'000, 'x')}) == "done");
+  w.run.run_until_idle();
+  w.all(verb::pause);
+  for (int i = 100; i < 228; ++i) REQUIRE(w.put({i, ""}) == "done");
+  CHECK(w.all(verb::retry).changed == 100);
+  w.all(verb::resume);
+  CHECK(w.until([&] { return w.today.handled.size() == 228; }));
 }
 
 TEST_CASE("a letter shows numbers as they are") {

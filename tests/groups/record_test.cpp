@@ -81,25 +81,25 @@ coppice::result<State> ask(coppice::store::table& all, int amount) {
 
 }  // namespace
 
-TEST_CASE("a state may grow by fields at its end, and does not shrink again") {
+TEST_CASE("a state may grow by fields at its end, and an older build still serves it") {
   coppice::store::table all;
   CHECK(ask<first>(all, 7)->total == 7);
   const auto later = ask<grown>(all, 1);
   REQUIRE(later);
   CHECK(later->total == 8);
   CHECK(later->note == "none");
-  // The older build would lose the note: it leaves the record alone.
-  const auto back = ask<first>(all, 1);
-  CHECK_FALSE(back);
-  CHECK(ask<grown>(all, 0)->total == 8);
+  CHECK(ask<first>(all, 1)->total == 9);
+  CHECK(ask<grown>(all, 0)->total == 9);
 }
 
-TEST_CASE("a record is its key, and a format, a shape and a state") {
+TEST_CASE("a record is its key, and a format, field names, a shape and a state") {
   coppice::store::table all;
   REQUIRE(ask<first>(all, 7));
   REQUIRE(all.all().size() == 1);
   CHECK(all.all().begin()->first == "s/accounts/a");
-  CHECK(all.all().begin()->second.value == std::string{"\x01\xa3{i}\x91\x07"});
+  using namespace std::string_literals;
+  CHECK(all.all().begin()->second.value ==
+        "\x02\x91\x96\xa0\0\0\0\x90\xa2\xb0\x84\xa3{i}\x91\x07"s);
 }
 
 TEST_CASE("what is erased is as new, and takes no room") {

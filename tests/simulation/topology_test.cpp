@@ -84,6 +84,9 @@ TEST_CASE("without one of the runtime's rules, a generated topology breaks a gua
           doctest::skip(seeds::replaying())) {
   using detail::group_rules;
   CHECK(finds(&group_rules::know_delivered, violation_kind::duplicate));
+  CHECK(finds(&group_rules::track_delivery_ranges, violation_kind::lost));
+  CHECK(finds(&group_rules::release_orphaned_requests, violation_kind::unreachable));
+  CHECK(finds(&group_rules::waiting_is_no_attempt, violation_kind::needless_execution));
 }
 
 }  // namespace topology

@@ -41,7 +41,10 @@ std::vector<std::byte> bytes(std::initializer_list<int> all) {
 }
 bool read(const std::vector<std::byte>& from, node& into) {
   reader r{from, 1'000};
-  return get_route(r, into, "beta");
+  coppice::wire::route found;
+  const bool good = get_route(r, into.type->kind == node_kind::request, found);
+  apply_route(found, into, "beta");
+  return good;
 }
 
 }  // namespace

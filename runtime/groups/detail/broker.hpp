@@ -19,6 +19,7 @@ class event_broker {
     std::uint64_t tag = 0;  ///< for `confirm`
     bool again = false;  ///< somebody has had it before, and did not confirm it
     std::string body;
+    std::string names{};  ///< see `attach_names`; empty: the producer has sent none
   };
   struct incoming {
     std::vector<std::uint64_t> kept;  ///< numbers of what was put: it survives
@@ -31,6 +32,8 @@ class event_broker {
   event_broker(const event_broker&) = delete;
   event_broker& operator=(const event_broker&) = delete;
 
+  /// The hashes of the event's field names, to be sent beside the body of each message.
+  virtual void attach_names(const std::string&) {}
   /// Connects to the next server; what was under way is forgotten. Takes so many events at a time;
   /// 0: it only puts.
   virtual result<void> open(std::uint32_t in_hand) = 0;

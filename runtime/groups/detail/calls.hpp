@@ -3,9 +3,11 @@
 
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/actors/detail/envelope.hpp>
+#include <coppice/runtime/groups/detail/delivery_log.hpp>
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,6 +23,7 @@ class calls {
     nothing,  ///< it has not been executed
     answered,  ///< it has, and `answer` is its outcome
     no_change,  ///< it has, and had changed nothing: it may be handled again, as long as that is so
+    overtaken,  ///< its reply was not kept, and a later request of its node has been executed
     over  ///< nobody waits for its answer any more
   };
 
@@ -28,24 +31,27 @@ class calls {
   known look_up(const call_mark& which);
   /// Of the one that was looked up last.
   const std::vector<std::byte>& answer() const noexcept { return *answer_; }
-  /// An outcome that changed nothing is worth keeping only if it is short.
+  /// Whether there is room for the reply to a new request. If not, the node sends it again, which
+  /// acknowledges earlier replies; its later requests are refused until then.
+  bool admits(const call_mark& which);
+  /// A long reply that changed nothing is written only once a later reply to the same node is.
   void executed(const call_mark& which, std::vector<std::byte> outcome, bool changed);
 
-  /// A queue's delivery. False: there was one before with this number, or a higher one.
-  bool is_new(std::string_view lane, std::uint64_t event) const;
-  void delivered(std::string_view lane, std::uint64_t event) { of(lane).last = event; }
+  /// Whether a queue's delivery is to be handled.
+  delivery_verdict judge(const call_mark& delivery, consumer_scope scope);
+  void delivered(const call_mark& delivery);
+  bool has_deliveries() const noexcept;
 
   void wrote(std::string_view node, std::uint64_t commit) { of(node).commit = commit; }
   std::uint64_t last_commit_of(std::string_view node) const;
 
-  bool empty() const noexcept { return all_.empty(); }
   bool has_answers() const noexcept { return bytes_ > 0; }
-  /// No further ask should be executed before its node has told that it has some of them.
-  bool has_too_many_answers() const noexcept { return bytes_ > most_bytes; }
   void forget_answers();
 
-  void write(writer& to) const { encode(to, all_); }
-  bool read(reader& from);
+  /// `names`: the hashes of the state's field names. They are kept in an entry without a node,
+  /// because that is the one place in a record where older releases skip them.
+  void write(writer& to, std::string_view names) const;
+  bool read(reader& from, std::string& names);
 
  private:
   // In records: fields may be appended.
@@ -53,17 +59,23 @@ class calls {
     std::uint64_t number = 0;
     std::vector<std::byte> bytes;
   };
-  struct caller {
+  struct entry {
     std::string node;  ///< or a queue's lane, whose name has a slash
     std::uint64_t last = 0;  ///< executed
     std::uint64_t oldest = 0;  ///< that it waits for
     std::uint64_t commit = 0;
     std::vector<outcome> answers{};
+    std::string names{};
+    std::optional<delivery_log>
+        log{};  ///< of a partition; none: only `last` is known to be applied
+  };
+  struct caller : entry {
+    std::size_t bytes = 0;  ///< of `answers`
+    std::vector<outcome> reads{};  ///< long replies since the last of `answers`; not written
+    std::uint64_t refused = 0;  ///< the first request that was not admitted; 0: none
   };
 
-  static constexpr std::size_t most_bytes = std::size_t{256} << 10, short_bytes = 256;
-  static constexpr std::size_t each_takes = 16;  ///< besides its bytes
-
+  void keep(caller& c, outcome reply);
   caller& of(std::string_view node);
 
   std::vector<caller> all_;

@@ -64,8 +64,10 @@ struct number_set {
   };
   std::vector<range> ranges{};
 
-  bool has(std::uint64_t n) const noexcept;
-  void add(std::uint64_t n);
+  bool has(std::uint64_t n) const noexcept { return has_any(n, n); }
+  bool has_any(std::uint64_t from, std::uint64_t to) const noexcept;
+  void add(std::uint64_t n) { add(n, n); }
+  void add(std::uint64_t from, std::uint64_t to);
   void remove(std::uint64_t from, std::uint64_t to);
 };
 

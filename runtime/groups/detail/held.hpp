@@ -31,6 +31,8 @@ class held {
   virtual bool well() const noexcept { return false; }  ///< it is no error
   /// Whether it means anything once the incarnation that has said it is over.
   virtual bool outlives() const noexcept { return true; }
+  /// It is dropped although its commit may have succeeded.
+  virtual void abandon() noexcept {}
 
   held* next = nullptr;
 };
@@ -119,12 +121,15 @@ class held_send final : public held {
   }
   /// Nobody waits for an answer any more; and a request keeps its asker's memory.
   bool outlives() const noexcept override { return x_->type->kind != node_kind::request; }
+  void abandon() noexcept override;
 
  private:
   cell_ptr to_;
   node* x_;
 };
 
+/// `held::outcome` of an ask whose reply is `done`.
+std::vector<std::byte> well_outcome();
 /// `held::outcome` of an ask that has failed.
 std::vector<std::byte> failed_outcome(const error& why);
 

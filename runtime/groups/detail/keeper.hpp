@@ -4,6 +4,7 @@
 #include <coppice/actors/codec/writer.hpp>
 #include <coppice/runtime/groups/detail/calls.hpp>
 #include <coppice/runtime/groups/detail/held.hpp>
+#include <coppice/runtime/groups/detail/schema.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 
 #include <cstddef>
@@ -16,11 +17,20 @@
 
 namespace coppice::detail {
 
+class unknown_fields;
+
 /// What the incarnations of one durable actor hand on to each other.
 struct durable_place {
+  /// Puts the events of `sent` and `unsent` back at the head of the mailbox. Only the sends of
+  /// `sent` stay.
+  void replay(cell& here) noexcept;
+  /// See `factory_type::return_events`.
+  void return_events(cell& here, bool final) noexcept;
+
   std::string key;
   std::string record;  ///< its key in the store
   store::address at;
+  consumer_scope scope = consumer_scope::one_key;
 
   // Of the last incarnation, if that has crashed.
   held_list sent;  ///< with a commit in flight: whether it was written, the record's version says
@@ -28,13 +38,16 @@ struct durable_place {
   std::uint64_t commit = 0;  ///< its number, in a record that several nodes write
   held_list unsent;
   bool careful = false;  ///< a record was too large: each turn is measured
+  bool reported = false;  ///< the log says that the record is unreadable
+  std::uint64_t replayed_up_to = 0;  ///< in `cell::handled`: earlier events may be replays
 };
 
 /// The state as bytes and back.
 struct state_codec {
-  const void* state;
+  void* state;
   void (*encode)(const void* state, writer& to);
-  const std::string& shape;
+  bool (*decode)(void* state, reader& from);
+  const schema& own;
   bool keeps_confirmed;  ///< somebody asks for the state that the store has
 };
 
@@ -73,26 +86,36 @@ class keeper {
   const store::address& at() const noexcept { return place_->at; }
   /// What the store is asked when the actor starts.
   store::look question() const { return {place_->record}; }
-  /// Its answer. What the last incarnation had not written is handled again. Returns the state's
-  /// bytes within the record; none: there is no state.
-  std::span<const std::byte> loaded(const store::record& found);
-
-  [[noreturn]] void cannot_read(const std::string& why) const;
+  /// Its answer: fills the state, and replays what the last incarnation had not committed. False:
+  /// the record is unreadable, and each event has to go to `refuse_unreadable`.
+  bool load(const store::record& found);
+  bool is_readable() const noexcept { return !unreadable_; }
+  dispatch_result refuse_unreadable(node* x);
 
   /// True: the ask has been executed before, and this has seen to its answer.
   bool knows(request* x);
+  /// The mark of the current turn's request; null: it has none.
+  const call_mark* mark() const noexcept { return mark_; }
+  /// A handler of the runtime may refuse a one-way event, whose sender cannot be told.
+  void count_refused_send(const node& x, const error& why) noexcept;
+  /// Leaves further events in the mailbox.
+  void pause_input(bool on) noexcept;
   /// A turn begins. `waits`: it may wait for others half-way.
   void begin(bool waits) noexcept;
   bool in_turn() const noexcept { return open_; }
   /// The turn has done something that waits for the disk.
-  bool is_worth_keeping() const noexcept { return changed_ || asked_ || !turn_.empty(); }
+  bool is_worth_keeping() const noexcept { return changed_ || lent_ || asked_ || !turn_.empty(); }
   /// Before the turn changes the state.
   void touch();
-  /// The same, and the record is to be deleted with it.
-  void erase() {
+  /// The same, and the handler gets a reference that it may use until the turn ends.
+  void lend() {
     touch();
-    gone_ = true;
+    lent_ = true;
   }
+  /// The same as `touch`, and the record is to be deleted with it.
+  void erase();
+  /// After a save or an erase: changes through a lent reference are found by comparison.
+  void watch_state();
   /// Of the turn in hand.
   void hold(held* x) noexcept { turn_.add(x); }
   void keep_company(company* x) noexcept { company_ = x; }
@@ -113,9 +136,10 @@ class keeper {
   /// Until all is on the disk.
   task<> settled();
 
-  /// What is in memory is what the store has; else that is `confirmed`, as `loaded` returns it.
+  /// What is in memory is what the store has.
   bool is_confirmed() const noexcept { return !dirty_ && !writes_ && !(open_ && changed_); }
-  std::span<const std::byte> confirmed();
+  /// Fills the state, which was just reset, with what the store has.
+  void read_confirmed();
 
  private:
   struct wait : waiting {
@@ -134,8 +158,14 @@ class keeper {
     };
   };
 
-  std::span<const std::byte> open(std::string_view value);
-  void encode_state(writer& to) const;
+  bool knows_delivery(request* x, const call_mark& which);
+  bool knows_call(request* x, const call_mark& which);
+  void answer_from_record(request* x, std::vector<std::byte> outcome);
+  bool may_be_replay() const noexcept { return here_.handled() <= place_->replayed_up_to; }
+  void detect_changes();
+  void block_input(bool on) noexcept;
+  std::string decode_record(std::string_view value);
+  bool encode_known(std::vector<std::byte>& into) const;
   std::optional<std::string> encoded();
   /// Writes what waits, if no commit is in flight.
   void go_on();
@@ -156,7 +186,16 @@ class keeper {
   calls calls_;
   tick called_at_ = 0;  ///< when somebody last asked with a number
   bool keeps_answers_ = false;  ///< the record does
+  cause_ptr unreadable_;  ///< why the record is; null: it is readable
+  /// Of the state, and of `before_`. Null: this build knows all fields.
+  std::shared_ptr<const unknown_fields> unknown_, unknown_before_;
+  bool input_paused_ = false;  ///< by `pause_input`
+  bool input_blocked_ = false;  ///< too many turns wait for the store, or the disk is full
 
+  const call_mark* mark_ = nullptr;
+  std::vector<std::byte> watched_;  ///< the state at `watch_state`; empty: it is not watched
+  bool lent_ = false;  ///< the handler has called `change`
+  bool has_asked_ = false;  ///< the handler has asked another actor
   held_list turn_;  ///< of the turn in hand
   bool open_ = false, waits_ = false, changed_ = false;
   bool asked_ = false;  ///< something that is held
@@ -187,15 +226,14 @@ class keeper {
   pause* until_settled_ = nullptr;
 };
 
-/// Why a state of that shape cannot be read by this build; empty: it can.
-std::string unreadable(std::string_view theirs, std::string_view mine);
-
 /// The place of the actor that is being constructed.
 struct place_of_new {
   explicit place_of_new(std::shared_ptr<durable_place> x) noexcept;
   ~place_of_new();
   place_of_new(const place_of_new&) = delete;
   place_of_new& operator=(const place_of_new&) = delete;
+
+  static const std::shared_ptr<durable_place>& current() noexcept;
 };
 
 }  // namespace coppice::detail

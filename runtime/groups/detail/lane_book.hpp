@@ -44,6 +44,10 @@ class lane_book {
   /// Null: there is none.
   const event* find(std::uint64_t number) const noexcept;
   const event* oldest() const noexcept { return all_.empty() ? nullptr : &all_.begin()->second; }
+  /// The highest number below `number`; 0: there is none.
+  std::uint64_t before(std::uint64_t number) const noexcept;
+  /// The lowest number that is not below `number`.
+  std::optional<std::uint64_t> from(std::uint64_t number) const noexcept;
   /// It is over: handled, or a dead letter.
   void end(std::uint64_t number);
   /// It failed, and waits until then.

@@ -14,6 +14,11 @@ namespace coppice::detail {
 /// How many actors a queue is made of. Stored records are named after them: it never changes.
 inline constexpr std::uint32_t queue_lanes = 32;
 
+/// The number by which operators know a dead letter.
+constexpr std::uint64_t letter_number(std::uint64_t in_lane, std::uint32_t lane) noexcept {
+  return in_lane * queue_lanes + lane;
+}
+
 /// Why a try has failed; several in a row that say the same are one.
 struct queue_cause {
   std::int64_t at = 0;  ///< the last of them, in milliseconds since 1970
@@ -59,6 +64,7 @@ struct queue_stray {
   static constexpr std::string_view name = "coppice.stray";
   std::string shape{};  ///< of its fields; empty: it is no event
   std::string fields{};  ///< as the message has them
+  std::string names{};  ///< hashes of their names; may be empty
   using reply = done;
 };
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/ask.hpp>
+#include <coppice/actors/detail/attempt.hpp>
 #include <coppice/runtime/groups/detail/broker.hpp>
 #include <coppice/runtime/groups/detail/queue_calls.hpp>
 #include <coppice/supervision/calls.hpp>
@@ -47,6 +48,7 @@ class broker_window {
   broker_window& operator=(const broker_window&) = delete;
 
   void add(std::string body, reply_slot<done> slot);
+  void attach_names(const std::string& names) { to_->attach_names(names); }
   std::size_t size() const noexcept { return all_.size(); }
   std::size_t bytes() const noexcept { return bytes_; }
   /// `in_hand`: so many events may come at a time; 0: none. Another number than before takes a
@@ -83,7 +85,15 @@ class broker_window {
 };
 
 /// A message that is no event that this build can read.
-queue_stray stray_in(const std::string& body);
+queue_stray stray_in(const event_broker::taken& message);
+
+/// The names under which a message from a newer node is stored. Never empty, so that it is
+/// delivered although it has unknown fields.
+std::string_view names_of(const original_message& message) noexcept;
+
+/// Delivers a broker's message. `timeout` runs from the start of the consumer's handler.
+void deliver_from_broker(cell& sender, cell* consumer, request* message, tick timeout,
+                         std::function<void(const result<void>&)> then);
 
 /// Whether a queue takes an event of that size, written as `wrong` says, or null.
 result<void> check_size(std::size_t bytes, const char* wrong);

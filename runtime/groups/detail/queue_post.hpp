@@ -21,6 +21,7 @@ namespace coppice::detail {
 
 class guard_rules;
 class metric_series;
+struct schema;
 
 /// A lane is told that it may go on.
 struct lane_go {
@@ -37,13 +38,15 @@ bool is_nobody_there(errc code);
 
 class queue_post {
  public:
-  queue_post(cell& group, const queue_spec& how, cell_ptr to, const event_type& what);
+  queue_post(cell& group, const queue_spec& how, cell_ptr to, const event_type& what,
+             const schema& fields);
   ~queue_post();
 
   const queue_spec spec;
   const std::string path;  ///< of the queue
   const cell_ptr consumer;  ///< null: this node only puts
   const event_type& event;
+  const schema& own;  ///< of the event in this build
   const std::uint64_t life;  ///< a number of this process, which no other has
 
   /// Of a lane.
@@ -71,8 +74,9 @@ class queue_post {
   std::atomic<std::int32_t> open_lanes{0};
 
   // Of all lanes here.
+  std::atomic<std::uint64_t> messages{0}, letters{0};
   metric_series &waiting, &aside, &in_hand, &dead, &paused;
-  metric_series &puts, &handled, &failures, &deleted;
+  metric_series &puts, &handled, &failures, &deleted, &refused;
 
  private:
   /// Gives it to the next in line, whose lane is to be told.

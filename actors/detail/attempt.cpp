@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/attempt.hpp>
+
+#include <coppice/actors/detail/cell.hpp>
+#include <coppice/actors/detail/core.hpp>
+
+#include <algorithm>
+
+namespace coppice::detail {
+
+namespace {
+
+/// For another node to report a handler that started at the last moment.
+constexpr tick start_report_ms = 500;
+
+}  // namespace
+
+attempt::attempt(core& home, tick timeout_ms, delivery_progress known, listener upstream) noexcept
+    : timeout(timeout_ms),
+      progress(std::move(known)),
+      home_(home),
+      upstream_(std::move(upstream)) {}
+
+void attempt::count(tick before, tick after) noexcept {
+  const int change = int{after >= is_remote} - int{before >= is_remote};
+  if (change != 0) home_.attempts.active += change;
+}
+
+bool attempt::enter(phase next) noexcept {
+  const tick after = next == phase::running  ? home_.clock.now()
+                     : next == phase::remote ? is_remote
+                                             : is_waiting;
+  tick before = state_.load();
+  do {
+    if (before == is_ended) return false;
+  } while (!state_.compare_exchange_weak(before, after));
+  count(before, after);
+  return !upstream_ || upstream_(next);
+}
+
+bool attempt::withdraw() noexcept {
+  tick expected = is_waiting;
+  return state_.compare_exchange_strong(expected, is_ended);
+}
+
+void attempt::end() noexcept { count(state_.exchange(is_ended), is_ended); }
+
+tick attempt::deadline() const noexcept {
+  const tick started = state_.load();
+  return started >= 0 ? started + timeout + 1 : 0;
+}
+
+request* attempt_timer::prepare(cell& sender, cell* to, request* x, waiting& w,
+                                const call_mark& mark, tick start_by) {
+  attempt_ = mark.delivery;
+  start_by_ = start_by;
+  expired_waiting_ = false;
+  const tick first_check = std::min(attempt_->timeout, start_by - sender.now());
+  request* const ready = sender.prepare_ask(to, x, w, first_check);
+  if (!ready) return nullptr;
+  ready->until = start_by;
+  ready->held = false;  // the sender goes on, so the consumer may ask it
+  put_mark(*ready, mark);
+  return ready;
+}
+
+// A handler that starts after this call times out after the next one, so no deadline is missed.
+bool attempt_timer::extend(waiting& w) {
+  if (w.answer || !attempt_) return false;
+  const tick now = w.here->now(), give_up_at = start_by_ + start_report_ms;
+  if (now >= give_up_at) attempt_->withdraw();
+  const tick deadline = attempt_->deadline();
+  const tick next = deadline ? deadline : std::min(now + attempt_->timeout, give_up_at);
+  if (next <= now) {
+    expired_waiting_ = deadline == 0;
+    return false;
+  }
+  w.complete = false;
+  w.here->expect(w, next);
+  return true;
+}
+
+void attempt_timer::end() noexcept {
+  if (attempt_) attempt_->end();
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// What a session does with an event's route: delivery attempts, and the bytes of newer events.
+#include <coppice/runtime/wire/exchange_private.hpp>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+namespace coppice::wire {
+
+namespace {
+
+/// A progress report leaves with the next write, unless a deadline is nearer than this.
+constexpr tick urgent_report_ms = 30'000;
+/// The deadline of a send that is passed on as a request.
+constexpr tick send_deadline_ms = 600'000;
+
+/// Receives the reply to a send that is passed on as a request, and counts a failure.
+class send_outcome final : public detail::answer_sink {
+ public:
+  explicit send_outcome(cell& to) noexcept : to_(&to) {}
+  void answered(detail::request* x) noexcept override {
+    if (x->failed()) to_->home().dead(dead_letter_reason::overflow, x->type->event, to_.get());
+    detail::destroy(x);
+    delete this;
+  }
+
+ private:
+  const cell_ptr to_;
+};
+
+/// Only a request can carry its original bytes. Returns `sent` if it cannot become one.
+detail::node* as_request(detail::node* sent, std::span<const std::byte> fields, cell& to) {
+  const auto decode = sent->type->event->wire->decode_request;
+  detail::reader from{fields, fields.size() * 64 + 65'536};
+  detail::request* const asked = decode ? decode(from) : nullptr;
+  if (!asked) return sent;
+  detail::destroy(sent);
+  asked->until = to.deadline_in(send_deadline_ms);
+  asked->from(new send_outcome{to});
+  return asked;
+}
+
+}  // namespace
+
+/// Reads the route of `x`, whose fields were read from `start` on, and gives `x` to its target.
+bool actor_session::pass_on(lane on, detail::reader& from, std::span<const std::byte> start,
+                            detail::node* x) {
+  cell& target = *recent_.who;
+  if (from.at_end()) [[likely]] {
+    target.send(x);
+    return true;
+  }
+  const auto fields = start.first(start.size() - from.left());
+  const bool asks = x->type->kind == detail::node_kind::request;
+  route found;
+  const bool good = get_route(from, asks, found);
+  if (found.timeout != 0)
+    found.mark.delivery = std::make_shared<detail::attempt>(
+        with_.home, found.timeout, std::move(found.progress),
+        progress_reporter(on, *static_cast<detail::request*>(x), found.timeout));
+  if (found.schema) {
+    found.mark.original = std::make_shared<const detail::original_message>(
+        detail::original_message{std::string{found.schema->shape},
+                                 std::string{found.schema->names},
+                                 {reinterpret_cast<const char*>(fields.data()), fields.size()}});
+    if (!asks) x = as_request(x, fields, target);
+  }
+  apply_route(found, *x, with_.name);
+  target.send(x);
+  return good;
+}
+
+detail::attempt::listener actor_session::progress_reporter(lane on, const detail::request& x,
+                                                           tick timeout) {
+  return [self = actor_session_ptr{this}, on, correlation = x.seq, start_by = x.until,
+          timeout](detail::attempt::phase next) {
+    if (self->closed()) return true;
+    draft to{message_kind::progress, self.get()};
+    to.unsigned_integer(correlation);
+    to.boolean(next == detail::attempt::phase::running);
+    self->send_owed(on, to.bytes());
+    if (std::min(timeout, start_by - self->with_.home.clock.now()) < urgent_report_ms)
+      self->flush_soon();
+    return true;
+  };
+}
+
+bool actor_session::on_progress(detail::reader& from) {
+  std::uint32_t correlation = 0;
+  bool running = false;
+  if (!get_number(from, correlation) || !from.boolean(running)) return false;
+  std::shared_ptr<detail::attempt> reported;
+  {
+    std::lock_guard lock{guard_};
+    const auto found = pending_.find(correlation);
+    if (found == pending_.end() || !attempt_of(*found->second)) return true;
+    detail::request& x = *found->second;
+    reported = x.mark()->delivery;
+    if (running) x.until = std::max(x.until, with_.home.clock.now() + reported->timeout);
+  }
+  reported->enter(running ? detail::attempt::phase::running : detail::attempt::phase::remote);
+  return true;
+}
+
+}  // namespace coppice::wire
