@@ -1,42 +1,81 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
-# new_code.sh BUILD: clang-tidy over the lines that differ from the newest commit that is over four
-# hours old, committed or not. So that it takes two minutes it leaves out the slow checks, which
-# `./dev check` runs over everything, and looks at no more than the 30 sources that changed most.
-# BUILD is a folder that CMake has configured.
+# new_code.sh BUILD: runs clang-tidy over every added or changed line of C++, committed or not.
+# Renamed files and blocks that were moved unchanged do not count as changed. The static analyzer is
+# left to `./dev check tidy`. BUILD is a directory configured with the preset `lint`.
+#
+# The base of the comparison is the commit COPPICE_LINT_BASE. By default it precedes all commits of
+# the four hours before the latest change, so the result does not depend on when CI runs.
 set -uo pipefail
 build=$(cd "${1:?usage: new_code.sh BUILD}" && pwd) || exit 2
 cd "$(dirname "$0")/../.." || exit 2
+code=('*.cpp' '*.hpp')
 
-base=$(git rev-list --max-count 1 --before '4 hours ago' HEAD)
-index=$(mktemp)
-commands=$(mktemp -d)
-trap 'rm -rf "$index" "$commands"' EXIT
-cp "$(git rev-parse --git-path index)" "$index"
-GIT_INDEX_FILE=$index git add --intent-to-add .  # files that git does not know are new, too
+default_base() {
+  local latest parents
+  latest=$(git log --max-count 1 --format=%ct) || return
+  [ -z "$(git status --porcelain -- "${code[@]}")" ] || latest=$(date +%s)
+  # Reads the whole history, because merges and clock changes put dates out of order.
+  mapfile -t parents < <(git log --format='%ct %P' |
+    awk -v since=$((latest - 4 * 3600)) '$1 >= since { print (NF > 1 ? $2 : "none") }')
+  if [[ ${parents[*]} == *none* ]]; then
+    git hash-object -t tree /dev/null  # a new or shallow repository: all code is new
+  else
+    git merge-base --octopus HEAD "${parents[@]}"
+  fi
+}
 
-# How many lines are new, the file, and which they are, as clang-tidy wants to be told.
-changes=$(GIT_INDEX_FILE=$index git diff --unified=0 --no-color --no-ext-diff --diff-filter=d \
-  "${base:-$(git hash-object -t tree /dev/null)}" -- '*.cpp' '*.hpp' \
-  ':!tests/compile_fail' ':!tests/install' | awk '
-    function told() { if (lines) print count, file, "{\"name\":\"" file "\",\"lines\":[" lines "]}" }
-    /^\+\+\+ / { told(); file = substr($2, 3); lines = ""; count = 0 }
-    /^@@ / {
-      parts = split(substr($3, 2), at, ",")
-      added = parts > 1 ? at[2] : 1
-      if (added == 0) next
-      lines = lines (lines ? "," : "") "[" at[1] "," at[1] + added - 1 "]"
-      count += added
+# Prints one line per changed file: its name and its entry for clang-tidy's --line-filter.
+changed_lines() {
+  # Only the colour tells added lines (green) from moved ones.
+  git -c color.diff.new=green -c color.diff.newMoved=blue -c core.whitespace=-blank-at-eof \
+    diff --unified=0 --no-ext-diff --no-prefix --find-renames --color --color-moved=blocks \
+    --ws-error-highlight=none "$base" -- "${code[@]}" | awk '
+    function end_range() { if (from) ranges = ranges ",[" from "," line - 1 "]"; from = 0 }
+    function end_file() {
+      end_range()
+      if (ranges) print file, "{\"name\":\"" file "\",\"lines\":[" substr(ranges, 2) "]}"
+      ranges = ""
     }
-    END { told() }' | sort -rn)
-filter="[$(cut -d ' ' -f 3 <<<"$changes" | paste -sd ,)]"
-mapfile -t sources < <(cut -d ' ' -f 2 <<<"$changes" | grep '\.cpp$')
-echo "${#sources[@]} sources have changed since ${base:0:10}"
-[ ${#sources[@]} -gt 0 ] || exit 0
+    { added = /^\033\[32m\+/; gsub(/\033\[[0-9;]*m/, "") }
+    /^\+\+\+ / { end_file(); file = $2; next }
+    /^@@ / { end_range(); split(substr($3, 2), at, ","); line = at[1] + 0 }
+    /^\+/ { if (!added) end_range(); else if (!from) from = line; ++line }
+    END { end_file() }'
+}
 
-# Nothing is built yet, precompiled headers neither.
-sed 's/-Xclang -include-pch -Xclang [^ ]*//' "$build/compile_commands.json" \
-  >"$commands/compile_commands.json"
-printf '%s\n' "${sources[@]:0:30}" |
-  xargs -P "$(nproc)" -n 1 clang-tidy --quiet -p "$commands" --checks='-clang-analyzer-*' \
-    --header-filter=. --line-filter="$filter" 2> >(grep -v 'warnings\? generated\.$' >&2)
+base=${COPPICE_LINT_BASE:-$(default_base)}
+if ! git rev-parse --quiet --verify "$base^{tree}" >/dev/null; then
+  echo "error: the base '$base' is not a commit of this repository; set COPPICE_LINT_BASE"
+  exit 2
+fi
+index=$(mktemp)
+trap 'rm -f "$index"' EXIT
+cp -p "$(git rev-parse --git-path index)" "$index" || exit 2
+export GIT_INDEX_FILE=$index
+git add --intent-to-add . || exit 2  # untracked files are new, too
+
+# Longest name first: clang-tidy uses the first entry whose name is a suffix of the path.
+changes=$(changed_lines | awk '{ print length($1), $0 }' | sort -rn) || exit 2
+filter="[$(cut -d ' ' -f 3 <<<"$changes" | paste -sd ,)]"
+changed=$(cut -d ' ' -f 2 <<<"$changes")
+
+# A header is checked by itself, unless its own source file is checked and includes it.
+units=()
+for file in $changed; do
+  source=${file%.hpp}.cpp
+  grep -qxF "$source" <<<"$changed" &&
+    grep -qF -e "#include <coppice/$file>" -e "#include \"${file##*/}\"" "$source" && continue
+  units+=("$file")
+done
+echo "$(wc -w <<<"$changed") files have changed since ${base:0:10}"
+[ ${#units[@]} -gt 0 ] || exit 0
+
+# For a file that the build does not compile, clang-tidy borrows the options of a similar one, which
+# may belong to a lower layer.
+includes=()
+for layer in "$build"/include/*; do includes+=("--extra-arg=-I$layer"); done
+printf '%s\n' "${units[@]}" |
+  xargs -P "$(nproc)" -n 1 clang-tidy --quiet -p "$build" --checks='-clang-analyzer-*' \
+    "${includes[@]}" --header-filter=. --line-filter="$filter" 2>&1 |
+  sed '/warnings\? generated\.$/d'
