@@ -25,12 +25,16 @@ find_package(rapidcheck REQUIRED)
 
 add_library(doctest_main OBJECT main.cpp)
 target_link_libraries(doctest_main PUBLIC doctest::doctest)
+target_include_directories(doctest_main PUBLIC .)  # for skip.hpp
 
 add_custom_target(concurrency_tests)
 
 # Newer clangs keep local variables elsewhere than on the stack, to find their use after a return.
 # Supervisors find it by the stack's addresses, and what they say is what is tested.
 set(sanitizer_options UBSAN_OPTIONS=print_stacktrace=1 ASAN_OPTIONS=detect_stack_use_after_return=0)
+
+# These files cannot run under ThreadSanitizer and are reported as skipped there. Each says why.
+set(empty_under_tsan actors.interop_test actors.printer_test runtime.memory_keeper_test)
 
 function(coppice_tests layer)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "LINKS;LABELS")
@@ -55,7 +59,15 @@ function(coppice_tests layer)
   endif()
   foreach(source IN LISTS sources)
     cmake_path(GET source STEM name)
-    add_test(NAME ${layer}.${name} COMMAND test_${layer} --source-file=*/${layer}/${name}.cpp)
+    file(STRINGS ${source} cases REGEX "^TEST_CASE" LIMIT_COUNT 1)
+    if(NOT cases AND NOT name MATCHES "_test$")
+      continue()  # support code
+    endif()
+    if(COPPICE_SANITIZE STREQUAL "thread" AND "${layer}.${name}" IN_LIST empty_under_tsan)
+      add_test(NAME ${layer}.${name} COMMAND sh -c "exit 77")
+    else()
+      add_test(NAME ${layer}.${name} COMMAND test_${layer} --source-file=*/${layer}/${name}.cpp)
+    endif()
     set_tests_properties(${layer}.${name} PROPERTIES
                          TIMEOUT 240 LABELS "${layer};${arg_LABELS}"
                          ENVIRONMENT "${sanitizer_options}")
@@ -74,6 +86,16 @@ coppice_tests(command LINKS coppice_runtime coppice_command_parts)
 coppice_tests(runtime LINKS coppice_runtime coppice_actors_testing)
 coppice_tests(simulation LINKS coppice_runtime_testing)
 coppice_tests(examples LINKS coppice_runtime)
+
+# One short test against each real server, for CI.
+function(smoke_test server case)
+  add_test(NAME smoke.${server} COMMAND test_groups --test-case=${case})
+  set_tests_properties(smoke.${server} PROPERTIES TIMEOUT 600 LABELS "servers;smoke"
+                       ENVIRONMENT "${sanitizer_options}")
+endfunction()
+smoke_test(etcd "etcd answers as a table does*")
+smoke_test(postgresql "PostgreSQL answers as a table does*")
+smoke_test(rabbitmq "events wait with RabbitMQ*")
 
 # Servers that are killed, filled and restored take their time.
 if(TARGET test_groups)
@@ -171,6 +193,10 @@ if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/run.sh)
            COMMAND_EXPAND_LISTS)
   set_tests_properties(compile_fail PROPERTIES TIMEOUT 600 LABELS compile_fail)
 endif()
+
+# A program or script that cannot run on this machine exits with 77; see skip.hpp.
+get_directory_property(all_tests TESTS)
+set_tests_properties(${all_tests} PROPERTIES SKIP_RETURN_CODE 77)
 
 add_subdirectory(layout)
 add_subdirectory(install)

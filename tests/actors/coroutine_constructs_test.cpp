@@ -9,6 +9,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <exception>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -17,6 +18,8 @@
 #include <unistd.h>
 
 #include <doctest/doctest.h>
+
+#include "skip.hpp"
 
 namespace {
 
@@ -370,9 +373,13 @@ TEST_CASE("the state of the constructs that coppice refuses is known") {
 #else
   std::printf("coroutine constructs, g++ %s\n", __VERSION__);
 #endif
-  for (const construct& each : refused)
-    print(each.text,
-          right_in_a_child([&] { return runs_right(each.run) && is_destroyed_right(each.run); }));
+  std::set<std::string> wrong;
+  for (const construct& each : refused) {
+    const bool right =
+        right_in_a_child([&] { return runs_right(each.run) && is_destroyed_right(each.run); });
+    print(each.text, right);
+    if (!right) wrong.insert(each.text);
+  }
   print("an await_transform that returns a reference", right_in_a_child([] {
           auto x = reference_from_await_transform();
           suspended.resume();
@@ -387,6 +394,19 @@ TEST_CASE("the state of the constructs that coppice refuses is known") {
           x.handle.destroy();
           return right;
         }));
+
+  // The table in docs/coroutines.md.
+#if defined(__clang__) && __clang_major__ == 14
+  CHECK(wrong == std::set<std::string>{"event e{copy, co_await a}"});
+#elif !defined(__clang__) && __GNUC__ == 12 && __GNUC_MINOR__ == 2
+  CHECK(wrong == std::set<std::string>{
+                     "co_await ask(event{...})", "co_await ask(event{...}), by reference",
+                     "co_await ask({...})", "co_await ask({.content = ...})",
+                     "co_await f([copy] { ... }())", "co_await ask(event{...}), other",
+                     "event e{copy, co_await a}", "switch (co_await a)", "while (co_await a) {}"});
+#else
+  skip_test("docs/coroutines.md has no results for this compiler");
+#endif
 }
 
 TEST_CASE("a construct that goes wrong is noticed") {

@@ -15,6 +15,7 @@
 #include <string>
 
 #include "process.hpp"
+#include "skip.hpp"
 
 using namespace coppice;
 using namespace coppice::command;
@@ -89,7 +90,7 @@ TEST_CASE("a signal goes to exactly the process that is meant") {
 }
 
 TEST_CASE("a process of somebody else may not be signalled, which is not to have ended") {
-  if (::geteuid() != 0) return;  // it takes rights to give them up
+  if (::geteuid() != 0) return skip_test("switching to another user requires root");
   sleeper s;
   const auto id = identify(s.number);
   REQUIRE(id);

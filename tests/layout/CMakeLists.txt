@@ -54,3 +54,9 @@ set_tests_properties(layout.new_code_refuses_what_it_should PROPERTIES TIMEOUT 1
 add_test(NAME layout.semantics
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/semantics.sh ${PROJECT_SOURCE_DIR})
 set_tests_properties(layout.semantics PROPERTIES TIMEOUT 60 LABELS layout)
+
+add_executable(planted_outcomes planted_outcomes.cpp)
+target_link_libraries(planted_outcomes PRIVATE doctest_main)
+add_test(NAME layout.empty_and_skipped_runs_do_not_pass
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_outcomes.sh $<TARGET_FILE:planted_outcomes>)
+set_tests_properties(layout.empty_and_skipped_runs_do_not_pass PROPERTIES TIMEOUT 60 LABELS layout)

@@ -96,7 +96,14 @@ TEST_CASE("a node whose workers are all stuck does not say that it lives") {
   }};
   ::unsetenv("NOTIFY_SOCKET");
   ::unsetenv("WATCHDOG_USEC");
-  std::string text;
-  while ((text = heard.next(2'000)) != "nothing") continue;  // some beats came first
+  // The deadline is shorter than the time for which the worker is blocked.
+  const auto deadline = std::chrono::steady_clock::now() + 30s;
+  int beats = 0;
+  for (std::string text; (text = heard.next(beats == 0 ? 20'000 : 2'000)) != "nothing";) {
+    beats += text == "WATCHDOG=1";
+    REQUIRE(std::chrono::steady_clock::now() < deadline);
+  }
+  CHECK(beats > 0);
   node.signal(SIGKILL);
+  CHECK(node.exit_code() == -2);  // ended by a signal: the silent node had not exited
 }

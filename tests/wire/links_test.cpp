@@ -13,6 +13,7 @@
 
 #include "carriers.hpp"
 #include "folder.hpp"
+#include "skip.hpp"
 
 namespace wire = coppice::wire;
 using namespace coppice::wire;
@@ -397,7 +398,8 @@ TEST_CASE("an IPv6 address works in brackets") {
   sockaddr_in6 own{};
   own.sin6_family = AF_INET6;
   own.sin6_addr = in6addr_loopback;
-  if (::bind(probe.descriptor(), reinterpret_cast<sockaddr*>(&own), sizeof own) != 0) return;
+  if (::bind(probe.descriptor(), reinterpret_cast<sockaddr*>(&own), sizeof own) != 0)
+    return skip_test("this machine has no IPv6 loopback address");
   side node{plain()}, other{plain()};
   node.start("");
   const std::string address = other.start("[::1]:0");
