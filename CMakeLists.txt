@@ -43,8 +43,8 @@ add_subdirectory(runtime)
 
 include(package)
 
-# Only the libraries are compiled several files at a time: programs and tests have few files, or
-# names that others of them have, too.
+# CMake's unity build is for the libraries. Test files define clashing names, so tests/batches.cmake
+# batches them in another way.
 set(CMAKE_UNITY_BUILD OFF)
 
 if(COPPICE_EXAMPLES)

@@ -37,7 +37,7 @@ set(sanitizer_options UBSAN_OPTIONS=print_stacktrace=1 ASAN_OPTIONS=detect_stack
 set(empty_under_tsan actors.interop_test actors.printer_test runtime.memory_keeper_test)
 
 function(coppice_tests layer)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "LINKS;LABELS")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "LINKS;LABELS;PRECOMPILE")
   file(GLOB sources CONFIGURE_DEPENDS ${layer}/*.cpp)
   if(NOT sources)
     return()
@@ -54,6 +54,7 @@ function(coppice_tests layer)
     if(NOT layer MATCHES "^(actors|supervision)$")  # whose tests have names of their own for theirs
       target_precompile_headers(test_${layer} PRIVATE <coppice/supervision/supervised_tree.hpp>)
     endif()
+    target_precompile_headers(test_${layer} PRIVATE ${arg_PRECOMPILE})
     # With the time in it a compiler cache would never know it again.
     target_compile_options(test_${layer} PRIVATE "SHELL:-Xclang -fno-pch-timestamp")
   endif()
@@ -81,11 +82,19 @@ coppice_tests(wire LINKS coppice_wire coppice_actors_testing)
 coppice_tests(cluster LINKS coppice_config coppice_wire coppice_cluster coppice_actors_testing)
 coppice_tests(http LINKS coppice_http coppice_wire OpenSSL::SSL OpenSSL::Crypto
               prometheus-cpp::core)
-coppice_tests(groups LINKS coppice_runtime coppice_actors_testing rabbitmq::rabbitmq)
+coppice_tests(groups LINKS coppice_runtime coppice_actors_testing rabbitmq::rabbitmq
+              PRECOMPILE <coppice/actors/testing/executor.hpp> <coppice/runtime/groups/durable.hpp>
+                         <fstream> <random>)
 coppice_tests(command LINKS coppice_runtime coppice_command_parts)
 coppice_tests(runtime LINKS coppice_runtime coppice_actors_testing)
-coppice_tests(simulation LINKS coppice_runtime_testing)
+coppice_tests(simulation LINKS coppice_runtime_testing
+              PRECOMPILE <coppice/runtime/testing/simulation.hpp> <random>)
 coppice_tests(examples LINKS coppice_runtime)
+
+# g++ warns about types from anonymous namespaces in included files, so only clang builds batches.
+if("$CACHE{CMAKE_UNITY_BUILD}" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  include(batches.cmake)
+endif()
 
 # One short test against each real server, for CI.
 function(smoke_test server case)

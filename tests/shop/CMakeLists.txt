@@ -23,3 +23,8 @@ add_executable(tested_shop ${shop})
 set_target_properties(tested_shop PROPERTIES OUTPUT_NAME orders)
 target_link_libraries(tested_shop PRIVATE coppice_runtime)
 coppice_instrument(tested_shop)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")  # precompiled as in tests/CMakeLists.txt
+  target_precompile_headers(tested_shop PRIVATE
+    <coppice/supervision/supervised_tree.hpp> <chrono> <filesystem> <functional>)
+  target_compile_options(tested_shop PRIVATE "SHELL:-Xclang -fno-pch-timestamp")
+endif()

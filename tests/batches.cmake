@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: BSD-3-Clause
+# Test files that are compiled together, so that the headers and templates they share are compiled
+# once. A file that is not listed here is compiled by itself.
+#
+# In a batch each file is wrapped in a namespace named after it (cmake/test_batch.cmake). Do not list
+# a file that depends on the qualified names of its own types, specialises a library's template, or
+# includes headers conditionally.
+
+# batch(LAYER NAME...): compiles tests/LAYER/NAME_test.cpp for all NAMEs as one translation unit.
+function(batch layer first)
+  set(sources ${first} ${ARGN})
+  list(TRANSFORM sources REPLACE ".+" "${CMAKE_CURRENT_SOURCE_DIR}/${layer}/\\0_test.cpp")
+  set(output ${CMAKE_CURRENT_BINARY_DIR}/batches/${layer}_${first}.cpp)
+  set(script ${PROJECT_SOURCE_DIR}/cmake/test_batch.cmake)
+  add_custom_command(OUTPUT ${output} DEPENDS ${script} ${sources} VERBATIM
+                     COMMAND ${CMAKE_COMMAND} -DOUTPUT=${output} "-DSOURCES=${sources}" -P ${script})
+  set_source_files_properties(${sources} PROPERTIES HEADER_FILE_ONLY ON)
+  set_source_files_properties(${output} PROPERTIES
+                              INCLUDE_DIRECTORIES ${CMAKE_CURRENT_SOURCE_DIR}/${layer})
+  target_sources(test_${layer} PRIVATE ${output})
+endfunction()
+
+batch(actors executor lane metric_registry outside pool processors rate_limit result run_queue slab
+      slice stress timer_queue wheel missing_threads own_thread)
+batch(actors codec_golden codec_peers reader writer)
+batch(actors address ask mailbox metrics timer turn)
+batch(actors exit_order link watch)
+batch(actors coroutine coroutines_page cycle failure probe ref weight)
+
+batch(supervision backoff_model budget choice decision guard_rules id_index plan spec verdict)
+batch(supervision address arguments auto_shutdown backoff call_order calls children dynamic feed)
+batch(supervision group guard ignore restart shutdown stuck subtree supervision_otp tree)
+
+batch(config digest formats golden keys mutation read reference rules secret store toml warnings)
+
+batch(wire certificates links poller tls)
+batch(wire frame handle_table peer_session route session watch_table)
+batch(wire backlog golden lanes proxy_table relations)
+
+batch(cluster liveness liveness_doubt liveness_options liveness_questions liveness_simulation
+      cluster_log group_hosts permissions phi)
+batch(cluster cluster configuration liveness_suspended members silent supervisor_calls)
+batch(cluster attacks crowds)
+
+batch(http api client door hostile metrics public_address server stream target tls trouble)
+
+batch(groups broker broker_words)
+batch(groups engines engine_records etcd)
+batch(groups cluster single_killed)
+
+batch(command cluster groups launcher missing output queues rolling)
+batch(command bring_up command_line pids remote store up whole_nodes)
+
+batch(runtime cluster_setup metrics node program service_manager signal_rules stuck_handlers
+      two_files)
