@@ -217,6 +217,7 @@ std::unique_ptr<queue_desk::parcel> queue_desk::land(parcel& p) noexcept {
 }
 
 void queue_desk::answered(parcel& p) {
+  if (rules.waiting_is_no_attempt && p.timer.extend(p)) return;
   const std::unique_ptr<parcel> owned = land(p);
   errc code = errc::timeout;
   bool begun = true;
@@ -232,7 +233,6 @@ void queue_desk::answered(parcel& p) {
   } else {
     why = make_cause("no answer within the time for a consumer");
   }
-  if (code == errc::expired && !rules.waiting_is_no_attempt) begun = true;
   if (code != errc{}) ledger_.report_again(p.timer.get()->progress);
   in_turn([&] {
     if (attempt_gate& gate = here_.home().attempts; gate.closed) hold(new held_outcome{gate});

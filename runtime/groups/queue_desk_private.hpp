@@ -47,7 +47,7 @@ struct queue_desk::parcel : waiting {
       : home(of), number(n), probe(is_probe) {
     resume = [](waiting& w) {
       auto& self = static_cast<parcel&>(w);
-      if (!self.timer.extend(self)) self.home.answered(self);
+      self.home.answered(self);
     };
     discard = [](waiting& w) noexcept { delete static_cast<parcel*>(&w); };
   }

@@ -479,7 +479,8 @@ void simulation::shut_down(std::size_t node, std::chrono::milliseconds deadline)
     attempts.expired = attempts.active > 0;
     if (!alone) hosts.drain(true);
     const time_point now = impl_->time.now();
-    impl_->when(node, drained, now + std::min<span>((until - now) / 2, longest_drain),
+    impl_->when(node, drained,
+                now + std::min<time_point::duration>((until - now) / 2, longest_drain),
                 [=, this] { impl_->stop_tree(node, until, leave); });
   };
   attempts.closed = true;

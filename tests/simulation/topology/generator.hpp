@@ -39,8 +39,7 @@ class generator {
 
   void choose_handlers() {
     handler_plan& h = plan_.handlers;
-    // Exceeding the default attempt timeout takes minutes, which heartbeats make costly to
-// simulate.
+    // Exceeding the default attempt timeout takes minutes, which heartbeats make costly.
     const bool may_be_slow = plan_.small_limits || plan_.nodes == 1 || one_in(8);
     h.work = pick({0ms, 0ms, 3ms, 15ms});
     if (may_be_slow && one_in(3)) h.work = slow_work();

@@ -107,10 +107,7 @@ class safety_checker {
     for (const auto& [i, message, letter] : seen_.dead_letters) {
       const stage& s = plan_.stages[i];
       const auto code = static_cast<errc>(letter.causes.back().code);
-      // A guard's own timeout includes the time that a request waits for the next stage.
-      const bool guard_timeout = code == errc::timeout && plan_.stages[i + 1].kind == part::guard &&
-                                 plan_.stages[i + 1].guard.each > 0ms;
-      const bool may_fail = abrupt || !seen_.handlers_healthy || guard_timeout;
+      const bool may_fail = abrupt || !seen_.handlers_healthy;
       if (may_fail && letter.tries >= s.queue.retry.tries) continue;
       if (abrupt && code == errc::crashed) continue;
       report(violation_kind::needless_dead_letter, message,
