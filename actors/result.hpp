@@ -82,7 +82,8 @@ namespace detail {
 enum class execution : std::uint8_t {
   by_code,
   possible,  ///< a handler has run, or may have
-  refused  ///< a handler of the runtime returns it, and has done nothing
+  refused,  ///< a handler of the runtime returns it, and has done nothing
+  declined  ///< the same, and the request itself is the cause, so a retry is no use
 };
 struct error_access;
 }  // namespace detail
@@ -124,7 +125,8 @@ struct detail::error_access {
   }
   /// For the runtime's own handlers: the caller sees the error as not executed.
   static error refusal(error e) noexcept { return with(std::move(e), execution::refused); }
-  static bool is_refusal(const error& e) noexcept { return e.execution_ == execution::refused; }
+  static error declined(error e) noexcept { return with(std::move(e), execution::declined); }
+  static execution of(const error& e) noexcept { return e.execution_; }
 };
 
 /// A handler's way to refuse: `return coppice::fail("no such article");`

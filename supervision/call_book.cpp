@@ -58,6 +58,7 @@ void keyed_call::comes_back(request_stage stage, errc code) {
   lost_ = stage == request_stage::lost;
   refused_ = code;
   uncertain_ = uncertain_ || stage != request_stage::waiting;
+  mark_.repeated = uncertain_;
   at_->second.broken = true;
   at_->second.away -= away_;
   away_ = false;

@@ -68,7 +68,15 @@ class errand final : public answer_sink {
     const bool unanswered =
         x->stage == request_stage::waiting || (twice_ && x->stage == request_stage::replayed);
     if (!lost && (!unanswered || !open)) return false;
-    if (attempt* const a = attempt_of(*x)) a->enter(attempt::phase::waiting);
+    if (attempt* const a = attempt_of(*x)) {
+      a->enter(attempt::phase::waiting);
+      // A delivery may wait for minutes, and losses that far apart are not its fault.
+      const moment now = ledger_->group->home().time();
+      if (lost && now - came_back_ > std::chrono::milliseconds{a->timeout}) {
+        losses_ = 0;
+        came_back_ = {};
+      }
+    }
     x->restore(asker_);
     leave();
     if (call_) call_->comes_back(x->stage, code);
@@ -95,7 +103,7 @@ class errand final : public answer_sink {
  private:
   /// A refusal says nothing about an earlier try whose outcome is unknown.
   void keep_doubt(request& x) const noexcept {
-    if (x.stage == request_stage::waiting && (losses_ > 0 || (call_ && call_->is_uncertain())))
+    if (!x.may_have_run() && (losses_ > 0 || (call_ && call_->is_uncertain())))
       x.stage = request_stage::begun;
   }
   void leave() noexcept {

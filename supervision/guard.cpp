@@ -104,6 +104,7 @@ struct guard::desk::guarded_ask : waiting {
   cause_ptr why{};
   tick asked = 0;  ///< when the last try began
   bool uncertain = false;
+  bool declined = false;  ///< the last try was
   bool has_crashed = false;  ///< the actor that was asked, by this
   bool probe = false;
   attempt_timer timer;  ///< of a queue's delivery
@@ -274,7 +275,8 @@ void guard::desk::answered(guarded_ask& x) {
   const bool begun = answer ? answer->stage != request_stage::waiting : code == errc::timeout;
   const outcome_verdict verdict = judge_outcome(code, begun, x.type.idempotent(*x.what));
   note_end(x, verdict.well, code);
-  const bool may_have_run = begun && code != errc::later;
+  x.declined = answer && answer->stage == request_stage::declined;
+  const bool may_have_run = begun && !x.declined && code != errc::later;
   if (may_have_run || !x.uncertain) {
     x.last = code;
     x.why = answer ? x.type.why(*answer) : make_cause("no answer within the deadline of the try");
@@ -313,7 +315,9 @@ void guard::desk::give_up(guarded_ask& x, errc code, std::string why) {
   } else {
     code = x.last;
     because = std::move(x.why);
-    what->stage = x.uncertain ? request_stage::begun : request_stage::waiting;
+    what->stage = x.uncertain  ? request_stage::begun
+                  : x.declined ? request_stage::declined
+                               : request_stage::waiting;
     if (x.tries > 1 && code != errc::failed)  // that is a handler's own sentence
       because = make_cause("it was tried " + std::to_string(x.tries) + " times in " +
                                std::to_string(here().now() - x.came) + " ms" +

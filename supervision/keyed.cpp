@@ -150,11 +150,11 @@ void keyed_group::start_keyed(const std::string& key, const actor_type& type, fa
 
 // ---- putting away -----------------------------------------------------------------------------
 
-/// An actor that is parked or waits for its restart is idle too, unless events wait for it.
-bool keyed_group::is_idle(const entry& e) {
+/// A parked actor is idle too. One that waits for its restart may have events to replay.
+bool keyed_group::is_idle(const entry& e) const {
   if (e.leaving) return false;
   const cell& actor = *e.actor;
-  if (actor.state() == cell_state::down) return actor.incarnation() > 0 && actor.depth() == 0;
+  if (actor.state() == cell_state::down) return supervises(e) && is_parked(e.index);
   return actor.state() == cell_state::running && actor.is_idle() && actor.waits() == 0;
 }
 

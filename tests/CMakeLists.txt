@@ -122,6 +122,9 @@ if(TARGET test_groups)
   target_include_directories(test_groups PRIVATE runtime)
 endif()
 
+target_include_directories(test_simulation PRIVATE simulation)
+target_include_directories(test_examples PRIVATE ${PROJECT_SOURCE_DIR}/examples)
+
 # Odd certificates are made with the tools of the wire.
 if(TARGET test_http)
   target_include_directories(test_http PRIVATE wire)

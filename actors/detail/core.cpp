@@ -127,6 +127,12 @@ void dead_letter_office::note(dead_letter_reason why, const event_type* event, c
                                     cannot_leave ? unnamed(*event) : std::string{}});
 }
 
+field_name_check core::names_of(const event_type& event) {
+  std::lock_guard lock{store_guard};
+  const auto found = queued_names.find(&event);
+  return found == queued_names.end() ? field_name_check{} : found->second;
+}
+
 dead_letter_counts dead_letter_office::counts() const noexcept {
   dead_letter_counts all{};
   for (std::size_t i = 0; i < all.size(); ++i) all[i] = counts_[i].load(std::memory_order_relaxed);

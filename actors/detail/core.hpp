@@ -174,6 +174,13 @@ class overdue_work {
 
 class event_broker;
 
+/// Lets two nodes find out that their builds have the fields of an event in different places.
+struct field_name_check {
+  std::string names;  ///< their hashes in this build
+  /// Why this build would misread the other one's event; empty if it would not.
+  std::function<std::string(std::string_view shape, std::string_view names)> conflict;
+};
+
 /// Lets a node that stops finish the queued messages that its handlers have started.
 struct attempt_gate {
   std::atomic<int> active{0};  ///< attempts that are running, or waiting on another node
@@ -229,8 +236,10 @@ struct core {
   std::mutex store_guard;
   std::unordered_map<std::string, std::string> durable_groups;  ///< by id, their paths
   std::map<std::string, cell_ptr> queues;  ///< by id
-  /// Hashes of the field names of the events that this node has queues for.
-  std::unordered_map<const event_type*, std::string> queued_names;
+  /// Of the events that this node has queues for.
+  std::unordered_map<const event_type*, field_name_check> queued_names;
+  /// A copy of that entry; empty if there is none. Locks `store_guard`.
+  field_name_check names_of(const event_type& event);
   std::mutex stop_guard;
   std::unordered_map<const cell*, std::stop_source> stop_sources;
 };

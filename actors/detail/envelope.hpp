@@ -163,6 +163,7 @@ struct call_mark {
   std::string_view key{};  ///< that the group has chosen; empty: the event has one itself
   std::shared_ptr<attempt> delivery{};  ///< null: no delivery, or one from an older node
   std::shared_ptr<const original_message> original{};  ///< null: this build knows all its fields
+  bool repeated = false;  ///< another node may still hold a copy of this call
 
   bool is_sent_on() const noexcept { return number != 0; }  ///< by a group
   /// What stays with the message when a group or a guard passes it on.
@@ -209,7 +210,8 @@ enum class request_stage : std::uint8_t {
   waiting,
   begun,  ///< a handler has been given it
   lost,  ///< the node was lost that had it: it may have been handled
-  replayed  ///< a durable actor has handled it without a confirmed commit, and it waits again
+  replayed,  ///< a durable actor has handled it without a confirmed commit, and it waits again
+  declined  ///< answered for good, without any effect
 };
 
 /// A request, and later its answer: one envelope goes there and back. `type->kind` tells which.
@@ -236,13 +238,16 @@ struct request : node {
   void restore(std::uintptr_t asker) noexcept { to_ = asker; }
   /// To be called before a handler's error becomes the answer.
   void note_error(const error& e) noexcept {
-    if (error_access::is_refusal(e)) stage = request_stage::waiting;
+    if (error_access::of(e) == execution::refused) stage = request_stage::waiting;
+    if (error_access::of(e) == execution::declined) stage = request_stage::declined;
+  }
+  bool may_have_run() const noexcept {
+    return stage != request_stage::waiting && stage != request_stage::declined;
   }
   /// The error of a failed answer, as its caller sees it.
   error as_error(cause_ptr why) const noexcept {
-    return error_access::with(error{status, std::move(why)}, stage == request_stage::waiting
-                                                                 ? execution::by_code
-                                                                 : execution::possible);
+    return error_access::with(error{status, std::move(why)},
+                              may_have_run() ? execution::possible : execution::by_code);
   }
 
   chain_link* chain = nullptr;  ///< owned; beyond the asker itself

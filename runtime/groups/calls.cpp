@@ -44,13 +44,12 @@ calls::known calls::look_up(const call_mark& which) {
   }
   if (which.number > c.last) return known::nothing;
   bool overtaken = false;
-  for (const auto* kept : {&c.answers, &c.reads})
-    for (const outcome& o : *kept) {
-      overtaken = overtaken || o.number > which.number;
-      if (o.number != which.number) continue;
-      answer_ = &o.bytes;
-      return known::answered;
-    }
+  for (const outcome& o : c.answers) {
+    overtaken = overtaken || o.number > which.number;
+    if (o.number != which.number) continue;
+    answer_ = &o.bytes;
+    return known::answered;
+  }
   return which.number < c.oldest ? known::over : overtaken ? known::overtaken : known::no_change;
 }
 
@@ -65,9 +64,9 @@ bool calls::admits(const call_mark& which) {
 void calls::keep(caller& c, outcome reply) {
   const std::size_t size = reply.bytes.size();
   if (size > most_answer_bytes || (size > short_answer_bytes && bytes_ + size > most_cache_bytes))
-    reply.bytes = failed_outcome(error{
-        errc::unanswered, "the request was executed, but its reply of " + std::to_string(size) +
-                              " bytes was lost in a failover and was too large to be kept"});
+    reply.bytes = failed_outcome(error{errc::unanswered,
+                                       "the request was executed, but its reply was lost in a "
+                                       "failover and was too large to be kept"});
   bytes_ += reply.bytes.size() + answer_overhead;
   c.bytes += reply.bytes.size() + answer_overhead;
   c.answers.push_back(std::move(reply));
@@ -76,15 +75,19 @@ void calls::keep(caller& c, outcome reply) {
 void calls::executed(const call_mark& which, std::vector<std::byte> answer, bool changed) {
   caller& c = of(which.from);
   c.last = std::max(c.last, which.number);
-  if (!changed && answer.size() > short_answer_bytes) {
+  std::erase_if(c.reads, [&](const outcome& o) { return o.number == which.number; });
+  if (!changed && (answer.size() > short_answer_bytes || !c.reads.empty())) {
     std::size_t held = answer.size();
     for (const outcome& o : c.reads) held += o.bytes.size();
-    if (held <= shared_cache_bytes) c.reads.push_back({which.number, std::move(answer)});
+    // One placeholder is enough to keep the short reads that follow out of the record.
+    if (held <= most_answer_bytes) c.reads.push_back({which.number, std::move(answer)});
+    else if (c.reads.empty()) c.reads.push_back({which.number, {}});
     return;
   }
   keep(c, {which.number, std::move(answer)});
   // A replay of these would now see the effects of a later request.
-  for (outcome& read : std::exchange(c.reads, {})) keep(c, std::move(read));
+  for (outcome& read : std::exchange(c.reads, {}))
+    if (!read.bytes.empty()) keep(c, std::move(read));
 }
 
 delivery_verdict calls::judge(const call_mark& delivery, consumer_scope scope) {
@@ -98,10 +101,18 @@ delivery_verdict calls::judge(const call_mark& delivery, consumer_scope scope) {
              : c.log->judge(delivery.event, progress_in(delivery));
 }
 
-void calls::delivered(const call_mark& delivery) {
+void calls::delivered(const call_mark& delivery, bool overran) {
   caller& c = of(delivery.lane);
   c.last = std::max(c.last, delivery.event);
-  if (c.log) c.log->record(delivery.event, progress_in(delivery));
+  if (!c.log) return;
+  c.log->record(delivery.event, progress_in(delivery));
+  c.log->overran = overran;
+}
+
+bool calls::has_unacknowledged() const noexcept {
+  return std::any_of(all_.begin(), all_.end(), [](const caller& c) {
+    return c.log && !c.log->applied.ranges.empty() && !c.log->is_only(c.last);
+  });
 }
 
 bool calls::has_deliveries() const noexcept {

@@ -65,7 +65,7 @@ void delivery_log::record(std::uint64_t number, const delivery_progress& told) {
 }
 
 bool delivery_log::is_only(std::uint64_t last) const noexcept {
-  return floor == 0 && applied.ranges.size() == 1 && applied.ranges[0].from == last &&
+  return floor == 0 && !overran && applied.ranges.size() == 1 && applied.ranges[0].from == last &&
          applied.ranges[0].to == last;
 }
 

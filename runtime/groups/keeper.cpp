@@ -159,7 +159,7 @@ void keeper::block_input(bool on) noexcept {
 }
 
 void keeper::count_refused_send(const node& x, const error& why) noexcept {
-  if (error_access::is_refusal(why))
+  if (error_access::of(why) == execution::refused || error_access::of(why) == execution::declined)
     here_.home().dead(dead_letter_reason::overflow, x.type->event, &here_);
 }
 
@@ -172,11 +172,13 @@ void keeper::end(held* x) {
   const call_mark* const which = r ? r->mark() : nullptr;
   if (which && !which->lane.empty() && x->well() && (is_worth_keeping() || saved_)) {
     changed_ = true;
-    calls_.delivered(*which);
+    calls_.delivered(*which, which->delivery && which->delivery->deadline() <= here_.now());
   }
   if (which && which->is_sent_on()) {
     changed_ = is_worth_keeping() || saved_;
     calls_.executed(*which, x->outcome(), changed_);
+    // Otherwise a paused node could execute its copy after this one has replied without a change.
+    changed_ = changed_ || which->repeated;
   }
   if (changed_) half_ = false;  // the state is whole again
   if (changed_ && place_->careful && !encoded()) return refuse(x);
@@ -215,7 +217,7 @@ void keeper::refuse(held* x) {
   if (node* event = x ? x->take_back() : nullptr) {
     if (event->type->kind == node_kind::request) {
       // The turn is rolled back, but what it has saved or asked of others stays.
-      if (!saved_ && !has_asked_) static_cast<request*>(event)->stage = request_stage::waiting;
+      if (!saved_ && !has_asked_) static_cast<request*>(event)->stage = request_stage::declined;
       answer_failed(static_cast<request*>(event), errc::limit, make_cause(what, here_.path()));
     } else {
       here_.home().dead(dead_letter_reason::crashed, event->type->event, &here_);

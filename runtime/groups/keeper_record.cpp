@@ -115,8 +115,9 @@ std::optional<std::string> keeper::encoded() {
                                      : stored_schema{state_.own.shape, state_.own.names};
   bytes_.clear();
   writer to{bytes_};
-  // A tombstone expires. A singleton's one record can stay, and with it what has been applied.
-  const bool tombstone = erased && place_->scope == consumer_scope::one_key;
+  // A tombstone expires after a day, and with it the knowledge of what has been applied.
+  const bool tombstone =
+      erased && place_->scope == consumer_scope::one_key && !calls_.has_unacknowledged();
   to.unsigned_integer(tombstone ? store::husk_format : shared_format);
   calls_.write(to, as.names);
   const std::size_t others = bytes_.size();

@@ -176,9 +176,10 @@ class queue_front final : public actor<E, look_at_broker> {
     std::string body = body_of(event, wrong);
     if (const auto fits = check_size(body.size(), wrong); !fits) return refuse(slot, fits.error());
     if (puts_.size() >= post_->spec.most || puts_.bytes() > most_bytes)
-      return refuse(
-          slot, error{errc::overloaded, "the broker is slow, and " + std::to_string(puts_.size()) +
-                                            " events wait for it"});
+      return refuse(slot,
+                    error_access::refusal(error{errc::overloaded, "the broker is slow, and " +
+                                                                      std::to_string(puts_.size()) +
+                                                                      " events wait for it"}));
     puts_.add(std::move(body), std::move(slot));
     go_on();
   }
@@ -223,7 +224,7 @@ class queue_front final : public actor<E, look_at_broker> {
 
   void refuse(reply_slot<done>& slot, const error& why) {
     post_->refused.add(1);
-    fail_put(slot, error_access::refusal(why));
+    fail_put(slot, why);
   }
   void fail_put(reply_slot<done>& slot, const error& why) {
     if (slot) return slot.answer(why);

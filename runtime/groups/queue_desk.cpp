@@ -224,7 +224,7 @@ void queue_desk::answered(parcel& p) {
   cause_ptr why;
   if (const request* const r = p.answer) {
     code = r->status;
-    begun = r->stage == request_stage::begun || r->stage == request_stage::lost;
+    begun = r->stage != request_stage::waiting && r->stage != request_stage::replayed;
     if (r->failed()) why = r->type->event->wire->failure(r);
   } else if (p.timer.expired_waiting()) {
     code = errc::expired;

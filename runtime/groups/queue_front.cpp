@@ -38,6 +38,7 @@ struct broker_delivery : waiting {
 
   result<void> outcome() const {
     if (!answer) return error{timer.expired_waiting() ? errc::expired : errc::timeout};
+    if (answer->stage == request_stage::declined) return error{errc::failed};
     if (answer->failed()) return answer->as_error({});
     return {};
   }
@@ -50,11 +51,14 @@ struct broker_delivery : waiting {
 
 result<void> check_size(std::size_t bytes, const char* wrong) {
   constexpr std::size_t most_event_bytes = std::size_t{512} << 10;
-  if (wrong) return error{errc::invalid, std::string{"the event cannot be kept: "} + wrong};
+  if (wrong)
+    return error_access::declined(
+        error{errc::invalid, std::string{"the event cannot be kept: "} + wrong});
   if (bytes <= most_event_bytes) return {};
-  return error{errc::limit, "the event has " + std::to_string(bytes) +
-                                " bytes, and a queue takes " + std::to_string(most_event_bytes) +
-                                ": keep what is large elsewhere, and send where it is"};
+  return error_access::declined(
+      error{errc::limit, "the event has " + std::to_string(bytes) + " bytes, and a queue takes " +
+                             std::to_string(most_event_bytes) +
+                             ": keep what is large elsewhere, and send where it is"});
 }
 
 queue_stray stray_in(const event_broker::taken& message) {

@@ -60,7 +60,10 @@ queue_post::queue_post(cell& group, const queue_spec& how, cell_ptr to, const ev
                      "Messages that a queue has refused: it was full, or they were too large.")),
       breaker_(new guard_rules{breaker_of(how)}) {
   std::lock_guard lock{group.home().store_guard};
-  group.home().queued_names[&what] = own.names;
+  group.home().queued_names[&what] = {own.names,
+                                      [&fields](std::string_view shape, std::string_view names) {
+                                        return schema_conflict({shape, names}, fields);
+                                      }};
 }
 
 queue_post::~queue_post() = default;

@@ -20,7 +20,7 @@ namespace {
 constexpr std::size_t most_uncommitted = std::size_t{8} << 20;
 constexpr std::uint32_t rows_at_once = 10'000;
 /// More than builds of an event; who sends something else may have any number.
-constexpr std::size_t most_shapes = 300;
+constexpr std::size_t most_shapes = 300, most_shape_bytes = std::size_t{128} << 10;
 
 }  // namespace
 
@@ -100,8 +100,10 @@ std::uint32_t queue_desk::shape_number(stored_schema of) {
   std::size_t at = 0;
   while (at < all.size() && (all[at] != of.shape || schema_at(at).names != of.names)) ++at;
   if (at == all.size()) {
-    if (!own && !of.shape.empty() && (at >= most_shapes || !of.shape.starts_with('{')))
-      return shape_number({});
+    std::size_t bytes = 2 * of.shape.size() + of.names.size();
+    for (const std::string& entry : all) bytes += entry.size();
+    const bool fits = of.shape.starts_with('{') && at < most_shapes && bytes <= most_shape_bytes;
+    if (!own && !fits && !(of.shape.empty() && of.names.empty())) return shape_number({});
     // An older release uses the first entry with its shape, which must not have our names.
     if (!of.names.empty() && std::find(all.begin(), all.end(), of.shape) == all.end())
       all.emplace_back(of.shape);
@@ -163,7 +165,7 @@ result<done> queue_desk::put(const queue_stray& e) {
 
 error queue_desk::refuse(error why) {
   post_->refused.add(1);
-  return error_access::refusal(std::move(why));
+  return error_access::of(why) == execution::declined ? why : error_access::refusal(std::move(why));
 }
 
 /// `other`: the message's schema, if it is not this build's.

@@ -82,11 +82,13 @@ result<unknown_fields> unknown_fields::extract(stored_schema stored,
                                                std::span<const std::byte> state,
                                                const schema& own) {
   const schema_node theirs = parse_shape(stored.shape);
-  std::string names{stored.names};
-  if (const std::size_t size = theirs.end_name * name_bytes; names.size() != size)
-    names.assign(size, '\0');
+  // Without names a removed or inserted field looks like an appended one.
+  if (stored.names.size() != theirs.end_name * name_bytes)
+    return error{errc::invalid,
+                 "it has fields that this build does not know, and was stored without field names; "
+                 "deploy the build that wrote it"};
   unknown_fields found;
-  extractor walk{state, std::move(names), own, found};
+  extractor walk{state, std::string{stored.names}, own, found};
   if (!walk.value(theirs, parse_shape(own.shape), found.root_))
     return error{errc::invalid, walk.failure()};
   return found;

@@ -16,7 +16,7 @@ namespace coppice::detail {
 class unknown_fields {
  public:
   /// Takes them out of an encoded state whose schema has no `schema_conflict` with `own`. Fails if
-  /// some are inside a container: its elements may be added, removed or reordered.
+  /// it has no names, or if some are inside a container, whose elements may change places.
   static result<unknown_fields> extract(stored_schema stored, std::span<const std::byte> state,
                                         const schema& own);
 

@@ -181,9 +181,9 @@ void actor_session::refuse(lane on, std::uint32_t correlation, errc code, const 
   to.unsigned_integer(correlation);
   to.unsigned_integer(static_cast<std::uint64_t>(code));
   put_causes(to, why, with_.options.node);
-  const bool replayed = stage == detail::request_stage::replayed;
-  if (replayed || stage == detail::request_stage::waiting) to.boolean(true);
-  if (replayed) to.boolean(true);
+  using enum detail::request_stage;
+  if (stage != begun && stage != lost) to.boolean(stage != declined);
+  if (stage == replayed || stage == declined) to.boolean(true);
   send_owed(on, to.bytes());
 }
 
@@ -396,16 +396,15 @@ bool actor_session::on_failure(reader& from) {
   std::uint32_t correlation = 0;
   std::uint8_t code = 0;
   cause_ptr why;
-  bool untouched = false, replayed = false;
+  bool untouched = false, qualified = false;
   if (!get_number(from, correlation) || !get_number(from, code) || !get_causes(from, why) ||
       (!from.at_end() && !from.boolean(untouched)))
     return false;
-  if (reader rest = from; !rest.at_end()) rest.boolean(replayed);
+  if (reader rest = from; !rest.at_end()) rest.boolean(qualified);
   request* x = withdraw(correlation);
   if (!x) return true;
-  x->stage = replayed    ? detail::request_stage::replayed
-             : untouched ? detail::request_stage::waiting
-                         : detail::request_stage::begun;
+  using enum detail::request_stage;
+  x->stage = untouched ? (qualified ? replayed : waiting) : (qualified ? declined : begun);
   detail::answer_failed(x, known_code(code), std::move(why));
   return true;
 }

@@ -262,11 +262,13 @@ void actor_session::announce(lane on, std::uint32_t correlation, const cell_ptr&
   to.array(table.size());
   for (std::size_t i = 0; i < table.size(); ++i) {
     const event_type& event = *table[i];
-    to.array(4);
+    const std::string names = with_.home.names_of(event).names;
+    to.array(names.empty() ? 4 : 5);
     to.text(event.wire_name);
     to.text(event.wire ? event.wire->shape() : std::string{});
     to.text(event.wire && event.wire->reply_shape ? event.wire->reply_shape() : std::string{});
     to.boolean(allowed[i]);
+    if (!names.empty()) to.text(names);
   }
   if (send_owed(on, to.bytes()) == outlet::outcome::too_large)
     say_unresolved(on, correlation, errc::limit,
@@ -288,13 +290,15 @@ bool actor_session::on_resolved(reader& from) {
   bool good = true;
   for (std::size_t i = 0; good && i < events; ++i) {
     std::size_t fields = 0;
-    std::string_view name, shape, reply;
+    std::string_view name, shape, reply, names;
     bool allowed = false;
     good = from.array(fields) && (fields >= 4 || from.fail("an event has too few fields")) &&
-           from.text(name) && from.text(shape) && from.text(reply) && from.boolean(allowed) &&
-           skip_rest(from, fields - 4);
+           from.text(name) && from.text(shape) && from.text(reply) && from.boolean(allowed);
+    if (reader rest = from; fields > 4) rest.text(names);
+    good = good && skip_rest(from, fields - 4);
     if (good)
-      n->table.push_back({std::string{name}, std::string{shape}, std::string{reply}, allowed});
+      n->table.push_back(
+          {std::string{name}, std::string{shape}, std::string{reply}, allowed, std::string{names}});
   }
   cell_ptr who;
   {

@@ -75,7 +75,7 @@ detail::attempt::listener actor_session::progress_reporter(lane on, const detail
                                                            tick timeout) {
   return [self = actor_session_ptr{this}, on, correlation = x.seq, start_by = x.until,
           timeout](detail::attempt::phase next) {
-    if (self->closed()) return true;
+    if (self->closed()) return false;  // the partition delivers it again
     draft to{message_kind::progress, self.get()};
     to.unsigned_integer(correlation);
     to.boolean(next == detail::attempt::phase::running);

@@ -198,17 +198,21 @@ proxy::way_for& proxy::way(const event_type& event) {
   return ways_.emplace_back(std::move(w));
 }
 
+/// For an event whose shapes agree: refuses it if a field has moved, and notes appended ones.
 void proxy::note_schema(way_for& w) const {
+  const table_entry& theirs = table_[w.index];
+  detail::field_name_check own = cell_->home().names_of(*w.event);
+  if (const std::string moved = own.conflict ? own.conflict(theirs.shape, theirs.names) : "";
+      !moved.empty()) {
+    w.refused = errc::unknown_event;
+    w.why = "the two nodes disagree about the event " + theirs.name + ": " + moved;
+    return;
+  }
   std::string shape = w.event->wire->shape();
   // The bytes of a ref mean something in this session only.
-  if (!detail::has_more_fields(shape, table_[w.index].shape) ||
-      shape.find('r') != std::string::npos)
-    return;
+  if (!detail::has_more_fields(shape, theirs.shape) || shape.find('r') != std::string::npos) return;
   w.shape = std::move(shape);
-  detail::core& home = cell_->home();
-  std::lock_guard lock{home.store_guard};
-  const auto queued = home.queued_names.find(w.event);
-  if (queued != home.queued_names.end()) w.names = queued->second;
+  w.names = std::move(own.names);
 }
 
 /// Writes the event and its route. A message from a newer build keeps its original bytes.

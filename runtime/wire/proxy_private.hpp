@@ -28,6 +28,7 @@ struct table_entry {
   std::string shape;
   std::string reply_shape;
   bool allowed = false;
+  std::string names{};  ///< hashes of its field names, if that node has a queue of it
 };
 
 /// The actor that a proxy represents. Shared by the proxy's cell, permanently, and by writers of

@@ -11,10 +11,10 @@ namespace coppice::wire {
 
 namespace {
 
-constexpr std::size_t call_fields = 3, partition_fields = 6, attempt_fields = 8;
+constexpr std::size_t call_fields = 3, partition_fields = 6, attempt_fields = 9;
 
 void write_mark(detail::writer& to, const detail::call_mark& mark) {
-  const std::size_t fields = mark.delivery                           ? attempt_fields
+  const std::size_t fields = mark.delivery || mark.repeated          ? attempt_fields
                              : mark.lane.empty() && mark.key.empty() ? call_fields
                                                                      : partition_fields;
   to.array(fields);
@@ -26,8 +26,10 @@ void write_mark(detail::writer& to, const detail::call_mark& mark) {
   to.unsigned_integer(mark.event);
   to.text(mark.key);
   if (fields == partition_fields) return;
-  to.integer(mark.delivery->timeout);
-  detail::encode(to, mark.delivery->progress);
+  to.boolean(mark.repeated);
+  to.integer(mark.delivery ? mark.delivery->timeout : 0);
+  if (mark.delivery) detail::encode(to, mark.delivery->progress);
+  else to.array(0);
 }
 
 bool read_mark(detail::reader& from, route& into) {
@@ -43,8 +45,10 @@ bool read_mark(detail::reader& from, route& into) {
     return false;
   if (fields < attempt_fields) return skip_rest(from, fields - partition_fields);
   std::int64_t timeout = 0;
-  if (!from.integer(timeout) || !detail::decode(from, into.progress)) return false;
-  into.timeout = std::clamp<std::int64_t>(timeout, 1, detail::longest_wait.count());
+  if (!from.boolean(mark.repeated) || !from.integer(timeout) ||
+      !detail::decode(from, into.progress))
+    return false;
+  into.timeout = std::clamp<std::int64_t>(timeout, 0, detail::longest_wait.count());
   return skip_rest(from, fields - attempt_fields);
 }
 

@@ -156,7 +156,7 @@ class keyed_group : public supervisor {
   bool supervises(const entry& e) const { return child_at(e.index) == e.actor.get(); }
   void refuse(node* x, errc code, std::string why) const;
   static bool comes_in_turn(entry& e, const call_mark& which);
-  static bool is_idle(const entry& e);
+  bool is_idle(const entry& e) const;
   static bool has_ended(const entry& e);
   void forget(entry& e);
   bool put_away_oldest();

@@ -217,6 +217,7 @@ class supervisor
   void put_away(child_index child);
   /// Null: there is none.
   detail::cell* child_at(child_index child) const { return book_->at(child); }
+  bool is_parked(child_index child) const { return mind_->state(child) == child_state::parked; }
   /// Another number for each supervisor and incarnation.
   std::uint64_t chance() const;
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A node that resumes after a pause may repeat a request of an order that another node has ended.
-#include "../../examples/orders/stock.hpp"
+#include "orders/stock.hpp"
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/outside.hpp>

@@ -168,6 +168,59 @@ TEST_CASE("what a newer build can read waits for it in the store") {
   CHECK(coppice::metrics::value(s.run.system(), "coppice_queue_dead", {{"queue", "jobs"}}) == 0);
 }
 
+TEST_CASE("the field names beside a broker's message decide whether it is read") {
+  struct appended {
+    int number = 0, fee = 0;
+  };
+  struct inserted {
+    int fee = 0, number = 0;
+  };
+  queue_stage<job> s;
+  s.begin();
+  s.source->next.events = {
+      {3, false, "\xa5{i,i}\x92\x07\x01", coppice::detail::schema_of<appended>().names},
+      {4, false, "\xa5{i,i}\x92\x01\x08", coppice::detail::schema_of<inserted>().names}};
+  s.run.advance(1s);
+  REQUIRE(s.handled.size() == 1);
+  CHECK(s.handled.front().number == 7);
+  CHECK(coppice::metrics::value(s.run.system(), "coppice_queue_dead", {{"queue", "jobs"}}) == 1);
+}
+
+TEST_CASE("a broker's messages that wait for a slow consumer are each handled once") {
+  class slow : public coppice::actor<job> {
+   public:
+    explicit slow(int* runs) : runs_(runs) {}
+    coppice::task<coppice::done> on(const job&) {
+      ++*runs_;
+      auto working = pause(2'100ms);
+      co_await working;
+      co_return coppice::done{};
+    }
+
+   private:
+    int* runs_;
+  };
+  int runs = 0;
+  queue_stage<job> s;
+  s.plant([&runs](coppice::children& top) { top.queue("jobs", top.add<slow>("slow", &runs)); });
+  for (std::uint64_t tag = 1; tag <= 64; ++tag)
+    s.source->next.events.push_back({tag, false, of_the_first_release});
+  s.run.advance(5min);
+  CHECK(runs == 64);
+  CHECK(s.source->confirmed.size() == 64);
+}
+
+TEST_CASE("foreign messages with many long shapes do not fill a partition's record") {
+  queue_stage<job> s;
+  s.begin();
+  for (std::uint64_t tag = 100; tag < 300; ++tag)
+    s.source->next.events.push_back(
+        {tag, false, "\xda\x0f\xa4{" + std::to_string(tag) + std::string(4'001, 'x'),
+         std::string(4'000, 'n')});
+  s.run.advance(1s);
+  CHECK(coppice::metrics::value(s.run.system(), "coppice_queue_dead", {{"queue", "jobs"}}) == 200);
+}
+
 TEST_CASE("a broker that takes nothing more goes on to hand out") {
   queue_stage<job> s;
   s.begin();

@@ -65,6 +65,23 @@ TEST_CASE("a queue that is there is used, unless somebody has declared it otherw
   CHECK_MESSAGE(text.find("inequivalent arg 'x-queue-type'") != std::string::npos, text);
 }
 
+TEST_CASE("the hashes of a message's field names pass through RabbitMQ") {
+  const servers::rabbitmq one{1};
+  const auto broker =
+      coppice::detail::make_rabbitmq({.name = "jobs", .url = one.url()}, "site.jobs");
+  const std::string names{"\0\xff", 2};
+  broker->attach_names(names);
+  REQUIRE(broker->open(1));
+  REQUIRE(broker->put(1, "body"));
+  std::vector<coppice::detail::event_broker::taken> taken;
+  const auto deadline = std::chrono::steady_clock::now() + 60s;
+  while (taken.empty() && std::chrono::steady_clock::now() < deadline)
+    taken = broker->hear().value().events;
+  REQUIRE(taken.size() == 1);
+  CHECK(taken[0].body == "body");
+  CHECK(taken[0].names == names);
+}
+
 TEST_CASE("what RabbitMQ has no room for, or does not answer, waits in the store") {
   servers::rabbitmq one{1};
   shop s{{.name = "jobs", .url = one.url()}};

@@ -32,7 +32,7 @@ TEST_CASE("an ask that was executed is known, also from the record's bytes") {
   CHECK(here.look_up(mark("beta", 7, 7)) == calls::known::nothing);
   here.executed(mark("beta", 7, 7), outcome(1), true);
   here.executed(mark("beta", 8, 7), std::vector<std::byte>(1'000), false);
-  here.executed(mark("beta", 9, 7), outcome(3), false);
+  here.executed(mark("beta", 9, 7), outcome(3), true);
   here.executed(mark("beta", 10, 7), std::vector<std::byte>(1'000), false);
   here.wrote("alpha", 99);
   std::vector<std::byte> bytes;
@@ -95,8 +95,10 @@ TEST_CASE("answers that have not arrived are bounded, and block no other node") 
 TEST_CASE("a read whose reply was too long to keep is not replayed after a later change") {
   calls c;
   c.executed(mark("beta", 1, 1), std::vector<std::byte>(300'000), false);
+  c.executed(mark("beta", 2, 1), outcome(2), false);
   CHECK(c.look_up(mark("beta", 1, 1)) == calls::known::no_change);
-  c.executed(mark("beta", 2, 1), outcome(2), true);
+  CHECK(c.look_up(mark("beta", 2, 1)) == calls::known::no_change);
+  c.executed(mark("beta", 3, 1), outcome(3), true);
   CHECK(c.look_up(mark("beta", 1, 1)) == calls::known::overtaken);
 }
 

@@ -3,7 +3,10 @@
 // once, and waiting for the consumer is no attempt.
 #include "queue_stage.hpp"
 
+#include "scratch.hpp"
+
 #include <coppice/runtime/groups/single.hpp>
+#include <coppice/runtime/store/sqlite_private.hpp>
 
 #include <map>
 
@@ -132,9 +135,11 @@ TEST_CASE("a dead letter that was applied after its timeout is not applied again
       p.put(1);
       p.run.advance(3s);
       REQUIRE(p.metric("dead") == 1);
+      CHECK(p.store.all.all().at("s/to/0").value[0] != store::husk_format);
       p.takes = 0s;
       for (int id = 1; id <= 3; ++id) REQUIRE(p.run.ask(p.queue, payment{0, id}));
       p.run.advance(30min);  // a keyed actor is passivated
+      CHECK(p.store.all.all().at("s/to/0").value[0] != store::husk_format);  // which would expire
       p.stop();
       p.start(kind, spec);
       p.command(service::verb::retry);
@@ -142,6 +147,25 @@ TEST_CASE("a dead letter that was applied after its timeout is not applied again
       CHECK(p.metric("waiting") == 0);
       CHECK(p.applied_once(4));
     }
+}
+
+// The file has field names, a delivery log, the origin of a dead letter, sizes and a release note.
+TEST_CASE("what the first build with delivery logs has stored is understood") {
+  const std::string golden = COPPICE_SOURCE_DIR "/tests/groups/golden/store-4.db";
+  const queue_spec spec{.retry = one_attempt, .each = 1s, .most = 64};
+  const tools::scratch folder;
+  std::filesystem::copy_file(golden, folder.path / "copy.db");
+  const auto file = store::sqlite_file::open(folder.path / "copy.db", 0ms).value();
+  const store::record all = file->read({{}, 1'000, "a", "z"}).value();
+  pipeline p;
+  for (const store::piece& row : all.rows) p.store.all.write({row.key, 0, row.value});
+  p.join_cluster();
+  detail::core_of(p.run.system()).last_call = 1'000'000;
+  p.start(target::singleton, spec);
+  CHECK(p.command(service::verb::letters).size() == 1);
+  p.command(service::verb::retry);
+  CHECK(p.applied == std::map<int, int>{{2, 1}});  // 0 is the dead letter, and had been applied
+  for (const auto& row : p.store.all.all()) CHECK(row.first.starts_with("s/"));
 }
 
 TEST_CASE("a dead letter that was never applied is applied by a retry, after later messages") {
@@ -157,6 +181,14 @@ TEST_CASE("a dead letter that was never applied is applied by a retry, after lat
     p.command(service::verb::retry);
     CHECK(p.applied_once(2));
   }
+}
+
+TEST_CASE("a key that an acknowledged message has erased leaves only a tombstone") {
+  pipeline p;
+  p.erases = true;
+  p.start(target::keyed);
+  p.put(3, 3);
+  CHECK(p.store.all.all().at("s/to/0").value[0] == store::husk_format);
 }
 
 TEST_CASE("a backlog of slow jobs runs each job once with default options") {

@@ -17,6 +17,7 @@ enum class step : std::uint8_t {
   after_erase,
   slow_erase,
   pass_on,
+  crash,
   relay,
   relay_later
 };
@@ -46,6 +47,7 @@ class counter : public durable<value, order> {
       co_return answer;
     }
     if (o.what == step::read || o.what == step::relay) co_return state();
+    if (o.what == step::crash) throw std::runtime_error{"a crash"};
     value& mine = change();
     if (o.what == step::after_erase || o.what == step::slow_erase) erase();
     if (o.what == step::relay_later)
@@ -77,6 +79,21 @@ struct counters : service, shared {
   }
   int read() { return run.ask(group, order{})->n; }
   ref<order> guarded;
+};
+
+struct upload {
+  static constexpr std::string_view name = "outcome.upload";
+  int at = 0;
+  std::string text{};
+  static constexpr auto key = &upload::at;
+  using reply = done;
+};
+class archive : public durable<upload, upload> {
+ public:
+  done on(const upload& u) {
+    change().text += u.text;
+    return {};
+  }
 };
 
 }  // namespace
@@ -152,4 +169,57 @@ TEST_CASE("actors that cannot start make room for healthy ones") {
   for (int i = 1; i <= 100; ++i) c.run.send(c.group, order{-i});
   c.run.advance(1min);
   for (int i = 0; i < 200; ++i) REQUIRE(c.run.ask(c.group, order{i}));
+}
+
+TEST_CASE(
+    "an actor that waits for its restart is not evicted with the events that it will replay") {
+  counters c;
+  c.start();
+  c.store.holds = true;
+  for (int i = 0; i < 50; ++i) c.run.send(c.group, order{0, step::add});
+  c.run.send(c.group, order{0, step::crash});
+  c.run.run_until_idle();
+  c.store.write_always();
+  for (int i = 1; i <= 200; ++i) REQUIRE(c.run.ask(c.group, order{i}));
+  CHECK(c.read() == 50);
+}
+
+TEST_CASE("a message that is too large is not executed, opens no breaker, and uses its attempts") {
+  service s;
+  ref<upload> guarded;
+  s.plant([&](children& top) {
+    const auto archives = top.guard("inner", top.keyed<archive>("archives"));
+    guarded = top.guard("outer", top.queue({.id = "jobs", .retry = {1s, 1s, 2}}, archives));
+  });
+  for (int i = 0; i < 12; ++i) {
+    const error told = s.run.ask(guarded, upload{0, std::string(600'000, 'x')}).error();
+    CHECK(told.code() == errc::limit);
+    CHECK(told.not_executed());
+  }
+  for (int i = 0; i < 3; ++i) REQUIRE(s.run.ask(guarded, upload{0, std::string(400'000, 'x')}));
+  s.run.advance(1min);
+  CHECK(s.metric("handled_total") == 2);
+  CHECK(s.metric("dead") == 1);  // the third would make the state too large
+}
+
+TEST_CASE(
+    "a repeated request that changes nothing is committed, so its first copy cannot run later") {
+  const auto ask_as_call_7 = [](counters& c, step what, bool repeated) {
+    const auto wait = std::make_shared<detail::test_wait>();
+    auto* const x = new detail::request_node<order>({0, what});
+    x->until = 60'000;
+    x->from(wait.get());
+    detail::put_mark(*x, {.from = "beta", .number = 7, .oldest = 7, .repeated = repeated});
+    detail_ref::get(c.group)->ask(x);
+    REQUIRE(c.until([&] { return wait->answer != nullptr; }));
+  };
+  counters successor, paused;
+  successor.join_cluster();
+  successor.start();
+  ask_as_call_7(successor, step::read, true);
+  paused.store.all = successor.store.all;
+  paused.join_cluster();
+  paused.start();
+  ask_as_call_7(paused, step::add, false);  // by now the handler would decide otherwise
+  CHECK(paused.read() == 0);
 }

@@ -115,6 +115,11 @@ TEST_CASE("unknown fields of nested structs are written back beside this build's
   CHECK(unknown->merged().names == stored<newest>().names);
 }
 
+TEST_CASE("unknown fields without names are refused: they may have been inserted") {
+  CHECK_FALSE(
+      unknown_fields::extract({"{i,i,i}", {}}, bytes_of(inserted{}), schema_of<original>()));
+}
+
 TEST_CASE("unknown fields inside a container cannot be preserved") {
   CHECK(unknown_in<deep<original>>(deep<appended>{})
             .error()

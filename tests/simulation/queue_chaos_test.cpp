@@ -180,7 +180,9 @@ totals play(std::uint64_t seed) {
   }
   t.jobs = static_cast<int>(put.back().size());
   for (const int n : put.back()) t.lost += handled[n] == 0;
-  for (const auto& [key, value] : l.store.all.all()) t.left_over += key.starts_with("q/");
+  // A release note that comes late stays until its partition is opened again.
+  for (const auto& [key, value] : l.store.all.all())
+    t.left_over += key.starts_with("q/") && key.find("/r/") == std::string::npos;
   for (auto& j : jobs) j = {};
   for (auto& p : payments) p = {};
   for (auto& s : statements) s = {};

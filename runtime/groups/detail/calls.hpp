@@ -34,13 +34,16 @@ class calls {
   /// Whether there is room for the reply to a new request. If not, the node sends it again, which
   /// acknowledges earlier replies; its later requests are refused until then.
   bool admits(const call_mark& which);
-  /// A long reply that changed nothing is written only once a later reply to the same node is.
+  /// A long reply that changed nothing is written only when the same node makes a change.
   void executed(const call_mark& which, std::vector<std::byte> outcome, bool changed);
 
   /// Whether a queue's delivery is to be handled.
   delivery_verdict judge(const call_mark& delivery, consumer_scope scope);
-  void delivered(const call_mark& delivery);
+  /// `overran`: its attempt has timed out, so the partition does not know that it was applied.
+  void delivered(const call_mark& delivery, bool overran);
   bool has_deliveries() const noexcept;
+  /// Whether an applied message may be a dead letter, which can be retried days later.
+  bool has_unacknowledged() const noexcept;
 
   void wrote(std::string_view node, std::uint64_t commit) { of(node).commit = commit; }
   std::uint64_t last_commit_of(std::string_view node) const;
@@ -71,7 +74,7 @@ class calls {
   };
   struct caller : entry {
     std::size_t bytes = 0;  ///< of `answers`
-    std::vector<outcome> reads{};  ///< long replies since the last of `answers`; not written
+    std::vector<outcome> reads{};  ///< from the first long one on; empty bytes: not kept
     std::uint64_t refused = 0;  ///< the first request that was not admitted; 0: none
   };
 

@@ -40,6 +40,7 @@ struct delivery_log {
   /// late duplicate of one of them.
   std::uint64_t forgotten = 0, forgotten_at = 0;
   std::uint64_t epoch = 0;  ///< the highest at which `settled` has grown
+  bool overran = false;  ///< the last handler finished after its timeout
 };
 
 }  // namespace coppice::detail

@@ -24,7 +24,8 @@ class queue_quota {
   }
   /// `others`: the sum of what the other partitions have published.
   void refresh(std::uint64_t size, std::uint64_t others) noexcept {
-    allowance_ = most_ - std::min(others, most_);
+    // One step is always allowed: a node of an older release leaves its published sizes outdated.
+    allowance_ = std::max(most_ - std::min(others, most_), step_);
     shrink(size);
   }
 

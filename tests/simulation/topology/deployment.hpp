@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include "../shared_store.hpp"
+#include "shared_store.hpp"
 #include "stages.hpp"
 
 #include <coppice/runtime/groups/queue_office.hpp>
