@@ -253,7 +253,7 @@ request* guard::desk::prepare(guarded_ask& x, request* event) {
   }
   call_mark own = mark->passed_on();
   own.delivery = std::make_shared<attempt>(
-      here().home(), limited(std::max<tick>(mark->delivery->timeout - 2, 1)),
+      here().home(), mark->delivery->queue, limited(std::max<tick>(mark->delivery->timeout - 2, 1)),
       mark->delivery->progress,
       [outer = mark->delivery](attempt::phase next) { return outer->enter(next); });
   return x.timer.prepare(here(), to_.get(), event, x, own, x.what->until - 1);
@@ -338,7 +338,7 @@ guard::~guard() = default;
 task<> guard::stopping(const exit_reason& why) {
   desk_->close();
   // After a crash nobody hears how they end.
-  while (why.clean() && desk_->tries() && !cell_->home().attempts.expired) {
+  while (why.clean() && desk_->tries() && !cell_->home().attempts.has_expired()) {
     auto short_pause = pause(look_again);
     co_await short_pause;
   }

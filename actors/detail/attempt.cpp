@@ -15,26 +15,30 @@ constexpr tick start_report_ms = 500;
 
 }  // namespace
 
-attempt::attempt(core& home, tick timeout_ms, delivery_progress known, listener upstream) noexcept
-    : timeout(timeout_ms),
+attempt::attempt(core& home, attempt_gate::slot of_queue, tick timeout_ms, delivery_progress known,
+                 listener upstream) noexcept
+    : queue(of_queue),
+      timeout(timeout_ms),
       progress(std::move(known)),
       home_(home),
       upstream_(std::move(upstream)) {}
 
 void attempt::count(tick before, tick after) noexcept {
   const int change = int{after >= is_remote} - int{before >= is_remote};
-  if (change != 0) home_.attempts.active += change;
+  if (change != 0) home_.attempts.count(queue, change);
 }
 
 bool attempt::enter(phase next) noexcept {
   const tick after = next == phase::running  ? home_.clock.now()
                      : next == phase::remote ? is_remote
                                              : is_waiting;
+  if (abandoned_) end();
   tick before = state_.load();
   do {
     if (before == is_ended) return false;
   } while (!state_.compare_exchange_weak(before, after));
   count(before, after);
+  if (next == phase::running) started_ = true;
   return !upstream_ || upstream_(next);
 }
 
@@ -44,6 +48,11 @@ bool attempt::withdraw() noexcept {
 }
 
 void attempt::end() noexcept { count(state_.exchange(is_ended), is_ended); }
+
+void attempt::abandon() noexcept {
+  abandoned_ = true;
+  if (deadline() == 0) end();
+}
 
 tick attempt::deadline() const noexcept {
   const tick started = state_.load();
@@ -73,6 +82,7 @@ bool attempt_timer::extend(waiting& w) {
   const tick next = deadline ? deadline : std::min(now + attempt_->timeout, give_up_at);
   if (next <= now) {
     expired_waiting_ = deadline == 0;
+    attempt_->end();
     return false;
   }
   w.complete = false;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/attempt_gate.hpp>
 #include <coppice/actors/detail/envelope.hpp>
 
 #include <atomic>
@@ -52,7 +53,8 @@ class attempt {
   /// Reports a change to the guard's caller or to the sending node. False: withdrawn there.
   using listener = std::function<bool(phase)>;
 
-  attempt(core& home, tick timeout_ms, delivery_progress known, listener upstream = {}) noexcept;
+  attempt(core& home, attempt_gate::slot of_queue, tick timeout_ms, delivery_progress known,
+          listener upstream = {}) noexcept;
   ~attempt() { end(); }
   attempt(const attempt&) = delete;
   attempt& operator=(const attempt&) = delete;
@@ -61,11 +63,15 @@ class attempt {
   bool enter(phase next) noexcept;
   /// Ends the attempt if it is still waiting on this node.
   bool withdraw() noexcept;
-  /// The sender no longer waits for the reply.
+  /// The attempt has been answered or has timed out.
   void end() noexcept;
+  /// The sender has ended. A node that stops still waits for a handler that is running.
+  void abandon() noexcept;
+  bool has_started() const noexcept { return started_; }
   /// When the running handler times out. 0: no handler is running.
   tick deadline() const noexcept;
 
+  const attempt_gate::slot queue;
   const tick timeout;
   const delivery_progress progress;
 
@@ -76,6 +82,7 @@ class attempt {
   core& home_;
   const listener upstream_;
   std::atomic<tick> state_{is_waiting};  ///< from 0 up: when the handler started
+  std::atomic<bool> started_{false}, abandoned_{false};
 };
 
 /// The attempt that `x` belongs to. Null: it is no delivery.
@@ -85,11 +92,13 @@ inline attempt* attempt_of(const request& x) noexcept {
 }
 
 /// The sender's side of an attempt: waits for the handler to start, and then for its timeout. Used
-/// by the sending actor only. Ends the attempt when it is destroyed.
+/// by the sending actor only. Abandons the attempt when it is destroyed.
 class attempt_timer {
  public:
   attempt_timer() noexcept = default;
-  ~attempt_timer() { end(); }
+  ~attempt_timer() {
+    if (attempt_) attempt_->abandon();
+  }
   attempt_timer(const attempt_timer&) = delete;
   attempt_timer& operator=(const attempt_timer&) = delete;
 

@@ -415,7 +415,7 @@ bool cell::not_for_us(node* x) noexcept {
 /// False: it is a delivery that may not start any more, and has been answered.
 bool cell::begin_request(request& r) noexcept {
   if (attempt* const a = r.sink() && !type_->forwards ? attempt_of(r) : nullptr) [[unlikely]] {
-    if (home().attempts.closed || !a->enter(attempt::phase::running)) {
+    if (home().attempts.is_closed(a->queue) || !a->enter(attempt::phase::running)) {
       leaves_mailbox(r);
       answer_failed(&r, errc::later,
                     make_cause("the node is stopping, or the delivery was withdrawn", path()));

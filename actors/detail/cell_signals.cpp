@@ -55,7 +55,8 @@ void cell::on_control(control_node& c) {
       } else if (s == cell_state::running) {
         mark_stop(std::move(c.reason), stop_node::deadline_of(c));
         // A second grace period would use up the time that the rest of the tree has to stop.
-        if (home().attempts.expired && runs_delivery()) kill_incarnation(exit_reason::killed());
+        if (home().attempts.has_expired() && runs_delivery())
+          kill_incarnation(exit_reason::killed());
         else stop_if_idle();
       } else if (s == cell_state::starting) {
         kill_incarnation(std::move(c.reason));

@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include <coppice/actors/detail/attempt_gate.hpp>
 #include <coppice/actors/detail/cell.hpp>
 #include <coppice/actors/detail/metric_registry.hpp>
 #include <coppice/actors/detail/wheel.hpp>
@@ -179,13 +180,6 @@ struct field_name_check {
   std::string names;  ///< their hashes in this build
   /// Why this build would misread the other one's event; empty if it would not.
   std::function<std::string(std::string_view shape, std::string_view names)> conflict;
-};
-
-/// Lets a node that stops finish the queued messages that its handlers have started.
-struct attempt_gate {
-  std::atomic<int> active{0};  ///< attempts that are running, or waiting on another node
-  std::atomic<bool> closed{false};  ///< no further attempt starts on this node
-  std::atomic<bool> expired{false};  ///< those still running have had their time
 };
 
 /// What all cells of a system share and CAF has no part in.

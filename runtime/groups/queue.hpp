@@ -158,7 +158,7 @@ class queue_front final : public actor<E, look_at_broker> {
   /// What is in hand is handled, and confirmed.
   task<> stopping(const exit_reason&) {
     takes_ = false;
-    while ((asked_ > 0 && !this->cell_->home().attempts.expired) || leaving_ > 0 ||
+    while ((asked_ > 0 && !this->cell_->home().attempts.has_expired()) || leaving_ > 0 ||
            puts_.size() > 0) {
       auto short_pause = this->pause(std::chrono::milliseconds{10});
       co_await short_pause;
@@ -243,7 +243,7 @@ class queue_front final : public actor<E, look_at_broker> {
   }
   bool delivers() const {
     return takes_ && post_->open_lanes.load(std::memory_order_relaxed) > 0 &&
-           !this->cell_->home().attempts.closed;
+           !this->cell_->home().attempts.is_closed(post_->gate_slot);
   }
 
   /// How many events may come. What is in hand is not given up for less.
@@ -290,7 +290,7 @@ class queue_front final : public actor<E, look_at_broker> {
     if (t.again) return keep(std::move(t));
     ++asked_;
     deliver_from_broker(
-        *this->cell_, post_->consumer.get(), new request_node<E>(std::move(event)),
+        *this->cell_, *post_, new request_node<E>(std::move(event)),
         std::min(post_->spec.each, longest_each).count(),
         [this, t = std::move(t)](const result<void>& handled) mutable {
           --asked_;

@@ -23,17 +23,22 @@ constexpr std::size_t most_causes = 20, longest_why = 500;
 constexpr tick longest_start_wait = 600'000;
 /// A lane that waits for a place is told; should that be lost it looks by itself.
 constexpr tick glance = 1'000;
+/// A node that stops opens this queue again if it has to wait for another one.
+constexpr tick gate_poll_ms = 100;
 
 /// Makes a node that stops wait until the outcome of a delivery is committed.
 class held_outcome final : public held {
  public:
-  explicit held_outcome(attempt_gate& gate) noexcept : gate_(gate) { ++gate_.active; }
-  ~held_outcome() override { --gate_.active; }
+  held_outcome(attempt_gate& gate, attempt_gate::slot queue) noexcept : gate_(gate), queue_(queue) {
+    gate_.count(queue_, 1);
+  }
+  ~held_outcome() override { gate_.count(queue_, -1); }
   void release() noexcept override {}
   bool outlives() const noexcept override { return false; }
 
  private:
   attempt_gate& gate_;
+  const attempt_gate::slot queue_;
 };
 
 }  // namespace
@@ -111,7 +116,11 @@ void queue_desk::close() {
 }
 
 bool queue_desk::is_busy() const noexcept {
-  return !in_flight_.empty() && !here_.home().attempts.expired;
+  return !in_flight_.empty() && !here_.home().attempts.has_expired();
+}
+
+bool queue_desk::is_gate_closed() const noexcept {
+  return here_.home().attempts.is_closed(post_->gate_slot);
 }
 
 void queue_desk::give_back(const parcel& p) {
@@ -124,7 +133,9 @@ void queue_desk::hand_out() {
   if (!letters_.empty()) wake_at(std::max(tidy_at_, now + 1));
   watch_quota();
   watch_predecessor();
-  if (closed_ || state_.paused || !post_->consumer || here_.home().attempts.closed) {
+  const bool gate_closed = is_gate_closed();
+  if (gate_closed && book_.size() > 0) wake_at(now + gate_poll_ms);
+  if (closed_ || state_.paused || !post_->consumer || gate_closed) {
     post_->forget(seat_);
     return note();
   }
@@ -193,7 +204,8 @@ void queue_desk::send(std::unique_ptr<parcel> owned, request* what) {
   const event_row& e = p.what.event;
   const tick timeout = post_->spec.each.count();
   call_mark mark{.from = {}, .lane = name_, .event = p.number};
-  mark.delivery = std::make_shared<attempt>(here_.home(), timeout, ledger_.progress_for(p.number));
+  mark.delivery = std::make_shared<attempt>(here_.home(), post_->gate_slot, timeout,
+                                            ledger_.progress_for(p.number));
   if (verdicts_[e.shape].newer) {
     const stored_schema of = schema_at(e.shape);
     mark.original = std::make_shared<const original_message>(
@@ -235,7 +247,7 @@ void queue_desk::answered(parcel& p) {
   }
   if (code != errc{}) ledger_.report_again(p.timer.get()->progress);
   in_turn([&] {
-    if (attempt_gate& gate = here_.home().attempts; gate.closed) hold(new held_outcome{gate});
+    if (is_gate_closed()) hold(new held_outcome{here_.home().attempts, post_->gate_slot});
     settle(p, code, begun, why);
     hand_out();
   });
@@ -253,8 +265,10 @@ void queue_desk::settle(parcel& p, errc code, bool begun, const cause_ptr& why) 
     finish(p);
     return settle_for_good(p.number);
   }
-  if (code == errc::later && !begun && here_.home().attempts.closed) return give_back(p);
+  if (code == errc::later && !begun && is_gate_closed()) return give_back(p);
   std::string text = why ? to_string(why) : std::string{};
+  // A node that stops has refused it, which must not lengthen its retry delay.
+  if (code == errc::later && !begun && !p.timer.get()->has_started()) code = errc::expired;
   if (code == errc::later || (code == errc::expired && !begun))
     return put_aside(p, code, false, std::move(text), false);
   // It steps aside, so that the next try is with another one: its key alone may be the trouble.
@@ -308,8 +322,8 @@ void queue_desk::put_aside(parcel& p, errc code, bool begun, std::string why, bo
   add_cause(t, code, begun, std::move(why));
   const std::int64_t now = wall_now();
   const std::int64_t end = ms_of(p.what.event.born) + post_->spec.life.count() + 1'000;
-  const std::int64_t delay =
-      only_waited ? glance : pause_after(post_->spec.retry, t.row, chance_()).count();
+  const std::int64_t delay = only_waited ? std::min<tick>(glance, post_->spec.retry.most.count())
+                                         : pause_after(post_->spec.retry, t.row, chance_()).count();
   const std::int64_t pause =
       std::clamp<std::int64_t>(delay, 1, std::max<std::int64_t>(end - now, 1));
   t.due = now + pause;

@@ -78,14 +78,15 @@ std::string_view names_of(const original_message& message) noexcept {
   return message.names.empty() ? std::string_view{"?"} : message.names;
 }
 
-void deliver_from_broker(cell& sender, cell* consumer, request* message, tick timeout,
+void deliver_from_broker(cell& sender, const queue_post& queue, request* message, tick timeout,
                          std::function<void(const result<void>&)> then) {
   auto* const pending = new broker_delivery{std::move(then)};  // the sender's cell owns it
   call_mark mark;
-  mark.delivery = std::make_shared<attempt>(sender.home(), timeout, delivery_progress{});
-  if (request* const ready = pending->timer.prepare(sender, consumer, message, *pending, mark,
-                                                    sender.deadline_in(broker_start_wait)))
-    consumer->ask(ready);
+  mark.delivery =
+      std::make_shared<attempt>(sender.home(), queue.gate_slot, timeout, delivery_progress{});
+  if (request* const ready = pending->timer.prepare(sender, queue.consumer.get(), message, *pending,
+                                                    mark, sender.deadline_in(broker_start_wait)))
+    queue.consumer->ask(ready);
 }
 
 void broker_window::add(std::string body, reply_slot<done> slot) {

@@ -24,17 +24,14 @@ constexpr milliseconds drain_time{10'000};
 /// At most for what was sent to other nodes to be confirmed, and for saying goodbye.
 constexpr milliseconds farewell_time{2'000};
 
-/// Running jobs leave this fraction of the stop deadline to the rest of the stop.
-constexpr int rest_of_stop = 6;
-
-/// Starts no further queued message on this node, and waits for those that are running.
-void finish_attempts(detail::attempt_gate& gate, std::chrono::steady_clock::time_point until) {
+/// Waits for the queued messages that are running on this node, and starts no further one.
+void finish_attempts(detail::core& home, milliseconds stop_deadline) {
   constexpr milliseconds poll_interval{2};
-  gate.closed = true;
-  while (gate.active > 0 && !gate.expired) {
+  const detail::tick until =
+      home.clock.read() + detail::attempt_gate::share_of(stop_deadline).count();
+  while (!home.attempts.drain(home.clock.read()) && home.clock.read() < until)
     std::this_thread::sleep_for(poll_interval);
-    gate.expired = std::chrono::steady_clock::now() >= until;
-  }
+  home.attempts.finish();
 }
 
 /// A file's section `[actors]` says what the program has left as it was.
@@ -217,7 +214,7 @@ result<void> node::stop(milliseconds deadline) {
   };
   impl_->stopping = true;
   // Before other nodes take the partitions over, or they would run the same jobs again.
-  finish_attempts(detail::core_of(*impl_->home).attempts, until - deadline / rest_of_stop);
+  finish_attempts(detail::core_of(*impl_->home), deadline);
   impl_->handing_over = true;
   if (impl_->tree) {
     if (impl_->tree->up())

@@ -25,8 +25,6 @@ constexpr span carrier_period = 10ms;
 constexpr span parting_period = 5ms;
 /// The longest times that `node::stop` spends on draining and on leaving the cluster.
 constexpr std::chrono::milliseconds longest_drain = 10s, longest_leave = 2s;
-/// As there, running jobs leave this fraction of the deadline to the rest of the stop.
-constexpr int rest_of_stop = 6;
 
 std::string in_milliseconds(span time) {
   return std::to_string(std::chrono::duration_cast<std::chrono::milliseconds>(time).count()) +
@@ -476,16 +474,16 @@ void simulation::shut_down(std::size_t node, std::chrono::milliseconds deadline)
   const auto leave = [=, this] { stop(node, std::min(deadline / 2, longest_leave)); };
   auto& attempts = coppice::detail::core_of(n.executor->system()).attempts;
   const auto drain = [=, this, &hosts, &attempts] {
-    attempts.expired = attempts.active > 0;
+    attempts.finish();
     if (!alone) hosts.drain(true);
     const time_point now = impl_->time.now();
     impl_->when(node, drained,
                 now + std::min<time_point::duration>((until - now) / 2, longest_drain),
                 [=, this] { impl_->stop_tree(node, until, leave); });
   };
-  attempts.closed = true;
-  impl_->when(
-      node, [&attempts] { return attempts.active == 0; }, until - deadline / rest_of_stop, drain);
+  const auto idle = [this, &attempts] { return attempts.drain(now() / 1ms); };
+  impl_->when(node, idle, impl_->time.now() + coppice::detail::attempt_gate::share_of(deadline),
+              drain);
 }
 
 void simulation::stop(std::size_t node, std::chrono::milliseconds deadline) {

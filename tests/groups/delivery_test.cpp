@@ -231,6 +231,29 @@ TEST_CASE("a queue that stops withdraws the deliveries that have not started") {
   CHECK(p.applied_once(20));
 }
 
+TEST_CASE("while a node that stops waits for a long job, its other queues deliver") {
+  script quick;
+  pipeline p;
+  ref<payment> other;
+  p.takes = 10s;
+  p.plant([&](children& top) {
+    p.queue = top.queue("jobs", add_target(top, target::plain, &p));
+    other = top.queue("other", top.add<plain_consumer>("quick", &quick));
+  });
+  p.put(2);
+  detail::attempt_gate& gate = detail::core_of(p.run.system()).attempts;
+  const auto drained = [&] { return gate.drain(p.run.now().count()); };
+  REQUIRE_FALSE(drained());
+  REQUIRE(p.run.ask(other, payment{}));
+  CHECK_FALSE(p.until(drained, 500ms));
+  CHECK(quick.applied_once(1));
+  SUBCASE("its partition runs") {}
+  SUBCASE("its partition has ended") { detail_ref::get(p.queue)->kill(exit_reason::killed()); }
+  CHECK(p.until(drained, 11s));
+  CHECK(p.started == 1);
+  CHECK(p.applied_once(1));
+}
+
 TEST_CASE("a job that orderly stops interrupt is not suspected of killing its process") {
   pipeline p;
   p.takes = 50s;

@@ -94,7 +94,7 @@ TEST_CASE(
 TEST_CASE("a delivery appends its timeout and progress, and a newer event its schema") {
   coppice::testing::executor run;
   carrier c{{.from = {}, .lane = "q/7", .event = 20}};
-  c.sent.delivery = std::make_shared<attempt>(core_of(run.system()), 100,
+  c.sent.delivery = std::make_shared<attempt>(core_of(run.system()), 0, 100,
                                               delivery_progress{4, 5, 6, 7, {{8, 9}}});
   request_node<look> x{look{"a"}};
   x.from(&c);

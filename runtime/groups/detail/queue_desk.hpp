@@ -157,6 +157,7 @@ class queue_desk final : private keeper::company {
   void answered(parcel& p);
   std::unique_ptr<parcel> land(parcel& p) noexcept;
   void give_back(const parcel& p);
+  bool is_gate_closed() const noexcept;
   /// By what the consumer has answered: done, again after a pause, or a dead letter.
   void settle(parcel& p, errc code, bool begun, const cause_ptr& why);
   /// `counts`: as one of the tries that it has. `well`: the consumer was there.

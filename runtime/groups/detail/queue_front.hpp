@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/runtime/groups/detail/broker.hpp>
 #include <coppice/runtime/groups/detail/queue_calls.hpp>
+#include <coppice/runtime/groups/detail/queue_post.hpp>
 #include <coppice/supervision/calls.hpp>
 
 #include <chrono>
@@ -92,7 +93,7 @@ queue_stray stray_in(const event_broker::taken& message);
 std::string_view names_of(const original_message& message) noexcept;
 
 /// Delivers a broker's message. `timeout` runs from the start of the consumer's handler.
-void deliver_from_broker(cell& sender, cell* consumer, request* message, tick timeout,
+void deliver_from_broker(cell& sender, const queue_post& queue, request* message, tick timeout,
                          std::function<void(const result<void>&)> then);
 
 /// Whether a queue takes an event of that size, written as `wrong` says, or null.

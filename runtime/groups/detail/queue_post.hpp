@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/attempt_gate.hpp>
 #include <coppice/actors/detail/envelope.hpp>
 #include <coppice/supervision/spec.hpp>
 
@@ -43,6 +44,7 @@ class queue_post {
   ~queue_post();
 
   const queue_spec spec;
+  const attempt_gate::slot gate_slot = attempt_gate::slot_of(spec.id);
   const std::string path;  ///< of the queue
   const cell_ptr consumer;  ///< null: this node only puts
   const event_type& event;

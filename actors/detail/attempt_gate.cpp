@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/attempt_gate.hpp>
+
+#include <functional>
+
+namespace coppice::detail {
+
+namespace {
+
+/// How long all queues wait for the handlers of the others.
+constexpr tick short_job_ms = 250;
+
+}  // namespace
+
+attempt_gate::slot attempt_gate::slot_of(std::string_view name) noexcept {
+  return static_cast<slot>(std::hash<std::string_view>{}(name.substr(0, name.find('/'))) % 64);
+}
+
+std::uint64_t attempt_gate::busy() const noexcept {
+  std::uint64_t slots = 0;
+  for (std::size_t i = 0; i < active_.size(); ++i) slots |= std::uint64_t{active_[i] > 0} << i;
+  return slots;
+}
+
+bool attempt_gate::drain(tick now) noexcept {
+  if (closed_ != all) {
+    if ((busy() & slow_) != 0) return false;
+    closed_ = all;
+    closed_at_ = now;
+  }
+  const std::uint64_t running = busy();
+  if (running != 0 && now - closed_at_ >= short_job_ms) closed_ = slow_ |= running;
+  return running == 0;
+}
+
+void attempt_gate::finish() noexcept {
+  closed_ = all;
+  expired_ = (busy() & slow_) != 0;
+}
+
+}  // namespace coppice::detail
