@@ -153,9 +153,9 @@ void keyed_group::start_keyed(const std::string& key, const actor_type& type, fa
 /// A parked actor is idle too. One that waits for its restart may have events to replay.
 bool keyed_group::is_idle(const entry& e) const {
   if (e.leaving) return false;
-  const cell& actor = *e.actor;
-  if (actor.state() == cell_state::down) return supervises(e) && is_parked(e.index);
-  return actor.state() == cell_state::running && actor.is_idle() && actor.waits() == 0;
+  const cell& child = *e.actor;
+  if (child.state() == cell_state::down) return supervises(e) && is_parked(e.index);
+  return child.state() == cell_state::running && child.is_idle() && child.waits() == 0;
 }
 
 /// By itself, or by somebody's hand.

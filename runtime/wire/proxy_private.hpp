@@ -20,6 +20,8 @@ using detail::cell_ptr;
 using detail::tick;
 
 class actor_session;
+void intrusive_ptr_add_ref(actor_session* x) noexcept;
+void intrusive_ptr_release(actor_session* x) noexcept;
 using actor_session_ptr = boost::intrusive_ptr<actor_session>;
 
 /// An event as the table of a remote actor has it.
