@@ -69,13 +69,11 @@ class errand final : public answer_sink {
         x->stage == request_stage::waiting || (twice_ && x->stage == request_stage::replayed);
     if (!lost && (!unanswered || !open)) return false;
     if (attempt* const a = attempt_of(*x)) {
+      // A delivery may wait for minutes. Losses that far apart cost it one attempt, and do not
+      // make it a poison message.
+      const auto since_first = ledger_->group->home().time() - came_back_;
+      if (lost && losses_ > 0 && since_first > std::chrono::milliseconds{a->timeout}) return false;
       a->enter(attempt::phase::waiting);
-      // A delivery may wait for minutes, and losses that far apart are not its fault.
-      const moment now = ledger_->group->home().time();
-      if (lost && now - came_back_ > std::chrono::milliseconds{a->timeout}) {
-        losses_ = 0;
-        came_back_ = {};
-      }
     }
     x->restore(asker_);
     leave();

@@ -172,7 +172,7 @@ error queue_desk::refuse(error why) {
 result<done> queue_desk::admit(std::uint32_t key, std::optional<stored_schema> other,
                                std::string_view body) {
   if (engine_.uncommitted() > most_uncommitted)
-    return refuse(error{errc::overloaded, "the store is away or slow, and " +
+    return refuse(error{errc::overloaded, "the store is unavailable or slow, and " +
                                               std::to_string(engine_.uncommitted()) +
                                               " bytes wait for it"});
   if (!take_room())
