@@ -45,6 +45,11 @@ class worker : public coppice::single_actor<tick> {
   void started() { send_every(1ms, tick{}); }
   void on(const tick&) {
     tell("begins");
+    if (std::filesystem::remove(to_ + ".hold")) {
+      tell("holds");
+      // In steps, so that the time in which its process is paused does not end the handler.
+      for (int i = 0; i < 3'000; ++i) std::this_thread::sleep_for(10ms);
+    }
     std::this_thread::sleep_for(20ms);
     tell("ends");
   }
@@ -100,10 +105,14 @@ struct works : site {
 
 TEST_CASE("a single that stood still in a handler ends with its process when it wakes") {
   works w;
-  const line first = w.next_after("");
+  line first = w.next_after("");
   REQUIRE(first.term > 0);
+  REQUIRE(std::ofstream{w.told + ".hold"}.is_open());
+  const auto deadline = std::chrono::steady_clock::now() + 60s;
+  while (first.what != "holds" && std::chrono::steady_clock::now() < deadline)
+    first = w.lines().back();
+  REQUIRE(first.what == "holds");
   tools::process& old = *w.running[w.place_of(first.node)];
-  while (w.lines().back().what != "begins") continue;
   old.signal(SIGSTOP);
   const line second = w.next_after(first.node);
   REQUIRE(second.term > first.term);
