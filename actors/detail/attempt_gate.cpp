@@ -13,13 +13,19 @@ constexpr tick short_job_ms = 250;
 }  // namespace
 
 attempt_gate::slot attempt_gate::slot_of(std::string_view name) noexcept {
-  return static_cast<slot>(std::hash<std::string_view>{}(name.substr(0, name.find('/'))) % 64);
+  const std::size_t hash = std::hash<std::string_view>{}(name.substr(0, name.find('/'))) | 1;
+  for (std::size_t i = 0; i < slots; ++i) {
+    std::size_t found = names_[i];
+    if ((found == 0 && names_[i].compare_exchange_strong(found, hash)) || found == hash)
+      return static_cast<slot>(i);
+  }
+  return static_cast<slot>(hash / 2 % slots);
 }
 
 std::uint64_t attempt_gate::busy() const noexcept {
-  std::uint64_t slots = 0;
-  for (std::size_t i = 0; i < active_.size(); ++i) slots |= std::uint64_t{active_[i] > 0} << i;
-  return slots;
+  std::uint64_t bits = 0;
+  for (std::size_t i = 0; i < slots; ++i) bits |= std::uint64_t{active_[i] > 0} << i;
+  return bits;
 }
 
 bool attempt_gate::drain(tick now) noexcept {

@@ -16,10 +16,10 @@ namespace coppice::detail {
 /// the other queues go on meanwhile. Time is passed in. Thread-safe, except for `drain`.
 class attempt_gate {
  public:
-  /// Queues are told apart by a hash of their name. Two with one slot wait for each other.
+  /// The first 64 queues have a slot each. Further ones share slots, and wait for each other.
   using slot = std::uint8_t;
   /// `name`: of a queue, or of one of its partitions.
-  static slot slot_of(std::string_view name) noexcept;
+  slot slot_of(std::string_view name) noexcept;
 
   /// The part of a node's stop deadline that running jobs get. The rest is for the tree.
   static constexpr std::chrono::milliseconds share_of(std::chrono::milliseconds deadline) noexcept {
@@ -42,7 +42,9 @@ class attempt_gate {
   static constexpr std::uint64_t all = ~std::uint64_t{0};
   std::uint64_t busy() const noexcept;
 
-  std::array<std::atomic<int>, 64> active_{};
+  static constexpr std::size_t slots = 64;
+  std::array<std::atomic<std::size_t>, slots> names_{};  ///< their hashes; 0: the slot is free
+  std::array<std::atomic<int>, slots> active_{};
   std::atomic<std::uint64_t> closed_{0};  ///< one bit for each slot
   std::atomic<bool> expired_{false};
   std::uint64_t slow_ = 0;  ///< slots that stay closed

@@ -32,6 +32,7 @@ metric_series& series(cell& group, const queue_spec& q, metric_kind kind, const 
 queue_post::queue_post(cell& group, const queue_spec& how, cell_ptr to, const event_type& what,
                        const schema& fields)
     : spec(how),
+      gate_slot(group.home().attempts.slot_of(how.id)),
       path(group.path() + '/' + how.id),
       consumer(std::move(to)),
       event(what),

@@ -57,7 +57,7 @@ bool actor_session::pass_on(lane on, detail::reader& from, std::span<const std::
   const bool good = get_route(from, asks, found);
   if (found.timeout != 0)
     found.mark.delivery = std::make_shared<detail::attempt>(
-        with_.home, detail::attempt_gate::slot_of(found.mark.lane), found.timeout,
+        with_.home, with_.home.attempts.slot_of(found.mark.lane), found.timeout,
         std::move(found.progress),
         progress_reporter(on, *static_cast<detail::request*>(x), found.timeout));
   if (found.schema) {

@@ -44,7 +44,7 @@ class queue_post {
   ~queue_post();
 
   const queue_spec spec;
-  const attempt_gate::slot gate_slot = attempt_gate::slot_of(spec.id);
+  const attempt_gate::slot gate_slot;
   const std::string path;  ///< of the queue
   const cell_ptr consumer;  ///< null: this node only puts
   const event_type& event;
