@@ -82,9 +82,11 @@ coppice_tests(wire LINKS coppice_wire coppice_actors_testing)
 coppice_tests(cluster LINKS coppice_config coppice_wire coppice_cluster coppice_actors_testing)
 coppice_tests(http LINKS coppice_http coppice_wire OpenSSL::SSL OpenSSL::Crypto
               prometheus-cpp::core)
-coppice_tests(groups LINKS coppice_runtime coppice_actors_testing rabbitmq::rabbitmq
+coppice_tests(groups LINKS coppice_runtime coppice_actors_testing SQLite::SQLite3
               PRECOMPILE <coppice/actors/testing/executor.hpp> <coppice/runtime/groups/durable.hpp>
                          <fstream> <random>)
+coppice_tests(servers LINKS coppice_runtime coppice_actors_testing rabbitmq::rabbitmq
+              PostgreSQL::PostgreSQL)
 coppice_tests(command LINKS coppice_runtime coppice_command_parts)
 coppice_tests(runtime LINKS coppice_runtime coppice_actors_testing)
 coppice_tests(simulation LINKS coppice_runtime_testing
@@ -96,10 +98,19 @@ if("$CACHE{CMAKE_UNITY_BUILD}" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   include(batches.cmake)
 endif()
 
+# The tests against real servers are not part of `./dev test`, so they are built when one is run.
+set_target_properties(test_servers PROPERTIES EXCLUDE_FROM_ALL ON)
+target_include_directories(test_servers PRIVATE groups runtime)
+add_dependencies(test_servers coppice_command)
+add_test(NAME build_server_tests
+         COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR} --target test_servers)
+set_tests_properties(build_server_tests PROPERTIES
+                     TIMEOUT 1800 LABELS servers FIXTURES_SETUP server_tests RUN_SERIAL ON)
+
 # One short test against each real server, for CI.
 function(smoke_test server case)
-  add_test(NAME smoke.${server} COMMAND test_groups --test-case=${case})
-  set_tests_properties(smoke.${server} PROPERTIES TIMEOUT 600 LABELS "servers;smoke"
+  add_test(NAME smoke.${server} COMMAND test_servers --test-case=${case})
+  set_tests_properties(smoke.${server} PROPERTIES LABELS "servers;smoke"
                        ENVIRONMENT "${sanitizer_options}")
 endfunction()
 smoke_test(etcd "etcd answers as a table does*")
@@ -107,11 +118,9 @@ smoke_test(postgresql "PostgreSQL answers as a table does*")
 smoke_test(rabbitmq "events wait with RabbitMQ*")
 
 # Servers that are killed, filled and restored take their time.
-if(TARGET test_groups)
-  set_tests_properties(groups.engines_test groups.engine_records_test groups.etcd_test
-                       groups.broker_test groups.broker_words_test
-                       PROPERTIES TIMEOUT 600 LABELS "groups;servers")
-endif()
+get_directory_property(server_tests TESTS)
+list(FILTER server_tests INCLUDE REGEX "^(servers|smoke)\\.")
+set_tests_properties(${server_tests} PROPERTIES TIMEOUT 900 FIXTURES_REQUIRED server_tests)
 
 # What runs as a process of its own is tested with the same tool.
 if(TARGET test_command)

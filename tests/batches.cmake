@@ -44,9 +44,10 @@ batch(cluster attacks crowds)
 
 batch(http api client door hostile metrics public_address server stream target tls trouble)
 
-batch(groups broker broker_words)
-batch(groups engines engine_records etcd)
 batch(groups cluster single_killed)
+
+batch(servers broker broker_words)
+batch(servers engines engine_records etcd)
 
 batch(command cluster groups launcher missing output queues rolling)
 batch(command bring_up command_line pids remote store up whole_nodes)
