@@ -137,6 +137,8 @@ struct store_config {
   std::string url{};  ///< of servers, in place of a file
   secret password{};
   std::string ca{}, certificate{}, key{};  ///< as in `tls_config`
+  /// Whether nodes compact and defragment etcd and clear its space alarm.
+  bool maintenance = true;
 
   bool operator==(const store_config&) const = default;
 };

@@ -59,6 +59,7 @@ detail::cell_ptr node_store::open() {
   if (servers_) {
     log_(false, "durable actors keep their state at " + servers_->url);
     const auto to = std::make_shared<store::server_options>(*servers_);
+    to->warn = [log = log_](const std::string& text) { log(true, text); };
     return cell_of(home_.spawn<store::engine>(alone,
                                               store::engine::opener{[to](std::stop_token stop) {
                                                 to->stop = std::move(stop);
@@ -103,6 +104,7 @@ std::optional<store::server_options> store_servers(const cluster_config& config,
       .key = for_node(c.key, node),
       .cluster = config.cluster.name,
       .nodes = config.nodes.size(),
+      .maintenance = c.maintenance,
       .next_server = own == all.end() ? 0 : static_cast<std::size_t>(own - all.begin())};
 }
 

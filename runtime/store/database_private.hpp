@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <span>
 #include <stop_token>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -32,6 +33,8 @@ class database {
   database(const database&) = delete;
   database& operator=(const database&) = delete;
 
+  /// The store's identity: random bytes, chosen when it is created or restored.
+  virtual const std::string& id() const noexcept = 0;
   /// Each change is independent of the others, in the order given. What has been written survives
   /// the loss of the process, when this returns.
   virtual result<std::vector<written>> write(std::span<const change> all) = 0;

@@ -53,6 +53,7 @@ class etcd : public database {
 
   result<void> connect(const std::string& user);
 
+  const std::string& id() const noexcept override { return options_.id; }
   result<std::vector<written>> write(std::span<const change> all) override;
   std::size_t most_together(std::span<const change> all) const override;
   result<record> read(const look& l) override;

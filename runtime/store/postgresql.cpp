@@ -212,6 +212,7 @@ class postgresql : public database {
 
   result<void> connect();
 
+  const std::string& id() const noexcept override { return options_.id; }
   result<std::vector<written>> write(std::span<const change> all) override;
   std::size_t most_together(std::span<const change> all) const override {
     return without_repeats(all.first(std::min(all.size(), most_together_here)),

@@ -82,7 +82,7 @@ result<void> server::hear(node& n) {
     const auto number = file_->take_number();
     if (!number) return number.error();
     n.greeted = true;
-    n.line.put(welcome{protocol, *number});
+    n.line.put(welcome{protocol, *number, file_->id()});
     n.line.send();
   }
   // Who does not read its answers is asked nothing more.

@@ -3,8 +3,10 @@
 
 #include <coppice/runtime/config/config.hpp>
 #include <coppice/runtime/store/database_private.hpp>
+#include <coppice/runtime/store/snapshot_private.hpp>
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <span>
 #include <stop_token>
@@ -21,6 +23,9 @@ struct server_options {
   std::string ca{}, certificate{}, key{};  ///< paths of PEM files; with `ca` all goes through TLS
   std::string cluster;  ///< whose records they are: others may be beside them
   std::size_t nodes = 1;  ///< that it has
+  bool maintenance = true;  ///< see `store_config::maintenance`
+  /// Receives problems that fail no request, such as a refused compaction. May be empty.
+  std::function<void(const std::string&)> warn{};
 
   // What is learned, for the next connection.
 
@@ -66,6 +71,14 @@ result<std::unique_ptr<database>> open_postgresql(server_options& to);
 result<std::unique_ptr<database>> open_etcd(server_options& to);
 /// The one that the URL names.
 result<std::unique_ptr<database>> open_servers(server_options& to);
+
+/// For a backup. Creates no store; `not_found` if the cluster has none on these servers. `to` must
+/// outlive the result.
+result<std::unique_ptr<snapshot_reader>> read_postgresql_snapshot(server_options& to);
+result<std::unique_ptr<snapshot_reader>> read_etcd_snapshot(server_options& to);
+/// For a restore. `to` must outlive the result.
+result<std::unique_ptr<snapshot_writer>> write_postgresql_snapshot(server_options& to);
+result<std::unique_ptr<snapshot_writer>> write_etcd_snapshot(server_options& to);
 
 /// How many of these changes, from the first on, no key comes twice in, and which together have so
 /// many bytes at most. One at least.

@@ -23,6 +23,7 @@ struct hello {
 struct welcome {
   std::uint64_t protocol = store::protocol;
   std::uint64_t number = 0;  ///< greater than all that this store has given out
+  std::string store_id{};  ///< see `database::id`; empty from an older build
 };
 /// One at a time; the changes come first.
 struct batch {

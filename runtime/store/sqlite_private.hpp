@@ -65,7 +65,7 @@ class sqlite_file : public database {
   /// All that has been written by now, and what is written meanwhile. The file may not be there.
   result<std::unique_ptr<sqlite_copy>> copy_to(const std::string& path);
   const std::string& path() const noexcept { return path_; }
-  const std::string& id() const noexcept { return id_; }
+  const std::string& id() const noexcept override { return id_; }
 
  private:
   class query;
