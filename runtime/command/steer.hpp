@@ -32,5 +32,9 @@ int drain(const cluster_config& config, const std::string& node, bool on, bool l
 /// Restarts the nodes one after another; none given: all. Ctrl-C: no further one.
 int restart(const cluster_config& config, const std::vector<std::string>& nodes, bool alone_too,
             const terminal& to);
+inline int restart(const cluster_config& config, const std::string& /*config_path*/,
+                   const std::vector<std::string>& nodes, bool alone_too, const terminal& to) {
+  return restart(config, nodes, alone_too, to);
+}
 
 }  // namespace coppice::command
