@@ -1,10 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
-# unpacked.sh FOLDER PROGRAM PACKAGE: prints what stands before /usr of a server's program: nothing
-# if it is installed. Else its package is unpacked into FOLDER, with all that it needs and is not
-# here: to install it would start a server. PROGRAM is a path, and may have a *.
+# unpacked.sh FOLDER PROGRAM PACKAGE: prints the path prefix of a server's program, which is empty if
+# the program is installed. Otherwise the package and its missing dependencies are unpacked into
+# FOLDER, because installing them would start a server. PROGRAM is a path and may contain a *.
+# If COPPICE_SERVERS_SUITE names a Debian release, that release's package is always used.
 set -eu
 folder=$1 program=$2 package=$3
+if [ -n "${COPPICE_SERVERS_SUITE:-}" ]; then
+  exec "$(dirname "$0")/../tests/systems/unpack_suite.sh" "$folder" "$COPPICE_SERVERS_SUITE" "$package"
+fi
 compgen -G "$program" >/dev/null && exit 0
 mkdir -p "$folder"
 exec 9>"$folder/lock"
