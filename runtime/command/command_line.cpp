@@ -193,7 +193,8 @@ void command_line::cluster_commands() {
   takes_certificate(stop);
 
   CLI::App* start = command(
-      app_, "start", "Starts a node that was stopped, where `up` runs the cluster.", [this] {
+      app_, "start",
+      "Has `up` start a node from the current cluster file, and waits until it is ready.", [this] {
         return with_cluster(
             [this](const cluster_config& c) { return command::start(c, o_.file, o_.what, to_); });
       });
@@ -229,15 +230,18 @@ void command_line::group_commands() {
     takes_certificate(drain);
   }
 
-  CLI::App* restart = command(
-      app_, "restart", "Restarts nodes one after another, each when all others are well.", [this] {
-        return with_cluster(
-            [this](const cluster_config& c) { return command::restart(c, o_.nodes, o_.yes, to_); });
-      });
+  CLI::App* restart = command(app_, "restart",
+                              "Applies the cluster file: stops removed nodes, restarts the others "
+                              "one at a time, starts added ones.",
+                              [this] {
+                                return with_cluster([this](const cluster_config& c) {
+                                  return command::restart(c, o_.file, o_.nodes, o_.yes, to_);
+                                });
+                              });
   restart->add_option("node", o_.nodes, "their names; without one all");
   takes_file(restart, false);
   takes_certificate(restart);
-  restart->add_flag("--yes", o_.yes, "the only node of a cluster, too");
+  restart->add_flag("--yes", o_.yes, "continue even if the service or a group becomes unavailable");
 }
 
 void command_line::queue_commands() {
