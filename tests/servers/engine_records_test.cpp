@@ -72,7 +72,8 @@ TEST_CASE("a dump of PostgreSQL from the first release with it is read") {
 TEST_CASE(
     "PostgreSQL finds a record by its key, also when there was only one when it was asked first") {
   const servers::postgresql one;
-  server_options to = options_of(one);
+  const each_route route{one};
+  server_options to = route.options();
   const auto shop = opened(to);
   const change first{"s/pages/home", 0, "a state"};
   REQUIRE(shop->write({&first, 1}));
@@ -106,7 +107,8 @@ TEST_CASE("while PostgreSQL's standby is away, who drops the old index holds up 
 
 TEST_CASE("PostgreSQL expires tombstones, and no other value that starts with byte 3") {
   const servers::postgresql one;
-  server_options to = options_of(one);
+  const each_route route{one};
+  server_options to = route.options();
   const auto shop = opened(to);
   expires_only_tombstones(shop, [&one] { one.sql("UPDATE coppice_records SET version = 1"); });
 }

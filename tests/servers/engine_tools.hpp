@@ -6,6 +6,8 @@
 #include <doctest/doctest.h>
 
 #include <memory>
+#include <optional>
+#include <string>
 
 #include "etcd_servers.hpp"
 #include "postgresql_servers.hpp"
@@ -23,6 +25,25 @@ inline server_options options_of(const servers::postgresql& one) {
           .password = {coppice::secret::source::file, one.file("password")},
           .cluster = "shop"};
 }
+
+/// Makes the test case run twice: with direct connections, and through PgBouncer.
+class each_route {
+ public:
+  explicit each_route(const servers::postgresql& target) : options_(options_of(target)) {
+    SUBCASE("directly") {}
+    SUBCASE("through PgBouncer") { options_.url = pooler_.emplace(target).url(); }
+  }
+  /// The options of a node that has not connected yet.
+  server_options options(const std::string& cluster = "shop") const {
+    server_options to = options_;
+    to.cluster = cluster;
+    return to;
+  }
+
+ private:
+  server_options options_;
+  std::optional<servers::pgbouncer> pooler_;
+};
 
 inline std::unique_ptr<database> opened(server_options& to) {
   auto made = open_servers(to);

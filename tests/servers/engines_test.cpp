@@ -75,7 +75,8 @@ TEST_CASE("etcd answers as a table does, over connections") {
 
 TEST_CASE("PostgreSQL answers as a table does, over connections") {
   const servers::postgresql one;
-  server_options to = options_of(one);
+  const each_route route{one};
+  server_options to = route.options();
   answers_as_a_table([&] { return opened(to); }, 1'000);
 }
 
@@ -117,7 +118,8 @@ TEST_CASE("three etcd servers lose nothing that was answered, whichever of them 
 
 TEST_CASE("a PostgreSQL server loses nothing that was answered when it is killed") {
   servers::postgresql one;
-  numbering numbers{options_of(one)};
+  const each_route route{one};
+  numbering numbers{route.options()};
   for (int i = 0; i < 3; ++i) {
     const std::size_t before = numbers.count();
     servers::wait_until("further answers", [&] { return numbers.count() > before + 20; });
@@ -130,7 +132,8 @@ TEST_CASE("a PostgreSQL server loses nothing that was answered when it is killed
 TEST_CASE(
     "a PostgreSQL server whose disk is full refuses changes, and goes on when there is room") {
   servers::postgresql one{100};
-  server_options to = options_of(one);
+  const each_route route{one};
+  server_options to = route.options();
   auto shop = opened(to);
   numbering numbers{to};
   const auto goes_on = [&] {
@@ -175,7 +178,8 @@ TEST_CASE("a PostgreSQL standby has each change that was answered") {
 TEST_CASE("a change that may not be with PostgreSQL's standby is not answered") {
   servers::postgresql both;
   both.add_standby();
-  server_options to = options_of(both);
+  const each_route route{both};
+  server_options to = route.options();
   auto shop = opened(to);
   both.standby().kill();
   const change c{"a", 0, "1"};
@@ -194,6 +198,7 @@ TEST_CASE("a change that may not be with PostgreSQL's standby is not answered") 
   both.standby().start();
   servers::wait_until("a connection", [&] { return bool{open_servers(to)}; });
   both.fail_over();
+  to.url = both.url();  // the pooler knows only the lost primary
   servers::wait_until("a connection", [&] { return bool{open_servers(to)}; });
   CHECK(opened(to)->read({"a"})->value == "1");
 }

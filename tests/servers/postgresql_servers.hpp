@@ -79,6 +79,7 @@ class postgresql {
            (standby_ ? ",127.0.0.1:" + std::to_string(standby_port_) : "") +
            "/postgres?target_session_attrs=read-write";
   }
+  int port() const noexcept { return port_; }
   std::string file(const char* name) const { return here_.path / name; }
   server* operator->() { return all_.get(); }
   bool answers() const {
@@ -87,8 +88,12 @@ class postgresql {
   }
   /// One of PostgreSQL's own programs, as the user.
   std::string run(const std::string& program, const std::string& arguments) const {
+    return run_at(url(), program, arguments);
+  }
+  std::string run_at(const std::string& address, const std::string& program,
+                     const std::string& arguments) const {
     return said_by("PGPASSWORD='" + std::string{password} + "' " + programs_ + program + " -d '" +
-                   url() + "' " + arguments + " 2>&1");
+                   address + "' " + arguments + " 2>&1");
   }
   std::string sql(const std::string& text) const { return run("psql", "-XAtqc \"" + text + '"'); }
 
@@ -133,6 +138,40 @@ class postgresql {
   std::string programs_, root_;
   std::unique_ptr<server> disk_;  ///< before the servers, which end first
   std::unique_ptr<server> all_, standby_;
+};
+
+/// PgBouncer in transaction mode in front of a server, with default options otherwise.
+class pgbouncer {
+ public:
+  explicit pgbouncer(const postgresql& target) : target_(target) {
+    const std::string root = root_of("pgbouncer", "/usr/sbin/pgbouncer");
+    const std::string users = here_.path / "users", config = here_.path / "pgbouncer.ini";
+    std::ofstream{users} << R"("shop" ")" << postgresql::password << "\"\n";
+    std::ofstream{config} << "[databases]\npostgres = host=127.0.0.1 port=" << target.port()
+                          << "\n[pgbouncer]\npool_mode = transaction\nlisten_addr = 127.0.0.1"
+                          << "\nlisten_port = " << port_ << "\nunix_socket_dir ="
+                          << "\nauth_type = scram-sha-256\nauth_file = " << users << '\n';
+    std::vector<std::string> command{root + "/usr/sbin/pgbouncer", config};
+    if (::geteuid() == 0) command.insert(command.begin(), {"unshare", "--map-user=1000"});
+    process_ = std::make_unique<server>(command, root, here_.path / "log");
+    wait_until("PgBouncer", [this] {
+      return target_.run_at(url(), "pg_isready", "-q && echo yes || true") == "yes";
+    });
+  }
+
+  std::string url() const {
+    return "postgresql://shop@127.0.0.1:" + std::to_string(port_) + "/postgres";
+  }
+  /// Runs a query as another client of the pool.
+  std::string sql(const std::string& text) const {
+    return target_.run_at(url(), "psql", "-XAtqc \"" + text + '"');
+  }
+
+ private:
+  const postgresql& target_;
+  const folder here_;
+  const int port_ = free_port();
+  std::unique_ptr<server> process_;
 };
 
 }  // namespace servers

@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <string_view>
+
+/// The SQL of the PostgreSQL engine. Keys include the cluster's prefix. A version is the server's
+/// clock in microseconds since 1970, or the previous version plus one if that is greater.
+namespace coppice::store::pg {
+
+struct statement {
+  const char* text;
+  const char* name = nullptr;  ///< set if the statement runs often enough to be prepared
+};
+
+// ---- connections and transactions ---------------------------------------------------------------
+
+inline constexpr statement backend_pid{"SELECT pg_backend_pid()"};
+inline constexpr statement discard_plans{"DISCARD PLANS"};
+inline constexpr statement begin_read_committed{"BEGIN ISOLATION LEVEL READ COMMITTED"};
+inline constexpr statement commit_transaction{"COMMIT"};
+inline constexpr statement roll_back{"ROLLBACK"};
+
+/// $1 is `for_session` or `for_transaction`. Returns the server's start time.
+///
+/// A backend that waits for a lock does not notice that its client has left, so `lock_timeout` is
+/// shorter than the client's timeout. The planner settings make every statement use the primary
+/// key, whatever the statistics say.
+inline constexpr statement apply_settings{R"(
+  SELECT pg_postmaster_start_time(),
+    set_config('synchronous_commit', 'on', $1::bool),
+    set_config('client_min_messages', 'warning', $1),
+    set_config('default_transaction_isolation', 'read committed', $1),
+    set_config('lock_timeout', '2s', $1),
+    set_config('enable_seqscan', 'off', $1),
+    set_config('enable_bitmapscan', 'off', $1),
+    set_config('enable_hashjoin', 'off', $1),
+    set_config('enable_mergejoin', 'off', $1),
+    set_config('jit', 'off', $1),
+    set_config('plan_cache_mode', 'force_generic_plan', $1))"};
+inline constexpr std::string_view for_session{"\0", 1}, for_transaction{"\1", 1};
+
+// ---- tables -------------------------------------------------------------------------------------
+
+inline constexpr statement find_relation{"SELECT WHERE to_regclass($1::text) IS NOT NULL"};
+inline constexpr statement lock_schema{"SELECT pg_advisory_xact_lock(7163376926)"};
+inline constexpr statement create_records{R"(
+  CREATE TABLE IF NOT EXISTS coppice_records
+    (key bytea PRIMARY KEY, version int8 NOT NULL, value bytea NOT NULL))"};
+inline constexpr statement create_stores{R"(
+  CREATE TABLE IF NOT EXISTS coppice_stores
+    (cluster text PRIMARY KEY, format int8 NOT NULL, id bytea NOT NULL, number int8 NOT NULL))"};
+
+/// Older releases created this index, which prevents heap-only updates. Dropping it blocks all
+/// readers, so the transaction must not wait for a backup or for the standby.
+inline constexpr statement drop_old_index{"DROP INDEX IF EXISTS coppice_erased"};
+inline constexpr statement avoid_waiting{R"(
+  SELECT set_config('lock_timeout', '100ms', true),
+    set_config('synchronous_commit', 'local', true))"};
+
+// ---- a cluster's row in coppice_stores; $1 is the cluster's name --------------------------------
+
+/// $2: format, $3: identity.
+inline constexpr statement add_store{R"(
+  INSERT INTO coppice_stores VALUES (convert_from($1::bytea, 'UTF8'), $2::int8, $3::bytea, 0)
+  ON CONFLICT DO NOTHING)"};
+
+inline constexpr statement find_store{R"(
+  SELECT format, id, number FROM coppice_stores
+  WHERE cluster = convert_from($1::bytea, 'UTF8'))",
+                                      "find_store"};
+
+/// Returns no row unless the store's identity is $2. A counter that is ahead of the clock advances
+/// by a second, because a node's request ids use the range up to the next number.
+inline constexpr statement next_number{R"(
+  UPDATE coppice_stores
+  SET number = coalesce(
+    nullif(greatest(number, (extract(epoch FROM clock_timestamp()) * 1000000)::int8), number),
+    number + 1000000)
+  WHERE cluster = convert_from($1::bytea, 'UTF8') AND id = $2::bytea RETURNING number)"};
+
+// ---- records ------------------------------------------------------------------------------------
+
+/// Writers share a lock that a restore holds exclusively; $1 is `cluster_scope::lock`. It is taken
+/// in a statement of its own, so that the next statement's snapshot includes a finished restore.
+inline constexpr statement lock_for_write{R"(
+  SELECT pg_advisory_xact_lock_shared('coppice_stores'::regclass::int4, $1::int4))",
+                                          "lock_for_write"};
+inline constexpr statement lock_for_restore{R"(
+  SELECT pg_advisory_xact_lock('coppice_stores'::regclass::int4, $1::int4))"};
+
+/// Applies a batch of changes ($1 to $4) and their additional rows ($5 to $7), provided that the
+/// store of cluster $8 has identity $9. Returns key and version of each change whose version check
+/// passed. Keys are sorted to avoid deadlocks between nodes.
+inline constexpr statement write_all{R"(
+  WITH
+  clock AS MATERIALIZED (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::int8 AS now),
+  asked AS MATERIALIZED (
+    SELECT * FROM unnest($1::bytea[], $2::int8[], $3::bytea[], $4::int4[]) WITH ORDINALITY
+      AS a(key, seen, value, confirms, n), clock
+    WHERE EXISTS (SELECT FROM coppice_stores
+      WHERE cluster = convert_from($8::bytea, 'UTF8') AND id = $9::bytea)
+    ORDER BY key),
+  made AS (
+    INSERT INTO coppice_records AS r SELECT key, now, value FROM asked
+    WHERE seen = 0 AND confirms = 0 AND value <> ''
+    ON CONFLICT (key) DO NOTHING RETURNING r.key, r.version),
+  changed AS (
+    UPDATE coppice_records r SET version = greatest(r.version + 1, a.now), value = a.value
+    FROM asked a WHERE r.key = a.key AND r.version = a.seen AND confirms = 0 AND a.value <> ''
+    RETURNING r.key, r.version),
+  dropped AS (
+    DELETE FROM coppice_records r USING asked a
+    WHERE r.key = a.key AND r.version = a.seen AND confirms = 0 AND a.value = ''
+    RETURNING r.key, greatest(r.version + 1, a.now) AS version),
+  was_none AS (
+    SELECT key, now AS version FROM asked a WHERE seen = 0 AND confirms = 0 AND value = ''
+      AND NOT EXISTS (SELECT FROM coppice_records r WHERE r.key = a.key)),
+  done AS (
+    SELECT * FROM made UNION ALL SELECT * FROM changed UNION ALL SELECT * FROM dropped
+    UNION ALL SELECT * FROM was_none),
+  beside AS MATERIALIZED (
+    SELECT p.key, p.value, d.version
+    FROM unnest($5::int8[], $6::bytea[], $7::bytea[]) AS p(of, key, value)
+      JOIN asked a ON a.n = p.of JOIN done d ON d.key = a.key ORDER BY p.key),
+  put AS (
+    INSERT INTO coppice_records SELECT key, version, value FROM beside WHERE value <> ''
+    ON CONFLICT (key) DO UPDATE SET version = excluded.version, value = excluded.value),
+  cut AS (DELETE FROM coppice_records r USING beside b WHERE r.key = b.key AND b.value = '')
+  SELECT key, version FROM done UNION ALL
+  SELECT a.key, 1 FROM asked a LEFT JOIN coppice_records r ON r.key = a.key
+  WHERE a.confirms <> 0 AND coalesce(r.version, 0) = a.seen)",
+                                     "write_all"};
+
+/// A faster `write_all` for the common batch that only updates existing records.
+inline constexpr statement update_all{R"(
+  UPDATE coppice_records r SET value = a.value, version =
+    greatest(r.version + 1, (extract(epoch FROM clock_timestamp()) * 1000000)::int8)
+  FROM (SELECT * FROM unnest($1::bytea[], $2::int8[], $3::bytea[]) AS u(key, seen, value)
+    ORDER BY key) a
+  WHERE r.key = a.key AND r.version = a.seen
+    AND EXISTS (SELECT FROM coppice_stores
+      WHERE cluster = convert_from($4::bytea, 'UTF8') AND id = $5::bytea)
+  RETURNING r.key, r.version)",
+                                      "update_all"};
+
+inline constexpr statement read_records{R"(
+  SELECT a.n, r.version, r.value FROM unnest($1::bytea[]) WITH ORDINALITY AS a(key, n)
+    JOIN coppice_records r ON r.key = a.key)",
+                                        "read_records"};
+
+/// Scans from key $1 to before $2: at most $3 rows and $5 bytes, but at least one row. Values are
+/// omitted unless $4 is 0.
+inline constexpr statement read_rows{R"(
+  SELECT key, value FROM (
+    SELECT key, CASE $4::int4 WHEN 0 THEN value ELSE '' END AS value,
+      sum(length(key) + CASE $4::int4 WHEN 0 THEN length(value) ELSE 0 END)
+        OVER (ORDER BY key) AS bytes,
+      row_number() OVER (ORDER BY key) AS n
+    FROM (SELECT * FROM coppice_records WHERE key >= $1::bytea AND key < $2::bytea
+      ORDER BY key LIMIT $3::int8) l) s
+  WHERE bytes <= $5::int8 OR n = 1 ORDER BY key)",
+                                     "read_rows"};
+
+/// Scans all of a small table, and about 200 random pages of a large one. $1 is the key prefix of
+/// this cluster's durable actors.
+inline constexpr statement drop_tombstones{R"(
+  DELETE FROM coppice_records r USING (
+    SELECT key, version FROM coppice_records TABLESAMPLE SYSTEM
+      (least(100, 200 * 8192 * 100.0 / greatest(pg_relation_size('coppice_records'), 1)))
+    WHERE substr(key, 1, length($1::bytea)) = $1::bytea AND substr(value, 1, 1) = '\x03'
+      AND version < (extract(epoch FROM now()) * 1000000)::int8 - 86400000000) old
+  WHERE r.key = old.key AND r.version = old.version)"};
+
+// ---- backup and restore -------------------------------------------------------------------------
+
+inline constexpr statement begin_snapshot{"BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY"};
+inline constexpr statement wait_longer_for_locks{"SET LOCAL lock_timeout = '10s'"};
+/// Must precede the first SELECT: a table that is truncated or recreated after the snapshot was
+/// taken appears empty.
+inline constexpr statement pin_tables{"LOCK coppice_records, coppice_stores IN ACCESS SHARE MODE"};
+/// Replaces limits that are meant for short requests. `transaction_timeout` is new in version 17.
+inline constexpr statement allow_long_transaction{R"(
+  SELECT set_config('statement_timeout', '1h', true),
+    set_config('idle_in_transaction_session_timeout', '10min', true),
+    CASE WHEN current_setting('transaction_timeout', true) IS NOT NULL
+      THEN set_config('transaction_timeout', '0', true) END)"};
+
+/// Counts from key $1 to before $2.
+inline constexpr statement count_records{R"(
+  SELECT count(*) FROM coppice_records WHERE key >= $1::bytea AND key < $2::bytea)"};
+
+/// Deletes from key $1 to before $2, and returns a version greater than all deleted ones.
+inline constexpr statement delete_records{R"(
+  WITH old AS (
+    DELETE FROM coppice_records WHERE key >= $1::bytea AND key < $2::bytea RETURNING version)
+  SELECT greatest(max(version) + 1, (extract(epoch FROM clock_timestamp()) * 1000000)::int8)
+  FROM old)"};
+
+inline constexpr statement insert_records{R"(
+  INSERT INTO coppice_records SELECT unnest($1::bytea[]), $2::int8, unnest($3::bytea[]))"};
+
+/// $1: cluster, $2: format, $3: identity, $4: the least value of the counter.
+inline constexpr statement replace_store{R"(
+  INSERT INTO coppice_stores AS s
+  VALUES (convert_from($1::bytea, 'UTF8'), $2::int8, $3::bytea, $4::int8)
+  ON CONFLICT (cluster) DO UPDATE
+  SET format = excluded.format, id = excluded.id, number = greatest(s.number, excluded.number))"};
+
+}  // namespace coppice::store::pg

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include "engine_tools.hpp"
+
+#include <cstdint>
+#include <string>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+namespace postgresql_tools {
+
+template <class T>
+T must(coppice::result<T> outcome) {
+  REQUIRE_MESSAGE(outcome, (outcome ? "" : outcome.error().message()));
+  if constexpr (!std::is_void_v<T>) return std::move(*outcome);
+}
+
+template <class T>
+void check_fails(const coppice::result<T>& outcome, const std::string& text) {
+  REQUIRE_FALSE_MESSAGE(outcome, "expected: " << text);
+  const std::string message = outcome.error().message();
+  CHECK_MESSAGE(message.find(text) != std::string::npos, message);
+}
+
+/// Returns the new version, or 0 if the version check failed.
+inline coppice::result<std::uint64_t> put(database& store, const change& c) {
+  const auto done = store.write({&c, 1});
+  if (!done) return done.error();
+  return done->front().version;
+}
+
+inline void restore(server_options to, const std::vector<piece>& records,
+                    std::uint64_t number = 0) {
+  const auto writer = must(write_postgresql_snapshot(to));
+  must(writer->add(records));
+  must(writer->commit(number));
+}
+
+inline int backends(const servers::postgresql& server, const std::string& condition) {
+  return std::stoi(server.sql("SELECT count(*) FROM pg_stat_activity WHERE " + condition));
+}
+
+}  // namespace postgresql_tools
