@@ -28,10 +28,11 @@ function(coppice_module module)
   target_sources(coppice_runtime PRIVATE $<TARGET_OBJECTS:coppice_${module}>)
 endfunction()
 
-coppice_module(config tomlplusplus::tomlplusplus)
+coppice_module(config tomlplusplus::tomlplusplus PostgreSQL::PostgreSQL)
 coppice_module(wire Boost::headers OpenSSL::SSL OpenSSL::Crypto)
 coppice_module(cluster)
 coppice_module(http Boost::headers OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core CURL::libcurl)
+target_compile_definitions(coppice_http PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
 # Asio takes longer to compile than all that is done with it: once for those who need it.
 set_source_files_properties(wire/dialler.cpp wire/listener.cpp wire/poller.cpp wire/socket_link.cpp
                             wire/socket_watch.cpp

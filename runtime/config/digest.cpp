@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/config/keys.hpp>
 #include <coppice/runtime/config/text_private.hpp>
+#include <coppice/runtime/config/url_private.hpp>
 
 #include <algorithm>
 #include <map>
@@ -116,6 +117,25 @@ std::string shown(std::string_view text) {
   return characters < text.size() ? out + "..." : out;
 }
 
+/// A configuration built in code may have a password in a URL, and an older peer sends it.
+std::string without_passwords(std::string_view text) {
+  constexpr std::string_view mark = ".url = \"";
+  std::string out;
+  for (const std::string_view line : detail::split_at(text, '\n')) {
+    const std::size_t at = line.find(mark);
+    if (at == std::string_view::npos) {
+      out += line;
+    } else {
+      std::string_view url = line.substr(at + mark.size());
+      if (url.ends_with('"')) url.remove_suffix(1);
+      out += std::string{line.substr(0, at + mark.size())} + detail::redacted(url) + '"';
+    }
+    out += '\n';
+  }
+  out.pop_back();
+  return out;
+}
+
 }  // namespace
 
 std::string detail::canonical(std::span<const section> all, const cluster_config& config) {
@@ -138,12 +158,12 @@ std::string detail::canonical(std::span<const section> all, const cluster_config
 }
 
 std::string canonical(const cluster_config& config) {
-  return detail::canonical(detail::sections(), config);
+  return without_passwords(detail::canonical(detail::sections(), config));
 }
 
 std::uint64_t digest(const cluster_config& config) {
   std::uint64_t hash = 0xcbf29ce484222325;
-  for (const char c : canonical(config)) {
+  for (const char c : detail::canonical(detail::sections(), config)) {
     hash ^= static_cast<unsigned char>(c);
     hash *= 0x100000001b3;
   }
@@ -151,7 +171,8 @@ std::uint64_t digest(const cluster_config& config) {
 }
 
 std::vector<std::string> difference(std::string_view mine, std::string_view theirs) {
-  const key_values here = lines_of(mine), there = lines_of(theirs);
+  const std::string theirs_redacted = without_passwords(theirs.substr(0, most_compared_bytes));
+  const key_values here = lines_of(mine), there = lines_of(theirs_redacted);
   std::vector<std::string> out;
   std::size_t left_out = 0;
   const auto tell = [&](std::string line) {

@@ -2,6 +2,7 @@
 #include <coppice/runtime/config/formats.hpp>
 
 #include <coppice/runtime/config/text_private.hpp>
+#include <coppice/runtime/config/url_private.hpp>
 
 #include <arpa/inet.h>
 #include <sys/un.h>
@@ -56,6 +57,8 @@ std::string check_free(std::string_view text) {
 std::string check_path(std::string_view text) {
   if (text.find("-----BEGIN") != std::string_view::npos)
     return "holds a key or a certificate itself";
+  if (text.find("://") != std::string_view::npos && has_password(text))
+    return "is a URL with a password";
   if (std::any_of(text.begin(), text.end(), control)) return "has a control character";
   return {};
 }
@@ -227,54 +230,24 @@ std::string check_secret(std::string_view text) {
 
 // ---- servers ----------------------------------------------------------------------------------
 
-/// What all of them have: `kind://user@servers/...`. Empty: nothing is wrong with it.
-std::string check_url(std::string_view text) {
-  const std::size_t scheme = text.find("://");
-  if (scheme == std::string_view::npos) return "it is no URL";
+/// A cluster file is stricter than `parse_url`: it allows no password and only DNS host names.
+std::string check_url(std::string_view text, bool of_broker) {
   if (std::any_of(text.begin(), text.end(), [](char c) { return control(c) || c == ' '; }))
-    return "it has a blank or a control character";
-  const std::string_view rest = text.substr(scheme + 3);
-  const std::size_t at = rest.find('@');
-  if ((at != std::string_view::npos && rest.substr(0, at).find(':') != std::string_view::npos) ||
-      rest.find("password=") != std::string_view::npos)
-    return "it has a password, which may not stand in this file: see the key password";
-  return {};
-}
-/// What stands behind the user, if there is one.
-std::string_view servers_of(std::string_view url) {
-  url.remove_prefix(url.find("://") + 3);
-  const std::size_t at = url.find('@');
-  return at == std::string_view::npos ? url : url.substr(at + 1);
-}
-std::string check_each(std::string_view servers, std::string (*check)(std::string_view)) {
-  do {
-    const std::size_t end = std::min(servers.find(','), servers.size());
-    if (std::string wrong = check(servers.substr(0, end)); !wrong.empty())
-      return "of '" + shortened(servers.substr(0, end)) + "', " + wrong;
-    servers.remove_prefix(std::min(end + 1, servers.size()));
-  } while (!servers.empty());
+    return "has a blank or a control character";
+  if (has_password(text)) return password_in_url;
+  const auto url = parse_url(text);
+  if (!url) return url.error().why()->what;
+  if (of_broker != (url->scheme == url_scheme::amqp || url->scheme == url_scheme::amqps))
+    return of_broker ? "is the URL of a store" : "is the URL of a broker";
+  if (url->scheme == url_scheme::postgresql) return {};
+  for (std::size_t i = 0; i < url->hosts.size(); ++i)
+    if (const std::string wrong = check_host_and_port(url->hosts[i].text()); !wrong.empty())
+      return "has an invalid server at position " + std::to_string(i + 1) + ": " + wrong;
   return {};
 }
 
-std::string check_broker_url(std::string_view text) {
-  if (std::string wrong = check_url(text); !wrong.empty()) return wrong;
-  const std::string_view kind = text.substr(0, text.find("://")), rest = servers_of(text);
-  if (kind != "amqp" && kind != "amqps")
-    return "'" + shortened(kind) + "' is neither amqp nor amqps";
-  return check_each(rest.substr(0, rest.find('/')), [](std::string_view server) {
-    const bool has_port =
-        server.ends_with(']') ? false : server.find(':') != std::string_view::npos;
-    return check_host_and_port(has_port ? std::string{server} : std::string{server} + ":5672");
-  });
-}
-
-std::string check_store_url(std::string_view text) {
-  if (std::string wrong = check_url(text); !wrong.empty()) return wrong;
-  const std::string_view kind = text.substr(0, text.find("://"));
-  if (kind == "postgresql" || kind == "postgres") return {};
-  if (kind != "etcd") return "'" + shortened(kind) + "' is neither etcd nor postgresql";
-  return check_each(servers_of(text), &check_host_and_port);
-}
+std::string check_broker_url(std::string_view text) { return check_url(text, true); }
+std::string check_store_url(std::string_view text) { return check_url(text, false); }
 
 }  // namespace
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/config/text_private.hpp>
 
+#include <coppice/runtime/config/url_private.hpp>
+
 #include <algorithm>
 #include <charconv>
 #include <iterator>
@@ -102,6 +104,9 @@ std::string in_quotes(std::string_view text) {
 }
 
 std::string shortened(std::string_view text, std::size_t most) {
+  const bool is_url = text.find("://") != std::string_view::npos || has_password(text);
+  const std::string safe = is_url ? redacted(text) : std::string{text};
+  text = safe;
   std::size_t end = 0;
   for (std::size_t seen = 0; end < text.size(); ++end)
     if (!continues(text[end]) && ++seen > most) break;

@@ -16,7 +16,8 @@ namespace coppice::detail {
 /// As a TOML text in quotes: control characters, quotes and backslashes escaped, so that it stays
 /// one line and reaches no terminal as a command.
 std::string in_quotes(std::string_view text);
-/// The same, cut after so many characters: what comes from outside may be long.
+/// The same, cut after so many characters: what comes from outside may be long. A URL is
+/// redacted, because it may have been given for the wrong key.
 std::string shortened(std::string_view text, std::size_t most = 60);
 
 /// As the value stands in a file. Of a choice the word.

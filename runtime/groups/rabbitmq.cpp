@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/config/url_private.hpp>
 #include <coppice/runtime/groups/rabbitmq_private.hpp>
 #include <coppice/runtime/groups/socket_bell_private.hpp>
-#include <coppice/runtime/store/servers_private.hpp>
 
 #include <amqp.h>
 #include <amqp_ssl_socket.h>
@@ -11,7 +11,6 @@
 #include <sys/socket.h>
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <optional>
 #include <random>
@@ -56,39 +55,24 @@ std::string names_in(const amqp_basic_properties_t& about) {
   return {};
 }
 
-/// Parts of `amqp://user@host:port,host/vhost`.
-struct amqp_url {
-  bool tls = false;
-  std::string user = "guest", vhost = "/";
-  std::vector<std::pair<std::string, int>> servers;
-
-  explicit amqp_url(std::string_view url) : tls(url.starts_with("amqps://")) {
-    if (const std::size_t slash = url.find('/', url.find("://") + 3); slash < url.size()) {
-      if (slash + 1 < url.size()) vhost = url.substr(slash + 1);
-      url = url.substr(0, slash);
-    }
-    store::server_list found = store::servers_in(url);
-    if (!found.user.empty()) user = std::move(found.user);
-    for (std::string& host : found.all) {
-      int port = tls ? 5'671 : 5'672;
-      if (const std::size_t colon = host.rfind(':');
-          colon != std::string::npos && host.find(']', colon) == std::string::npos) {
-        std::from_chars(host.data() + colon + 1, host.data() + host.size(), port);
-        host.resize(colon);
-      }
-      if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
-      servers.emplace_back(std::move(host), port);
-    }
-  }
-};
+result<server_url> amqp_url(std::string_view text) {
+  auto url = parse_url(text);
+  if (!url) return error{errc::invalid, "queue.url " + url.error().why()->what};
+  if (url->scheme != url_scheme::amqp && url->scheme != url_scheme::amqps)
+    return error{errc::invalid, "queue.url must start with amqp:// or amqps://"};
+  if (url->user.empty()) url->user = "guest";
+  if (url->path.empty()) url->path = "/";
+  return url;
+}
 
 class rabbitmq final : public event_broker {
  public:
-  rabbitmq(queue_config to, std::string named)
+  rabbitmq(queue_config to, std::string named, store::availability_listener listener)
       : config_(std::move(to)),
-        url_(config_.url),
+        url_(amqp_url(config_.url)),
+        listener_(std::move(listener)),
         queue_(std::move(named)),
-        next_(std::random_device{}() % url_.servers.size()),
+        next_(std::random_device{}()),
         sender_(std::to_string(std::random_device{}()) + '-') {}
   void attach_names(const std::string& names) override { names_ = names; }
   ~rabbitmq() override { close(); }
@@ -117,7 +101,8 @@ class rabbitmq final : public event_broker {
   void settle(std::uint64_t tag, bool multiple, bool kept, incoming& into);
 
   const queue_config config_;
-  const amqp_url url_;
+  const result<server_url> url_;
+  const store::availability_listener listener_;
   const std::string queue_;
   std::size_t next_;  ///< server
   std::string names_;
@@ -160,9 +145,10 @@ result<void> rabbitmq::connect(const std::string& host, int port) {
   to_ = amqp_new_connection();
   amqp_set_handshake_timeout(to_, &answering);
   amqp_set_rpc_timeout(to_, &answering);
-  amqp_socket_t* const socket = url_.tls ? amqp_ssl_socket_new(to_) : amqp_tcp_socket_new(to_);
+  const bool tls = url_->scheme == url_scheme::amqps;
+  amqp_socket_t* const socket = tls ? amqp_ssl_socket_new(to_) : amqp_tcp_socket_new(to_);
   if (!socket) return wrong("no socket can be made");
-  if (url_.tls) {
+  if (tls) {
     amqp_ssl_socket_set_verify_peer(socket, 1);
     amqp_ssl_socket_set_verify_hostname(socket, 1);
     if (amqp_ssl_socket_set_cacert(socket, config_.ca.c_str()) != AMQP_STATUS_OK)
@@ -192,9 +178,9 @@ result<void> rabbitmq::connect(const std::string& host, int port) {
   all.value.kind = AMQP_FIELD_KIND_TABLE;
   all.value.value.table = {3, each};
   const amqp_table_t about_us{1, &all};
-  return answered(amqp_login_with_properties(to_, url_.vhost.c_str(), 0, frame_bytes,
+  return answered(amqp_login_with_properties(to_, url_->path.c_str(), 0, frame_bytes,
                                              heartbeat_seconds, &about_us, AMQP_SASL_METHOD_PLAIN,
-                                             url_.user.c_str(), password.c_str()));
+                                             url_->user.c_str(), password.c_str()));
 }
 
 /// A policy may say how much a queue holds. Full it shall refuse what is put, and not drop what
@@ -246,9 +232,13 @@ result<void> rabbitmq::open(std::uint32_t in_hand) {
   returned_.clear();
   over_.reset();
   if (clock::now() < gone_until_) return wrong("its queue was deleted, and is made anew soon");
-  const auto& [host, port] = url_.servers[next_++ % url_.servers.size()];
+  if (!url_) return url_.error();
+  const auto& [host, port] = url_->hosts[next_++ % url_->hosts.size()];
   auto opened = connect(host, port);
   if (opened) opened = declare(in_hand);
+  if (listener_)
+    listener_(opened ? store::availability::available : store::availability::unreachable,
+              opened ? "" : opened.error().why()->what);
   if (!opened) {
     close();
     return opened;
@@ -355,8 +345,9 @@ result<event_broker::incoming> rabbitmq::hear() {
 
 }  // namespace
 
-std::shared_ptr<event_broker> make_rabbitmq(const queue_config& to, std::string named) {
-  return std::make_shared<rabbitmq>(to, std::move(named));
+std::shared_ptr<event_broker> make_rabbitmq(const queue_config& to, std::string named,
+                                            store::availability_listener listener) {
+  return std::make_shared<rabbitmq>(to, std::move(named), std::move(listener));
 }
 
 }  // namespace coppice::detail

@@ -3,13 +3,16 @@
 
 #include <coppice/runtime/config/config.hpp>
 #include <coppice/runtime/groups/detail/broker.hpp>
+#include <coppice/runtime/store/availability_private.hpp>
 
 #include <memory>
 #include <string>
 
 namespace coppice::detail {
 
-/// A quorum queue of RabbitMQ, which is made if it is not there. `named`: the queue's name there.
-std::shared_ptr<event_broker> make_rabbitmq(const queue_config& to, std::string named);
+/// A quorum queue of RabbitMQ, which is declared if it does not exist. `named` is its name on the
+/// broker. `listener` may be empty; it is called on the thread that uses the result.
+std::shared_ptr<event_broker> make_rabbitmq(const queue_config& to, std::string named,
+                                            store::availability_listener listener = {});
 
 }  // namespace coppice::detail

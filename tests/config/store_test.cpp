@@ -24,10 +24,12 @@ TEST_CASE("servers are named by a URL without a password") {
   CHECK(said_of("url = \"etcd://10.0.0.1:2379,[::1]:2379,db.example:2379\"") == "");
   CHECK(said_of("url = \"etcd://shop@10.0.0.1:2379\"\npassword = \"env:SECRET\"") == "");
   CHECK(said_of("url = \"postgresql://shop@a:5432,b:5432/shop?connect_timeout=2\"") == "");
-  CHECK(is_told("url = \"10.0.0.1:2379\"", "store.url is no URL"));
-  CHECK(is_told("url = \"mysql://a\"", "'\"mysql\"' is neither etcd nor postgresql"));
-  CHECK(is_told("url = \"etcd://\"", "it has no port"));
-  CHECK(is_told("url = \"etcd://a:1,,b:2\"", "it has no port"));
+  CHECK(is_told("url = \"10.0.0.1:2379\"", "store.url is not a URL"));
+  CHECK(is_told("url = \"mysql://a\"", "has the unknown scheme \"mysql\""));
+  CHECK(is_told("url = \"etcd://\"", "position 1: it has no host name"));
+  CHECK(is_told("url = \"etcd://a:1,,b:2\"", "position 2: it has no host name"));
+  CHECK(is_told("url = \"etcd://a\"", "it has no port"));
+  CHECK(is_told("url = \"amqp://a\"", "store.url is the URL of a broker"));
   CHECK(is_told("url = \"postgresql://shop:nails@a/shop\"", "store.url has a password"));
   CHECK(is_told("url = \"postgresql://a/shop?password=nails\"", "store.url has a password"));
   CHECK(said_of("url = \"postgresql://shop:nails@a/shop\"").find("nails") == std::string::npos);
@@ -63,8 +65,8 @@ TEST_CASE("a queue's broker is named by a URL, and trusted by its authority") {
   CHECK(is_told("url = \"amqp://a\"\nca = \"b\"",
                 "queue.ca is given, and queue.url is not amqps://"));
   CHECK(is_told("url = \"amqp://u:p@a\"", "queue.url has a password"));
-  CHECK(is_told("url = \"kafka://a\"", "is neither amqp nor amqps"));
-  CHECK(is_told("url = \"amqp://a:b\"", "its port is no number"));
+  CHECK(is_told("url = \"kafka://a\"", "has the unknown scheme \"kafka\""));
+  CHECK(is_told("url = \"amqp://a:b\"", "its port is not a number"));
   CHECK(is_told("url = \"amqp://a\"\n[[queue]]\nname = \"hooks\"\nurl = \"amqp://b\"",
                 "queue.name is that of a queue before it"));
 }
