@@ -534,6 +534,13 @@ constexpr key store_keys[] = {
      .range = text_length,
      .looks = &file_path_per_node,
      .example = "\"certificates/{node}.key\""},
+    {.name = "maintenance",
+     .field = bind<&cluster_config::store, &store_config::maintenance>(),
+     .what = "For etcd only. True: nodes compact etcd's history, and when etcd is full they "
+             "defragment it and clear its alarm. False: the operator does all of this.",
+     .why = "Without compaction etcd fills up. Compaction discards the history of all keys, so set "
+            "this to false if other applications share the servers or the user lacks etcd's root "
+            "role, and start etcd with --auto-compaction-retention."},
 };
 
 // ---- [[queue]] ----------------------------------------------------------------------------------

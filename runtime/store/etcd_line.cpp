@@ -17,95 +17,194 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr auto etcd_connect_time = 1s;
-/// More than the records of one question.
-constexpr std::size_t most_answer_bytes = std::size_t{256} << 20;
+/// etcd checks passwords with bcrypt, which is slow by design.
+constexpr std::chrono::milliseconds etcd_login_time = 3s;
+constexpr const char* etcd_login_path = "auth/authenticate";
+/// A token can be outdated on arrival while an administrator changes users or roles.
+constexpr int etcd_logins_per_request = 3;
 
-std::size_t take_answer(char* data, std::size_t, std::size_t size, void* to) {
-  auto& answer = *static_cast<std::string*>(to);
-  if (answer.size() + size > most_answer_bytes) return 0;
-  answer.append(data, size);
-  return size;
+std::size_t pass_to_receiver(char* data, std::size_t, std::size_t size, void* to) {
+  return (*static_cast<etcd_line::receiver*>(to))({data, size}) ? size : 0;
 }
 
-/// `of`: whether there may be another connection than the one that is kept.
-curl_socket_t open_socket(void* of, curlsocktype, curl_sockaddr* at) {
-  if (!*static_cast<const bool*>(of)) return CURL_SOCKET_BAD;
+curl_socket_t open_socket(void* may_connect, curlsocktype, curl_sockaddr* at) {
+  if (!*static_cast<const bool*>(may_connect)) return CURL_SOCKET_BAD;
   return ::socket(at->family, at->socktype | SOCK_CLOEXEC, at->protocol);
 }
 
-int is_awaited(void* of, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
-  return static_cast<const std::stop_token*>(of)->stop_requested() ? 1 : 0;
+int abort_if_stopped(void* stop, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
+  return static_cast<const std::stop_token*>(stop)->stop_requested() ? 1 : 0;
+}
+
+/// etcd reports these errors without executing the request.
+bool needs_new_token(const error& failure) {
+  return mentions(failure, "invalid auth token") || mentions(failure, "user name is empty") ||
+         mentions(failure, "revision of auth store is old") ||
+         mentions(failure, "revision in header is old");
+}
+
+errc code_of_etcd_error(std::string_view message) {
+  if (message.find("database space exceeded") != std::string_view::npos) return errc::limit;
+  for (const char* permanent : {"request is too large", "message larger than max",
+                                "too many operations", "duplicate key", "key is not provided"})
+    if (message.find(permanent) != std::string_view::npos) return errc::invalid;
+  return errc::unreachable;
+}
+
+/// Describes a response that did not come from the JSON gateway.
+std::string describe_foreign_response(long status, std::string_view body, bool may_quote) {
+  constexpr std::size_t max_quoted = 200;
+  std::string text = "HTTP status " + std::to_string(status);
+  std::string quoted{body.substr(0, std::min(body.find('\n'), max_quoted))};
+  std::erase_if(quoted, [](char c) { return c < ' ' || c > '~'; });
+  if (may_quote && !quoted.empty()) text += " \"" + quoted + '"';
+  if (body.find("CommonName") != std::string_view::npos)
+    return text +
+           "; with authentication enabled, etcd refuses client certificates that have a common "
+           "name (CN): set `certificate` in [store] to one without";
+  return text +
+         "; check that this is etcd's client port and that its JSON gateway is on "
+         "(enable-grpc-gateway: true)";
 }
 
 }  // namespace
 
+result<std::string> next_etcd_server(const server_options& options) {
+  const std::vector<std::string> all = servers_in(options.url).all;
+  if (all.empty()) return error{errc::invalid, "`url` in [store] names no etcd server"};
+  return all[options.next_server % all.size()];
+}
+
+bool mentions(const error& failure, std::string_view words) {
+  return failure.why() && failure.why()->what.find(words) != std::string::npos;
+}
+
 etcd_line::etcd_line(const server_options& to, const std::string& server)
-    : base_((to.ca.empty() ? "http://" : "https://") + server + "/v3/"), at_([] {
+    : origin_((to.ca.empty() ? "http://" : "https://") + server),
+      user_(servers_in(to.url).user),
+      password_(to.password),
+      curl_([] {
         static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
         return ready == CURLE_OK ? curl_easy_init() : nullptr;
       }()) {
-  if (!at_) throw std::runtime_error{"libcurl could not be set up"};
-  headers_ = curl_slist_append(headers_, "Content-Type: application/json");
-  headers_ = curl_slist_append(headers_, "Expect:");  // else a large one is announced first
-  curl_easy_setopt(at_, CURLOPT_ERRORBUFFER, wrong_.data());
-  curl_easy_setopt(at_, CURLOPT_NOSIGNAL, 1L);
-  curl_easy_setopt(at_, CURLOPT_PROXY, "");
-  curl_easy_setopt(at_, CURLOPT_CONNECTTIMEOUT_MS, long{etcd_connect_time / 1ms});
-  curl_easy_setopt(at_, CURLOPT_WRITEFUNCTION, &take_answer);
-  curl_easy_setopt(at_, CURLOPT_WRITEDATA, &answer_);
-  curl_easy_setopt(at_, CURLOPT_OPENSOCKETFUNCTION, &open_socket);
-  curl_easy_setopt(at_, CURLOPT_OPENSOCKETDATA, &may_connect_);
-  curl_easy_setopt(at_, CURLOPT_NOPROGRESS, 0L);
-  curl_easy_setopt(at_, CURLOPT_XFERINFOFUNCTION, &is_awaited);
-  curl_easy_setopt(at_, CURLOPT_XFERINFODATA, &stop);
-  if (!to.ca.empty()) curl_easy_setopt(at_, CURLOPT_CAINFO, to.ca.c_str());
-  if (!to.certificate.empty()) curl_easy_setopt(at_, CURLOPT_SSLCERT, to.certificate.c_str());
-  if (!to.key.empty()) curl_easy_setopt(at_, CURLOPT_SSLKEY, to.key.c_str());
+  if (!curl_) throw std::runtime_error{"libcurl could not be set up"};
+  stop = to.stop;
+  set_token({});
+  curl_easy_setopt(curl_, CURLOPT_ERRORBUFFER, curl_error_.data());
+  curl_easy_setopt(curl_, CURLOPT_NOSIGNAL, 1L);
+  curl_easy_setopt(curl_, CURLOPT_PROXY, "");
+  curl_easy_setopt(curl_, CURLOPT_CONNECTTIMEOUT_MS, long{etcd_connect_time / 1ms});
+  curl_easy_setopt(curl_, CURLOPT_WRITEFUNCTION, &pass_to_receiver);
+  curl_easy_setopt(curl_, CURLOPT_OPENSOCKETFUNCTION, &open_socket);
+  curl_easy_setopt(curl_, CURLOPT_OPENSOCKETDATA, &may_connect_);
+  curl_easy_setopt(curl_, CURLOPT_NOPROGRESS, 0L);
+  curl_easy_setopt(curl_, CURLOPT_XFERINFOFUNCTION, &abort_if_stopped);
+  curl_easy_setopt(curl_, CURLOPT_XFERINFODATA, &stop);
+  if (!to.ca.empty()) {
+    curl_easy_setopt(curl_, CURLOPT_CAINFO, to.ca.c_str());
+    // Otherwise libcurl also trusts the system's directory of authorities.
+    curl_easy_setopt(curl_, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+  }
+  if (!to.certificate.empty()) curl_easy_setopt(curl_, CURLOPT_SSLCERT, to.certificate.c_str());
+  if (!to.key.empty()) curl_easy_setopt(curl_, CURLOPT_SSLKEY, to.key.c_str());
 }
 
 etcd_line::~etcd_line() {
-  curl_easy_cleanup(at_);
+  curl_easy_cleanup(curl_);
   curl_slist_free_all(headers_);
 }
 
-result<boost::json::value> etcd_line::post(const char* what, std::string_view body,
-                                           std::chrono::milliseconds deadline) {
-  const auto away = [this](const std::string& why) {
-    return error{errc::unreachable, "etcd at " + base_.substr(0, base_.size() - 4) + ": " + why};
-  };
-  answer_.clear();
-  wrong_.front() = '\0';
-  curl_easy_setopt(at_, CURLOPT_URL, (base_ + what).c_str());
-  curl_easy_setopt(at_, CURLOPT_HTTPHEADER, headers_);
-  curl_easy_setopt(at_, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(body.size()));
-  curl_easy_setopt(at_, CURLOPT_POSTFIELDS, body.data());
-  curl_easy_setopt(at_, CURLOPT_TIMEOUT_MS, long{deadline.count()});
-  if (const CURLcode how = curl_easy_perform(at_); how != CURLE_OK)
-    return away(wrong_.front() ? wrong_.data() : curl_easy_strerror(how));
-  long status = 0;
-  curl_easy_getinfo(at_, CURLINFO_RESPONSE_CODE, &status);
-  boost::system::error_code wrong;
-  boost::json::value answer = boost::json::parse(answer_, wrong);
-  if (!wrong && status == 200) return answer;
-  const std::string why = wrong ? "it has answered " + std::to_string(status) +
-                                      ", and no JSON: is this an etcd's client port?"
-                                : std::string{text_of(answer, "error")};
-  if (why.find("database space exceeded") != std::string::npos)
-    return error{errc::limit, "etcd: " + why};
-  constexpr long wrong_request = 400;  // which no second try can change
-  if (status == wrong_request && !wrong) return error{errc::invalid, "etcd: " + why};
-  return away(why);
+result<boost::json::value> etcd_line::post(const char* path, std::string_view body,
+                                           std::chrono::milliseconds timeout) {
+  for (int attempt = 1;; ++attempt) {
+    if (auto ready = log_in(timeout); !ready) return ready.error();
+    auto response = post_once(path, body, timeout);
+    if (response || !needs_new_token(response.error())) return response;
+    if (user_.empty())
+      return error{errc::unreachable, response.error().why()->what +
+                                          "; in [store], name a user in `url` and set `password`"};
+    logged_in_ = false;
+    if (attempt == etcd_logins_per_request) return response;
+  }
 }
 
-result<void> etcd_line::log_in(const std::string& user, const std::string& password) {
-  boost::json::object who;
-  who["name"] = user;
-  who["password"] = password;
-  const auto token = post("auth/authenticate", boost::json::serialize(who), etcd_connect_time);
-  if (!token) return token.error();
-  headers_ = curl_slist_append(headers_,
-                               ("Authorization: " + std::string{text_of(*token, "token")}).c_str());
+error etcd_line::stream(const char* path, std::string_view body, receiver to) {
+  if (auto ready = log_in(etcd_login_time); !ready) return ready.error();
+  const auto status = transfer(path, body, 0ms, std::move(to));
+  if (!status) return status.error();
+  return failure(errc::unreachable, "the stream ended, HTTP status " + std::to_string(*status));
+}
+
+result<void> etcd_line::log_in(std::chrono::milliseconds timeout) {
+  if (logged_in_ || user_.empty()) return {};
+  const auto password = resolve(password_);
+  if (!password) return error{errc::unreachable, password.error().why()->what};
+  boost::json::object credentials;
+  credentials["name"] = user_;
+  credentials["password"] = *password;
+  set_token({});  // etcd rejects even a login that carries an expired token
+  const auto response = post_once(etcd_login_path, boost::json::serialize(credentials),
+                                  std::max(timeout, etcd_login_time));
+  if (response) set_token(text_of(*response, "token"));
+  else if (!mentions(response.error(), "authentication is not enabled")) return response.error();
+  logged_in_ = true;
   return {};
+}
+
+void etcd_line::set_token(std::string_view token) {
+  curl_slist_free_all(headers_);
+  headers_ = curl_slist_append(nullptr, "Content-Type: application/json");
+  headers_ = curl_slist_append(headers_, "Expect:");  // saves a round trip for large requests
+  if (!token.empty())
+    headers_ = curl_slist_append(headers_, ("Authorization: " + std::string{token}).c_str());
+}
+
+result<boost::json::value> etcd_line::post_once(const char* path, std::string_view body,
+                                                std::chrono::milliseconds timeout) {
+  std::string text;
+  bool too_large = false;
+  const auto status = transfer(path, body, timeout, [&](std::string_view more) {
+    too_large = too_large || text.size() + more.size() > max_response_bytes;
+    if (!too_large) text += more;
+    return !too_large;
+  });
+  if (too_large)
+    return failure(errc::overloaded,
+                   "a response exceeds " + std::to_string(max_response_bytes) + " bytes");
+  if (!status) return status.error();
+  boost::system::error_code malformed;
+  boost::json::value response = boost::json::parse(text, malformed);
+  if (*status == 200 && part_of(response, "header").is_object()) return response;
+  // The response to a defragmentation has no header.
+  if (*status == 200 && !malformed && std::string_view{path}.starts_with("maintenance/"))
+    return response;
+  const std::string message{text_of(response, "message")};
+  if (!message.empty()) return failure(code_of_etcd_error(message), message);
+  // An error page might echo the request, and a login contains the password.
+  const bool may_quote = std::string_view{path} != etcd_login_path;
+  return failure(errc::unreachable, describe_foreign_response(*status, text, may_quote));
+}
+
+/// Returns the HTTP status.
+result<long> etcd_line::transfer(const char* path, std::string_view body,
+                                 std::chrono::milliseconds timeout, receiver to) {
+  curl_error_.front() = '\0';
+  curl_easy_setopt(curl_, CURLOPT_URL, (origin_ + "/v3/" + path).c_str());
+  curl_easy_setopt(curl_, CURLOPT_HTTPHEADER, headers_);
+  curl_easy_setopt(curl_, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(body.size()));
+  curl_easy_setopt(curl_, CURLOPT_POSTFIELDS, body.data());
+  curl_easy_setopt(curl_, CURLOPT_TIMEOUT_MS, long{timeout.count()});
+  curl_easy_setopt(curl_, CURLOPT_WRITEDATA, &to);
+  if (const CURLcode code = curl_easy_perform(curl_); code != CURLE_OK)
+    return failure(errc::unreachable,
+                   curl_error_.front() ? curl_error_.data() : curl_easy_strerror(code));
+  long status = 0;
+  curl_easy_getinfo(curl_, CURLINFO_RESPONSE_CODE, &status);
+  return status;
+}
+
+error etcd_line::failure(errc code, const std::string& reason) const {
+  return error{code, "etcd at " + origin_ + (code == errc::limit ? " is full: " : ": ") + reason};
 }
 
 }  // namespace coppice::store

@@ -8,39 +8,63 @@
 
 #include <array>
 #include <chrono>
+#include <functional>
 #include <stop_token>
 #include <string>
 #include <string_view>
 
 namespace coppice::store {
 
-/// A connection to one server of an etcd cluster, through the JSON gateway that each of them has.
+/// A connection to the JSON gateway of one etcd server. If the URL names a user, the connection
+/// logs in before its first request and whenever etcd rejects its token. Not thread-safe.
 class etcd_line {
  public:
+  /// Receives the next bytes of a response. Returns false to abort the request.
+  using receiver = std::function<bool(std::string_view)>;
+
   /// `server`: host and port.
   etcd_line(const server_options& to, const std::string& server);
   ~etcd_line();
   etcd_line(const etcd_line&) = delete;
   etcd_line& operator=(const etcd_line&) = delete;
 
-  /// Before all else, if the cluster asks who one is.
-  result<void> log_in(const std::string& user, const std::string& password);
-  /// `limit`: the cluster has no room. `unreachable`: nobody knows what has become of it.
-  result<boost::json::value> post(const char* what, std::string_view body,
-                                  std::chrono::milliseconds deadline);
-  /// From now on a lost connection is an error, and not replaced: behind another one may be another
-  /// cluster.
+  /// Errors: `limit`, etcd is full; `invalid`, the request can never succeed; `overloaded`, the
+  /// response exceeds `max_response_bytes`; `unreachable`, the outcome is unknown and a later
+  /// attempt may succeed.
+  result<boost::json::value> post(const char* path, std::string_view body,
+                                  std::chrono::milliseconds timeout);
+  /// Sends a request whose response has no end. Blocks until `stop` is requested, the receiver
+  /// aborts or the connection breaks, and returns the reason.
+  error stream(const char* path, std::string_view body, receiver to);
+  /// From now on a lost connection is an error and is not replaced, because a new connection might
+  /// lead to a different etcd cluster.
   void keep_connection() noexcept { may_connect_ = false; }
 
-  std::stop_token stop{};  ///< ends the wait for an answer
+  std::stop_token stop{};  ///< ends the wait for a response
+  std::size_t max_response_bytes = std::size_t{256} << 20;
 
  private:
-  const std::string base_;
-  CURL* const at_;
+  result<void> log_in(std::chrono::milliseconds timeout);
+  void set_token(std::string_view token);
+  result<boost::json::value> post_once(const char* path, std::string_view body,
+                                       std::chrono::milliseconds timeout);
+  result<long> transfer(const char* path, std::string_view body, std::chrono::milliseconds timeout,
+                        receiver to);
+  error failure(errc code, const std::string& reason) const;
+
+  const std::string origin_, user_;
+  const secret password_;
+  CURL* const curl_;
   curl_slist* headers_ = nullptr;
-  std::string answer_;
-  std::array<char, CURL_ERROR_SIZE> wrong_{};
-  bool may_connect_ = true;
+  std::array<char, CURL_ERROR_SIZE> curl_error_{};
+  bool may_connect_ = true, logged_in_ = false;
 };
+
+/// Host and port of the server that `server_options::next_server` selects.
+result<std::string> next_etcd_server(const server_options& options);
+
+/// Whether the error's text contains `words`. etcd's status codes are too coarse to tell its errors
+/// apart, and they differ between releases.
+bool mentions(const error& failure, std::string_view words);
 
 }  // namespace coppice::store

@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <functional>
+#include <map>
 #include <memory>
 #include <span>
 #include <stop_token>
@@ -26,6 +27,9 @@ struct server_options {
   bool maintenance = true;  ///< see `store_config::maintenance`
   /// Receives problems that fail no request, such as a refused compaction. May be empty.
   std::function<void(const std::string&)> warn{};
+  /// Receives the number of records so far while an etcd snapshot is downloaded, which happens in
+  /// the first call of `snapshot_reader::next`. May be empty.
+  std::function<void(std::uint64_t)> progress{};
 
   // What is learned, for the next connection.
 
@@ -45,6 +49,8 @@ struct server_options {
   std::size_t written = compacted_after;
   /// When to look next whether a full etcd has room.
   std::chrono::steady_clock::time_point full_until{};
+  /// When each kind of warning may be repeated.
+  std::map<std::string, std::chrono::steady_clock::time_point> quiet_until{};
   std::stop_token stop{};  ///< see `database::stop`
 };
 
@@ -66,7 +72,8 @@ struct server_list {
 /// Of `etcd://user@host:port,host:port`.
 server_list servers_in(std::string_view url);
 
-/// Connects. `unreachable`, with the reason: nobody answers, or refuses.
+/// Connects. Errors: `unreachable`, no server answers or accepts the connection; `limit`, etcd is
+/// too full to create the store. A later attempt may succeed in both cases.
 result<std::unique_ptr<database>> open_postgresql(server_options& to);
 result<std::unique_ptr<database>> open_etcd(server_options& to);
 /// The one that the URL names.

@@ -74,7 +74,7 @@ class etcd {
   void restore(const std::string& path) {
     all_[0]->kill();
     fs::remove_all(here_.path / "n0");
-    said_by(tool() + "snapshot restore '" + path + "' --name n0 --data-dir " + file("n0") +
+    said_by(restore_tool() + "snapshot restore '" + path + "' --name n0 --data-dir " + file("n0") +
             " --initial-cluster n0=" + scheme() + peers_[0] +
             " --initial-cluster-token restored --initial-advertise-peer-urls " + scheme() +
             peers_[0] + " 2>&1");
@@ -113,10 +113,23 @@ class etcd {
     return said_by("curl -s -m 5" + tls + " -d '" + body + "' " + scheme() + clients_[i] + "/v3/" +
                    what + " || true");
   }
+  /// Runs etcdctl against the first server and returns its output. It must succeed.
+  std::string etcdctl(const std::string& arguments) const {
+    const std::string tls = secured_ ? " --cacert " + file("ca.crt") + " --cert " +
+                                           file("client.crt") + " --key " + file("client.key")
+                                     : "";
+    return said_by(tool() + "--dial-timeout=60s --command-timeout=60s --endpoints=" + scheme() +
+                   clients_[0] + tls + ' ' + arguments + " 2>&1");
+  }
 
  private:
   static std::string tool() {
     return "ETCDCTL_API=3 " + root_of("etcd-client", "/usr/bin/etcdctl") + "/usr/bin/etcdctl ";
+  }
+  /// etcd 3.4 has no etcdutl, and the etcdctl of 3.6 cannot restore.
+  static std::string restore_tool() {
+    const std::string etcdutl = root_of("etcd-server", "/usr/bin/etcd") + "/usr/bin/etcdutl";
+    return fs::exists(etcdutl) ? etcdutl + ' ' : tool();
   }
   std::string scheme() const { return secured_ ? "https://" : "http://"; }
 
