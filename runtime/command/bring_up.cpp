@@ -3,6 +3,7 @@
 #include <coppice/runtime/command/bring_up.hpp>
 #include <coppice/runtime/command/pids.hpp>
 #include <coppice/runtime/command/store.hpp>
+#include <coppice/runtime/command/up_config.hpp>
 #include <coppice/runtime/node/exit_codes_private.hpp>
 
 #include <signal.h>
@@ -58,6 +59,10 @@ result<std::vector<up_process>> processes_of(const std::vector<node_config>& nod
                                              const up_request& request) {
   std::vector<up_process> all;
   for (const node_config& node : nodes) {
+    // `--node a,a` must not start two processes for one node.
+    if (std::any_of(all.begin(), all.end(),
+                    [&](const up_process& p) { return p.name == node.name; }))
+      continue;
     if (node.program.empty())
       return error{errc::invalid, "node '" + node.name +
                                       "' has no program: give it a line program = \"./...\", or "
@@ -135,8 +140,9 @@ int bring_up(const cluster_config& config, const up_request& request, const term
   if (auto store = store_process(config, request.config_path))
     processes->push_back(std::move(*store));
   to.out << std::flush;
+  up_config file{current_context(request.config_path, request.nodes), config};
   return run_processes(*processes, {.stop_deadline = request.stop_deadline},
-                       pids ? &*pids : nullptr);
+                       pids ? &*pids : nullptr, &file);
 }
 
 }  // namespace coppice::command

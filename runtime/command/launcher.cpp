@@ -161,11 +161,15 @@ void launcher::none_is_left(time_point now) {
     if (nodes_[i].on_demand && !nodes_[i].stopping) stop(i, now);
 }
 
+void launcher::add(std::string name) {
+  nodes_.push_back({.name = std::move(name), .state = state::down});
+}
+
 void launcher::start_again(std::size_t at, time_point now) {
   node& n = nodes_[at];
   if (phase_ != phase::up) return;
   n.wanted = n.stopping && n.state != state::down;
-  if (n.state != state::down) return;
+  if (alive(n)) return;
   alone_ = false;
   n.stopping = false;
   n.told = false;
@@ -305,6 +309,8 @@ std::optional<launcher::time_point> launcher::next() const {
 bool launcher::keeps(std::size_t at) const {
   return nodes_[at].state != state::down && nodes_[at].state != state::abandoned;
 }
+
+bool launcher::is_stopping(std::size_t at) const { return nodes_[at].stopping && keeps(at); }
 
 bool launcher::any_on_demand() const {
   return std::any_of(nodes_.begin(), nodes_.end(), [](const node& n) { return n.on_demand; });

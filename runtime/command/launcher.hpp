@@ -71,7 +71,9 @@ class launcher {
   void ended(std::size_t node, process_end how, time_point now);
   /// Stops one node, and kills it if it has not ended within the stop deadline.
   void stop(std::size_t node, time_point now);
-  /// Starts one that is down, or that ends just now.
+  /// Appends a node that is down; `start_again` starts it.
+  void add(std::string name);
+  /// Starts one that is down, waits for its next start, or ends just now.
   void start_again(std::size_t node, time_point now);
   /// Stops all nodes, the last one first, however often it is called. Each has a moment to end
   /// before the next one is told: a node that asks others stands behind them in the file.
@@ -85,6 +87,7 @@ class launcher {
   std::vector<launch_action> take_actions();
   /// It runs, or will again.
   bool keeps(std::size_t node) const;
+  bool is_stopping(std::size_t node) const;
   /// Nothing runs and nothing will.
   bool finished() const;
   /// Once finished. 0: every node ended as asked. 1: one had to be killed, or ended badly while it

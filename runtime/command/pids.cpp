@@ -123,6 +123,18 @@ result<std::string> runtime_folder() {
   return folder;
 }
 
+result<void> replace_private_file(const std::string& path, const std::string& text) {
+  std::string next = path + ".XXXXXX";
+  const int file = ::mkostemp(next.data(), O_CLOEXEC);
+  if (file < 0) return error{errc::failed, path + ": " + reason()};
+  errno = ENOSPC;  // a short write sets no error
+  const bool written = ::write(file, text.data(), text.size()) == static_cast<ssize_t>(text.size());
+  if (::close(file) == 0 && written && std::rename(next.c_str(), path.c_str()) == 0) return {};
+  const std::string why = reason();
+  ::unlink(next.c_str());
+  return error{errc::failed, path + ": " + why};
+}
+
 pid_file::pid_file(const std::string& folder, const std::string& cluster,
                    const std::string& config_path) {
   std::error_code failed;
@@ -138,6 +150,7 @@ pid_file::~pid_file() {
   if (lock_ < 0) return;
   if (written_) ::unlink(path_.c_str());
   ::unlink(wishes_path_.c_str());
+  ::unlink((path_ + ".state").c_str());
   if (wishes_ >= 0) ::close(wishes_);
   ::close(lock_);
 }
@@ -173,8 +186,27 @@ result<void> pid_file::write(const std::map<std::string, process_id>& nodes) {
   return {};
 }
 
+result<void> pid_file::write_state(const std::string& text) const {
+  return replace_private_file(path_ + ".state", text);
+}
+
+std::string pid_file::state() const {
+  std::ifstream file{path_ + ".state"};
+  return {std::istreambuf_iterator<char>{file}, {}};
+}
+
+bool pid_file::taken_after_change_of(const std::string& file) const {
+  struct statx fifo {};
+  struct statx other {};
+  return ::statx(AT_FDCWD, wishes_path_.c_str(), 0, STATX_BTIME, &fifo) == 0 &&
+         (fifo.stx_mask & STATX_BTIME) != 0 &&
+         ::statx(AT_FDCWD, file.c_str(), 0, STATX_CTIME, &other) == 0 &&
+         std::pair{other.stx_ctime.tv_sec, other.stx_ctime.tv_nsec} <
+             std::pair{fifo.stx_btime.tv_sec, fifo.stx_btime.tv_nsec};
+}
+
 void pid_file::touch() const {
-  for (const std::string& name : {path_, wishes_path_, path_ + ".lock"})
+  for (const std::string& name : {path_, wishes_path_, path_ + ".lock", path_ + ".state"})
     ::utimensat(AT_FDCWD, name.c_str(), nullptr, 0);
 }
 

@@ -37,6 +37,9 @@ bool has_ended(const process_id& who, std::chrono::milliseconds within);
 /// be; refused if it belongs to somebody else.
 result<std::string> runtime_folder();
 
+/// Replaces a file atomically with one that only its owner can read.
+result<void> replace_private_file(const std::string& path, const std::string& text);
+
 /// The file of one cluster: named after it and its config file.
 class pid_file {
  public:
@@ -50,6 +53,8 @@ class pid_file {
   /// Once taken: which node is which process now, and no process yet if it waits for its next
   /// start. The file is replaced as a whole.
   result<void> write(const std::map<std::string, process_id>& nodes);
+  /// Once taken: publishes the text of an `up_state`.
+  result<void> write_state(const std::string& text) const;
   /// Once taken, and then each hour or so: what cleaners of /tmp find untouched for days they
   /// remove.
   void touch() const;
@@ -68,9 +73,16 @@ class pid_file {
   bool stop(const std::string& node) const;
   /// False: no `up` runs here.
   bool start(const std::string& node) const;
+  /// Like `read`, but includes nodes that wait for their next start.
+  std::map<std::string, process_id> all() const;
+  /// What `write_state` has published; empty if nothing.
+  std::string state() const;
+  /// Whether an `up` is running.
+  bool is_taken() const { return tell("\n"); }
+  /// Whether `file` is known to be unchanged since the running `up` started.
+  bool taken_after_change_of(const std::string& file) const;
 
  private:
-  std::map<std::string, process_id> all() const;
   bool tell(const std::string& line) const;
 
   std::string path_;

@@ -14,13 +14,34 @@ const node_row* find(const std::vector<node_row>& all, const std::string& name) 
   return found == all.end() ? nullptr : &*found;
 }
 
+bool is_seen_up(const std::vector<node_row>& all, const std::string& name) {
+  for (const node_row& row : all)
+    for (const auto& [member, opinion] : row.opinions)
+      if (member == name && opinion == "up") return true;
+  return false;
+}
+
+bool has_same_members(const node_row& node, const std::vector<node_row>& all) {
+  return node.opinions.size() == all.size() &&
+         std::all_of(all.begin(), all.end(),
+                     [&](const node_row& r) { return has_member(node, r.name); });
+}
+
 }  // namespace
+
+bool has_member(const node_row& node, const std::string& name) {
+  return std::any_of(node.opinions.begin(), node.opinions.end(),
+                     [&](const auto& member) { return member.first == name; });
+}
 
 std::string what_is_missing(const std::vector<node_row>& all, const std::string& but) {
   for (const node_row& r : all) {
     if (!r.trouble.empty())
       return r.name + " does not answer: " + r.trouble +
-             "; one that was stopped is started by `coppice start " + r.name + '`';
+             (is_seen_up(all, r.name)
+                  ? "; its peers report it as up: if its HTTP settings have changed, restart it on "
+                    "its own machine"
+                  : "; if it was stopped, run `coppice start " + r.name + '`');
     if (!r.ready && r.name != but)
       return r.name + " is not ready" + (r.reasons.empty() ? "" : ": " + r.reasons.front());
   }
@@ -28,70 +49,118 @@ std::string what_is_missing(const std::vector<node_row>& all, const std::string&
     for (std::size_t i = 0; i < judge.opinions.size(); ++i) {
       const auto& [name, opinion] = judge.opinions[i];
       const node_row* const of = find(all, name);
-      if (!of) continue;
-      if (opinion != "up") return judge.name + " holds " + name + " to be " + opinion;
+      if (!of || !has_member(*of, judge.name)) continue;
+      if (opinion != "up") return judge.name + " reports " + name + " as " + opinion;
       if (judge.lives[i] != of->incarnation)
         return judge.name + " has not met " + name + " since its restart";
     }
   return {};
 }
 
-rolling::rolling(std::vector<std::string> nodes, rolling_options options)
-    : nodes_(std::move(nodes)), options_(options) {}
+rolling::rolling(std::vector<rolling_task> tasks, rolling_options options)
+    : tasks_(std::move(tasks)), options_(options) {
+  for (const rolling_task& task : tasks_)
+    if (task.action == node_action::start || task.action == node_action::leave_down)
+      unstarted_.insert(task.node);
+  std::erase_if(tasks_, [](const rolling_task& t) { return t.action == node_action::leave_down; });
+}
 
-/// How an operator restarts the rest, from this node on; empty if there is none.
-std::string rolling::how_to_go_on(std::size_t from) const {
-  std::string names;
-  for (std::size_t i = from; i < nodes_.size(); ++i) names += ' ' + nodes_[i];
-  return names.empty() ? names : "go on with `coppice restart" + names + '`';
+rolling::step rolling::look(const std::vector<node_row>& all, time_point now,
+                            const process_states& processes) {
+  if (!std::exchange(begun_, true)) since_ = now;
+  if (!in_progress_ && (at_ == tasks_.size() || stopping_)) {
+    const std::string rest = how_to_continue(at_);
+    return {step::kind::done, {}, rest.empty() ? rest : "interrupted: " + rest};
+  }
+  const auto found = processes.find(tasks_[at_].node);
+  const process_state process = found == processes.end() ? process_state{} : found->second;
+  if (!in_progress_) return begin_task(all, now, process);
+  return tasks_[at_].action == node_action::stop ? await_stop(all, now, process)
+                                                 : await_start(all, now, process);
+}
+
+rolling::step rolling::begin_task(const std::vector<node_row>& all, time_point now,
+                                  const process_state& process) {
+  const rolling_task& task = tasks_[at_];
+  // The node itself need not be ready: that may be the reason for the restart.
+  if (const std::string missing = what_is_missing(expected_of(all), task.node); !missing.empty()) {
+    if (now - since_ >= options_.timeout) return fail(missing);
+    if (std::exchange(told_, missing) == missing) return {};
+    return {step::kind::wait, {}, "waiting: " + missing};
+  }
+  in_progress_ = true;
+  since_ = now;
+  process_before_ = process;
+  if (task.action == node_action::stop) return {step::kind::stop, task.node, {}};
+  if (task.action == node_action::start) {
+    row_before_ = {};
+    unstarted_.erase(task.node);
+    return {step::kind::start, task.node, {}};
+  }
+  if (const node_row* const row = find(all, task.node)) row_before_ = *row;
+  return {step::kind::restart, task.node, {}};
+}
+
+rolling::step rolling::await_stop(const std::vector<node_row>& all, time_point now,
+                                  const process_state& process) {
+  const std::string& name = tasks_[at_].node;
+  if (!process.kept && !is_seen_up(all, name)) return finish_task("has stopped", now);
+  if (now - since_ < options_.deadline) return {};
+  return fail(name + " has not stopped within " + duration_text(options_.deadline));
+}
+
+rolling::step rolling::await_start(const std::vector<node_row>& all, time_point now,
+                                   const process_state& process) {
+  const std::string& name = tasks_[at_].node;
+  const bool added = tasks_[at_].action == node_action::start;
+  if (const std::string why = start_failure(process_before_, process); !why.empty())
+    return fail(name + " failed to start: " + why);
+  const node_row* const row = find(all, name);
+  const bool is_new = row && row->trouble.empty() && row->incarnation != row_before_.incarnation;
+  if (is_new && !has_same_members(*row, all))
+    return fail(name +
+                " has started with a different list of nodes: copy the cluster file to every "
+                "machine, and restart it again");
+  std::string missing = what_is_missing(expected_of(all));
+  if (missing.empty() && !is_new) missing = "it is still the old process";
+  if (missing.empty()) return finish_task(added ? "has joined" : "is back", now);
+  if (now - since_ < options_.deadline) return {};
+  return fail(name + (added ? " has not joined within " : " has not come back within ") +
+              duration_text(options_.deadline) + ": " + missing);
+}
+
+rolling::step rolling::finish_task(const std::string& outcome, time_point now) {
+  const auto took = std::chrono::duration_cast<std::chrono::milliseconds>(now - since_);
+  in_progress_ = false;
+  since_ = now;
+  const std::string& name = tasks_[at_++].node;
+  return {step::kind::wait, {}, name + ": " + outcome + " after " + duration_text(took)};
 }
 
 rolling::step rolling::fail(const std::string& why) const {
-  if (old_life_.empty())
-    return {step::kind::failed,
-            {},
-            why + "\nNo node is away. When that is mended " + how_to_go_on(at_)};
-  const std::string rest = how_to_go_on(at_ + 1);
+  if (!in_progress_ || tasks_[at_].action == node_action::stop)
+    return {step::kind::failed, {}, why + "\nWhen that is fixed, " + how_to_continue(at_)};
+  const std::string rest = how_to_continue(at_ + 1);
   return {step::kind::failed,
           {},
-          why + "\nThe other nodes work. Mend " + nodes_[at_] +
-              ", or put its program and its file back as they were" +
+          why + "\nNo further node was touched. Fix the cause or undo the change, and run " +
+              "`coppice start " + tasks_[at_].node + "` if the node is down" +
               (rest.empty() ? "" : "; then " + rest)};
 }
 
-rolling::step rolling::look(const std::vector<node_row>& all, time_point now) {
-  if (!std::exchange(begun_, true)) since_ = now;
-  // One that is drained, or not well, may be what a restart is for.
-  const bool next_is_known = old_life_.empty() && at_ < nodes_.size();
-  const std::string missing = what_is_missing(all, next_is_known ? nodes_[at_] : std::string{});
-  if (!old_life_.empty()) {
-    const node_row* const r = find(all, nodes_[at_]);
-    const bool is_back = r && r->trouble.empty() && r->incarnation != old_life_;
-    if (!missing.empty() || !is_back) {
-      if (now - since_ < options_.deadline) return {};
-      return fail(nodes_[at_] + " has not come back within " + duration_text(options_.deadline) +
-                  ": " + (missing.empty() ? "it is still the old process" : missing));
-    }
-    const std::string text =
-        nodes_[at_] + ": is back after " +
-        duration_text(std::chrono::duration_cast<std::chrono::milliseconds>(now - since_));
-    old_life_.clear();
-    since_ = now;
-    ++at_;
-    return {step::kind::wait, {}, text};
-  }
-  if (at_ == nodes_.size() || stopping_) {
-    const std::string rest = how_to_go_on(at_);
-    return {step::kind::done, {}, rest.empty() ? rest : "interrupted: " + rest};
-  }
-  if (!missing.empty()) {
-    if (now - since_ >= options_.timeout) return fail(missing);
-    if (std::exchange(told_, missing) == missing) return {};
-    return {step::kind::wait, {}, "waits: " + missing};
-  }
-  old_life_ = find(all, nodes_[at_])->incarnation;
-  since_ = now;
-  return {step::kind::restart, nodes_[at_], {}};
+/// The command that performs the remaining tasks; empty if there are none.
+std::string rolling::how_to_continue(std::size_t from) const {
+  if (from == tasks_.size()) return {};
+  std::string names;
+  // Stops come first, and a removed node cannot be named.
+  if (tasks_[from].action != node_action::stop)
+    for (std::size_t i = from; i < tasks_.size(); ++i) names += ' ' + tasks_[i].node;
+  return "continue with `coppice restart" + names + '`';
+}
+
+std::vector<node_row> rolling::expected_of(std::vector<node_row> all) const {
+  std::erase_if(all, [this](const node_row& r) { return unstarted_.contains(r.name); });
+  return all;
 }
 
 }  // namespace coppice::command

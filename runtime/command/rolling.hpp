@@ -2,23 +2,36 @@
 #pragma once
 
 #include <coppice/runtime/command/status.hpp>
+#include <coppice/runtime/command/up_state.hpp>
 
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
-/// Restarts the nodes of a cluster one after another, so that never more than one is away. Pure: it
-/// is shown what the nodes say, and answers with what to do.
+/// Stops, restarts and starts nodes one at a time, each when the rest of the cluster is healthy.
+/// Pure: it is given what the nodes report, and returns the next step.
 namespace coppice::command {
 
 struct rolling_options {
-  /// For all nodes to be well before one is restarted; what has just been repaired takes a moment.
+  /// How long to wait for a healthy cluster before each task.
   std::chrono::milliseconds timeout{10'000};
-  /// From asking a node to restart until all nodes hold it to be up: it may take its stop deadline,
-  /// and its start may take long.
+  /// How long one task may take. It covers the node's stop deadline and a slow start.
   std::chrono::milliseconds deadline{120'000};
+};
+
+enum class node_action : std::uint8_t {
+  stop,
+  restart,
+  start,
+  leave_down,  ///< an added node that the operator did not name
+};
+
+struct rolling_task {
+  node_action action = node_action::restart;
+  std::string node{};
 };
 
 class rolling {
@@ -26,36 +39,46 @@ class rolling {
   using time_point = std::chrono::steady_clock::time_point;
 
   struct step {
-    enum class kind : std::uint8_t { wait, restart, done, failed };
+    enum class kind : std::uint8_t { wait, stop, restart, start, done, failed };
     kind what = kind::wait;
-    std::string node{};  ///< restart: this one
-    std::string text{};  ///< for people; may be empty
+    std::string node{};  ///< to stop, restart or start
+    std::string text{};  ///< for the operator; may be empty
   };
 
-  /// `nodes`: those to be restarted, in this order.
-  explicit rolling(std::vector<std::string> nodes, rolling_options options = {});
+  explicit rolling(std::vector<rolling_task> tasks, rolling_options options = {});
 
-  /// `all`: what all nodes of the cluster say, not only those that are restarted.
-  step look(const std::vector<node_row>& all, time_point now);
-  /// No other node is begun with.
+  /// `all`: a row for every node of the file. `processes`: those of the local `up`, if any.
+  step look(const std::vector<node_row>& all, time_point now, const process_states& processes = {});
+  /// Finishes the current task and begins no other.
   void stop_after_this() noexcept { stopping_ = true; }
 
  private:
+  step begin_task(const std::vector<node_row>& all, time_point now, const process_state& process);
+  step await_stop(const std::vector<node_row>& all, time_point now, const process_state& process);
+  step await_start(const std::vector<node_row>& all, time_point now, const process_state& process);
+  step finish_task(const std::string& outcome, time_point now);
   step fail(const std::string& why) const;
-  std::string how_to_go_on(std::size_t from) const;
+  std::string how_to_continue(std::size_t from) const;
+  std::vector<node_row> expected_of(std::vector<node_row> all) const;
 
-  const std::vector<std::string> nodes_;
+  std::vector<rolling_task> tasks_;
   const rolling_options options_;
+  std::set<std::string> unstarted_;  ///< added nodes that are not expected to answer yet
   std::size_t at_ = 0;
-  std::string old_life_;  ///< of the one that is away; empty: none is
-  time_point since_{};  ///< that this is waited for
-  std::string told_;  ///< what it waits for
+  bool in_progress_ = false;
+  node_row row_before_{};  ///< of the current task's node
+  process_state process_before_{};
+  time_point since_{};  ///< the start of the current wait
+  std::string told_;  ///< the last reason for waiting that was reported
   bool begun_ = false;
   bool stopping_ = false;
 };
 
-/// What keeps a cluster from being whole, in a sentence; empty: every node is ready, and up in the
-/// opinion of every other one. Whether `but` is ready does not count.
+/// Whether `name` is in the file that the node was started with.
+bool has_member(const node_row& node, const std::string& name);
+
+/// Why the cluster is not healthy; empty if every node is ready, and connected to every peer that
+/// accepts it. The readiness of `but` is ignored.
 std::string what_is_missing(const std::vector<node_row>& all, const std::string& but = {});
 
 }  // namespace coppice::command

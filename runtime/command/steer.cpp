@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/groups.hpp>
 #include <coppice/runtime/command/pids.hpp>
-#include <coppice/runtime/command/rolling.hpp>
 #include <coppice/runtime/command/steer.hpp>
+#include <coppice/runtime/command/steer_private.hpp>
+#include <coppice/runtime/command/up_client.hpp>
 #include <coppice/runtime/node/exit_codes_private.hpp>
 
 #include <signal.h>
 
 #include <algorithm>
-#include <atomic>
 #include <chrono>
 #include <optional>
 #include <ostream>
@@ -27,15 +27,26 @@ std::optional<pid_file> pids_here(const cluster_config& config, const std::strin
   return std::optional<pid_file>{std::in_place, *folder, config.cluster.name, config_path};
 }
 
-int failed(const terminal& to, const std::string& node, const std::string& why) {
-  to.err << node << ": " << why << '\n';
-  return exit_failed;
-}
-
 std::string how_to_start(const error& e) {
   return e.code() == errc::disconnected
              ? "; if it does not run, `coppice up` starts all nodes, `coppice start` one of them"
              : "";
+}
+
+int undrain(const cluster_config& config, const node_config& node, const terminal& to) {
+  // The API accepts the request during a shutdown too, and peers would route to the node again.
+  if (const auto row = row_of(config, node))
+    for (const std::string& reason : row->reasons)
+      if (reason == "the node is stopping")
+        return failed(to, node.name, "is stopping, and cannot be undrained");
+  return post(config, node, "/api/undrain", "node", node.name, "is asked again", to);
+}
+
+}  // namespace
+
+int failed(const terminal& to, const std::string& node, const std::string& why) {
+  to.err << node << ": " << why << '\n';
+  return exit_failed;
 }
 
 int post(const cluster_config& config, const node_config& node, const std::string& path,
@@ -49,12 +60,12 @@ int post(const cluster_config& config, const node_config& node, const std::strin
   return 0;
 }
 
-/// The groups that no other node would answer for, were this one drained.
-std::string only_here(const node_groups& of) {
+std::string only_here(const node_groups& of, const std::set<std::string>& leaving) {
   std::string paths;
   for (const http::group_row& g : of.report.groups) {
     const bool others =
-        std::any_of(g.places.begin(), g.places.end(), [](const http::group_row::place& p) {
+        std::any_of(g.places.begin(), g.places.end(), [&](const http::group_row::place& p) {
+          if (leaving.contains(p.node)) return false;
           return p.state == "up" || p.state == "suspect" || p.state == "not ready";
         });
     if (g.copies > 0 && !others) paths += (paths.empty() ? "" : ", ") + g.path;
@@ -67,7 +78,10 @@ result<node_groups> groups_of(const cluster_config& config, const node_config& n
   return text ? read_groups(*text) : result<node_groups>{text.error()};
 }
 
-}  // namespace
+result<node_row> row_of(const cluster_config& config, const node_config& node) {
+  const auto text = answer_of(config, node, "/api/members");
+  return text ? read_members(*text) : result<node_row>{text.error()};
+}
 
 int kill(const cluster_config& config, const std::string& config_path, const std::string& what,
          const terminal& to) {
@@ -82,7 +96,7 @@ int kill(const cluster_config& config, const std::string& config_path, const std
       return wrong("which node? " + config.nodes.front().name + ':' + whom->path + ", for example");
     whom->node = config.nodes.front().name;
   }
-  const auto node = node_named(config, whom->node);
+  const auto node = up_client{config, config_path}.running_entry(whom->node);
   if (!node) return wrong(sentence(node.error()));
   if (!whom->path.empty())
     return post(config, *node, "/api/kill", "path", whom->path, whom->path + " has been killed",
@@ -92,6 +106,8 @@ int kill(const cluster_config& config, const std::string& config_path, const std
     if (const auto found = running.find(whom->node); found != running.end()) {
       if (const auto sent = send_signal(found->second, SIGKILL); !sent)
         return failed(to, whom->node, sentence(sent.error()));
+      if (!has_ended(found->second, std::chrono::seconds{30}))
+        return failed(to, whom->node, "its process is still running 30 s after SIGKILL");
       to.out << whom->node << ": process " << found->second.number << " has been killed\n";
       return 0;
     }
@@ -101,11 +117,7 @@ int kill(const cluster_config& config, const std::string& config_path, const std
 
 int stop(const cluster_config& config, const std::string& config_path, const std::string& name,
          const terminal& to) {
-  const auto node = node_named(config, name);
-  if (!node) {
-    to.err << sentence(node.error()) << '\n';
-    return exit_usage;
-  }
+  // `up` comes first: it may run a node that is no longer in the file.
   if (const auto pids = pids_here(config, config_path)) {
     const bool running = pids->read().contains(name);
     if (pids->stop(name)) {
@@ -114,22 +126,12 @@ int stop(const cluster_config& config, const std::string& config_path, const std
       return 0;
     }
   }
-  return post(config, *node, "/api/stop", "node", name, "is stopping", to);
-}
-
-int start(const cluster_config& config, const std::string& config_path, const std::string& name,
-          const terminal& to) {
-  if (const auto node = node_named(config, name); !node) {
+  const auto node = node_named(config, name);
+  if (!node) {
     to.err << sentence(node.error()) << '\n';
     return exit_usage;
   }
-  const auto pids = pids_here(config, config_path);
-  if (!pids || !pids->start(name))
-    return failed(
-        to, name,
-        "no `coppice up` runs this cluster here: that, or your service manager, starts it");
-  to.out << name << ": is to run\n";
-  return 0;
+  return post(config, *node, "/api/stop", "node", name, "is stopping", to);
 }
 
 int drain(const cluster_config& config, const std::string& name, bool on, bool last_too,
@@ -141,7 +143,7 @@ int drain(const cluster_config& config, const std::string& name, bool on, bool l
     to.err << sentence(node.error()) << '\n';
     return exit_usage;
   }
-  if (!on) return post(config, *node, "/api/undrain", "node", name, "is asked again", to);
+  if (!on) return undrain(config, *node, to);
   if (!last_too) {
     const auto now = groups_of(config, *node);
     if (!now) return failed(to, name, sentence(now.error()) + how_to_start(now.error()));
@@ -163,50 +165,6 @@ int drain(const cluster_config& config, const std::string& name, bool on, bool l
   }
   to.out << name << ": is drained\n";
   return 0;
-}
-
-namespace {
-
-constexpr int exit_interrupted = 130;
-std::atomic<bool> interrupted{false};
-
-}  // namespace
-
-int restart(const cluster_config& config, const std::vector<std::string>& names, bool alone_too,
-            const terminal& to) {
-  const auto nodes = chosen(config, names);
-  if (!nodes) {
-    to.err << sentence(nodes.error()) << '\n';
-    return exit_usage;
-  }
-  if (config.nodes.size() == 1 && !alone_too) {
-    to.err << "the cluster has one node, and nobody answers while it is restarted: say --yes\n";
-    return exit_usage;
-  }
-  std::vector<std::string> order;
-  for (const node_config& n : *nodes)
-    if (std::find(order.begin(), order.end(), n.name) == order.end()) order.push_back(n.name);
-  rolling plan{order};
-  // Once: the second Ctrl-C ends this command, as usual, and the node in hand comes back alone.
-  struct sigaction once {};
-  once.sa_handler = [](int) { interrupted = true; };
-  once.sa_flags = static_cast<int>(SA_RESETHAND);
-  ::sigaction(SIGINT, &once, nullptr);
-  for (;;) {
-    if (interrupted.exchange(false)) plan.stop_after_this();
-    rolling::step next = plan.look(look_at_all(config), std::chrono::steady_clock::now());
-    if (next.what == rolling::step::kind::restart) {
-      const auto node = node_named(config, next.node);
-      if (const int code =
-              post(config, *node, "/api/restart", "node", next.node, "is restarted", to))
-        return code;
-    } else if (!next.text.empty()) {
-      (next.what == rolling::step::kind::failed ? to.err : to.out) << next.text << std::endl;
-    }
-    if (next.what == rolling::step::kind::failed) return exit_failed;
-    if (next.what == rolling::step::kind::done) return next.text.empty() ? 0 : exit_interrupted;
-    std::this_thread::sleep_for(std::chrono::milliseconds{100});
-  }
 }
 
 }  // namespace coppice::command

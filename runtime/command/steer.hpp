@@ -20,7 +20,8 @@ int kill(const cluster_config& config, const std::string& config_path, const std
 int stop(const cluster_config& config, const std::string& config_path, const std::string& node,
          const terminal& to);
 
-/// Has `coppice up` start a node that is down, or is stopping.
+/// Has `coppice up` start a node that is down, or is stopping, from the current file. Waits until
+/// it is ready.
 int start(const cluster_config& config, const std::string& config_path, const std::string& node,
           const terminal& to);
 
@@ -29,12 +30,10 @@ int start(const cluster_config& config, const std::string& config_path, const st
 int drain(const cluster_config& config, const std::string& node, bool on, bool last_too,
           const terminal& to);
 
-/// Restarts the nodes one after another; none given: all. Ctrl-C: no further one.
-int restart(const cluster_config& config, const std::vector<std::string>& nodes, bool alone_too,
-            const terminal& to);
-inline int restart(const cluster_config& config, const std::string& /*config_path*/,
-                   const std::vector<std::string>& nodes, bool alone_too, const terminal& to) {
-  return restart(config, nodes, alone_too, to);
-}
+/// Applies the cluster file: stops removed nodes, restarts the others one at a time, and starts
+/// added ones. `names` limits it to those nodes. `alone_too` accepts an outage. After Ctrl-C it
+/// finishes the current node only.
+int restart(const cluster_config& config, const std::string& config_path,
+            const std::vector<std::string>& names, bool alone_too, const terminal& to);
 
 }  // namespace coppice::command

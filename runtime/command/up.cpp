@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/cluster.hpp>
 #include <coppice/runtime/command/output.hpp>
 #include <coppice/runtime/command/pids.hpp>
 #include <coppice/runtime/command/pulse_private.hpp>
 #include <coppice/runtime/command/up.hpp>
+#include <coppice/runtime/command/up_config.hpp>
+#include <coppice/runtime/node/exit_codes_private.hpp>
 
 #include <fcntl.h>
 #include <poll.h>
@@ -110,27 +113,36 @@ struct child {
   output_lines lines;
   std::unique_ptr<pulse> heart{};  ///< of one that others wait for
   clock::time_point look_at{};
+  process_state state{};
+  bool requested = false;  ///< an operator asked for the next start
 };
 
 class shell {
  public:
-  shell(const std::vector<up_process>& processes, const launch_options& options, pid_file* pids);
+  shell(const std::vector<up_process>& processes, const launch_options& options, pid_file* pids,
+        up_config* config);
   int run();
 
  private:
   void feel_pulses(clock::time_point now);
   void carry_out();
   void start(std::size_t at);
+  bool reload(std::size_t at);
+  bool add(const std::string& name);
+  void add_child(const std::string& name);
   void reap();
   void take_signals();
   void take_wishes();
   bool read_output(std::size_t at);
   void say_the_last();
   void write_pids();
+  void write_state();
   int wait_at_most() const;
 
-  const std::vector<up_process>& processes_;
+  std::vector<up_process> processes_;
   pid_file* pids_;
+  up_config* config_;
+  std::size_t width_ = 2;  ///< of the names in the output
   std::mt19937_64 random_{std::random_device{}()};
   launcher launcher_;
   console out_{STDOUT_FILENO};
@@ -147,22 +159,24 @@ std::vector<std::string> names_of(const std::vector<up_process>& processes) {
 }
 
 shell::shell(const std::vector<up_process>& processes, const launch_options& options,
-             pid_file* pids)
+             pid_file* pids, up_config* config)
     : processes_(processes),
       pids_(pids),
+      config_(config),
       launcher_(names_of(processes), options,
                 [this] {
                   return std::uniform_real_distribution<double>{0, 1}(random_);
                 }),
       about_all_("", 0, -1) {
-  std::size_t width = 2;
   for (const auto& p : processes)
-    if (p.listening < 0) width = std::max(width, p.name.size());
-  const bool colours = wants_colours(STDOUT_FILENO);
-  about_all_ = output_lines{"up", width, -1};
-  for (std::size_t i = 0; i < processes.size(); ++i)
-    children_.emplace_back(
-        output_lines{processes[i].name, width, colours ? static_cast<int>(i) : -1});
+    if (p.listening < 0) width_ = std::max(width_, p.name.size());
+  about_all_ = output_lines{"up", width_, -1};
+  for (const auto& p : processes) add_child(p.name);
+}
+
+void shell::add_child(const std::string& name) {
+  const int colour = wants_colours(STDOUT_FILENO) ? static_cast<int>(children_.size()) : -1;
+  children_.emplace_back(output_lines{name, width_, colour});
 }
 
 int shell::run() {
@@ -203,10 +217,10 @@ int shell::run() {
     for (std::size_t i = 0; i < children_.size(); ++i)
       if (watched[i + 3].revents != 0) read_output(i);
     if (watched[0].revents != 0) take_signals();
-    if (watched[2].revents != 0) take_wishes();
     const auto now = clock::now();
     for (std::size_t i = 0; i < processes_.size(); ++i)
       if (watched[i + 3 + children_.size()].revents != 0) launcher_.demanded(i, now);
+    if (watched[2].revents != 0) take_wishes();  // may add children that `watched` lacks
     if (pids_ && now >= touch_at) {
       pids_->touch();
       touch_at = now + touch_every;
@@ -265,11 +279,42 @@ void shell::carry_out() {
   }
 }
 
+/// Takes the node's command from the cluster file. False: the launcher will retry.
+bool shell::reload(std::size_t at) {
+  child& c = children_[at];
+  auto next = config_->prepare(processes_[at].name, c.requested);
+  if (!next) {
+    c.state.last_end = sentence(next.error());
+    launcher_.could_not_start(at, c.state.last_end, false, clock::now());
+    write_pids();
+    return false;
+  }
+  if (!next->warning.empty()) out_.put(c.lines.line(next->warning));
+  processes_[at] = std::move(next->process);
+  return true;
+}
+
+/// Adds a node that is new in the cluster file.
+bool shell::add(const std::string& name) {
+  if (!config_) return false;
+  auto next = config_->prepare(name, true);
+  if (!next) {
+    out_.put(about_all_.line("cannot start " + name + ": " + sentence(next.error())));
+    return false;
+  }
+  processes_.push_back(std::move(next->process));
+  add_child(name);
+  launcher_.add(name);
+  return true;
+}
+
 void shell::start(std::size_t at) {
   const up_process& p = processes_[at];
+  child& c = children_[at];
+  if (c.state.starts++ > 0 && config_ && p.listening < 0 && !reload(at)) return;
   const auto failed = [&](const std::string& what, int why) {
-    launcher_.could_not_start(at, what + ": " + std::generic_category().message(why), for_good(why),
-                              clock::now());
+    c.state.last_end = what + ": " + std::generic_category().message(why);
+    launcher_.could_not_start(at, c.state.last_end, for_good(why), clock::now());
     write_pids();
   };
   if (!p.folder.empty()) {
@@ -303,7 +348,7 @@ void shell::start(std::size_t at) {
     ::waitpid(number, nullptr, 0);
     return failed(p.program, why);
   }
-  child& c = children_[at];
+  c.requested = false;
   c.number = number;
   c.output = std::move(output->read);
   ::fcntl(c.output.get(), F_SETFL, O_NONBLOCK);
@@ -347,18 +392,27 @@ void shell::reap() {
     c.number = 0;
     const process_end how = WIFSIGNALED(status) ? process_end{.signal = WTERMSIG(status)}
                                                 : process_end{.code = WEXITSTATUS(status)};
+    c.state.last_end = to_string(how);
+    if (how.code == exit_restart) c.requested = true;
     launcher_.ended(i, how, clock::now());
     write_pids();
   }
 }
 
 void shell::take_wishes() {
-  for (const pid_file::wish& w : pids_->take_wishes())
-    for (std::size_t i = 0; i < processes_.size(); ++i) {
-      if (processes_[i].name != w.node) continue;
-      if (w.to_run) launcher_.start_again(i, clock::now());
-      else launcher_.stop(i, clock::now());
+  for (const pid_file::wish& w : pids_->take_wishes()) {
+    std::size_t at = 0;
+    while (at < processes_.size() && processes_[at].name != w.node) ++at;
+    if (at == processes_.size() && !(w.to_run && add(w.node))) continue;
+    if (!w.to_run) {
+      launcher_.stop(at, clock::now());
+      continue;
     }
+    child& c = children_[at];
+    ++c.state.start_requests;
+    if (c.number == 0 || launcher_.is_stopping(at)) c.requested = true;
+    launcher_.start_again(at, clock::now());
+  }
   write_pids();
 }
 
@@ -393,13 +447,28 @@ void shell::write_pids() {
       now.emplace(processes_[i].name, identify(children_[i].number).value_or(process_id{}));
   if (const auto written = pids_->write(now); !written)
     out_.put(about_all_.line(written.error().message()));
+  if (config_) write_state();
+}
+
+void shell::write_state() {
+  up_state all{.up = identify(::getpid()).value_or(process_id{}), .context = config_->context()};
+  for (std::size_t i = 0; i < children_.size(); ++i) {
+    if (processes_[i].listening >= 0) continue;
+    process_state& node = all.nodes[processes_[i].name] = children_[i].state;
+    node.kept = launcher_.keeps(i);
+    node.running = children_[i].number > 0;
+    node.stopping = launcher_.is_stopping(i);
+    node.config_text = config_->text_of(processes_[i].name);
+  }
+  if (const auto written = pids_->write_state(write_up_state(all)); !written)
+    out_.put(about_all_.line(written.error().message()));
 }
 
 }  // namespace
 
 int run_processes(const std::vector<up_process>& processes, const launch_options& options,
-                  pid_file* pids) {
-  shell s{processes, options, pids};
+                  pid_file* pids, up_config* config) {
+  shell s{processes, options, pids, config};
   return s.run();
 }
 

@@ -159,3 +159,62 @@ TEST_CASE("run becomes the program of one node, for a service manager") {
   CHECK(none.code == 2);
   CHECK(contains(none.err, "gamma"));
 }
+
+TEST_CASE("start uses the file as it is now, and refuses a missing program") {
+  const tools::folder f;
+  const std::string file = cluster(f, orderly, "exit 0");
+  auto p = up({file});
+  REQUIRE(p.printed("beta  | has ended"));
+  const auto start = [&](const char* node) {
+    return tools::coppice({"start", "--config", file, node});
+  };
+  const std::string gamma = "[[node]]\nname = \"gamma\"\naddress = \"127.0.0.1:7103\"\n";
+  cluster(f, orderly, "exit 0", gamma + "program = \"./none\"\n");
+  const auto missing = start("gamma");
+  CHECK(missing.code == 1);
+  CHECK(contains(missing.err, "none, is not found or not executable"));
+
+  cluster(f, orderly, "echo edited; " + orderly,
+          gamma + "program = \"sh\"\narguments = [\"-c\", '" + orderly + "']\n");
+  CHECK(start("beta").code == 0);
+  CHECK(p.printed("beta  | edited"));
+  CHECK(start("gamma").code == 0);
+  CHECK(p.printed("gamma | --config"));
+  CHECK(contains(start("alpha").err, "already running, but with an earlier version"));
+
+  cluster(f, orderly, orderly);
+  CHECK(tools::coppice({"stop", "--config", file, "gamma"}).code == 0);
+  CHECK(p.printed("gamma | has stopped"));
+  p.signal(SIGTERM);
+  CHECK(p.exit_code() == 0);
+}
+
+TEST_CASE("start refuses a node that --node left out") {
+  const tools::folder f;
+  const std::string file = cluster(f, orderly, orderly);
+  auto p = up({file, "--node", "alpha,alpha"});
+  REQUIRE(p.printed("alpha | --config"));
+  const auto refused = tools::coppice({"start", "--config", file, "beta"});
+  CHECK(refused.code == 1);
+  CHECK(contains(refused.err, "--node"));
+  CHECK(tools::coppice({"stop", "--config", file, "beta"}).code == 1);
+  p.signal(SIGTERM);
+  CHECK(p.exit_code() == 0);
+  CHECK(contains(p.output(), "stopping alpha; "));
+}
+
+TEST_CASE("a node that crashes while the file is half edited restarts with the previous file") {
+  const tools::folder f;
+  const std::string script = R"sh(echo "$1 has $(grep -c ^address $1) nodes"; cd ${1%/*}; )sh"
+                             "until rm crash 2>/dev/null; do sleep 0.05; done; exit 1";
+  const std::string file = cluster(f, orderly, script);
+  auto p = up({file});
+  REQUIRE(p.printed("cluster.toml has 2 nodes"));
+  f.file("cluster.toml", "[cluster");
+  f.file("crash", "");
+  CHECK(p.printed("beta  | starting with the previous cluster file: " + file + ":1:"));
+  CHECK(p.printed("/.cluster.toml.beta has 2 nodes"));
+  p.signal(SIGTERM);
+  CHECK(p.exit_code() == 0);
+  CHECK(!std::filesystem::exists(f.path + "/.cluster.toml.beta"));
+}

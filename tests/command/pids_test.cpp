@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/pids.hpp>
+#include <coppice/runtime/command/up_state.hpp>
 
 #include <doctest/doctest.h>
 
@@ -12,6 +13,7 @@
 #include <chrono>
 #include <cstdio>
 #include <filesystem>
+#include <fstream>
 #include <string>
 
 #include "process.hpp"
@@ -201,4 +203,18 @@ TEST_CASE("a folder for running clusters is one's own") {
   ::setenv("COPPICE_RUNTIME_DIR", "/nowhere/at/all", 1);
   CHECK(!runtime_folder());
   ::unsetenv("COPPICE_RUNTIME_DIR");
+}
+
+TEST_CASE("the state that `up` publishes keeps its format") {
+  std::ifstream file{COPPICE_SOURCE_DIR "/tests/command/golden/up_state.json"};
+  std::string golden;
+  std::getline(file, golden);
+  const up_state state{{41, 7},
+                       {"/etc/shop.toml", {"a", "b"}, "/bin", "/srv"},
+                       {{"a", {true, true, false, 2, 1, "exit code 0", "[cluster]\n"}},
+                        {"b", {.config_text = "[cluster]\n"}}}};
+  CHECK(write_up_state(state) == golden);
+  CHECK(read_up_state(golden) == state);
+  CHECK(!read_up_state(golden.substr(0, 100)));
+  CHECK(!read_up_state("{}"));
 }

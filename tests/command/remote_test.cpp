@@ -301,7 +301,7 @@ TEST_CASE_FIXTURE(two_nodes, "a node that `up` keeps here is stopped by `up`") {
   CHECK(tools::coppice({"stop", "--config", file, "alpha"}).out == "alpha: is stopping\n");
   CHECK(tools::coppice({"stop", "--config", file, "beta"}).out ==
         "beta: does not run, and is not started again\n");
-  CHECK(tools::coppice({"start", "--config", file, "beta"}).out == "beta: is to run\n");
+  CHECK(pids.start("beta"));
   std::string wishes;
   for (const auto& w : pids.take_wishes()) wishes += (w.to_run ? "start " : "stop ") + w.node + ' ';
   CHECK(wishes == "stop alpha stop beta start beta ");
@@ -309,6 +309,13 @@ TEST_CASE_FIXTURE(two_nodes, "a node that `up` keeps here is stopped by `up`") {
   REQUIRE(pids.write({{"alpha", *command::identify(::getpid())}}));
   CHECK(tools::coppice({"stop", "--config", file, "beta"}).code == 0);
   CHECK(beta.stopped);
+}
+
+TEST_CASE_FIXTURE(two_nodes, "a node that is stopping is not undrained") {
+  alpha.how.reasons = {"the node is stopping"};
+  const auto refused = tools::coppice({"undrain", "--config", file, "alpha"});
+  CHECK(refused.code == 1);
+  CHECK(refused.err == "alpha: is stopping, and cannot be undrained\n");
 }
 
 TEST_CASE_FIXTURE(two_nodes, "a wrong token is told as such") {

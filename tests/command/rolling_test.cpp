@@ -39,6 +39,12 @@ struct cluster {
   std::vector<bool> away;
 };
 
+std::vector<rolling_task> restarts(const std::vector<std::string>& names) {
+  std::vector<rolling_task> tasks;
+  for (const std::string& name : names) tasks.push_back({node_action::restart, name});
+  return tasks;
+}
+
 using kind = rolling::step::kind;
 
 }  // namespace
@@ -47,7 +53,7 @@ TEST_CASE("nodes are restarted one after another, and never is more than one awa
   std::mt19937 random{1};
   for (int round = 0; round < 1'000; ++round) {
     cluster c{2 + random() % 5};
-    rolling plan{c.names};
+    rolling plan{restarts(c.names)};
     rolling::time_point now{};
     std::vector<std::string> asked;
     kind last = kind::wait;
@@ -73,21 +79,20 @@ TEST_CASE("nodes are restarted one after another, and never is more than one awa
 TEST_CASE("while a node is not well none is restarted, and after a while it says which") {
   cluster c{3};
   c.away[2] = true;
-  rolling plan{{"n0", "n1"}};
+  rolling plan{restarts({"n0", "n1"})};
   rolling::time_point now{};
   const std::string why =
-      "n2 does not answer: nobody listens; one that was stopped is started by `coppice start n2`";
-  CHECK(plan.look(c.look(), now).text == "waits: " + why);
+      "n2 does not answer: nobody listens; if it was stopped, run `coppice start n2`";
+  CHECK(plan.look(c.look(), now).text == "waiting: " + why);
   CHECK(plan.look(c.look(), now + 9s).text == "");
   const auto failed = plan.look(c.look(), now + 10s);
   CHECK(failed.what == kind::failed);
-  CHECK(failed.text ==
-        why + "\nNo node is away. When that is mended go on with `coppice restart n0 n1`");
+  CHECK(failed.text == why + "\nWhen that is fixed, continue with `coppice restart n0 n1`");
 }
 
 TEST_CASE("one that does not come back is the last, and it is said how to go on") {
   cluster c{3};
-  rolling plan{c.names};
+  rolling plan{restarts(c.names)};
   rolling::time_point now{};
   CHECK(plan.look(c.look(), now).node == "n0");
   CHECK(plan.look(c.look(), now + 50s).what == kind::wait);  // still the old process
@@ -96,12 +101,12 @@ TEST_CASE("one that does not come back is the last, and it is said how to go on"
   const auto failed = plan.look(c.look(), now + 120s);
   CHECK(failed.what == kind::failed);
   CHECK(failed.text.starts_with("n0 has not come back within 2 min 0 s: n0 does not answer"));
-  CHECK(failed.text.ends_with("as they were; then go on with `coppice restart n1 n2`"));
+  CHECK(failed.text.ends_with("is down; then continue with `coppice restart n1 n2`"));
 }
 
 TEST_CASE("asked to stop it waits for the node in hand") {
   cluster c{3};
-  rolling plan{c.names};
+  rolling plan{restarts(c.names)};
   rolling::time_point now{};
   CHECK(plan.look(c.look(), now).node == "n0");
   plan.stop_after_this();
@@ -112,7 +117,7 @@ TEST_CASE("asked to stop it waits for the node in hand") {
   CHECK(plan.look(c.look(), now + 2s).text == "n0: is back after 2.0 s");
   const auto done = plan.look(c.look(), now + 2s);
   CHECK(done.what == kind::done);
-  CHECK(done.text == "interrupted: go on with `coppice restart n1 n2`");
+  CHECK(done.text == "interrupted: continue with `coppice restart n1 n2`");
 }
 
 TEST_CASE("a node that another one has not met since its restart is not back") {
@@ -130,6 +135,72 @@ TEST_CASE("a node that is not ready may be the one that is restarted") {
   cluster c{2};
   auto rows = c.look();
   rows[1].ready = false;
-  CHECK(rolling{{"n0", "n1"}}.look(rows, {}).what == kind::wait);
-  CHECK(rolling{{"n1"}}.look(rows, {}).node == "n1");
+  CHECK(rolling{restarts({"n0", "n1"})}.look(rows, {}).what == kind::wait);
+  CHECK(rolling{restarts({"n1"})}.look(rows, {}).node == "n1");
+}
+
+TEST_CASE("an added node is not expected to answer until it has been started") {
+  cluster c{3};
+  c.away[2] = true;
+  rolling plan{{{node_action::restart, "n0"}, {node_action::start, "n2"}}};
+  CHECK(plan.look(c.look(), {}).what == kind::restart);
+  ++c.life[0];
+  CHECK(plan.look(c.look(), {}).text == "n0: is back after 0.0 s");
+  CHECK(plan.look(c.look(), {}).what == kind::start);
+  CHECK(plan.look(c.look(), {}).text == "");
+  c.away[2] = false;
+  CHECK(plan.look(c.look(), {}).text == "n2: has joined after 0.0 s");
+  CHECK(plan.look(c.look(), {}).what == kind::done);
+}
+
+TEST_CASE("a removed node has stopped when its process is gone and no peer reports it as up") {
+  auto rows = cluster{3}.look();
+  rows.pop_back();
+  const process_states running{{"n2", {.kept = true, .running = true}}};
+  rolling plan{{{node_action::stop, "n2"}, {node_action::restart, "n0"}}};
+  CHECK(plan.look(rows, {}, running).what == kind::stop);
+  CHECK(plan.look(rows, {}).text == "");
+  for (node_row& row : rows) row.opinions[2].second = "left";
+  CHECK(plan.look(rows, {}, running).text == "");
+  CHECK(plan.look(rows, {}).text == "n2: has stopped after 0.0 s");
+}
+
+TEST_CASE("a restart fails early when `up` gives up on the node, or the node keeps crashing") {
+  const auto rows = cluster{2}.look();
+  const auto after = [&](const process_state& process) {
+    rolling plan{restarts({"n0", "n1"})};
+    plan.look(rows, {}, {{"n0", {.kept = true, .running = true, .starts = 1}}});
+    return plan.look(rows, {}, {{"n0", process}});
+  };
+  CHECK(after({.starts = 2, .last_end = "exit code 2"})
+            .text.starts_with("n0 failed to start: exit code 2"));
+  CHECK(after({.kept = true, .starts = 2}).what == kind::wait);
+  CHECK(after({.kept = true, .starts = 7}).what == kind::failed);
+}
+
+TEST_CASE("a node that comes back with an outdated member list ends the restart") {
+  cluster c{3};
+  rolling plan{restarts(c.names)};
+  plan.look(c.look(), {});
+  ++c.life[0];
+  auto rows = c.look();
+  rows[0].opinions.pop_back();
+  CHECK(plan.look(rows, {}).text.starts_with("n0 has started with a different list of nodes"));
+}
+
+TEST_CASE("a node that comes back without its store ends the restart") {
+  cluster c{2};
+  rolling plan{restarts(c.names)};
+  const rolling::time_point now{};
+  plan.look(c.look(), now);
+  ++c.life[0];
+  auto rows = c.look();
+  SUBCASE("never reached") {
+    rows[0].ready = false;
+    rows[0].reasons = {"the store is unreachable"};
+  }
+  CHECK(plan.look(rows, now + 1s).text == "");
+  const auto failed = plan.look(rows, now + 120s);
+  CHECK(failed.what == kind::failed);
+  CHECK(failed.text.find("the store is unreachable") != std::string::npos);
 }

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/command/cluster.hpp>
+#include <coppice/runtime/command/groups.hpp>
+#include <coppice/runtime/command/status.hpp>
+
+#include <set>
+#include <string>
+
+/// Shared by the commands of steer.hpp.
+namespace coppice::command {
+
+/// Prints `node: why` and returns the exit code of a failure.
+int failed(const terminal& to, const std::string& node, const std::string& why);
+
+/// Posts `{key: value}` to the node's API, prints `done` or the error, and returns the exit code.
+int post(const cluster_config& config, const node_config& node, const std::string& path,
+         const char* key, const std::string& value, const std::string& done, const terminal& to);
+
+result<node_row> row_of(const cluster_config& config, const node_config& node);
+result<node_groups> groups_of(const cluster_config& config, const node_config& node);
+
+/// The groups that no node would serve without this one and those in `leaving`.
+std::string only_here(const node_groups& of, const std::set<std::string>& leaving = {});
+
+/// Explains how to start a node that no local `up` manages.
+std::string start_elsewhere(const std::string& node, bool up_is_running);
+
+}  // namespace coppice::command

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/bring_up.hpp>
+#include <coppice/runtime/command/up_client.hpp>
+#include <coppice/runtime/command/up_config.hpp>
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+#include <future>
+#include <utility>
+
+#include <boost/json.hpp>
+
+namespace coppice::command {
+
+namespace {
+
+struct surveyed_node {
+  node_row row;
+  running_settings settings{};
+};
+
+surveyed_node survey_node(const cluster_config& file, const node_config& node) {
+  const auto no_answer = [&node](std::string why) {
+    return surveyed_node{{.name = node.name, .trouble = std::move(why)}};
+  };
+  const auto text = answer_of(file, node, "/api/members");
+  if (!text) return no_answer(sentence(text.error()));
+  auto row = read_members(*text);
+  if (!row) return no_answer(sentence(row.error()));
+  if (row->name != node.name) return no_answer(node.http + " is the node '" + row->name + "'");
+  running_settings settings{.nodes = row->opinions.size()};
+  try {
+    const boost::json::value body = boost::json::parse(*text);
+    settings.cluster = std::string{body.at("cluster").as_string()};
+    for (const auto& member : body.at("members").as_array())
+      if (member.at("name").as_string() == node.name)
+        settings.address = std::string{member.at("address").as_string()};
+  } catch (const std::exception& e) {
+    return no_answer(std::string{"malformed answer: "} + e.what());
+  }
+  return {std::move(*row), std::move(settings)};
+}
+
+}  // namespace
+
+up_client::up_client(const cluster_config& file, const std::string& config_path) : file_(file) {
+  if (const auto folder = runtime_folder()) pids_.emplace(*folder, file.cluster.name, config_path);
+  state_.context = current_context(config_path, {});
+  refresh();
+}
+
+void up_client::refresh() {
+  state_.nodes.clear();
+  running_ = legacy_ = false;
+  if (!pids_) return;
+  // A killed `up` leaves its state behind.
+  if (auto state = read_up_state(pids_->state());
+      state && identify(state->up.number) == state->up) {
+    state_ = std::move(*state);
+    running_ = true;
+    return;
+  }
+  if (!pids_->is_taken()) return;
+  running_ = legacy_ = true;
+  for (const auto& [name, id] : pids_->all())
+    state_.nodes[name] = {.kept = true, .running = identify(id.number) == id};
+}
+
+process_state up_client::process_of(const std::string& node) const {
+  const auto found = state_.nodes.find(node);
+  return found == state_.nodes.end() ? process_state{} : found->second;
+}
+
+bool up_client::manages(const node_config& node) const {
+  return process_of(node.name).kept || (running_ && selects(state_.context, node));
+}
+
+result<void> up_client::check_start(const node_config& node) const {
+  if (legacy_) {
+    if (is_current(node)) return {};
+    return error{errc::failed,
+                 "the running `coppice up` is of an older release, which cannot start " +
+                     node.name +
+                     " as the cluster file describes it now: stop `coppice up` and start it again"};
+  }
+  if (!selects(state_.context, node))
+    return error{errc::failed, "the new address of " + node.name +
+                                   " is not on this machine: run `coppice stop " + node.name +
+                                   "`, and start the node on its new machine"};
+  // Nodes that do not answer count too: `up` applies the same rule to every start.
+  for (const auto& entry : state_.nodes) {
+    const auto config = running_config(entry.first);
+    if (!config) continue;
+    if (auto checked = check_compatible(settings_of(*config), file_); !checked) return checked;
+    break;
+  }
+  if (const auto process = checked_process(state_.context, node); !process) return process.error();
+  return {};
+}
+
+bool up_client::is_current(const node_config& node) const {
+  const std::string& path = state_.context.config_path;
+  if (legacy_) return (pids_ && pids_->taken_after_change_of(path)) || legacy_command_matches(node);
+  const auto now = read_config(path);  // with relative paths resolved as `up` resolves them
+  return now && running_config(node.name) == *now;
+}
+
+bool up_client::legacy_command_matches(const node_config& node) const {
+  if (!pids_) return false;
+  const auto running = pids_->read();
+  const auto found = running.find(node.name);
+  const auto wanted = processes_of({node}, {.config_path = state_.context.config_path});
+  if (found == running.end() || !wanted) return false;
+  const up_process& process = wanted->front();
+  const std::string proc = "/proc/" + std::to_string(found->second.number);
+  std::vector<std::string> expected{process.program}, actual;
+  expected.insert(expected.end(), process.arguments.begin(), process.arguments.end());
+  std::ifstream words{proc + "/cmdline"};
+  for (std::string word; std::getline(words, word, '\0');) actual.push_back(word);
+  std::error_code ignored;
+  return actual == expected &&
+         (process.folder.empty() ||
+          std::filesystem::equivalent(process.folder, proc + "/cwd", ignored));
+}
+
+std::optional<cluster_config> up_client::running_config(const std::string& node) const {
+  const process_state process = process_of(node);
+  if (legacy_ || !process.kept) return std::nullopt;
+  auto config = parse_in(state_.context, process.config_text);
+  return config ? std::optional{std::move(*config)} : std::nullopt;
+}
+
+result<node_config> up_client::running_entry(const std::string& node) const {
+  const auto config = running_config(node);
+  return node_named(config ? *config : file_, node);
+}
+
+cluster_survey up_client::survey() const {
+  cluster_survey all;
+  std::vector<std::future<surveyed_node>> answers;
+  for (const node_config& node : file_.nodes) {
+    answers.push_back(std::async(std::launch::async, [this, &node] {
+      const auto entry = running_entry(node.name);
+      return survey_node(file_, entry ? *entry : node);
+    }));
+    if (!legacy_ && !state_.nodes.contains(node.name) && manages(node))
+      all.unstarted.insert(node.name);
+  }
+  for (auto& answer : answers) {
+    surveyed_node node = answer.get();
+    all.rows.push_back(std::move(node.row));
+    all.settings.push_back(std::move(node.settings));
+  }
+  for (const auto& [name, process] : state_.nodes)
+    if (process.kept) all.kept.insert(name);
+  return all;
+}
+
+}  // namespace coppice::command

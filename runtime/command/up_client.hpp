@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/command/pids.hpp>
+#include <coppice/runtime/command/restart_plan.hpp>
+#include <coppice/runtime/command/up_state.hpp>
+
+#include <optional>
+#include <string>
+
+namespace coppice::command {
+
+/// The `coppice up` that runs a cluster file on this machine, as another command sees it. There may
+/// be none, or one of an older release, which publishes only pids and never reads the file again.
+class up_client {
+ public:
+  /// `file` must outlive the client.
+  up_client(const cluster_config& file, const std::string& config_path);
+
+  /// Reads the state of `up` again. Queries answer from the last reading.
+  void refresh();
+  bool is_running() const noexcept { return running_; }
+  bool is_legacy() const noexcept { return legacy_; }
+  const process_states& processes() const noexcept { return state_.nodes; }
+  process_state process_of(const std::string& node) const;
+
+  /// Whether `up` runs this node, or would on request.
+  bool manages(const node_config& node) const;
+  /// Fails if `up` would not start the node as the file describes it.
+  result<void> check_start(const node_config& node) const;
+  /// Whether the node's process was started as the file describes it now.
+  bool is_current(const node_config& node) const;
+  /// The entry that the node was started with, which says where its API is. Defaults to the file's.
+  result<node_config> running_entry(const std::string& node) const;
+  /// Queries all nodes of the file in parallel.
+  cluster_survey survey() const;
+
+  /// These return false if the request could not be delivered.
+  bool start(const std::string& node) const { return pids_ && pids_->start(node); }
+  bool stop(const std::string& node) const { return pids_ && pids_->stop(node); }
+
+ private:
+  std::optional<cluster_config> running_config(const std::string& node) const;
+  bool legacy_command_matches(const node_config& node) const;
+
+  const cluster_config& file_;
+  std::optional<pid_file> pids_;
+  up_state state_;
+  bool running_ = false;
+  bool legacy_ = false;
+};
+
+}  // namespace coppice::command

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/bring_up.hpp>
+#include <coppice/runtime/command/restart_plan.hpp>
+#include <coppice/runtime/command/up_config.hpp>
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+#include <utility>
+
+namespace coppice::command {
+
+namespace fs = std::filesystem;
+
+namespace {
+
+std::string config_text_at(const std::string& path) {
+  std::string text(most_config_bytes + 1, '\0');
+  std::ifstream file{path, std::ios::binary};
+  file.read(text.data(), static_cast<std::streamsize>(text.size()));
+  return text.substr(0, static_cast<std::size_t>(file.gcount()));
+}
+
+bool is_executable(const fs::path& file) {
+  std::error_code ignored;
+  return fs::is_regular_file(file, ignored) && ::access(file.c_str(), X_OK) == 0;
+}
+
+/// As execvp(3) searches, after the change to the node's directory.
+bool is_in_search_path(const up_context& context, const up_process& process) {
+  const fs::path base = process.folder.empty() ? context.directory : process.folder;
+  std::istringstream entries{context.search_path + ':'};
+  for (std::string entry; std::getline(entries, entry, ':');)
+    if (is_executable(base / entry / process.program)) return true;
+  return false;
+}
+
+bool can_enter_or_create(const fs::path& directory) {
+  std::error_code ignored;
+  fs::path existing = directory;
+  while (!fs::exists(existing, ignored) && existing.has_relative_path())
+    existing = existing.parent_path();
+  return fs::is_directory(existing, ignored) &&
+         ::access(existing.c_str(), existing == directory ? X_OK : W_OK | X_OK) == 0;
+}
+
+}  // namespace
+
+up_context current_context(const std::string& config_path, std::vector<std::string> selection) {
+  const char* const path = std::getenv("PATH");  // NOLINT(concurrency-mt-unsafe)
+  std::error_code ignored;
+  return {.config_path = fs::absolute(config_path, ignored).lexically_normal(),
+          .selection = std::move(selection),
+          .search_path = path ? path : "/bin:/usr/bin",
+          .directory = fs::current_path(ignored)};
+}
+
+bool selects(const up_context& context, const node_config& node) {
+  const auto& names = context.selection;
+  if (names.empty()) return is_here(node);
+  return std::find(names.begin(), names.end(), node.name) != names.end();
+}
+
+result<up_process> checked_process(const up_context& context, const node_config& node) {
+  const auto processes = processes_of({node}, {.config_path = context.config_path});
+  if (!processes) return processes.error();
+  const up_process& process = processes->front();
+  const bool searched = process.program.find('/') == std::string::npos;
+  if (searched ? !is_in_search_path(context, process) : !is_executable(process.program))
+    return error{errc::failed, "the program of " + node.name + ", " + process.program +
+                                   (searched ? ", is not found in the PATH of `coppice up`"
+                                             : ", is not found or not executable")};
+  if (!process.folder.empty() && !can_enter_or_create(process.folder))
+    return error{errc::failed, "the directory of " + node.name + ", " + process.folder +
+                                   ", cannot be entered or created"};
+  return process;
+}
+
+result<cluster_config> parse_in(const up_context& context, const std::string& text) {
+  return parse_config(text, context.config_path,
+                      fs::path{context.config_path}.parent_path().string());
+}
+
+up_config::up_config(up_context context, cluster_config initial)
+    : context_(std::move(context)),
+      initial_(std::move(initial)),
+      initial_text_(config_text_at(context_.config_path)) {}
+
+up_config::~up_config() {
+  for (const std::string& copy : copies_) ::unlink(copy.c_str());
+}
+
+const std::string& up_config::text_of(const std::string& node) const {
+  const auto found = texts_.find(node);
+  return found == texts_.end() ? initial_text_ : found->second;
+}
+
+result<up_config::launch> up_config::prepare(const std::string& node, bool requested) {
+  auto current = from_current_file(node, requested);
+  if (current) return launch{std::move(*current)};
+  std::string why = sentence(current.error());
+  why.resize(std::min(why.find('\n'), why.size()));  // an invalid file has a line for each mistake
+  if (requested) return error{errc::failed, why};
+  auto previous = from_previous_file(node);
+  if (!previous)
+    return error{errc::failed, why + "; the previous cluster file cannot be used either: " +
+                                   sentence(previous.error())};
+  return launch{std::move(*previous), "starting with the previous cluster file: " + why};
+}
+
+result<up_process> up_config::from_current_file(const std::string& node, bool requested) {
+  // Explains a file that is missing or unreadable, and rules out one that would block.
+  if (const auto readable = read_config(context_.config_path); !readable) return readable.error();
+  std::string text = config_text_at(context_.config_path);
+  const auto file = parse_in(context_, text);
+  if (!file) return file.error();
+  if (const auto checked = check_compatible(settings_of(initial_), *file); !checked)
+    return checked.error();
+  const auto previous = parse_in(context_, text_of(node));
+  if (previous && !requested)
+    if (const auto checked = check_unattended(*previous, *file); !checked) return checked.error();
+  const auto entry = node_named(*file, node);
+  if (!entry) return entry.error();
+  // `selects` may wait for DNS, which must not delay the restart of an unchanged node.
+  const bool unchanged = !requested && text == text_of(node);
+  if (!unchanged && !selects(context_, *entry))
+    return error{errc::failed, node + " is not on this machine, or not listed in --node"};
+  auto process = checked_process(context_, *entry);
+  if (process) texts_[node] = std::move(text);
+  return process;
+}
+
+result<up_process> up_config::from_previous_file(const std::string& node) {
+  const auto file = parse_in(context_, text_of(node));
+  if (!file) return file.error();
+  const auto entry = node_named(*file, node);
+  if (!entry) return entry.error();
+  // Relative paths and the default store file depend on the directory, so the copy goes there.
+  const fs::path original = context_.config_path;
+  up_context with_copy = context_;
+  with_copy.config_path =
+      original.parent_path() / ('.' + original.filename().string() + '.' + node);
+  auto process = checked_process(with_copy, *entry);
+  if (!process) return process;
+  if (const auto written = replace_private_file(with_copy.config_path, text_of(node)); !written)
+    return written.error();
+  copies_.insert(with_copy.config_path);
+  return process;
+}
+
+}  // namespace coppice::command

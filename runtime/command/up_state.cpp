@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/up_state.hpp>
+
+#include <algorithm>
+
+#include <boost/json.hpp>
+
+namespace coppice::command {
+
+namespace json = boost::json;
+
+std::string write_up_state(const up_state& state) {
+  json::array files;  // most nodes share one version of the file
+  json::object nodes;
+  for (const auto& [name, node] : state.nodes) {
+    const json::value text(node.config_text);
+    auto* file = std::find(files.begin(), files.end(), text);
+    if (file == files.end()) file = files.insert(file, text);
+    nodes[name] = json::object{{"kept", node.kept},
+                               {"running", node.running},
+                               {"stopping", node.stopping},
+                               {"starts", node.starts},
+                               {"start_requests", node.start_requests},
+                               {"last_end", node.last_end},
+                               {"file", file - files.begin()}};
+  }
+  const up_context& context = state.context;
+  return json::serialize(
+      json::object{{"pid", state.up.number},
+                   {"started", state.up.started},
+                   {"config_path", context.config_path},
+                   {"selection", json::array(context.selection.begin(), context.selection.end())},
+                   {"search_path", context.search_path},
+                   {"directory", context.directory},
+                   {"nodes", std::move(nodes)},
+                   {"files", std::move(files)}});
+}
+
+std::optional<up_state> read_up_state(std::string_view text) try {
+  json::parse_options options;
+  options.allow_invalid_utf8 = true;  // paths are arbitrary bytes
+  const json::value body = json::parse(text, {}, options);
+  const auto as_text = [](const json::value& v) { return std::string{v.as_string()}; };
+  up_state state;
+  state.up = {body.at("pid").to_number<pid_t>(), body.at("started").to_number<std::uint64_t>()};
+  state.context.config_path = as_text(body.at("config_path"));
+  for (const json::value& name : body.at("selection").as_array())
+    state.context.selection.push_back(as_text(name));
+  state.context.search_path = as_text(body.at("search_path"));
+  state.context.directory = as_text(body.at("directory"));
+  for (const auto& entry : body.at("nodes").as_object()) {
+    const json::value& node = entry.value();
+    state.nodes[std::string{entry.key()}] = {
+        .kept = node.at("kept").as_bool(),
+        .running = node.at("running").as_bool(),
+        .stopping = node.at("stopping").as_bool(),
+        .starts = node.at("starts").to_number<std::uint64_t>(),
+        .start_requests = node.at("start_requests").to_number<std::uint64_t>(),
+        .last_end = as_text(node.at("last_end")),
+        .config_text = as_text(body.at("files").at(node.at("file").to_number<std::size_t>()))};
+  }
+  return state;
+} catch (const std::exception&) {
+  return std::nullopt;
+}
+
+std::string start_failure(const process_state& before, const process_state& now) {
+  // With the launcher's backoff this takes about 3 s, enough for a port or a lock to be released.
+  constexpr std::uint64_t tolerated_starts = 5;
+  if (now.running) return {};
+  const std::string why =
+      (now.last_end.empty() ? "it has exited" : now.last_end) + " (see the output of `coppice up`)";
+  if (!now.kept) return before.kept || now.starts > before.starts ? why : std::string{};
+  return now.starts > before.starts + tolerated_starts ? why + "; `up` keeps retrying"
+                                                       : std::string{};
+}
+
+}  // namespace coppice::command
