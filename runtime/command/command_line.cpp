@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/backup.hpp>
 #include <coppice/runtime/command/bring_up.hpp>
 #include <coppice/runtime/command/command_line.hpp>
 #include <coppice/runtime/command/groups.hpp>
@@ -293,13 +294,10 @@ void command_line::queue_commands() {
 void command_line::store_commands() {
   CLI::App* store = app_.add_subcommand("store", "Keeps the state of durable actors.");
   store->require_subcommand(1);
-  const auto with_file = [this](const std::function<int(const std::string&)>& go) {
-    if (!o_.data.empty()) return go(o_.data);
+  const auto with_store = [this](const std::function<int(const store_location&)>& go) {
+    if (!o_.data.empty()) return go({.file = o_.data});
     return with_cluster([&](const cluster_config& c) {
-      if (c.store.url.empty()) return go(store_file(c, o_.file));
-      to_.err << "The cluster's state is at " << c.store.url
-              << ", and is served and copied by the means of those servers.\n";
-      return exit_usage;
+      return go({c.store.url.empty() ? store_file(c, o_.file) : "", &c, o_.file});
     });
   };
   const auto takes_data = [this](CLI::App* on) {
@@ -307,25 +305,27 @@ void command_line::store_commands() {
   };
   CLI::App* serve =
       command(*store, "serve", "Runs the process that has the store, as `up` does by itself.",
-              [this, with_file] {
-                return with_file([this](const std::string& file) {
-                  return serve_store(file, o_.listening, to_);
+              [this, with_store] {
+                return with_store([this](const store_location& at) {
+                  if (!at.file.empty()) return serve_store(at.file, o_.listening, to_);
+                  return wrong(error{errc::invalid,
+                                     "a cluster with a `url` in [store] needs no store process"});
                 });
               });
   takes_file(serve, true);
   takes_data(serve);
   serve->add_option("--listening", o_.listening, "a socket that it inherits")->group("");
   CLI::App* backup =
-      command(*store, "backup", "Copies the store, also while it is in use.", [this, with_file] {
-        return with_file([this](const std::string& file) { return back_up(file, o_.what, to_); });
+      command(*store, "backup", "Copies the store, also while it is in use.", [this, with_store] {
+        return with_store([this](const store_location& at) { return back_up(at, o_.what, to_); });
       });
   backup->add_option("to", o_.what, "a file that is not there yet")->required();
   takes_file(backup, false);
   takes_data(backup);
   CLI::App* restore_it = command(
       *store, "restore", "Puts a copy in the store's place, while the cluster is stopped.",
-      [this, with_file] {
-        return with_file([this](const std::string& file) { return restore(file, o_.what, to_); });
+      [this, with_store] {
+        return with_store([this](const store_location& at) { return restore(at, o_.what, to_); });
       });
   restore_it->add_option("from", o_.what, "a file that `backup` has made")->required();
   takes_file(restore_it, false);

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/store/server_private.hpp>
 
+#include <coppice/runtime/store/sqlite_copy_private.hpp>
+#include <coppice/runtime/store/sqlite_snapshot_private.hpp>
+
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -17,25 +20,60 @@ namespace {
 constexpr std::size_t most_connections = 1'000;
 constexpr std::chrono::steady_clock::duration longest_wait_for_more = 1ms;
 constexpr auto sweep_every = 1h;
+constexpr int idle_poll_ms = 1'000, missing_file_poll_ms = 100;
 /// What a slow disk takes in a second, and far below what a message may be.
 constexpr std::size_t most_answered_at_once = std::size_t{16} << 20;
 
 }  // namespace
 
 server::server(std::unique_ptr<sqlite_file> file, int listening)
-    : file_(std::move(file)), listening_(listening) {}
+    : file_(std::move(file)), listening_(listening) {
+  file_->serve_backups();
+}
 server::~server() { ::close(listening_); }
 
 result<void> server::run(int stop) {
+  for (;;) {
+    auto ended = serve(stop);
+    if (ended || ended.error().code() != errc::unreachable) return ended;
+    // Nodes send unanswered requests again when they have reconnected.
+    copied_for_ = nullptr;
+    nodes_.clear();
+    if (!wait_for_file(stop, ended.error())) return {};
+    log(file_->path() + ": the store file is back in place; serving again");
+  }
+}
+
+/// Returns false if the server is to stop.
+bool server::wait_for_file(int stop, error why) {
+  for (std::string logged;;) {
+    heartbeat();
+    if (logged != why.why()->what) {
+      logged = why.why()->what;
+      log("error: " + logged);
+    }
+    for (std::size_t i = 0; i < most_connections; ++i)
+      if (!unique_fd{::accept4(listening_, nullptr, nullptr, SOCK_CLOEXEC)}) break;
+    pollfd stopped{stop, POLLIN, 0};
+    if (::poll(&stopped, 1, missing_file_poll_ms) > 0) return false;
+    const auto in_place = file_->check();
+    if (in_place) return true;
+    why = in_place.error();
+  }
+}
+
+result<void> server::serve(int stop) {
   std::vector<pollfd> all;
   for (;;) {
+    heartbeat();
+    if (auto in_place = file_->check(); !in_place) return in_place;
     // Also what came while the last answer was written.
     if (auto well = hear_all(); !well) return well;
     all.assign({{stop, POLLIN, 0}, {listening_, POLLIN, 0}});
     for (const auto& n : nodes_)
       all.push_back({n->line.socket(),
                      static_cast<short>(POLLIN | (n->line.has_more_to_write() ? POLLOUT : 0)), 0});
-    ::poll(all.data(), all.size(), asked() > 0 || copy_ ? 0 : static_cast<int>(sweep_every / 1ms));
+    ::poll(all.data(), all.size(), asked() > 0 || copy_ ? 0 : idle_poll_ms);
     if (const auto now = std::chrono::steady_clock::now(); now >= sweep_at_) {
       file_->sweep();
       sweep_at_ = now + sweep_every;
@@ -58,7 +96,7 @@ result<void> server::run(int stop) {
                          std::chrono::steady_clock::now() < not_before_;
     if (ready > 0 && !gathers)
       if (auto written = answer_all(); !written) return written;
-    if (copy_) go_on_copying();
+    if (copy_) continue_copy();
   }
 }
 
@@ -121,12 +159,10 @@ result<void> server::answer_all() {
     const auto end = next + static_cast<std::ptrdiff_t>(b.changes.size());
     o.changes.assign(next, end);
     next = end;
-    read(b, o);
+    if (auto in_place = read(b, o); !in_place) return in_place;
     if (!b.copy_to.empty()) {
-      auto begun = copy_ ? error{errc::running, "the store is being copied already"}
-                         : file_->copy_to(b.copy_to);
+      const auto begun = start_copy(b.copy_to);
       if (begun) {
-        copy_ = std::move(*begun);
         copied_for_ = n;
         continue;  // it is answered at the end
       }
@@ -141,30 +177,45 @@ result<void> server::answer_all() {
 }
 
 /// As many as an answer should hold: who has asked asks for the rest again.
-void server::read(const batch& b, outcome& o) {
+result<void> server::read(const batch& b, outcome& o) {
   std::size_t bytes = 0;
   for (const look& l : b.looks) {
-    if (bytes > most_answered_at_once) return;
+    if (bytes > most_answered_at_once) break;
     auto found = file_->read(l);
     if (!found) {
+      if (found.error().code() == errc::unreachable) return found.error();
       o = {static_cast<std::uint8_t>(found.error().code()), found.error().why()->what};
-      return;
+      break;
     }
     bytes += found->value.size();
     for (const piece& p : found->rows) bytes += p.value.size();
     o.looks.push_back(std::move(*found));
   }
+  return {};
 }
 
-/// A piece at a time, so that nobody waits for it.
-void server::go_on_copying() {
-  const auto more = copy_->go_on();
-  if (more && *more) return;
+result<void> server::start_copy(const std::string& path) {
+  if (copy_) return error{errc::running, "another backup of the store is in progress"};
+  auto target = stage_backup(path, file_->path());
+  if (!target) return target.error();
+  auto copy = sqlite_copy::start(*file_, (*target)->descriptor());
+  if (!copy) return copy.error();
+  copy_target_ = std::move(*target);
+  copy_ = std::move(*copy);
+  return {};
+}
+
+/// Copies one step, so that nodes do not wait for the whole backup.
+void server::continue_copy() {
+  const auto more = copy_->step();
+  if (more && *more && copied_for_) return;
   copy_.reset();
+  const auto target = std::move(copy_target_);
   if (!copied_for_) return;
+  const result<void> done = more ? target->publish() : more.error();
   copied_for_->line.put(
-      more ? outcome{}
-           : outcome{static_cast<std::uint8_t>(more.error().code()), more.error().why()->what});
+      done ? outcome{}
+           : outcome{static_cast<std::uint8_t>(done.error().code()), done.error().why()->what});
   copied_for_->line.send();
   copied_for_ = nullptr;
 }

@@ -6,12 +6,17 @@
 
 #include <chrono>
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
 namespace coppice::store {
+
+class sqlite_copy;
+class staged_file;
 
 /// Serves a store's file to the nodes of this machine, on one thread. What several of them want
 /// written is one transaction.
@@ -25,7 +30,15 @@ class server {
 
   /// Until `stop`, a descriptor, can be read. The error: the file cannot be written any more, and
   /// nobody knows what of it is; another process has to open it.
+  ///
+  /// While the file is deleted or replaced, the server keeps it open and closes all connections.
+  /// Exiting would discard the data, and the next process would serve an empty or stale store.
   result<void> run(int stop);
+
+  /// Called by `run` at least once a second, unless it hangs.
+  std::function<void()> heartbeat = [] {};
+  /// Called by `run` with a log line when it stops or resumes serving.
+  std::function<void(const std::string&)> log = [](const std::string&) {};
 
  private:
   struct node {
@@ -33,13 +46,16 @@ class server {
     bool greeted = false;
     std::optional<batch> asked{};
   };
+  result<void> serve(int stop);
+  bool wait_for_file(int stop, error why);
   void take_new();
   result<void> hear_all();
   result<void> hear(node& n);
   std::size_t asked() const;
   result<void> answer_all();
-  void read(const batch& b, outcome& o);
-  void go_on_copying();
+  result<void> read(const batch& b, outcome& o);
+  result<void> start_copy(const std::string& path);
+  void continue_copy();
 
   std::unique_ptr<sqlite_file> file_;
   const int listening_;
@@ -48,6 +64,8 @@ class server {
   // makes one flush of two.
   std::size_t expected_ = 0;
   std::chrono::steady_clock::time_point not_before_{}, sweep_at_{};
+  // For `batch::copy_to`.
+  std::unique_ptr<staged_file> copy_target_;
   std::unique_ptr<sqlite_copy> copy_;
   node* copied_for_ = nullptr;
 };

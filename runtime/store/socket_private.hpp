@@ -29,7 +29,8 @@ struct welcome {
 struct batch {
   std::vector<change> changes;
   std::vector<look> looks;
-  std::string copy_to{};  ///< a path: the store is to be copied there
+  /// A path to copy the store to. Used if either side has no `backup_listener`.
+  std::string copy_to{};
 };
 struct outcome {
   std::uint8_t code = 0;  ///< 0: done

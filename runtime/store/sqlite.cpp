@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/store/sqlite_private.hpp>
 
-#include <fcntl.h>
-#include <sqlite3.h>
-#include <unistd.h>
+#include <coppice/runtime/store/backup_socket_private.hpp>
+#include <coppice/runtime/store/sqlite_connection_private.hpp>
+#include <coppice/runtime/store/sqlite_watch_private.hpp>
 
 #include <algorithm>
 #include <string_view>
@@ -13,7 +13,10 @@ namespace coppice::store {
 
 namespace {
 
-constexpr int application = 0x636f7070;  // "copp"
+/// SQLite's default for automatic checkpoints.
+constexpr int checkpoint_frames = 1'000;
+/// Reads check the files at most this often. Writes always do.
+constexpr std::chrono::milliseconds read_check_interval{10};
 
 /// The file's counter is so far ahead of the versions that are given out, so that most commits need
 /// not write it.
@@ -24,54 +27,25 @@ constexpr const char* other_file =
 
 }  // namespace
 
-/// One run of a prepared statement.
-class sqlite_file::query {
- public:
-  explicit query(sqlite3_stmt* what) noexcept : what_(what) {}
-  ~query() {
-    sqlite3_reset(what_);
-    sqlite3_clear_bindings(what_);
-  }
-  query(const query&) = delete;
-  query& operator=(const query&) = delete;
-
-  // The text stays where it is until the run is over.
-  query& with(std::string_view bytes) noexcept {
-    sqlite3_bind_blob64(what_, ++bound_, bytes.data() ? bytes.data() : "", bytes.size(),
-                        SQLITE_STATIC);
-    return *this;
-  }
-  query& with(std::uint64_t number) noexcept {
-    sqlite3_bind_int64(what_, ++bound_, static_cast<sqlite3_int64>(number));
-    return *this;
-  }
-  int step() noexcept { return sqlite3_step(what_); }
-  std::uint64_t number(int column) const noexcept {
-    return static_cast<std::uint64_t>(sqlite3_column_int64(what_, column));
-  }
-  std::string bytes(int column) const {
-    const void* data = sqlite3_column_blob(what_, column);
-    return {static_cast<const char*>(data ? data : ""),
-            static_cast<std::size_t>(sqlite3_column_bytes(what_, column))};
-  }
-
- private:
-  sqlite3_stmt* what_;
-  int bound_ = 0;
-};
-
 result<std::unique_ptr<sqlite_file>> sqlite_file::open(const std::string& path,
                                                        std::chrono::milliseconds wait,
                                                        const std::string& id) {
   std::unique_ptr<sqlite_file> file{new sqlite_file{path}};
   if (auto ready = file->prepare(wait, id.empty()); !ready) return ready.error();
-  if (!id.empty() && id != any_store && file->id_ != id)
+  if (!id.empty() && file->id_ != id)
     return file->wrong(errc::invalid, "is another store than before");
   return file;
 }
 
+sqlite_file::sqlite_file(std::string path) noexcept : path_(std::move(path)) {}
+
 sqlite_file::~sqlite_file() {
-  if (count_ && last_ != first_) query{count_}.with(last_).step();
+  backups_.reset();
+  // Closing normally writes to the file and deletes the WAL, which may now be another store's.
+  if (watch_ && !verify_files())
+    sqlite3_db_config(db_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
+  else if (count_ && last_ != first_)
+    sqlite_query{count_}.with(std::max(last_, uptime_number())).step();
   for (sqlite3_stmt* each : {put_, replace_, drop_, get_, count_, put_piece_, drop_piece_, rows_})
     sqlite3_finalize(each);
   sqlite3_close(db_);
@@ -85,17 +59,9 @@ error sqlite_file::wrong(errc code, const std::string& what) const {
   return error{code, path_ + ": " + what};
 }
 
-std::uint64_t sqlite_file::number(const char* sql) {
-  sqlite3_stmt* ask = nullptr;
-  std::uint64_t n = 0;
-  if (sqlite3_prepare_v2(db_, sql, -1, &ask, nullptr) == SQLITE_OK &&
-      sqlite3_step(ask) == SQLITE_ROW)
-    n = static_cast<std::uint64_t>(sqlite3_column_int64(ask, 0));
-  sqlite3_finalize(ask);
-  return n;
-}
-
-result<void> sqlite_file::prepare(std::chrono::milliseconds wait, bool may_make) {
+result<void> sqlite_file::open_and_lock(std::chrono::milliseconds wait, bool may_make) {
+  if (auto allowed = check_store_permissions(path_); !allowed)
+    return wrong(errc::invalid, "cannot be opened as a store: " + allowed.error().why()->what);
   if (sqlite3_open_v2(
           path_.c_str(), &db_,
           SQLITE_OPEN_READWRITE | (may_make ? SQLITE_OPEN_CREATE : 0) | SQLITE_OPEN_NOMUTEX,
@@ -111,9 +77,18 @@ result<void> sqlite_file::prepare(std::chrono::milliseconds wait, bool may_make)
                  "is in use by another process: stop that one, or " + std::string{other_file});
   if (locked == SQLITE_NOTADB || locked == SQLITE_CORRUPT)
     return wrong(errc::invalid, "is damaged, or no store: " + std::string{sqlite3_errmsg(db_)} +
-                                    ". It is left as it is: put a backup in its place");
+                                    ". It was not changed; use `coppice store restore`");
   if (locked != SQLITE_OK)
-    return wrong(errc::invalid, "cannot be used as a store: " + std::string{sqlite3_errmsg(db_)});
+    return wrong(locked == SQLITE_FULL || locked == SQLITE_IOERR ? errc::failed : errc::invalid,
+                 "cannot be used as a store: " + std::string{sqlite3_errmsg(db_)});
+  int moved = 0;
+  sqlite3_file_control(db_, "main", SQLITE_FCNTL_HAS_MOVED, &moved);
+  if (moved) return wrong(errc::failed, "was replaced while this process waited for it; try again");
+  return {};
+}
+
+result<void> sqlite_file::prepare(std::chrono::milliseconds wait, bool may_make) {
+  if (auto locked = open_and_lock(wait, may_make); !locked) return locked;
   if (auto made = make_or_check(may_make); !made) {
     run("ROLLBACK");
     return made;
@@ -137,43 +112,74 @@ result<void> sqlite_file::prepare(std::chrono::milliseconds wait, bool may_make)
                 " ORDER BY key LIMIT ?",
                 rows_))
     return wrong(errc::invalid, "is damaged: " + std::string{sqlite3_errmsg(db_)});
-  reserved_ = number("SELECT version FROM store");
+  reserved_ = select_number(db_, "SELECT version FROM store");
   first_ = last_ = std::max(reserved_, microseconds_now());
-  // For `sweep`; without it that reads all there is.
-  run("CREATE INDEX IF NOT EXISTS erased ON records (version) WHERE substr(value, 1, 1) = x'03'");
-  sqlite3_stmt* who = nullptr;
-  if (sqlite3_prepare_v2(db_, "SELECT id FROM store", -1, &who, nullptr) == SQLITE_OK) {
-    query row{who};
-    if (row.step() == SQLITE_ROW) id_ = row.bytes(0);
-  }
-  sqlite3_finalize(who);
+  create_tombstone_index(db_);
+  id_ = select_bytes(db_, "SELECT id FROM store");
+  // This replaces automatic checkpoints, so the main file changes only in `checkpoint`.
+  sqlite3_wal_hook(
+      db_,
+      [](void* count, sqlite3*, const char*, int frames) {
+        *static_cast<int*>(count) = frames;
+        return SQLITE_OK;
+      },
+      &wal_frames_);
+  watch_ = std::make_unique<sqlite_watch>(db_, path_);
   return {};
 }
 
 result<void> sqlite_file::make_or_check(bool may_make) {
-  const std::uint64_t owner = number("PRAGMA application_id");
-  const std::uint64_t written_as = number("PRAGMA user_version");
-  if (number("SELECT count(*) FROM sqlite_master") == 0 && owner == 0) {
-    if (!may_make) return wrong(errc::invalid, "is empty: there is no store in it");
-    const std::string sql =
-        "PRAGMA application_id = " + std::to_string(application) +
-        "; PRAGMA user_version = " + std::to_string(format) +
-        "; CREATE TABLE records (key BLOB NOT NULL PRIMARY KEY, version INTEGER NOT NULL,"
-        " value BLOB NOT NULL) WITHOUT ROWID;"
-        " CREATE TABLE store (id BLOB NOT NULL, version INTEGER NOT NULL);"
-        " INSERT INTO store VALUES (randomblob(16), 0)";
-    if (run(sql.c_str()) != SQLITE_OK)
-      return wrong(errc::limit, "cannot be written: " + std::string{sqlite3_errmsg(db_)});
-    return {};
-  }
-  if (owner != application)
-    return wrong(errc::invalid,
-                 "is another program's database, and is left alone: " + std::string{other_file});
-  if (written_as > format)
-    return wrong(errc::invalid, "has format " + std::to_string(written_as) +
-                                    ", and this build knows " + std::to_string(format) +
-                                    " at most: a newer one wrote it; use that again");
+  const auto known = check_store_schema(db_, path_);
+  if (known) return {};
+  if (known.error().code() != errc::not_found || !may_make)
+    return error{errc::invalid, known.error().why()->what};
+  if (create_store_schema(db_) != SQLITE_OK)
+    return wrong(errc::limit, "cannot be written: " + std::string{sqlite3_errmsg(db_)});
   return {};
+}
+
+result<void> sqlite_file::check() {
+  const std::lock_guard lock{mutex_};
+  return verify_files_if_due();
+}
+
+result<void> sqlite_file::verify_files_if_due() {
+  if (std::chrono::steady_clock::now() < verified_until_) return {};
+  return verify_files();
+}
+
+result<void> sqlite_file::verify_files() {
+  auto in_place = watch_->check();
+  verified_until_ = {};
+  if (in_place) verified_until_ = std::chrono::steady_clock::now() + read_check_interval;
+  // A main file that was renamed, or has lost its WAL, then holds every commit.
+  else if (watch_->is_intact()) checkpoint();
+  return in_place;
+}
+
+/// Follows every write, whether it succeeded or not, and precedes its acknowledgement.
+result<void> sqlite_file::finish_write() {
+  watch_->wal_written();
+  if (auto in_place = verify_files(); !in_place || wal_frames_ < checkpoint_frames) return in_place;
+  // A new counter distinguishes the main file from all earlier copies of it.
+  if (sqlite_query{count_}.with(reserved_ + 1).step() == SQLITE_DONE) ++reserved_;
+  watch_->wal_written();
+  if (watch_->is_intact() && checkpoint()) watch_->expect_counter(reserved_);
+  return verify_files();
+}
+
+bool sqlite_file::checkpoint() {
+  const bool complete = sqlite3_wal_checkpoint(db_, "main") == SQLITE_OK;
+  if (complete) wal_frames_ = 0;
+  watch_->main_written();
+  return complete;
+}
+
+/// Nodes derive request ids from numbers and rely on their rising with time, also while the wall
+/// clock is behind the counter. At half speed, the wall clock eventually catches up.
+std::uint64_t sqlite_file::uptime_number() const {
+  const auto uptime = std::chrono::steady_clock::now() - opened_at_;
+  return first_ + static_cast<std::uint64_t>(uptime / std::chrono::microseconds{2});
 }
 
 std::uint64_t sqlite_file::write_one(const change& c, int& code) {
@@ -181,8 +187,8 @@ std::uint64_t sqlite_file::write_one(const change& c, int& code) {
   if (version == 0 || c.confirms) return version;
   for (const piece& p : c.pieces) {
     const int got = p.value.empty()
-                        ? query{drop_piece_}.with(p.key).step()
-                        : query{put_piece_}.with(p.key).with(version).with(p.value).step();
+                        ? sqlite_query{drop_piece_}.with(p.key).step()
+                        : sqlite_query{put_piece_}.with(p.key).with(version).with(p.value).step();
     if (got != SQLITE_DONE) return code = got, 0;
   }
   return version;
@@ -195,31 +201,42 @@ std::uint64_t sqlite_file::write_record(const change& c, int& code) {
   const std::uint64_t version =
       std::max(last_ + 1, is_tombstone(c.key, c.value) ? microseconds_now() : 0);
   if (c.confirms || (c.value.empty() && c.seen == 0)) {
-    query now{get_};
+    sqlite_query now{get_};
     const int got = now.with(c.key).step();
     if (got != SQLITE_ROW && got != SQLITE_DONE) return code = got, 0;
     if ((got == SQLITE_ROW ? now.number(0) : 0) != c.seen) return 0;
     return c.confirms ? 1 : last_ = version;
   }
-  const int got = c.value.empty() ? query{drop_}.with(c.key).with(c.seen).step()
-                  : c.seen == 0
-                      ? query{put_}.with(c.key).with(version).with(c.value).step()
-                      : query{replace_}.with(version).with(c.value).with(c.key).with(c.seen).step();
+  const int got =
+      c.value.empty() ? sqlite_query{drop_}.with(c.key).with(c.seen).step()
+      : c.seen == 0
+          ? sqlite_query{put_}.with(c.key).with(version).with(c.value).step()
+          : sqlite_query{replace_}.with(version).with(c.value).with(c.key).with(c.seen).step();
   if (got != SQLITE_DONE) return code = got, 0;
   return sqlite3_changes(db_) == 0 ? 0 : last_ = version;
 }
 
 result<std::vector<written>> sqlite_file::write(std::span<const change> all) {
+  const std::lock_guard lock{mutex_};
+  const bool writes =
+      std::any_of(all.begin(), all.end(), [](const change& c) { return !c.confirms; });
+  if (auto in_place = writes ? verify_files() : verify_files_if_due(); !in_place)
+    return in_place.error();
+  auto done = commit(all, writes);
+  if (writes)
+    if (auto in_place = finish_write(); !in_place) return in_place.error();
+  return done;
+}
+
+result<std::vector<written>> sqlite_file::commit(std::span<const change> all, bool writes) {
   const std::uint64_t before = last_;
   std::vector<written> done;
   done.reserve(all.size());
-  const bool writes =
-      std::any_of(all.begin(), all.end(), [](const change& c) { return !c.confirms; });
   int code = writes ? run("BEGIN") : SQLITE_OK;
   for (const change& c : all) done.push_back({code == SQLITE_OK ? write_one(c, code) : 0});
-  const std::uint64_t reserved = last_ > reserved_ ? last_ + ahead : reserved_;
+  const std::uint64_t reserved = writes && last_ > reserved_ ? last_ + ahead : reserved_;
   if (code == SQLITE_OK && reserved != reserved_)
-    if (const int got = query{count_}.with(reserved).step(); got != SQLITE_DONE) code = got;
+    if (const int got = sqlite_query{count_}.with(reserved).step(); got != SQLITE_DONE) code = got;
   if (code == SQLITE_OK && (!writes || (code = run("COMMIT")) == SQLITE_OK)) {
     reserved_ = reserved;
     return done;
@@ -233,18 +250,23 @@ result<std::vector<written>> sqlite_file::write(std::span<const change> all) {
 }
 
 result<std::uint64_t> sqlite_file::take_number() {
-  const std::uint64_t next = std::max(last_ + 1, microseconds_now());
+  const std::lock_guard lock{mutex_};
+  if (auto in_place = verify_files(); !in_place) return in_place.error();
+  const std::uint64_t next = std::max({last_ + 1, microseconds_now(), uptime_number()});
   if (next > reserved_) {
-    const int got = query{count_}.with(next + ahead).step();
-    // On a full disk what is there can still be read, and the clock keeps the number from others.
-    if (got != SQLITE_DONE && got != SQLITE_FULL)
-      return wrong(errc::failed, "could not be written: " + std::string{sqlite3_errmsg(db_)});
+    const int got = sqlite_query{count_}.with(next + ahead).step();
     if (got == SQLITE_DONE) reserved_ = next + ahead;
+    if (auto in_place = finish_write(); !in_place) return in_place.error();
+    // On a full disk reads must keep working, and the clock keeps the number unique.
+    if (got != SQLITE_DONE && got != SQLITE_FULL)
+      return wrong(errc::failed, "could not be written: " + std::string{sqlite3_errstr(got)});
   }
   return last_ = next;
 }
 
 void sqlite_file::sweep() {
+  const std::lock_guard lock{mutex_};
+  if (!verify_files()) return;
   constexpr std::uint64_t day = 86'400'000'000;
   // With a key range instead of `substr`, SQLite would scan all actors and not the index `erased`.
   static_assert(actor_record_prefix == "s/" && husk_format == 3);
@@ -252,64 +274,21 @@ void sqlite_file::sweep() {
       "DELETE FROM records WHERE substr(key, 1, 2) = CAST('s/' AS BLOB)"
       " AND substr(value, 1, 1) = x'03' AND version < " +
       std::to_string(microseconds_now() - day);
-  run(sql.c_str());  // what it cannot delete now it can later
+  run(sql.c_str());  // the next sweep makes up for a failure
+  static_cast<void>(finish_write());
 }
 
-result<std::unique_ptr<sqlite_copy>> sqlite_file::copy_to(const std::string& path) {
-  const auto no = [&](const std::string& what) {
-    return error{errc::invalid, path + ": the store cannot be copied there: " + what};
-  };
-  if (::access(path.c_str(), F_OK) == 0)
-    return no("it is there already; choose a name that is free");
-  sqlite3* to = nullptr;
-  if (sqlite3_open_v2(path.c_str(), &to, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, nullptr) !=
-          SQLITE_OK ||
-      // It is written to the disk piece by piece, and is of no use before it is whole.
-      sqlite3_exec(to, "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF", nullptr, nullptr,
-                   nullptr) != SQLITE_OK) {
-    const std::string why = sqlite3_errmsg(to);
-    sqlite3_close(to);
-    return no(why);
-  }
-  sqlite3_backup* const how = sqlite3_backup_init(to, "main", db_, "main");
-  auto copy = std::make_unique<sqlite_copy>(to, how, path);
-  if (!how) return no(sqlite3_errmsg(to));
-  return copy;
-}
-
-sqlite_copy::sqlite_copy(sqlite3* to, sqlite3_backup* how, std::string path) noexcept
-    : to_(to),
-      how_(how),
-      path_(std::move(path)),
-      file_(::open(path_.c_str(), O_RDONLY | O_CLOEXEC)) {}
-
-sqlite_copy::~sqlite_copy() {
-  if (how_) sqlite3_backup_finish(how_);
-  sqlite3_close(to_);
-  if (file_ >= 0) ::close(file_);
-  if (!done_) ::unlink(path_.c_str());
-}
-
-result<bool> sqlite_copy::go_on() {
-  constexpr int pages = 256;  // a mebibyte
-  constexpr int steps_to_disk = 32;
-  const int got = sqlite3_backup_step(how_, pages);
-  if (got == SQLITE_OK || got == SQLITE_BUSY || got == SQLITE_LOCKED) {
-    if (++steps_ % steps_to_disk == 0) ::fdatasync(file_);
-    return true;
-  }
-  const int ended = sqlite3_backup_finish(std::exchange(how_, nullptr));
-  done_ = got == SQLITE_DONE && ended == SQLITE_OK && file_ >= 0 && ::fsync(file_) == 0;
-  if (done_) return false;
-  return error{errc::failed, path_ + ": the copy could not be written: " +
-                                 sqlite3_errstr(got == SQLITE_DONE ? ended : got)};
+void sqlite_file::serve_backups() {
+  if (!backups_) backups_ = backup_listener::start(*this);
 }
 
 result<record> sqlite_file::read(const look& l) {
+  const std::lock_guard lock{mutex_};
+  if (auto in_place = verify_files_if_due(); !in_place) return in_place.error();
   record r;
   int got = SQLITE_DONE;
   {
-    query one{get_};
+    sqlite_query one{get_};
     got = one.with(l.key).step();
     if (got == SQLITE_ROW) {
       r = {one.number(0), one.bytes(1)};
@@ -317,7 +296,7 @@ result<record> sqlite_file::read(const look& l) {
     }
   }
   if (got == SQLITE_DONE && l.most > 0) {
-    query each{rows_};
+    sqlite_query each{rows_};
     each.with(std::uint64_t{l.keys_only}).with(l.from).with(l.to).with(std::uint64_t{l.most});
     std::size_t bytes = 0;
     while ((got = each.step()) == SQLITE_ROW) {

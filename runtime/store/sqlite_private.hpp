@@ -5,38 +5,24 @@
 
 #include <chrono>
 #include <memory>
+#include <mutex>
 #include <span>
 #include <string>
 #include <vector>
 
 struct sqlite3;
-struct sqlite3_backup;
 struct sqlite3_stmt;
 
 namespace coppice::store {
 
-/// A copy of a store that is being written, to a file of its own. One that does not get done leaves
-/// no file.
-class sqlite_copy {
- public:
-  sqlite_copy(sqlite3* to, sqlite3_backup* how, std::string path) noexcept;
-  ~sqlite_copy();
-  sqlite_copy(const sqlite_copy&) = delete;
-  sqlite_copy& operator=(const sqlite_copy&) = delete;
+class backup_listener;
+class sqlite_watch;
 
-  /// Some milliseconds' worth. False: that was all, and it is on the disk.
-  result<bool> go_on();
-
- private:
-  sqlite3* to_;
-  sqlite3_backup* how_;
-  const std::string path_;
-  const int file_;  ///< the same, to be written to the disk piece by piece
-  int steps_ = 0;
-  bool done_ = false;
-};
-
-/// A store in an SQLite file, which nobody else may open meanwhile. One thread at a time.
+/// A store in an SQLite file, locked against other processes while it is open.
+///
+/// While the file or its WAL is deleted, renamed or replaced, every request fails with
+/// `unreachable`. The caller should then keep this object: it resumes if the file is moved back,
+/// and its open descriptors can still be backed up.
 ///
 /// The file says what it is by its `application_id`, and its format by its `user_version`. It has
 /// two tables: `records` with `key`, `version` and `value`, and `store` with one row, the store's
@@ -49,11 +35,10 @@ class sqlite_file : public database {
   static constexpr int format = 1;
 
   /// Waits so long for another process that still has it. Makes the file if there is none; but if
-  /// `id` is given, it has to be the store of that id, and with `any_store` some store.
+  /// `id` is given, it has to be the store of that id.
   static result<std::unique_ptr<sqlite_file>> open(const std::string& path,
                                                    std::chrono::milliseconds wait,
                                                    const std::string& id = {});
-  static constexpr const char* any_store = "any";
   ~sqlite_file() override;
 
   /// All of it in one transaction, which is on the disk when this returns.
@@ -62,23 +47,38 @@ class sqlite_file : public database {
   /// A version that no record will have.
   result<std::uint64_t> take_number() override;
   void sweep() override;
-  /// All that has been written by now, and what is written meanwhile. The file may not be there.
-  result<std::unique_ptr<sqlite_copy>> copy_to(const std::string& path);
+  /// Fails like a request if the files are no longer in place.
+  result<void> check();
+  /// Lets `coppice store backup` copy the store while it is open, see `backup_listener`. Does
+  /// nothing if no socket can be created next to the file.
+  void serve_backups();
   const std::string& path() const noexcept { return path_; }
   const std::string& id() const noexcept override { return id_; }
 
  private:
-  class query;
+  friend class sqlite_copy;
 
-  explicit sqlite_file(std::string path) noexcept : path_(std::move(path)) {}
+  explicit sqlite_file(std::string path) noexcept;
+  result<void> open_and_lock(std::chrono::milliseconds wait, bool may_make);
   result<void> prepare(std::chrono::milliseconds wait, bool may_make);
   result<void> make_or_check(bool may_make);
   int run(const char* sql) noexcept;
   std::uint64_t write_one(const change& c, int& code);
   std::uint64_t write_record(const change& c, int& code);
   error wrong(errc code, const std::string& what) const;
-  std::uint64_t number(const char* sql);
+  result<std::vector<written>> commit(std::span<const change> all, bool writes);
+  result<void> verify_files();
+  result<void> verify_files_if_due();
+  result<void> finish_write();
+  bool checkpoint();
+  std::uint64_t uptime_number() const;
 
+  std::mutex mutex_;  ///< shares the connection with the backup thread
+  std::unique_ptr<sqlite_watch> watch_;
+  std::unique_ptr<backup_listener> backups_;
+  const std::chrono::steady_clock::time_point opened_at_ = std::chrono::steady_clock::now();
+  std::chrono::steady_clock::time_point verified_until_{};
+  int wal_frames_ = 0;
   std::string path_, id_;
   sqlite3* db_ = nullptr;
   std::uint64_t last_ = 0;  ///< the version given out last

@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // `coppice store`: the process, copies, and what is refused.
 #include <coppice/runtime/command/pulse_private.hpp>
+#include <coppice/runtime/command/store.hpp>
+#include <coppice/runtime/command/store_access.hpp>
+#include <coppice/runtime/store/backup_socket_private.hpp>
 #include <coppice/runtime/store/sqlite_private.hpp>
 
 #include <doctest/doctest.h>
 
 #include <signal.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -31,11 +36,18 @@ profile = "loopback"
 insecure = true
 [[node]]
 name = "alpha"
-address = "127.0.0.1:7101"
+address = "unix:FOLDER/alpha"
 [[node]]
 name = "beta"
-address = "127.0.0.1:7102"
+address = "unix:FOLDER/beta"
 )";
+
+std::string write_cluster(const tools::folder& f, const std::string& more = {}) {
+  std::string text = two_nodes + more;
+  for (std::size_t at = 0; (at = text.find("FOLDER")) != std::string::npos;)
+    text.replace(at, 6, f.path);
+  return f.file("cluster.toml", text);
+}
 
 /// The value of "k" in a store; empty: there is none.
 std::string value_in(const std::string& file) {
@@ -54,7 +66,7 @@ void put(const std::string& file, const std::string& value) {
 
 TEST_CASE("a store is served, copied meanwhile, and a copy put back") {
   const tools::folder f;
-  const std::string cluster = f.file("cluster.toml", two_nodes);
+  const std::string cluster = write_cluster(f);
   const std::string db = f.path + "/shop.db", copy = f.path + "/copy.db";
   put(db, "old");
   tools::process serving{[&] {
@@ -66,7 +78,7 @@ TEST_CASE("a store is served, copied meanwhile, and a copy put back") {
   CHECK(copied.code == 0);
   const auto again = tools::coppice({"store", "backup", copy, "--config", cluster});
   CHECK(again.code == 1);
-  CHECK(contains(again.err, "it is there already; choose a name that is free"));
+  CHECK(contains(again.err, "already exists; choose another name"));
   const auto early = tools::coppice({"store", "restore", copy, "--config", cluster});
   CHECK(early.code == 2);
   CHECK(contains(early.err, db + " is in use: stop the cluster first"));
@@ -112,7 +124,7 @@ TEST_CASE("a damaged store is replaced by a copy, and kept") {
   CHECK(value_in(db) == "1");
   const auto wrong = tools::coppice({"store", "restore", f.file("no.db", "text"), "--data", db});
   CHECK(wrong.code == 2);
-  CHECK(contains(wrong.err, "is no copy of a store"));
+  CHECK(contains(wrong.err, "no.db: is damaged or is not a store"));
   const auto empty = tools::coppice({"store", "restore", f.file("none.db", ""), "--data", db});
   CHECK(empty.code == 2);
   CHECK(contains(empty.err, "is empty: there is no store in it"));
@@ -134,4 +146,75 @@ TEST_CASE("a store that does not answer for ten seconds is taken for hanging") {
   p.begin(now);
   CHECK(p.beats(now += 60s));
   ::close(*listening);
+}
+
+TEST_CASE("the store process creates its directory, reports to systemd and logs a deleted file") {
+  const tools::folder f;
+  const std::string db = f.path + "/state/new/shop.db", notify = f.path + "/notify";
+  const coppice::store::unique_fd systemd{::socket(AF_UNIX, SOCK_DGRAM, 0)};
+  sockaddr_un at{AF_UNIX, {}};
+  notify.copy(at.sun_path, notify.size());
+  REQUIRE(::bind(systemd.get(), reinterpret_cast<sockaddr*>(&at), sizeof at) == 0);
+  tools::process serving{[&] {
+    ::setenv("NOTIFY_SOCKET", notify.c_str(), 1);
+    ::setenv("WATCHDOG_USEC", "3000000", 1);
+    return tools::coppice({"store", "serve", "--data", db}, {std::cout, std::cerr});
+  }};
+  for (const char* expected : {"READY=1", "WATCHDOG=1"}) {
+    pollfd readable{systemd.get(), POLLIN, 0};
+    REQUIRE(::poll(&readable, 1, 60'000) == 1);
+    std::string message(100, '\0');
+    REQUIRE(::read(systemd.get(), message.data(), message.size()) > 0);
+    CHECK(message.starts_with(expected));
+  }
+  std::filesystem::remove(db);
+  CHECK(serving.printed("error: " + db + " was deleted or renamed"));
+  CHECK(tools::coppice({"store", "backup", f.path + "/rescued.db", "--data", db}).code == 0);
+  serving.signal(SIGTERM);
+  CHECK(serving.exit_code() == 0);
+}
+
+TEST_CASE("up creates the store's directory, or names it") {
+  const tools::folder f;
+  const std::string path = write_cluster(f, "[store]\nfile = \"state/shop.db\"\n");
+  const auto config = coppice::read_config(path).value();
+  const std::string obstacle = f.file("state", "a file");
+  std::ostringstream err;
+  CHECK_FALSE(coppice::command::store_process(config, path, err));
+  CHECK(contains(err.str(), obstacle + ": cannot create the directory"));
+  std::filesystem::remove(obstacle);
+  const auto process = coppice::command::store_process(config, path, err);
+  REQUIRE(process);
+  ::close(process->listening);
+}
+
+TEST_CASE("a store file's identity is read without creating it, also while it is open") {
+  const tools::folder f;
+  const std::string path = write_cluster(f), db = f.path + "/shop.db";
+  const auto config = coppice::read_config(path).value();
+  const auto identity = [&] { return coppice::command::store_identity(config, path); };
+  CHECK(identity().error().code() == coppice::errc::not_found);
+  CHECK_FALSE(std::filesystem::exists(db));
+  const std::string id = sqlite_file::open(db, 0ms).value()->id();
+  CHECK(identity().value() == id);
+  tools::process serving{[&] {
+    return tools::coppice({"store", "serve", path}, {std::cout, std::cerr});
+  }};
+  REQUIRE(serving.printed("durable actors keep"));
+  CHECK(identity().value() == id);
+  std::filesystem::remove(coppice::store::backup_socket_of(db));
+  CHECK(identity().error().code() == coppice::errc::running);
+}
+
+TEST_CASE("a restore is refused while a node runs, even without a store process") {
+  const tools::folder f;
+  const std::string cluster = write_cluster(f), db = f.path + "/shop.db",
+                    copy = f.path + "/copy.db";
+  put(db, "new");
+  put(copy, "old");
+  const coppice::store::unique_fd beta{coppice::store::listen_at(f.path + "/beta").value()};
+  const auto refused = tools::coppice({"store", "restore", copy, "--config", cluster});
+  CHECK(refused.code == 2);
+  CHECK(contains(refused.err, "node 'beta' is running"));
+  CHECK(value_in(db) == "new");
 }

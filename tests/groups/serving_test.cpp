@@ -172,3 +172,20 @@ TEST_CASE("one socket has one listener, and a dead one's is taken over") {
   REQUIRE(next);
   ::close(*next);
 }
+
+TEST_CASE("the store process answers nothing while its file is missing, and then resumes") {
+  const served s;
+  asking before{s};
+  REQUIRE(before.ask({.changes = {{"k", 0, "1"}}, .looks = {}}).changes[0].version > 0);
+  std::filesystem::rename(s.file(), s.folder / "moved");
+  before.line.put(batch{.changes = {{"l", 0, "2"}}, .looks = {}});
+  outcome none;
+  CHECK_FALSE(before.next(none));
+  std::filesystem::rename(s.folder / "moved", s.file());
+  const auto deadline = std::chrono::steady_clock::now() + 60s;
+  do {
+    before.line = message_line{dial(socket_of(s.file()))};
+    before.line.put(hello{protocol, "alpha"});
+  } while (!before.next(before.greeted) && std::chrono::steady_clock::now() < deadline);
+  CHECK(before.ask({.changes = {}, .looks = {{"k"}}}).looks[0].value == "1");
+}

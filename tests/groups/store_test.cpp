@@ -2,7 +2,8 @@
 // The engines mean the same, and a file keeps what it has been given.
 #include <coppice/actors/outside.hpp>
 #include <coppice/runtime/store/engine_private.hpp>
-#include <coppice/runtime/store/sqlite_private.hpp>
+#include <coppice/runtime/store/sqlite_copy_private.hpp>
+#include <coppice/runtime/store/sqlite_snapshot_private.hpp>
 
 #include <doctest/doctest.h>
 
@@ -16,6 +17,7 @@
 #include <filesystem>
 #include <fstream>
 #include <string>
+#include <thread>
 
 #include "process.hpp"
 #include "store_model.hpp"
@@ -48,6 +50,26 @@ std::string refusal(const std::string& path) {
 }
 change put(std::string key, std::uint64_t seen, std::string value) {
   return {std::move(key), seen, std::move(value)};
+}
+coppice::result<std::vector<written>> insert(sqlite_file& file, const std::string& key,
+                                             std::size_t bytes = 1) {
+  const change one = put(key, 0, std::string(bytes, 'v'));
+  return file.write({&one, 1});
+}
+void back_up(sqlite_file& file, const std::string& path) {
+  const auto target = stage_backup(path, file.path()).value();
+  const auto copy = sqlite_copy::start(file, target->descriptor()).value();
+  while (copy->step().value()) continue;
+  REQUIRE(target->publish());
+}
+void check_refuses_requests(sqlite_file& file, const std::string& reason) {
+  const auto refused = insert(file, "refused");
+  REQUIRE_FALSE(refused);
+  CHECK(refused.error().code() == coppice::errc::unreachable);
+  CHECK_MESSAGE(refused.error().why()->what.find(reason) != std::string::npos,
+                refused.error().message());
+  CHECK_FALSE(file.read({"a"}));
+  CHECK_FALSE(file.take_number());
 }
 
 }  // namespace
@@ -116,9 +138,7 @@ TEST_CASE("a backup that is put back gives out no version again") {
   {
     const auto file = opened(here.file());
     REQUIRE(file->write({&first, 1})->front().version > 0);
-    const auto copy = file->copy_to(here.file("copy"));
-    REQUIRE(copy);
-    for (auto more = (*copy)->go_on(); more && *more;) more = (*copy)->go_on();
+    back_up(*file, here.file("copy"));
     const change later = put("a", file->read({"a"})->version, "2");
     seen = file->write({&later, 1})->front().version;
   }
@@ -129,9 +149,9 @@ TEST_CASE("a backup that is put back gives out no version again") {
   CHECK(file->write({&stale, 1})->front().version == 0);
   const change next = put("a", file->read({"a"})->version, "4");
   CHECK(file->write({&next, 1})->front().version > seen);
-  const auto there = file->copy_to(here.file());
+  const auto there = stage_backup(here.file(), file->path());
   REQUIRE_FALSE(there);
-  CHECK(there.error().why()->what.find("it is there already") != std::string::npos);
+  CHECK(there.error().why()->what.find("already exists") != std::string::npos);
 }
 
 TEST_CASE("a file that is in use, or is none of ours, is refused and left as it is") {
@@ -225,4 +245,88 @@ TEST_CASE(
   }};
   CHECK(child.exit_code() == 0);
   CHECK(child.output() == "");
+}
+
+TEST_CASE("a store file that is deleted, renamed or replaced stops acknowledging") {
+  const folder here;
+  const std::string path = here.file("data/a.db"), other = here.file("other.db");
+  fs::create_directory(here.file("data"));
+  auto file = opened(path);
+  back_up(*file, other);
+  REQUIRE(insert(*file, "a"));
+  const auto survives_in = [&](const std::string& name) {
+    file.reset();
+    return opened(name)->read({"a"})->value == "v";
+  };
+  SUBCASE("a deleted directory can still be backed up") {
+    fs::remove_all(here.file("data"));
+    check_refuses_requests(*file, "a.db was deleted or renamed");
+    back_up(*file, here.file("rescued.db"));
+    CHECK(survives_in(here.file("rescued.db")));
+  }
+  SUBCASE("reads notice without a write") {
+    fs::remove(path);
+    const auto deadline = std::chrono::steady_clock::now() + 30s;
+    while (file->read({"a"}) && std::chrono::steady_clock::now() < deadline)
+      std::this_thread::yield();
+    CHECK_FALSE(file->read({"a"}));
+  }
+  SUBCASE("a deleted WAL loses no commit") {
+    fs::remove(path + "-wal");
+    check_refuses_requests(*file, "a.db-wal was deleted");
+    CHECK(survives_in(path));
+  }
+  SUBCASE("a truncated WAL") {
+    fs::resize_file(path + "-wal", 0);
+    check_refuses_requests(*file, "a.db-wal was overwritten");
+  }
+  SUBCASE("a renamed file") {
+    fs::rename(path, other);
+    check_refuses_requests(*file, "a.db was deleted or renamed");
+    SUBCASE("is complete under its new name") { CHECK(survives_in(other)); }
+    SUBCASE("is served again when it is moved back") {
+      fs::rename(other, path);
+      CHECK(insert(*file, "b"));
+      CHECK(survives_in(path));
+    }
+  }
+  SUBCASE("a file that is moved in does not get the old WAL") {
+    fs::rename(other, path);
+    check_refuses_requests(*file, "a.db was replaced");
+    CHECK_FALSE(survives_in(path));
+  }
+  SUBCASE("a file that is copied in does not get the old WAL") {
+    fs::copy_file(other, path, fs::copy_options::overwrite_existing);
+    check_refuses_requests(*file, "a.db was overwritten");
+    const auto target = stage_backup(here.file("mixed.db"), path).value();
+    CHECK_FALSE(sqlite_copy::start(*file, target->descriptor()).value()->step());
+    CHECK_FALSE(survives_in(path));
+  }
+  SUBCASE("an earlier copy of the same size is noticed") {
+    REQUIRE(insert(*file, "large", 5'000'000));  // enough for a checkpoint
+    fs::copy_file(path, other, fs::copy_options::overwrite_existing);
+    const change again = put("large", file->read({"large"})->version, std::string(5'000'000, 'w'));
+    REQUIRE(file->write({&again, 1}));
+    REQUIRE(fs::file_size(path) == fs::file_size(other));
+    fs::copy_file(other, path, fs::copy_options::overwrite_existing);
+    check_refuses_requests(*file, "a.db was overwritten");
+  }
+  SUBCASE("touch, chmod, hard links and checkpoints are harmless") {
+    fs::last_write_time(path, fs::last_write_time(path) - 1h);
+    fs::permissions(path, fs::perms::owner_all);
+    fs::create_hard_link(path, here.file("link"));
+    for (const char* key : {"b", "c", "d"}) CHECK(insert(*file, key, 5'000'000));
+    CHECK(fs::file_size(path + "-wal") < 6'000'000);
+  }
+}
+
+TEST_CASE("a WAL that a power failure left without a header is not taken for an overwritten one") {
+  const folder here;
+  opened(here.file());
+  std::ofstream{here.file("a.db-wal")} << std::string(10'000, '\0');
+  const auto file = opened(here.file());
+  file->sweep();
+  const change version_check{"a", 0, {}, true};
+  CHECK(file->write({&version_check, 1}));
+  CHECK(insert(*file, "a"));
 }

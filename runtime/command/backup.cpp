@@ -1,0 +1,293 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/backup.hpp>
+
+#include <coppice/runtime/command/restored_leases.hpp>
+#include <coppice/runtime/command/running_nodes.hpp>
+#include <coppice/runtime/command/store_access.hpp>
+#include <coppice/runtime/node/exit_codes_private.hpp>
+#include <coppice/runtime/store/backup_socket_private.hpp>
+#include <coppice/runtime/store/sqlite_replacement_private.hpp>
+#include <coppice/runtime/store/sqlite_snapshot_private.hpp>
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <filesystem>
+#include <iostream>
+#include <system_error>
+#include <thread>
+
+namespace coppice::command {
+
+namespace {
+
+/// One line on standard error that is redrawn in place, if that is a terminal.
+class progress_line {
+ public:
+  explicit progress_line(std::ostream& err)
+      : err_(err), visible_(&err == &std::cerr && ::isatty(STDERR_FILENO)) {}
+
+  bool is_visible() const noexcept { return visible_; }
+  void show(const std::string& text) {
+    if (visible_) err_ << "\r\033[K" + text << std::flush;
+  }
+  void copied(std::uint64_t done, std::uint64_t total, const char* unit) {
+    const auto now = std::chrono::steady_clock::now();
+    if (done == 0 || now < redraw_at_) return;
+    redraw_at_ = now + std::chrono::milliseconds{100};
+    show("copied " + std::to_string(done) + " of " + std::to_string(std::max(done, total)) + ' ' +
+         unit);
+  }
+  void clear() { show({}); }
+  void warn(const std::string& text) {
+    clear();
+    err_ << "warning: " << text << '\n';
+  }
+
+ private:
+  std::ostream& err_;
+  const bool visible_;
+  std::chrono::steady_clock::time_point redraw_at_{};
+};
+
+/// Does not include the URL, which may hold credentials.
+std::string describe_store(const store_location& at) {
+  if (!at.file.empty()) return at.file;
+  const std::string engine = at.cluster->store.url.starts_with("etcd://") ? "etcd" : "PostgreSQL";
+  return "the " + engine + " store of cluster '" + at.cluster->cluster.name + "'";
+}
+
+/// With `leases`, lease records go there and not to the writer.
+result<void> copy_records(store::snapshot_reader& from, store::snapshot_writer& to,
+                          progress_line& progress, restored_leases* leases = nullptr) {
+  const auto total = progress.is_visible() ? from.estimate_size() : result<std::uint64_t>{0U};
+  if (!total) return total.error();
+  for (std::uint64_t done = 0;;) {
+    auto rows = from.next();
+    if (!rows) return rows.error();
+    if (rows->empty()) break;
+    done += rows->size();
+    if (leases) leases->extract(*rows);
+    if (!rows->empty())
+      if (auto added = to.add(*rows); !added) return added;
+    progress.copied(done, *total, "records");
+  }
+  progress.show("verifying the copy");
+  return {};
+}
+
+// ---- backup -------------------------------------------------------------------------------------
+
+result<void> write_backup(store::snapshot_reader& from, store::staged_file& target,
+                          progress_line& progress) {
+  const auto to = store::write_sqlite_snapshot(target);
+  if (!to) return to.error();
+  if (auto copied = copy_records(from, **to, progress); !copied) return copied;
+  return (*to)->commit(from.last_number());
+}
+
+result<void> back_up_servers(const cluster_config& cluster, store::staged_file& target,
+                             progress_line& progress) {
+  auto servers = local_store_servers(cluster);
+  if (!servers) return servers.error();
+  servers->warn = [&](const std::string& text) { progress.warn(text); };
+  servers->progress = [&](std::uint64_t records) {
+    progress.show("downloaded " + std::to_string(records) + " records");
+  };
+  const auto from = read_snapshot(*servers);
+  if (!from) return from.error();
+  return write_backup(**from, target, progress);
+}
+
+/// For a store that is stopped, or whose process has no backup socket.
+result<std::unique_ptr<store::sqlite_reader>> read_store_file(const std::string& file) {
+  // A connection would make `coppice up` create a missing store.
+  if (::access(file.c_str(), F_OK) != 0) return store::sqlite_reader::open(file);
+  const auto copy = store::request_local_copy(file);
+  if (copy) return store::sqlite_reader::open(copy->get(), file);
+  if (copy.error().code() != errc::not_found) return copy.error();
+  return store::sqlite_reader::open(file);
+}
+
+result<void> back_up_file(const std::string& file, store::staged_file& target,
+                          progress_line& progress) {
+  auto online =
+      store::request_backup(file, target.descriptor(), [&](const store::backup_status& s) {
+        progress.copied(s.total_pages - s.remaining_pages, s.total_pages, "pages");
+      });
+  if (online) {
+    progress.show("verifying the copy");
+    if (auto records = store::verify_store_file(target.descriptor(), file); !records)
+      return records.error();
+    return {};
+  }
+  if (online.error().code() != errc::not_found) return online;
+  progress.show("reading the store");
+  const auto from = read_store_file(file);
+  if (!from && from.error().code() == errc::running)
+    return error{errc::running, sentence(from.error()) +
+                                    ", which cannot be asked for a backup; stop it first. " +
+                                    sentence(online.error())};
+  if (!from) return from.error();
+  if (auto sound = (*from)->verify(); !sound) return sound;
+  return write_backup(**from, target, progress);
+}
+
+result<void> make_backup(const store_location& source, const std::string& path,
+                         progress_line& progress) {
+  const auto target = store::stage_backup(path, source.file);
+  if (!target) return target.error();
+  auto copied = source.file.empty() ? back_up_servers(*source.cluster, **target, progress)
+                                    : back_up_file(source.file, **target, progress);
+  if (!copied) return copied;
+  return (*target)->publish();
+}
+
+// ---- restore ------------------------------------------------------------------------------------
+
+/// Repeats `attempt` while it fails with `running`: `coppice stop` returns before the node exits.
+template <class Attempt>
+auto retry_while_running(const Attempt& attempt) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{10};
+  for (;;) {
+    auto done = attempt();
+    if (done || done.error().code() != errc::running || std::chrono::steady_clock::now() > deadline)
+      return done;
+    std::this_thread::sleep_for(std::chrono::milliseconds{200});
+  }
+}
+
+class restore_job {
+ public:
+  restore_job(const store_location& target, const std::string& path, progress_line& progress)
+      : target_(target), path_(path), progress_(progress) {}
+
+  /// Returns the path of the replaced file, if one was kept.
+  result<std::string> run() {
+    progress_.show("verifying the backup");
+    if (auto opened = open_backup(); !opened) return opened.error();
+    progress_.show("checking that the cluster is stopped");
+    const auto unknown = retry_while_running([this] { return check_nodes(); });
+    if (!unknown) return unknown.error();
+    for (const std::string& node : *unknown)
+      progress_.warn("the machine of node '" + node +
+                     "' does not answer; assuming that the node is stopped");
+    if (!target_.file.empty()) return restore_file();
+    if (auto restored = restore_servers(); !restored) return restored.error();
+    return std::string{};
+  }
+
+ private:
+  result<void> open_backup() {
+    if (::access(path_.c_str(), F_OK) != 0) return store::file_error(path_, "read the file");
+    if (std::error_code failed; std::filesystem::equivalent(path_, target_.file, failed))
+      return error{errc::invalid, path_ + " is the store itself; name a backup"};
+    auto opened = store::sqlite_reader::open(path_);
+    if (!opened) return opened.error();
+    backup_ = std::move(*opened);
+    return backup_->verify();
+  }
+
+  result<std::vector<std::string>> check_nodes() const {
+    if (!target_.cluster) return std::vector<std::string>{};
+    return require_stopped_nodes(*target_.cluster, target_.config_path);
+  }
+
+  result<std::string> restore_file() {
+    const auto begun = retry_while_running(
+        [this] { return store::sqlite_replacement::begin(target_.file, path_); });
+    if (!begun) return begun.error();
+    store::sqlite_replacement& replacement = **begun;
+    old_number_ = replacement.old_number();
+    auto old_leases = replacement.old_records(restored_leases::first_key, restored_leases::end_key);
+    leases_.extract(old_leases);
+    const auto to = store::write_sqlite_snapshot(replacement.target());
+    if (!to) return to.error();
+    if (auto written = write(**to); !written) return written.error();
+    return replacement.install();
+  }
+
+  result<void> restore_servers() {
+    auto servers = local_store_servers(*target_.cluster);
+    if (!servers) return servers.error();
+    servers->warn = [this](const std::string& text) { progress_.warn(text); };
+    // On etcd there is no old store: the writer requires an empty prefix.
+    if (!is_etcd(*servers))
+      if (auto read = read_old_store(*servers); !read) return read;
+    const auto to = is_etcd(*servers) ? store::write_etcd_snapshot(*servers)
+                                      : store::write_postgresql_snapshot(*servers);
+    if (!to) return to.error();
+    return write(**to);
+  }
+
+  /// Takes a copy of the options, because opening a store binds them to its identity.
+  result<void> read_old_store(store::server_options servers) {
+    if (const auto snapshot = read_snapshot(servers)) old_number_ = (*snapshot)->last_number();
+    else if (snapshot.error().code() == errc::not_found) return {};
+    else return snapshot.error();
+    const auto old = store::open_servers(servers);
+    if (!old) return old.error();
+    store::look page{restored_leases::first_key, 1'000, restored_leases::first_key,
+                     restored_leases::end_key};
+    for (;;) {
+      auto found = (*old)->read(page);
+      if (!found) return found.error();
+      if (found->rows.empty()) return {};
+      page.from = found->rows.back().key + '\0';
+      leases_.extract(found->rows);
+    }
+  }
+
+  result<void> write(store::snapshot_writer& to) {
+    if (auto copied = copy_records(*backup_, to, progress_, &leases_); !copied) return copied;
+    // The clock covers an old store that is lost; the counters cover a clock that is behind.
+    const std::uint64_t number =
+        std::max({backup_->last_number(), old_number_, store::microseconds_now()});
+    if (const auto released = leases_.released(number); !released.empty())
+      if (auto added = to.add(released); !added) return added;
+    // A node may have been started during the copy.
+    if (auto stopped = check_nodes(); !stopped) return stopped.error();
+    return to.commit(number);
+  }
+
+  const store_location& target_;
+  const std::string& path_;
+  progress_line& progress_;
+  std::unique_ptr<store::sqlite_reader> backup_;
+  restored_leases leases_;
+  std::uint64_t old_number_ = 0;
+};
+
+}  // namespace
+
+int back_up(const store_location& source, const std::string& path, const terminal& to) {
+  const std::string whole = std::filesystem::absolute(path).lexically_normal();
+  progress_line progress{to.err};
+  const auto done = make_backup(source, whole, progress);
+  progress.clear();
+  if (!done) {
+    to.err << sentence(done.error()) << '\n';
+    return done.error().code() == errc::not_found ? exit_usage : exit_failed;
+  }
+  to.out << whole << ": a copy of " << describe_store(source) << '\n';
+  return 0;
+}
+
+int restore(const store_location& target, const std::string& path, const terminal& to) {
+  progress_line progress{to.err};
+  const auto kept = restore_job{target, path, progress}.run();
+  progress.clear();
+  if (!kept) {
+    to.err << sentence(kept.error()) << '\n';
+    const errc code = kept.error().code();
+    return code == errc::invalid || code == errc::not_found || code == errc::running ? exit_usage
+                                                                                     : exit_failed;
+  }
+  to.out << describe_store(target) << ": a copy of " << path << '\n';
+  if (!kept->empty()) to.out << *kept << ": what was there before\n";
+  return 0;
+}
+
+}  // namespace coppice::command

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/store_access.hpp>
+
+#include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/store/backup_socket_private.hpp>
+#include <coppice/runtime/store/sqlite_snapshot_private.hpp>
+
+#include <unistd.h>
+
+#include <optional>
+
+namespace coppice::command {
+
+result<store::server_options> local_store_servers(const cluster_config& config) {
+  std::optional<error> first_problem;
+  const auto readable = [&](const std::string& path) {
+    if (path.empty() || ::access(path.c_str(), R_OK) == 0) return true;
+    if (!first_problem) first_problem = store::file_error(path, "read the file");
+    return false;
+  };
+  for (const node_config& node : config.nodes) {
+    auto servers = store_servers(config, node.name);
+    if (servers && readable(servers->ca) && readable(servers->certificate) &&
+        readable(servers->key))
+      return std::move(*servers);
+  }
+  if (!first_problem) return error{errc::invalid, "the cluster file has no `url` in [store]"};
+  return error{
+      errc::invalid,
+      "no node's [store] certificates are readable here; run this command on a node's machine: " +
+          first_problem->why()->what};
+}
+
+bool is_etcd(const store::server_options& servers) { return servers.url.starts_with("etcd://"); }
+
+result<std::unique_ptr<store::snapshot_reader>> read_snapshot(store::server_options& servers) {
+  return is_etcd(servers) ? store::read_etcd_snapshot(servers)
+                          : store::read_postgresql_snapshot(servers);
+}
+
+result<std::string> store_identity(const cluster_config& config, const std::string& config_path) {
+  if (!config.store.url.empty()) {
+    auto servers = local_store_servers(config);
+    if (!servers) return servers.error();
+    const auto snapshot = read_snapshot(*servers);
+    if (!snapshot) return snapshot.error();
+    return (*snapshot)->id();
+  }
+  // The file comes first: a listening process may still hold one that was deleted or replaced.
+  const std::string file = store_file(config, config_path);
+  const auto unused = store::sqlite_reader::open(file);
+  if (unused) return (*unused)->id();
+  if (unused.error().code() == errc::running)
+    if (auto id = store::request_store_id(file)) return id;
+  return unused.error();
+}
+
+}  // namespace coppice::command
