@@ -5,6 +5,8 @@
 # trouble first; then its `sh` blocks are run in order, line by line. A line `#> TEXT` says what the
 # command before it prints, `...` standing for anything; what is pending is waited for. An address of
 # the example becomes that of its cluster. `<!-- servers: KIND -->`: its store is there.
+# `coppice up &` starts a stopped cluster again, and `wait` waits for its end. `<!-- check: NAME -->` runs
+# the function check_NAME.
 # Usage: run.sh PAGE BUILD_DIRECTORY
 set -u
 export LC_ALL=C
@@ -28,6 +30,39 @@ trouble_letters() {
 trouble_gone() {
   coppice stop "$1" && until_so sh -c "coppice status --node door | grep -q '$1 left'"
 }
+trouble_deleted_store() {
+  until_so grep -q ' 9 visits' up.log && rm hits.db hits.db-wal &&
+    until_so grep -q 'hits.db was deleted' up.log
+}
+# A store file with durable state, two waiting messages and a dead letter; and empty servers.
+trouble_migration() {
+  trouble_letters && coppice queue pause hooks >/dev/null &&
+    curl -sf "http://127.0.0.1:$door/?id=[8-9]&url=http://127.0.0.1:$door/" -d hello || return
+  kill "$up"
+  printf '[[node]]\nname = "counter"\naddress = "127.0.0.1:%s"\nhttp = "127.0.0.1:%s"\nprogram = "%s"\n' \
+    "${ports[7104]}" "${ports[8104]}" "$build/examples/hits/hits" >>cluster.toml
+  start_again && until_so grep -q ' visits$' up.log && start_etcd && start_postgresql || return
+  ETCD=$(grep -o 'etcd://[^"]*' <<<"$served")
+  export ETCD POSTGRESQL=$STORE
+}
+
+visits_in() { grep -o '[0-9]* visits$' "$1" | cut -d' ' -f1 | sort -n; }
+# The count continues from where it was before the cluster was started again.
+check_visits() {
+  until_so grep -q ' visits$' up.log &&
+    [ "$(visits_in up.log | head -n 1)" -gt "$(visits_in previous.log | tail -n 1)" ]
+}
+# The receiver has seen and rejected all three messages of trouble_migration.
+check_delivered() { until_so sh -c 'coppice queue dead hooks | grep -c "answers 400" | grep -qx 3'; }
+
+up_has_ended() { ! kill -0 "$up"; }
+start_again() {
+  until_so up_has_ended && mv up.log previous.log || return
+  coppice up cluster.toml >up.log 2>&1 </dev/null &
+  up=$!
+  until_so well
+}
+failed() { echo "FAILED  $section: $1"; tail -n 20 up.log; bad=1; }
 
 . "$(dirname "$0")/said.sh"
 
@@ -35,7 +70,11 @@ example=tickets section='' inside=0 command='' expected=()
 run_last() {
   local shown
   for shown in "${!ports[@]}"; do command=${command//127.0.0.1:$shown/127.0.0.1:${ports[$shown]}}; done
-  [ -n "$command" ] && try "$command" "${expected[@]}"
+  case ${command%%  *} in
+    'coppice up &') start_again || failed "$command" ;;
+    wait) until_so up_has_ended || failed "$command" ;;
+    *) [ -n "$command" ] && try "$command" "${expected[@]}" ;;
+  esac
   command='' expected=()
 }
 while IFS= read -r line; do
@@ -56,6 +95,8 @@ while IFS= read -r line; do
     [ -n "$up" ] && { close_hall; rm -rf "$folder"; }
     sections=$((sections + 1))
     open_hall "$example" && trouble_$trouble || { echo "FAILED  $section: no trouble '$trouble'"; bad=1; }
+  elif [[ $line =~ ^'<!-- check: '(.*)' -->'$ ]]; then
+    "check_${BASH_REMATCH[1]}" || failed "$line"
   elif [ "$line" = '```sh' ]; then
     inside=1
   fi
