@@ -261,7 +261,7 @@ class children {
     using made = detail::keyed_group_of<T, std::decay_t<As>...>;
     group_spec of = spec;
     if constexpr (requires { typename T::durable_turns; }) {
-      T::durable_turns::check(parent_, spec);
+      T::durable_turns::template check<T>(parent_, spec);
       // It starts when the store has answered, however long that is away.
       if (of.child.start_deadline == child_spec{}.start_deadline)
         of.child.start_deadline = std::chrono::hours{24};

@@ -41,8 +41,8 @@ keyed_group::desk::desk(keyed_group& of, bool runs_here, bool durable)
   alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };
   if (runs_here) all_.push_back({route_hash(of.cell_->home().node)});
   if (register_)
-    register_->send(
-        new event_node<group_opened>({detail_ref::make<group_ref>(of.cell_), runs_here ? 1u : 0u}));
+    register_->send(new event_node<group_opened>(
+        {detail_ref::make<group_ref>(of.cell_), runs_here ? 1u : 0u, durable, of.limits_.alone}));
 }
 
 keyed_group::desk::~desk() {
@@ -68,8 +68,11 @@ void keyed_group::desk::hear(group_places&& elsewhere) {
   ready_ = elsewhere.ready || !durable_;  // what is in memory does not move for a moment's sake
   told_empty_ = false;
   leaving_ = elsewhere.leaving;
+  withdrawn_ = elsewhere.withdrawn;
   all_.clear();
-  if (runs_here_) all_.push_back({route_hash(group_.cell_->home().node)});
+  // With no other node, events wait here instead of becoming dead letters.
+  if (runs_here_ && (!withdrawn_ || elsewhere_.empty()))
+    all_.push_back({route_hash(group_.cell_->home().node)});
   for (const remote_group& r : elsewhere_) all_.push_back({r.hash});
   if (group_.limits_.always > 0) put_away_others();  // they do not wait to be asked
   put_away_at_ = group_.cell_->now() + (leaving_ ? 0 : put_away_after);
@@ -255,15 +258,22 @@ void keyed_group::desk::tell_if_empty() {
   register_->send(new event_node<group_emptied>({detail_ref::make<group_ref>(group_.cell_)}));
 }
 
+void keyed_group::desk::report_singleton_start(bool failed) const {
+  if (register_)
+    register_->send(
+        new event_node<singleton_start>({detail_ref::make<group_ref>(group_.cell_), failed}));
+}
+
 bool keyed_group::desk::serves(const std::string& key) {
   const remote_group* owner = nullptr;
-  return !leaving_ && owner_of(key, owner) && !owner;
+  return !leaving_ && !withdrawn_ && owner_of(key, owner) && !owner;
 }
 
 std::string keyed_group::desk::why_none() const {
   std::string text = "nodes that run the group: " + std::to_string(all_.size());
   if (drained_ > 0) text += ", and drained: " + std::to_string(drained_);
-  if (durable_ && group_.cell_->home().last_call == 0) text += "; the store has not answered yet";
+  if (durable_ && group_.cell_->home().last_call == 0)
+    text += "; the store has not answered yet, or is not the cluster's: see `coppice status`";
   return text;
 }
 

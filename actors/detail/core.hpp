@@ -174,6 +174,7 @@ class overdue_work {
 };
 
 class event_broker;
+struct schema;
 
 /// Lets two nodes find out that their builds have the fields of an event in different places.
 struct field_name_check {
@@ -229,6 +230,7 @@ struct core {
   std::function<std::shared_ptr<event_broker>(const std::string& queue)> open_broker;
   std::mutex store_guard;
   std::unordered_map<std::string, std::string> durable_groups;  ///< by id, their paths
+  std::map<std::string, const schema*> durable_schemas;  ///< of their states, by id
   std::map<std::string, cell_ptr> queues;  ///< by id
   /// Of the events that this node has queues for.
   std::unordered_map<const event_type*, field_name_check> queued_names;

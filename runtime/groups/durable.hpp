@@ -188,8 +188,11 @@ namespace detail {
 
 /// How the turns of a durable actor run; see `handle` and `describe` in actor.hpp.
 struct durable_turns {
-  /// Throws unless there is a store.
-  static void check(const cell& parent, const group_spec& spec);
+  /// Registers a group of `T`. Throws unless there is a store.
+  template <class T>
+  static void check(const cell& parent, const group_spec& spec) {
+    check(parent, spec, state_schema(static_cast<const T*>(nullptr)));
+  }
   /// `keyed`: the actor gets the events of one key only.
   static std::shared_ptr<durable_place> place_of(const cell& group, const std::string& key,
                                                  bool keyed);
@@ -263,6 +266,12 @@ struct durable_turns {
   }
 
  private:
+  static void check(const cell& parent, const group_spec& spec, const schema& of_state);
+  template <class State, class... Es>
+  static const schema& state_schema(const durable<State, Es...>*) {
+    return schema_of<State>();
+  }
+
   /// Of an event that nobody wants an answer to. A notice comes for one incarnation only.
   static dispatch_result end(keeper& k, node* x, cell& here) {
     if (!k.is_worth_keeping() || !x->type->counted()) {

@@ -61,7 +61,7 @@ void durable_place::return_events(cell& here, bool final) noexcept {
   }
 }
 
-void durable_turns::check(const cell& parent, const group_spec& spec) {
+void durable_turns::check(const cell& parent, const group_spec& spec, const schema& of_state) {
   if (!parent.home().open_store)
     throw bad_result{error{errc::invalid,
                            "the actors of \"" + spec.id +
@@ -77,6 +77,7 @@ void durable_turns::check(const cell& parent, const group_spec& spec) {
                            "the durable group at " + known->second + " has the id \"" + spec.id +
                                "\" already, by which its state is found: choose another one",
                            parent.path()}};
+  parent.home().durable_schemas[spec.id] = &of_state;
 }
 
 std::shared_ptr<durable_place> durable_turns::place_of(const cell& group, const std::string& key,

@@ -154,7 +154,7 @@ class single_group final : public keyed_group {
 
   static group_spec fitted(const cell& parent, group_spec spec) {
     spec.most = 1;
-    if constexpr (is_durable) T::durable_turns::check(parent, spec);
+    if constexpr (is_durable) T::durable_turns::template check<T>(parent, spec);
     else claims_of(parent);
     spec.child.start_deadline = std::chrono::hours{24};  // it waits for the store, or the claim
     return spec;

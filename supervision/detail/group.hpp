@@ -35,6 +35,8 @@ struct group_places {
   bool leaving = false;  ///< this node is drained: others shall work
   std::uint32_t drained = 0;  ///< nodes that run it too, and are
   bool ready = true;  ///< this node; else others prefer not to ask it
+  /// The group cannot work on this node: it has no store, or its singleton does not start here.
+  bool withdrawn = false;
   using reply = done;
 };
 
@@ -61,6 +63,13 @@ using group_ref = ref<group_places, look_at_group>;
 struct group_opened {
   group_ref who;
   std::uint32_t copies;
+  bool durable = false;
+  bool singleton = false;
+};
+/// The outcome of an attempt to start a singleton on this node.
+struct singleton_start {
+  group_ref who;
+  bool failed;
 };
 /// While it is drained: it has nothing in hand that other nodes have asked.
 struct group_emptied {
