@@ -33,7 +33,7 @@ find_package(tomlplusplus REQUIRED)
 find_package(prometheus-cpp REQUIRED)
 find_package(SQLite3 REQUIRED)
 find_package(CURL REQUIRED)
-find_package(PostgreSQL REQUIRED)
+find_package(PostgreSQL 14 REQUIRED)
 find_package(rabbitmq-c REQUIRED)
 include(instrument)
 

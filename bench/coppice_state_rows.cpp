@@ -78,7 +78,7 @@ auto file_engine(const std::string& file) {
     return home.spawn<store::engine>(
         {.id = "store", .capacity = 60'000, .own_thread = true},
         std::shared_ptr<store::sqlite_file>{std::move(store::sqlite_file::open(file, 0ms).value())},
-        store::absence{[](bool, const std::string&) {}});
+        std::make_shared<store::health>());
   };
 }
 

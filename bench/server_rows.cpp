@@ -39,8 +39,8 @@ auto engine_at(const std::string& url) {
     return home.spawn<store::engine>(
         {.id = "store", .capacity = 60'000, .own_thread = true},
         store::engine::opener{[to](const std::stop_token&) { return store::open_servers(*to); }},
-        store::absence{
-            [](bool, const std::string& what) { std::fprintf(stderr, "%s\n", what.c_str()); }});
+        std::make_shared<store::health>(
+            [](bool, const std::string& what) { std::fprintf(stderr, "%s\n", what.c_str()); }));
   };
 }
 
@@ -94,7 +94,7 @@ auto broker_at(const std::string& url) {
     auto opened = store::sqlite_file::open(file, 0ms).value();
     return home.spawn<store::engine>({.id = "store", .capacity = 60'000, .own_thread = true},
                                      std::shared_ptr<store::sqlite_file>{std::move(opened)},
-                                     store::absence{[](bool, const std::string&) {}});
+                                     std::make_shared<store::health>());
   };
 }
 void callers_of_orders(children& all, std::atomic<std::uint64_t>* count,

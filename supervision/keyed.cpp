@@ -288,6 +288,10 @@ void keyed_group::child_report(control_node& report) {
     return;
   }
   entry* const e = report.index < by_index_.size() ? by_index_[report.index] : nullptr;
+  const bool failed = report.report == report_kind::start_failed;
+  if (desk_ && limits_.alone && e && !e->leaving &&
+      (failed || report.report == report_kind::started))
+    desk_->report_singleton_start(failed);
   if (e && report.report != report_kind::started && e->actor == report.from) {
     const bool is_back = limits_.always > 0 && serves(*e->key);  // it has been put away in vain
     if (e->leaving && e->line.empty() && !is_back) {

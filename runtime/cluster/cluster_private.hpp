@@ -52,6 +52,8 @@ struct cluster_options {
   /// Whether this node can do its work; else groups elsewhere ask others first. Null: it can.
   /// Called from any thread.
   std::function<bool()> ready{};
+  /// Must outlive the cluster. Null: the nodes do not compare their stores.
+  local_store* store = nullptr;
 };
 
 /// What rides in gossip frames. Fields may be appended.

@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/log.hpp>
 #include <coppice/actors/outside.hpp>
+#include <coppice/actors/time.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
+#include <coppice/runtime/cluster/start_failures_private.hpp>
 
 #include <algorithm>
 #include <atomic>
@@ -20,7 +24,13 @@ constexpr auto glance = 100ms;
 /// What has been lost on the way is told again.
 constexpr auto period = 1s;
 
+/// How long a starting node waits for a silent peer before it uses its store.
+constexpr auto proposal_timeout = 3s;
+
 struct glance_due {};
+struct store_reached {
+  std::string id;
+};
 
 }  // namespace
 
@@ -41,6 +51,14 @@ struct group_hosts::others {
     std::lock_guard lock{guard};
     return !starved.exchange(false) && (!actors || !ready || ready());
   }
+  bool reaches_store() {
+    std::lock_guard lock{guard};
+    return !actors || !store || store->is_reachable();
+  }
+  void decide(bool admitted, const std::string& cluster_store) {
+    std::lock_guard lock{guard};
+    if (actors && store) store->decide(admitted, cluster_store);
+  }
 
   std::vector<node> nodes;  ///< in the config's order
   std::string self;
@@ -49,13 +67,16 @@ struct group_hosts::others {
   std::mutex guard;
   wire::exchange* actors = nullptr;
   std::function<bool()> ready;
+  local_store* store = nullptr;
+  std::set<std::string> served;
 };
 
 class group_hosts::teller final
     : public actor<detail::group_opened, detail::group_emptied, member_changed, hosting, ended,
-                   glance_due, leave_all, look_at_all> {
+                   glance_due, leave_all, look_at_all, store_reached, detail::singleton_start> {
  public:
-  explicit teller(std::shared_ptr<others> all) : others_(std::move(all)) {
+  explicit teller(std::shared_ptr<others> all)
+      : others_(std::move(all)), agreement_(others_->nodes.size()), has_store_(!others_->store) {
     for (const auto& n : others_->nodes) peers_.push_back({.name = n.name, .near = n.near});
   }
 
@@ -63,7 +84,8 @@ class group_hosts::teller final
   void on(const detail::group_opened& g) {
     ready_ = others_->is_ready();
     if (g.copies > 0) others_->runs_any = true;
-    groups_[g.who.path()] = {g.who, g.copies};
+    groups_[g.who.path()] = {g.who, g.copies, g.durable, g.singleton};
+    publish_served();
     watch(g.who);
     if (groups_.size() == 1) send_every("again", glance, glance_due{});
     tell_others();
@@ -73,6 +95,7 @@ class group_hosts::teller final
     const auto found = groups_.find(e.path);
     if (found == groups_.end() || !e.of(found->second.who)) return;  // the next one says so itself
     groups_.erase(found);
+    publish_served();
     if (groups_.empty()) cancel("again");
     tell_others();
     answer_if_left();
@@ -81,6 +104,16 @@ class group_hosts::teller final
     const auto found = groups_.find(g.who.path());
     if (found != groups_.end()) found->second.empty = true;
     answer_if_left();
+  }
+  void on(const detail::singleton_start& s) {
+    const auto found = groups_.find(s.who.path());
+    if (found != groups_.end()) found->second.failures.report(s.failed, cell_->home().time());
+  }
+  void on(const store_reached& s) {
+    const auto since_1970 = wall_time(*this).time_since_epoch();
+    agreement_.propose(s.id, static_cast<std::uint64_t>(since_1970 / 1us));
+    for (const peer& p : peers_) tell_node(p.name, own(), true);
+    apply_agreement();
   }
 
   // ---- other nodes ------------------------------------------------------------------------------
@@ -92,6 +125,9 @@ class group_hosts::teller final
       if (!groups_.empty()) tell_node(*p);
     } else if (m.to != opinion::suspect) {  // its next life tells anew what it runs
       p->said = {};
+      agreement_.lose(index_of(*p));
+      apply_agreement();
+      publish_served();
     }
     tell_groups();
     answer_if_left();
@@ -103,20 +139,28 @@ class group_hosts::teller final
       explicit last_one(reply_slot<hosting_heard> s) : to(std::move(s)) {}
       last_one(const last_one&) = delete;
       last_one& operator=(const last_one&) = delete;
-      ~last_one() { to.answer(hosting_heard{}); }
+      ~last_one() { to.answer(std::move(heard)); }
       reply_slot<hosting_heard> to;
+      hosting_heard heard;
     };
     const auto last = std::make_shared<last_one>(std::move(slot));
     peer* const p = find(h.node);
     if (!p) return;
-    const bool news = !p->said.same_as(h);
+    agreement_.hear(index_of(*p), std::exchange(h.store, {}));
+    last->heard.store = agreement_.announcement();
+    const bool news = p->said.what != h;
     p->said = {std::move(h)};
+    apply_agreement();
     if (!news) return;
+    publish_served();
     for (auto& [path, g] : groups_) tell(g, [last] {});
   }
   void on(const glance_due&) {
     const bool ready = others_->is_ready();
-    const bool changed = std::exchange(ready_, ready) != ready;
+    agreement_.observe(others_->reaches_store(), cell_->home().time());
+    apply_agreement();
+    const bool moved = move_failing_singletons();
+    const bool changed = std::exchange(ready_, ready) != ready || moved;
     if (changed) tell_groups();
     if (changed || ++glances_ % (period / glance) == 0) tell_others();
   }
@@ -158,24 +202,18 @@ class group_hosts::teller final
   struct hosted {
     detail::group_ref who;
     std::uint32_t copies = 0;
+    bool durable = false, singleton = false;
+    start_failures failures{};
     bool answers = false;  ///< it has started
     bool empty = false;  ///< while this node leaves: nobody elsewhere waits for it
   };
   struct told {
     hosting what{};
-    bool same_as(const hosting& other) const {
-      const auto same = [](const hosted_group& a, const hosted_group& b) {
-        return a.path == b.path && a.copies == b.copies;
-      };
-      return what.node == other.node && what.leaving == other.leaving &&
-             what.ready == other.ready &&
-             std::equal(what.groups.begin(), what.groups.end(), other.groups.begin(),
-                        other.groups.end(), same);
-    }
-    std::uint32_t copies_of(const std::string& path) const {
+    /// Has no copies if the node does not run the group.
+    hosted_group group(const std::string& path) const {
       const auto found = std::find_if(what.groups.begin(), what.groups.end(),
                                       [&](const hosted_group& g) { return g.path == path; });
-      return found == what.groups.end() ? 0 : found->copies;
+      return found == what.groups.end() ? hosted_group{} : *found;
     }
   };
   struct peer {
@@ -192,28 +230,88 @@ class group_hosts::teller final
     return found == peers_.end() ? nullptr : &*found;
   }
 
+  std::size_t index_of(const peer& p) const { return static_cast<std::size_t>(&p - peers_.data()); }
+
+  void publish_served() const {
+    std::set<std::string> ids;
+    const auto add = [&ids](const std::string& path) {
+      ids.insert(path.substr(path.rfind('/') + 1));
+    };
+    for (const auto& [path, g] : groups_)
+      if (g.copies > 0) add(path);
+    for (const peer& p : peers_)
+      for (const hosted_group& g : p.said.what.groups) add(g.path);
+    std::lock_guard lock{others_->guard};
+    others_->served = std::move(ids);
+  }
+
+  void apply_agreement() {
+    using enum store_agreement::verdict;
+    const auto verdict = agreement_.decision();
+    if (verdict == undecided) return;
+    const store_announcement now = agreement_.announcement();
+    const bool usable = verdict == admitted && !agreement_.is_cut_off();
+    const bool changed = std::exchange(has_store_, usable) != usable;
+    if (changed) tell_groups();
+    if (std::exchange(announced_, now) != now || changed) tell_others();
+    if (std::exchange(verdict_, verdict) != verdict) others_->decide(verdict == admitted, now.id);
+  }
+  bool lacks_store(const hosted& g) const { return (g.durable || g.singleton) && !has_store_; }
+
+  /// A plain singleton keeps its lease on a node that is not ready, so requests must go there.
+  static bool is_doubtful(const peer& p, const hosted& g) {
+    return p.opinion != opinion::up || (!p.said.what.ready && (g.durable || !g.singleton));
+  }
+  /// The ranks of the peers that could run the group now.
+  std::set<std::uint64_t> peer_ranks(const std::string& path, const hosted& g) const {
+    std::set<std::uint64_t> ranks;
+    for (const peer& p : peers_)
+      if (const hosted_group there = p.said.group(path);
+          there.copies > 0 && !p.said.what.leaving && !is_doubtful(p, g))
+        ranks.insert(there.rank);
+    return ranks;
+  }
+  bool move_failing_singletons() {
+    bool any = false;
+    for (auto& [path, g] : groups_) {
+      if (!g.failures.is_due(cell_->home().time())) continue;
+      const std::set<std::uint64_t> ranks = peer_ranks(path, g);
+      if (ranks.empty()) continue;
+      g.failures.give_up(*ranks.rbegin());
+      log(*this, log_level::warning, "the singleton cannot start on this node; trying another node",
+          {{"singleton", path}});
+      any = true;
+    }
+    return any;
+  }
+
   std::vector<group_view::place> places_of(const std::string& path) const {
     std::vector<group_view::place> all;
     for (const peer& p : peers_)
-      if (const std::uint32_t copies = p.said.copies_of(path))
+      if (const std::uint32_t copies = p.said.group(path).copies)
         all.push_back({p.name, copies, p.opinion, p.said.what.leaving, p.said.what.ready});
     return all;
   }
 
   hosting own() const {
-    hosting all{others_->self, {}, others_->leaving, ready_};
+    hosting all{others_->self, {}, others_->leaving, ready_, agreement_.announcement()};
     for (const auto& [path, g] : groups_)
-      if (g.copies > 0) all.groups.push_back({path, g.copies});
+      if (g.copies > 0 && !lacks_store(g))
+        all.groups.push_back({path, g.copies, g.failures.rank()});
     return all;
   }
   void tell_node(const peer& p) { tell_node(p.name, own()); }
-  void tell_node(const std::string& name, hosting all) {
+  void tell_node(const std::string& name, hosting all, bool proposes = false) {
     const ref<> there = others_->at(name + ":/coppice.groups");
     if (!there) return;
     const bool leaving = all.leaving;
-    ask(detail_ref::make<ref<hosting>>(detail_ref::get(there)), std::move(all), period)
-        .then([this, name, leaving](const result<hosting_heard>& heard) {
+    ask(detail_ref::make<ref<hosting>>(detail_ref::get(there)), std::move(all),
+        proposes ? proposal_timeout : period)
+        .then([this, name, leaving, proposes](const result<hosting_heard>& heard) {
           peer* const p = find(name);
+          if (p && heard) agreement_.hear(index_of(*p), heard->store);
+          if (p && proposes) agreement_.settle(index_of(*p));
+          apply_agreement();
           // A build that knows no groups has none to ask us.
           if (!p || !leaving || (!heard && !heard.error().not_executed())) return;
           p->knows = true;
@@ -233,12 +331,20 @@ class group_hosts::teller final
     places.leaving = others_->leaving;
     places.ready = ready_;
     const std::string path = g.who.path();
+    std::set<std::uint64_t> ranks = peer_ranks(path, g);
+    if (g.copies > 0 && !lacks_store(g) && !places.leaving && (ready_ || !g.durable))
+      ranks.insert(g.failures.rank());
+    const auto outranked = [&](std::uint64_t rank) {
+      return !ranks.empty() && rank > *ranks.begin();
+    };
+    places.withdrawn = lacks_store(g) || outranked(g.failures.rank());
     for (std::uint32_t i = 0; i < peers_.size(); ++i) {
       const peer& p = peers_[i];
-      const std::uint32_t copies = p.said.copies_of(path);
+      const hosted_group theirs = p.said.group(path);
+      const std::uint32_t copies = theirs.copies;
       if (copies > 0 && p.said.what.leaving) ++places.drained;
       if (copies == 0 || p.said.what.leaving) continue;
-      const bool doubtful = p.opinion != opinion::up || !p.said.what.ready;
+      const bool doubtful = is_doubtful(p, g) || outranked(theirs.rank);
       if (ref<> there = others_->at(p.name + ':' + path))
         places.all.push_back({i, std::move(there), copies, p.near, doubtful, p.name});
     }
@@ -270,6 +376,10 @@ class group_hosts::teller final
   }
 
   const std::shared_ptr<others> others_;
+  store_agreement agreement_;
+  store_agreement::verdict verdict_ = store_agreement::verdict::undecided;
+  store_announcement announced_;
+  bool has_store_;  ///< groups that need the store can work on this node
   std::vector<peer> peers_;  ///< as `others::nodes`
   std::map<std::string, hosted> groups_;  ///< of this node, by path
   bool ready_ = false;  ///< at the last look
@@ -284,6 +394,7 @@ group_hosts::group_hosts(system& home, const cluster_options& options, wire::exc
   others_->self = options.node;
   others_->actors = &actors;
   others_->ready = options.ready;
+  others_->store = options.store;
   for (const auto& e : options.nodes)
     if (e.name != options.node) others_->nodes.push_back({e.name, e.zone == own->zone});
   follower_ = home.spawn<teller>({.id = "coppice.groups", .capacity = 60'000}, others_);
@@ -295,6 +406,16 @@ group_hosts::~group_hosts() {
 }
 
 void group_hosts::starved() noexcept { others_->starved = true; }
+
+void group_hosts::propose_store(std::string id) {
+  detail_ref::get(follower_)->send(new detail::event_node<store_reached>({std::move(id)}));
+}
+
+std::set<std::string> group_hosts::served_groups() const {
+  std::lock_guard lock{others_->guard};
+  return others_->served;
+}
+
 bool group_hosts::draining() const noexcept { return others_->leaving; }
 bool group_hosts::has_left() const noexcept { return others_->left; }
 

@@ -3,12 +3,14 @@
 
 #include <coppice/actors/system.hpp>
 #include <coppice/runtime/cluster/cluster.hpp>
+#include <coppice/runtime/cluster/store_agreement_private.hpp>
 #include <coppice/runtime/wire/exchange.hpp>
 #include <coppice/supervision/detail/group.hpp>
 
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,8 +23,13 @@ struct cluster_options;
 struct hosted_group {
   std::string path;
   std::uint32_t copies = 0;
+  std::uint64_t rank = 0;  ///< of a singleton, see `start_failures`
+
+  bool operator==(const hosted_group&) const = default;
 };
-struct hosting_heard {};
+struct hosting_heard {
+  store_announcement store{};
+};
 /// What one node tells the others: all that it runs. Fields may be appended.
 struct hosting {
   static constexpr std::string_view name = "coppice.hosting";
@@ -30,7 +37,21 @@ struct hosting {
   std::vector<hosted_group> groups;
   bool leaving = false;  ///< it is drained: nobody shall ask it
   bool ready = true;  ///< false: only if no other can be asked
+  store_announcement store{};
   using reply = hosting_heard;
+
+  bool operator==(const hosting&) const = default;
+};
+
+/// A node's store, as far as placement is concerned. Called from any thread.
+class local_store {
+ public:
+  virtual bool is_reachable() const = 0;
+  /// The outcome of `group_hosts::propose_store`; it may change later.
+  virtual void decide(bool admitted, const std::string& cluster_store) = 0;
+
+ protected:
+  ~local_store() = default;
 };
 
 /// A group as a node sees it.
@@ -69,6 +90,10 @@ class group_hosts {
   const ref<member_changed>& follower() const noexcept { return follower_; }
   /// This node has starved: others should rather be asked, for a moment.
   void starved() noexcept;
+  /// The node has reached the store with this identity; see `store_agreement`.
+  void propose_store(std::string id);
+  /// The ids of the groups that this node or a running peer serves.
+  std::set<std::string> served_groups() const;
 
   // Not in a handler: they wait.
   /// As `drain`, and waits until nobody elsewhere waits for an answer of a group here. `timeout`:

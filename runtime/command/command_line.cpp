@@ -4,6 +4,7 @@
 #include <coppice/runtime/command/command_line.hpp>
 #include <coppice/runtime/command/groups.hpp>
 #include <coppice/runtime/command/queues.hpp>
+#include <coppice/runtime/command/state.hpp>
 #include <coppice/runtime/command/status.hpp>
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/store.hpp>
@@ -52,6 +53,7 @@ struct options {
   std::string data{};
   int listening = -1;
   queue_order order{};
+  std::string group{};
 };
 
 class command_line {
@@ -63,6 +65,7 @@ class command_line {
   void cluster_commands();
   void group_commands();
   void queue_commands();
+  void state_commands();
   void store_commands();
   void config_commands();
   void certificate_commands();
@@ -91,6 +94,7 @@ command_line::command_line(const terminal& to) : to_(to) {
   o_.stop_deadline_ms = static_cast<std::uint64_t>(o_.up.stop_deadline.count());
   cluster_commands();
   queue_commands();
+  state_commands();
   store_commands();
   config_commands();
   certificate_commands();
@@ -243,6 +247,25 @@ void command_line::group_commands() {
   takes_file(restart, false);
   takes_certificate(restart);
   restart->add_flag("--yes", o_.yes, "continue even if the service or a group becomes unavailable");
+}
+
+void command_line::state_commands() {
+  CLI::App* state = app_.add_subcommand("state", "Reads the state of durable actors; for admins.");
+  state->require_subcommand(1);
+  const auto below = [this, state](const char* name, const char* help, decltype(&get_state) go) {
+    CLI::App* const sub = command(*state, name, help, [this, go] {
+      return with_cluster([&](const cluster_config& c) { return go(c, o_.group, o_.what, to_); });
+    });
+    sub->add_option("group", o_.group, "the id of a durable group")->required();
+    takes_file(sub, false);
+    takes_certificate(sub);
+    return sub;
+  };
+  below("list", "Prints the keys that have state, one per line.", &list_state)
+      ->add_option("--prefix", o_.what, "only keys that begin with this");
+  below("get", "Prints the committed state of a key as JSON.", &get_state)
+      ->add_option("actor-key", o_.what, "as `list` prints it; 0 for a singleton")
+      ->required();
 }
 
 void command_line::queue_commands() {

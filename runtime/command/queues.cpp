@@ -110,7 +110,10 @@ result<std::string> queues_table(std::string_view text) {
         below += name + ": " + std::to_string(missing) +
                  " of its 32 lanes have not answered, and are not counted\n";
     }
-    if (cells.size() == 1) return std::string{"no queues\n"};
+    if (const auto* warnings = body.as_object().if_contains("warnings"))
+      for (const json::value& warning : warnings->as_array())
+        below += "warning: " + in_one_line(as_text(warning)) + '\n';
+    if (cells.size() == 1) return "no queues\n" + below;
     std::string out;
     for (const std::string& line : in_columns(cells)) out += line + '\n';
     return out + below;

@@ -8,6 +8,7 @@
 #include <future>
 #include <map>
 #include <ostream>
+#include <set>
 #include <utility>
 
 #include <boost/json.hpp>
@@ -82,8 +83,18 @@ result<node_row> read_members(std::string_view text) {
       row.lives.push_back(life ? as_text(*life) : std::string{});
     }
     // An older node does not tell.
-    if (const auto* missing = body.as_object().if_contains("missing"))
-      for (const auto& child : missing->as_array()) row.missing.push_back(as_text(child));
+    for (const auto& [name, into] : {std::pair{"missing", &row.missing},
+                                     {"degraded", &row.degraded},
+                                     {"warnings", &row.warnings}})
+      if (const auto* list = body.as_object().if_contains(name))
+        for (const auto& line : list->as_array()) into->push_back(as_text(line));
+    if (const auto* store = body.as_object().if_contains("store")) {
+      row.store_location = as_text(store->at("location"));
+      row.store_state = as_text(store->at("state"));
+      row.store_reason = as_text(store->at("reason"));
+      if (const auto* id = store->as_object().if_contains("identity"))
+        row.store_identity = as_text(*id);
+    }
     return row;
   } catch (const std::exception& e) {
     return error{errc::failed, std::string{"its answer is none of a node's: "} + e.what()};
@@ -112,7 +123,10 @@ std::string status_table(const std::vector<node_row>& rows) {
   for (const node_row& r : rows) {
     if (!r.trouble.empty()) cells.push_back({r.name, "no answer", "", "", "", "", "", ""});
     else
-      cells.push_back({r.name, r.ready ? "ready" : "not ready",
+      cells.push_back({r.name,
+                       !r.ready             ? "not ready"
+                       : r.degraded.empty() ? "ready"
+                                            : "degraded",
                        r.incarnation.substr(0, incarnation_shown), duration_text(r.up),
                        std::to_string(r.actors), std::to_string(r.restarts),
                        std::to_string(r.dead_letters), opinions_text(r)});
@@ -126,7 +140,11 @@ std::string status_table(const std::vector<node_row>& rows) {
     if (!r.trouble.empty()) out += "  " + r.trouble + '\n';
     for (const std::string& reason : r.reasons) out += "  " + reason + '\n';
     for (const std::string& child : r.missing) out += "  " + child + '\n';
+    for (const std::string& outage : r.degraded) out += "  " + outage + '\n';
   }
+  std::set<std::string> warnings;
+  for (const node_row& r : rows) warnings.insert(r.warnings.begin(), r.warnings.end());
+  for (const std::string& warning : warnings) out += "warning: " + warning + '\n';
   return out;
 }
 

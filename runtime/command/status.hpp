@@ -26,6 +26,10 @@ struct node_row {
   std::vector<std::pair<std::string, std::string>> opinions{};  ///< of others: name, opinion
   std::vector<std::string> missing{};  ///< children that it is ready without
   std::vector<std::string> lives{};  ///< the incarnations that `opinions` are about
+  std::vector<std::string> degraded{};  ///< outages of its store and brokers
+  std::vector<std::string> warnings{};
+  /// See `http::dependency_row`. Empty for a node that needs no store, or of an older release.
+  std::string store_location{}, store_state{}, store_reason{}, store_identity{};
 };
 
 /// Reads what /api/members answers. The error: it is something else.

@@ -3,6 +3,7 @@
 #include <coppice/runtime/groups/durable.hpp>
 
 #include <coppice/actors/detail/cell_private.hpp>
+#include <coppice/runtime/groups/store_keys_private.hpp>
 #include <coppice/supervision/errand_private.hpp>
 
 #include <memory>
@@ -14,14 +15,6 @@ namespace coppice::detail {
 namespace {
 
 thread_local std::shared_ptr<durable_place> place_now;
-
-/// A segment of a key, so that `a/1` is not below `a`, and what follows a key is none of it.
-void append_segment(std::string& to, std::string_view segment) {
-  for (const char c : segment) {
-    if (c == '/' || c == '%') to += c == '/' ? "%2F" : "%25";
-    else to += c;
-  }
-}
 
 }  // namespace
 
@@ -85,8 +78,7 @@ std::shared_ptr<durable_place> durable_turns::place_of(const cell& group, const 
   auto place = std::make_shared<durable_place>();
   place->key = key;
   place->scope = keyed ? consumer_scope::one_key : consumer_scope::many_keys;
-  append_segment(place->record = "s/", group.id());
-  append_segment(place->record += '/', key);
+  place->record = actor_record_key(group.id(), key);
   place->at = detail_ref::make<store::address>(group.home().open_store().get());
   return place;
 }

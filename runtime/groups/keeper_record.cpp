@@ -4,6 +4,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/log.hpp>
+#include <coppice/runtime/groups/stored_record_private.hpp>
 #include <coppice/runtime/groups/unknown_fields_private.hpp>
 
 #include <utility>
@@ -23,27 +24,38 @@ constexpr tick read_again_ms = 1'000;
 
 }  // namespace
 
+result<stored_record> parse_record(std::string_view value, calls& table) {
+  stored_record record;
+  if (value.empty()) return record;
+  const auto damaged = [] { return error{errc::invalid, "it is damaged"}; };
+  reader from{std::as_bytes(std::span{value}), most_state_bytes};
+  std::uint64_t format = 0;
+  if (!from.unsigned_integer(format)) return damaged();
+  if (format != lone_format && format != shared_format && format != store::husk_format)
+    return error{errc::invalid,
+                 "it has format " + std::to_string(format) + ": a newer build wrote it"};
+  if (format != lone_format && !table.read(from, record.names)) return damaged();
+  record.erased = from.at_end();
+  if (!record.erased && !from.text(record.shape)) return damaged();
+  record.state = from.rest();
+  return record;
+}
+
 /// Returns why the record cannot be read; empty if it can.
 std::string keeper::decode_record(std::string_view value) {
   if (value.empty()) return {};
-  reader from{std::as_bytes(std::span{value}), most_state_bytes};
-  std::uint64_t format = 0;
-  std::string names;
-  if (!from.unsigned_integer(format)) return "it is damaged";
-  if (format != lone_format && format != shared_format && format != store::husk_format)
-    return "it has format " + std::to_string(format) + ": a newer build wrote it";
-  if (format != lone_format && !calls_.read(from, names)) return "it is damaged";
-  gone_ = from.at_end();
+  const auto record = parse_record(value, calls_);
+  if (!record) return record.error().why()->what;
+  gone_ = record->erased;
   if (gone_) return {};
-  stored_schema stored{{}, names};
-  if (!from.text(stored.shape)) return "it is damaged";
+  const stored_schema stored{record->shape, record->names};
   if (std::string why = schema_conflict(stored, state_.own); !why.empty()) return why;
   if (has_more_fields(stored.shape, state_.own.shape)) {
-    auto found = unknown_fields::extract(stored, from.rest(), state_.own);
+    auto found = unknown_fields::extract(stored, record->state, state_.own);
     if (!found) return found.error().why()->what;
     unknown_ = std::make_shared<const unknown_fields>(std::move(*found));
   }
-  reader fields{from.rest(), most_state_bytes};
+  reader fields{record->state, most_state_bytes};
   if (state_.decode(state_.state, fields) && fields.at_end()) return {};
   return fields.failure() ? fields.failure() : "something follows it";
 }

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/http/followers_private.hpp>
+#include <coppice/runtime/http/key_text_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
+#include <algorithm>
 #include <charconv>
 #include <mutex>
 #include <optional>
@@ -19,7 +21,7 @@ namespace {
 constexpr std::string_view all_paths =
     "/health/live, /health/ready, /metrics, /api/tree, /api/tree/follow, /api/members, "
     "/api/groups, /api/queues, /api/letters, /api/queue, /api/kill, /api/stop, /api/restart, "
-    "/api/drain and /api/undrain";
+    "/api/state/list, /api/state/get, /api/drain and /api/undrain";
 
 response as_json(const json::value& body, unsigned status = 200) {
   return {.status = status, .body = json::serialize(body) + '\n'};
@@ -36,6 +38,7 @@ unsigned status_of(errc code) {
     case errc::overloaded:
     case errc::restarting:
     case errc::parked:
+    case errc::later:
     case errc::limit: return 503;
     case errc::timeout:
     case errc::expired: return 504;
@@ -59,7 +62,16 @@ json::array as_array(const std::vector<std::string>& texts) {
 }
 
 json::object as_object(const health_report& health) {
-  return {{"ready", health.ready}, {"reasons", as_array(health.reasons)}};
+  json::object body{{"ready", health.ready}, {"reasons", as_array(health.reasons)}};
+  if (!health.degraded.empty()) body["degraded"] = as_array(health.degraded);
+  return body;
+}
+
+json::object as_object(const dependency_row& row, const char* name_key) {
+  json::object body{
+      {name_key, to_utf8(row.name)}, {"state", row.state}, {"reason", to_utf8(row.reason)}};
+  if (!row.identity.empty()) body["identity"] = row.identity;
+  return body;
 }
 
 /// For the audit: where a request comes from, and by whose certificate.
@@ -124,6 +136,8 @@ struct api::implementation {
   response queues();
   response letters(const request& asked);
   response change_queue(const request& asked);
+  response list_state(const request& asked);
+  response get_state(const request& asked);
   /// What is done to this node itself. `doing`: the answer's key.
   response steer(const request& asked, const char* action, const char* doing,
                  result<void> (node_view::*how)());
@@ -156,6 +170,9 @@ response api::operator()(const request& asked) {
       {"GET", "/api/queues", false, [](auto& me, const auto&) { return me.queues(); }},
       {"GET", "/api/letters", false, [](auto& me, const auto& r) { return me.letters(r); }},
       {"POST", "/api/queue", false, [](auto& me, const auto& r) { return me.change_queue(r); }},
+      // They change nothing, but only a POST requires an admin.
+      {"POST", "/api/state/list", false, [](auto& me, const auto& r) { return me.list_state(r); }},
+      {"POST", "/api/state/get", false, [](auto& me, const auto& r) { return me.get_state(r); }},
       {"POST", "/api/stop", false,
        [](auto& me, const auto& r) { return me.steer(r, "stop", "stopping", &node_view::stop); }},
       {"POST", "/api/restart", false,
@@ -179,7 +196,7 @@ response api::operator()(const request& asked) {
     }
     if (!e.for_everyone && !asked.authorised) {
       if (e.method == "POST")
-        impl_->tell({asked.path.substr(asked.path.rfind('/') + 1),
+        impl_->tell({asked.path.substr(asked.path.find('/', 1) + 1),
                      {},
                      who(asked),
                      false,
@@ -250,6 +267,12 @@ response api::implementation::members() {
                                {"since_ms", m.since.count()}});
   body["members"] = std::move(all);
   body["missing"] = as_array(me.missing);
+  if (me.store) body["store"] = as_object(*me.store, "location");
+  json::array brokers;
+  for (const dependency_row& broker : me.brokers) brokers.push_back(as_object(broker, "queue"));
+  if (!brokers.empty()) body["brokers"] = std::move(brokers);
+  if (const auto warnings = node.queue_warnings(); !warnings.empty())
+    body["warnings"] = as_array(warnings);
   return as_json(body);
 }
 
@@ -320,7 +343,10 @@ response api::implementation::queues() {
                                {"per_second", q.per_second},
                                {"paused", q.paused},
                                {"missing_lanes", q.missing}});
-  return as_json({{"node", node.status().name}, {"queues", std::move(all)}});
+  json::object body{{"node", node.status().name}, {"queues", std::move(all)}};
+  if (const auto warnings = node.queue_warnings(); !warnings.empty())
+    body["warnings"] = as_array(warnings);
+  return as_json(body);
 }
 
 response api::implementation::letters(const request& asked) {
@@ -373,6 +399,41 @@ response api::implementation::change_queue(const request& asked) {
   return as_json({{"queue", queue}, {"changed", *changed}});
 }
 
+response api::implementation::list_state(const request& asked) {
+  constexpr std::string_view example =
+      R"({"group":"pages","prefix":"a","after":"ab","limit":"100"})";
+  std::string why;
+  const auto texts = texts_in(asked.body, why);
+  if (!texts) return refusal(400, why, example);
+  const std::string group = value_of(*texts, "group");
+  const auto limit = number_in(texts->contains("limit") ? texts->at("limit") : "1000");
+  if (group.empty() || !limit)
+    return refusal(400, "the body needs a group, and `limit` must be a positive number", example);
+  const auto page = node.state_keys(
+      group, key_from_text(value_of(*texts, "prefix")), key_from_text(value_of(*texts, "after")),
+      static_cast<std::uint32_t>(std::min<std::uint64_t>(*limit, UINT32_MAX)));
+  tell({"state/list", group, who(asked), true, page ? "done" : page.error().message()});
+  if (!page) return refusal_of(page.error());
+  json::array keys;
+  for (const std::string& key : page->keys) keys.emplace_back(key_to_text(key));
+  return as_json({{"keys", std::move(keys)}, {"next", key_to_text(page->next)}});
+}
+
+response api::implementation::get_state(const request& asked) {
+  constexpr std::string_view example = R"({"group":"pages","key":"home"})";
+  std::string why;
+  const auto texts = texts_in(asked.body, why);
+  if (!texts) return refusal(400, why, example);
+  const std::string group = value_of(*texts, "group"), key = key_from_text(value_of(*texts, "key"));
+  if (group.empty() || key.empty())
+    return refusal(400, "the body needs a group and a key", example);
+  const auto state = node.state_json(group, key);
+  tell({"state/get", group + ' ' + key_to_text(key), who(asked), true,
+        state ? "done" : state.error().message()});
+  if (!state) return refusal_of(state.error());
+  return {.body = to_utf8(*state) + '\n'};
+}
+
 response api::implementation::steer(const request& asked, const char* action, const char* doing,
                                     result<void> (node_view::*how)()) {
   const std::string me = node.status().name;
@@ -409,6 +470,13 @@ result<std::vector<letter_row>> node_view::letters(const std::string&, std::uint
 }
 result<std::uint64_t> node_view::change_queue(const std::string&, const std::string&,
                                               std::uint64_t) {
+  return cannot().error();
+}
+result<state_keys_page> node_view::state_keys(const std::string&, const std::string&,
+                                              const std::string&, std::uint32_t) {
+  return cannot().error();
+}
+result<std::string> node_view::state_json(const std::string&, const std::string&) {
   return cannot().error();
 }
 

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -37,6 +38,8 @@
 ///   were given up; with `&number=17` that one, and its event.
 /// - `POST /api/queue` `{"queue":"hooks","action":"retry","number":"17"}`: puts a letter in again;
 ///   `drop` deletes it. Without a number: all. `pause` and `resume`: whether events are handed out.
+/// - `POST /api/state/list` `{"group":"pages","prefix":"a","after":"ab","limit":"100"}`: a page of
+///   a durable group's keys. `POST /api/state/get` `{"group":"pages","key":"ab"}`: a key's state.
 /// - `POST /api/restart` `{}`: the same as `stop`, with the exit code 75, for the supervisor of the
 ///   process to start it again at once.
 ///
@@ -50,6 +53,16 @@ struct health_report {
   bool ready = true;
   std::vector<std::string> reasons{};  ///< why it is not ready
   std::vector<std::string> stuck{};  ///< why it does not live
+  std::vector<std::string> degraded{};  ///< outages that leave it ready
+};
+
+/// A store or a broker as one node sees it.
+struct dependency_row {
+  std::string name;  ///< a store's path or URL; the queue of a broker
+  std::string
+      state;  ///< `available`, `unreachable`, `full`; of a store also `connecting`, `mismatch`
+  std::string reason{};
+  std::string identity{};  ///< of a store that has been reached
 };
 
 struct node_status {
@@ -62,6 +75,8 @@ struct node_status {
   std::uint64_t dead_letters = 0;
   /// Children that wait for their restart or are parked, and that it is ready without.
   std::vector<std::string> missing{};
+  std::optional<dependency_row> store{};  ///< none: the node needs no store
+  std::vector<dependency_row> brokers{};
 };
 
 /// Another node as this one sees it.
@@ -125,6 +140,11 @@ struct letter_row {
   std::string event{};  ///< its fields as JSON, if it was asked for by its number
 };
 
+struct state_keys_page {
+  std::vector<std::string> keys;
+  std::string next;  ///< empty after the last page
+};
+
 /// What the API needs of a node. Called by one thread at a time, but for `health`.
 class node_view {
  public:
@@ -158,6 +178,13 @@ class node_view {
   /// `retry`, `drop`, `pause`, `resume`. How many letters, or lanes, that has changed.
   virtual result<std::uint64_t> change_queue(const std::string& queue, const std::string& action,
                                              std::uint64_t number);
+
+  /// Sentences about stored queues that no node serves, and unused `[[queue]]` entries.
+  virtual std::vector<std::string> queue_warnings() { return {}; }
+  /// See `coppice::list_keys`.
+  virtual result<state_keys_page> state_keys(const std::string& group, const std::string& prefix,
+                                             const std::string& after, std::uint32_t limit);
+  virtual result<std::string> state_json(const std::string& group, const std::string& key);
 };
 
 /// Of each attempt to change something.

@@ -158,6 +158,7 @@ http::health_report api_view::health() {
   if (of_.tree_now())
     for (std::string& why : sentences(of_.tree->missing(), std::not_fn(&is_dispensable)))
       h.reasons.push_back(std::move(why));
+  add_dependencies(h);
   h.stuck = of_.why_stuck();
   h.live = h.stuck.empty();
   h.reasons.insert(h.reasons.end(), h.stuck.begin(), h.stuck.end());
@@ -182,6 +183,7 @@ http::node_status api_view::status() {
     if (detail::core_of(*of_.home).metrics.value("coppice_queue_paused", {{"queue", id}}) > 0)
       s.missing.push_back("THE QUEUE " + id + " IS PAUSED: `coppice queue resume " + id +
                           "` ends that");
+  add_dependencies(s);
   return s;
 }
 
@@ -233,6 +235,7 @@ std::vector<metric> api_view::metrics() {
   all.push_back(std::move(buffered));
   all.push_back(std::move(silent));
   append(cluster_shell_access::of(*of_.nodes).hosts().views(timeout), all);
+  add_dependencies(all);
   std::vector<metric> process = process_metrics();
   std::move(process.begin(), process.end(), std::back_inserter(all));
   append(detail::core_of(*of_.home).metrics, all);

@@ -30,8 +30,18 @@ class api_view final : public http::node_view {
                                                 std::uint64_t number) override;
   result<std::uint64_t> change_queue(const std::string& queue, const std::string& action,
                                      std::uint64_t number) override;
+  std::vector<std::string> queue_warnings() override { return of_.audit.findings().sentences(); }
+  result<http::state_keys_page> state_keys(const std::string& group, const std::string& prefix,
+                                           const std::string& after, std::uint32_t limit) override;
+  result<std::string> state_json(const std::string& group, const std::string& key) override;
 
  private:
+  // What concerns the store and the brokers.
+  void add_dependencies(http::health_report& to) const;
+  void add_dependencies(http::node_status& to) const;
+  void add_dependencies(std::vector<http::metric>& to) const;
+  result<store::record> read_store(store::look question);
+
   result<void> end(bool to_begin_anew);
   result<detail::queue_report> ask_queue(const std::string& queue, detail::queue_call::verb what,
                                          std::uint64_t number = 0);

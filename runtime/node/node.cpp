@@ -2,7 +2,6 @@
 #include <coppice/actors/detail/apart.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/deadline.hpp>
-#include <coppice/runtime/groups/rabbitmq_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
@@ -67,13 +66,14 @@ node::implementation::implementation(node_options given, children::builder to_bu
   home.emplace(actors);
   std::optional<store::server_options> servers;
   if (options.config) servers = store_servers(*options.config, options.node);
-  store.emplace(*home, store_file(options), std::move(servers),
-                [this](bool warning, const std::string& text) {
-                  log.remark(
-                      warning ? cluster_options::weight::warning : cluster_options::weight::info,
-                      text);
-                });
-  detail::core_of(*home).open_store = [this] { return store->engine(); };
+  const auto remark = [this](bool warning, const std::string& text) {
+    log.remark(warning ? cluster_options::weight::warning : cluster_options::weight::info, text);
+  };
+  store.emplace(*home, store_file(options), std::move(servers), remark);
+  detail::core_of(*home).open_store = [this] {
+    audit.start();
+    return store->engine();
+  };
   cluster_options part;
   std::unique_ptr<wire::carrier> carrier;
   if (options.config) {
@@ -83,21 +83,8 @@ node::implementation::implementation(node_options given, children::builder to_bu
     auto links = std::make_unique<wire::socket_carrier>(std::move(sockets));
     store->watch = links->beside();
     store->objection = store_objection(*options.config);
-    detail::core_of(*home).open_broker =
-        [this](const std::string& queue) -> std::shared_ptr<detail::event_broker> {
-      const cluster_config& c = *options.config;
-      for (queue_config q : c.queues) {
-        if (q.name != queue) continue;
-        for (std::string* path : {&q.ca, &q.certificate, &q.key})
-          *path = for_node(*path, options.node);
-        if (!q.certificate.empty() && !q.url.starts_with("amqps://"))
-          log.remark(cluster_options::weight::warning,
-                     "queue." + q.name +
-                         ": its certificate is shown to nobody, and nothing is "
-                         "encrypted, for its url is not amqps://");
-        return detail::make_rabbitmq(q, c.cluster.name + '.' + queue);
-      }
-      return nullptr;
+    detail::core_of(*home).open_broker = [this, remark](const std::string& queue) {
+      return brokers.open(*options.config, options.node, queue, remark);
     };
     store->claims_last = std::max(store->claims_last, part.liveness.unreachable_after);
     carrier = std::move(links);
@@ -111,7 +98,10 @@ node::implementation::implementation(node_options given, children::builder to_bu
     const supervised_tree* const now = tree_now();
     return now && now->up() && !handing_over && log.unready().empty();
   };
+  const bool has_peers = part.nodes.size() > 1;
+  if (has_peers) part.store = &*store;
   nodes = cluster_shell_access::make(*home, std::move(part), std::move(carrier));
+  if (has_peers) store->peers = &cluster_shell_access::of(*nodes).hosts();
 }
 
 node::implementation::~implementation() = default;
@@ -151,6 +141,7 @@ result<void> node::implementation::plant() {
     tree.emplace(*home, options.name, build, &log);
     cluster_shell_access::of(*nodes).directory().plant(tree->root());
     planted.store(true, std::memory_order_release);
+    if (options.config && !options.config->queues.empty()) audit.start();
   } catch (const bad_result& e) {
     return e.error();
   }

@@ -31,6 +31,10 @@
 ///     }
 namespace coppice {
 
+namespace detail {
+class queue_audit;
+}
+
 struct log_options {
   /// `info` shows what went wrong and what was done about it; starts of children are `debug`.
   log_level level = log_level::info;
@@ -139,6 +143,7 @@ class node {
  private:
   friend class program;
   friend class api_view;
+  friend class detail::queue_audit;
   struct implementation;
   std::unique_ptr<implementation> impl_;
 };

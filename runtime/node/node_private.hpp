@@ -5,8 +5,10 @@
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/node/memory_keeper_private.hpp>
 #include <coppice/runtime/node/node.hpp>
+#include <coppice/runtime/node/node_brokers_private.hpp>
 #include <coppice/runtime/node/node_log_private.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/node/queue_audit_private.hpp>
 #include <coppice/runtime/node/stuck_handlers_private.hpp>
 
 #include <atomic>
@@ -35,6 +37,8 @@ struct node::implementation {
   node_log log;
   std::optional<coppice::system> home;
   std::optional<node_store> store;
+  node_brokers brokers;
+  detail::queue_audit audit{*this};
   std::unique_ptr<coppice::cluster> nodes;
   std::optional<supervised_tree> tree;
   const std::chrono::steady_clock::time_point since = std::chrono::steady_clock::now();

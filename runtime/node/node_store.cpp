@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/config/formats.hpp>
+#include <coppice/runtime/config/url_private.hpp>
 #include <coppice/runtime/groups/detail/claims.hpp>
 #include <coppice/runtime/node/last_words_private.hpp>
 #include <coppice/runtime/node/node_log_private.hpp>
@@ -38,12 +39,64 @@ void leave_to_successor(const std::string& path) {
 node_store::node_store(coppice::system& home, std::string file,
                        std::optional<store::server_options> servers,
                        std::function<void(bool, const std::string&)> log)
-    : home_(home), file_(std::move(file)), servers_(std::move(servers)), log_(std::move(log)) {}
+    : home_(home),
+      file_(std::move(file)),
+      servers_(std::move(servers)),
+      log_(std::move(log)),
+      health_(std::make_shared<store::health>(log_, [this] {
+        if (peers) peers->propose_store(health_->identity());
+        else decide(true, {});
+      })) {}
+
+std::string node_store::location() const {
+  return servers_ ? detail::redacted(servers_->url) : file_;
+}
+
+bool node_store::is_reachable() const {
+  return health_->current().state != store::availability::unreachable;
+}
+
+void node_store::decide(bool admitted, const std::string& cluster_store) {
+  const std::lock_guard lock{verdict_mutex_};
+  health_->admit(admitted);
+  refusal_.clear();
+  if (admitted) {
+    if (when_ready_) std::exchange(when_ready_, {})();
+    return;
+  }
+  refusal_ = "the store at " + location() + " (identity " + health_->identity() +
+             ") is not the store that the cluster uses (identity " + cluster_store +
+             "), so this node serves no durable request. Correct [store] and restart this node. " +
+             how_to_migrate;
+  log_(true, refusal_);
+}
+
+bool node_store::is_refused() const {
+  const std::lock_guard lock{verdict_mutex_};
+  return !refusal_.empty();
+}
+
+std::string node_store::why_not_ready() const {
+  const std::lock_guard lock{verdict_mutex_};
+  if (!open_ || health_->is_admitted()) return {};
+  if (!refusal_.empty()) return refusal_;
+  if (health_->has_connected()) return "the node is comparing its store with that of its peers";
+  const std::string reason = health_->current().reason;
+  return "the store at " + location() + " has not been reached yet" +
+         (reason.empty() ? "" : ": " + reason);
+}
+
+void node_store::when_ready(std::function<void()> then) {
+  const std::lock_guard lock{verdict_mutex_};
+  if (!open_ || health_->is_admitted()) then();
+  else when_ready_ = std::move(then);
+}
 
 detail::cell_ptr node_store::engine() {
   std::lock_guard lock{guard_};
   if (engine_) return engine_;
   engine_ = open();
+  open_ = true;
   if (detail::core_of(home_).nodes > 1)
     home_.spawn<detail::claims>({.id = detail::claims::id},
                                 detail_ref::make<store::address>(engine_.get()),
@@ -57,7 +110,7 @@ detail::cell_ptr node_store::open() {
       .id = "coppice.store", .capacity = detail::lane::max_capacity, .own_thread = true};
   const auto cell_of = [](const auto& made) { return detail::cell_ptr{detail_ref::get(made)}; };
   if (servers_) {
-    log_(false, "durable actors keep their state at " + servers_->url);
+    log_(false, "durable actors keep their state at " + location());
     const auto to = std::make_shared<store::server_options>(*servers_);
     to->warn = [log = log_](const std::string& text) { log(true, text); };
     return cell_of(home_.spawn<store::engine>(alone,
@@ -65,7 +118,7 @@ detail::cell_ptr node_store::open() {
                                                 to->stop = std::move(stop);
                                                 return store::open_servers(*to);
                                               }},
-                                              store::absence{log_}));
+                                              health_));
   }
   if (!objection.empty()) {
     const int there = store::dial(store::socket_of(file_));
@@ -76,12 +129,13 @@ detail::cell_ptr node_store::open() {
   if (detail::core_of(home_).nodes > 1)
     return cell_of(home_.spawn<store::store_client>(
         {.id = "coppice.store", .capacity = detail::lane::max_capacity}, store::socket_of(file_),
-        store::absence{log_}, watch));
+        health_, watch));
   auto opened = store::sqlite_file::open(file_, lock_wait);
   if (!opened) throw bad_result{opened.error()};
+  (*opened)->serve_backups();
   log_(false, "durable actors keep their state in " + file_);
   return cell_of(home_.spawn<store::engine>(
-      alone, std::shared_ptr<store::sqlite_file>{std::move(*opened)}, store::absence{log_}));
+      alone, std::shared_ptr<store::sqlite_file>{std::move(*opened)}, health_));
 }
 
 std::optional<store::server_options> store_servers(const cluster_config& config,

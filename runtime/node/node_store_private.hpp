@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/cluster/group_hosts_private.hpp>
 #include <coppice/runtime/node/node.hpp>
+#include <coppice/runtime/store/health_private.hpp>
 #include <coppice/runtime/store/servers_private.hpp>
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <memory>
@@ -19,7 +22,7 @@ class socket_watch;
 
 /// Where a node's durable actors keep their state: a file, or servers. It is opened when the first
 /// of them is added, so that a node without any has none.
-class node_store {
+class node_store final : public local_store {
  public:
   /// `servers`: in place of the file.
   node_store(coppice::system& home, std::string file, std::optional<store::server_options> servers,
@@ -29,7 +32,22 @@ class node_store {
   /// the process which has it. Throws `bad_result` when the file cannot be used.
   detail::cell_ptr engine();
 
+  // None of these waits.
+  bool is_open() const noexcept { return open_; }
+  const store::health& health() const noexcept { return *health_; }
+  /// The file's path, or the servers' URL without a password.
+  std::string location() const;
+  /// Empty if the node needs no store, or has reached the cluster's.
+  std::string why_not_ready() const;
+  /// Whether the node's store is not the one that its peers use.
+  bool is_refused() const;
+  /// Calls `then` once, on any thread, as soon as `why_not_ready` is empty.
+  void when_ready(std::function<void()> then);
+  bool is_reachable() const override;
+  void decide(bool admitted, const std::string& cluster_store) override;
+
   // In a cluster of several nodes, before the engine is asked for.
+  group_hosts* peers = nullptr;
   std::shared_ptr<wire::socket_watch> watch{};
   /// Why nodes that share no file and name no servers cannot agree; empty: they can.
   std::string objection{};
@@ -45,7 +63,18 @@ class node_store {
   const std::function<void(bool, const std::string&)> log_;
   std::mutex guard_;
   detail::cell_ptr engine_;
+  const std::shared_ptr<store::health> health_;
+  std::atomic<bool> open_{false};
+  mutable std::mutex verdict_mutex_;  ///< of the following
+  std::string refusal_;
+  std::function<void()> when_ready_;
 };
+
+inline constexpr const char* how_to_migrate =
+    "To migrate to another store: stop all nodes, run `coppice store backup FILE` with the old "
+    "[store], "
+    "change [store], run `coppice store restore FILE`, and start the nodes "
+    "(docs/operating/migration.md)";
 
 /// Of a cluster whose file names some.
 std::optional<store::server_options> store_servers(const cluster_config& config,

@@ -321,7 +321,9 @@ struct program::implementation {
     const log_in_reach reach{*this, home.impl_->log};
     int code = 0;
     if (const auto up = start(home)) {
-      manager.ready(name + (options.node.empty() ? "" : " as node " + options.node) + " is up");
+      home.impl_->store->when_ready([this, &manager] {
+        manager.ready(name + (options.node.empty() ? "" : " as node " + options.node) + " is up");
+      });
       live(home);
       code = close(home);
     } else if (!asked) {

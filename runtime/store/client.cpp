@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 
+#include <algorithm>
 #include <utility>
 
 namespace coppice::store {
@@ -15,12 +16,12 @@ namespace {
 constexpr std::size_t most_at_once = 4'096, most_bytes_at_once = std::size_t{8} << 20;
 /// A store that has not answered for so long has lost the question.
 constexpr auto answer_time = 10s;
-constexpr auto between_tries = 10ms, between_looks = 1'000ms;
+constexpr auto between_tries = 10ms;
 
 }  // namespace
 
 void store_client::started() {
-  send_every(between_looks, look_after{});
+  send_every(probe_interval, look_after{});
   go_on();  // at once, to learn how its calls are numbered
 }
 
@@ -41,11 +42,11 @@ void store_client::on(look l, reply_slot<record> slot) {
 void store_client::on(const ask_now&) { go_on(); }
 
 void store_client::is_away() {
-  away_.is_away(std::chrono::steady_clock::now(),
-                "no store answers at " + socket_ +
-                    ": durable actors wait for it. `coppice store serve` with the cluster's file "
-                    "starts it, or says what is in the way; `coppice up` does so by itself where "
-                    "all nodes are on one machine");
+  health_->report(availability::unreachable,
+                  "no store answers at " + socket_ +
+                      ". `coppice store serve` with the cluster's file "
+                      "starts it, or says what is in the way; `coppice up` does so by itself where "
+                      "all nodes are on one machine");
 }
 
 void store_client::connect() {
@@ -59,12 +60,16 @@ void store_client::connect() {
 /// Asks what waits, if nothing is in flight.
 void store_client::go_on() {
   if (!line_.is_open() && std::exchange(may_connect_, false)) connect();
+  const bool admitted = health_->is_admitted();
+  if (std::uint64_t none = 0; admitted && first_number_ != 0)  // they go on over a store's restart
+    cell_->home().last_call.compare_exchange_strong(none, std::exchange(first_number_, 0)
+                                                              << calls_per_number);
   if (line_.is_open()) {
-    if (greeted_ && !asked_ && !(changes_.empty() && looks_.empty())) take_question();
+    if (greeted_ && admitted && !asked_ && !(changes_.empty() && looks_.empty())) take_question();
     line_.send();
   }
   if (line_.is_open()) await();
-  else send_after("again", between_tries, try_again{});
+  if (!line_.is_open() || !admitted) send_after("again", between_tries, try_again{});
 }
 
 void store_client::on(const try_again&) {
@@ -94,6 +99,7 @@ void store_client::take_question() {
     q.what.looks.push_back(std::move(looks_.front().first));
     q.looks.push_back(std::move(looks_.front().second));
   }
+  health_->await();
   line_.put(q.what);
 }
 
@@ -112,16 +118,24 @@ void store_client::on(const line_ready& r) {
   hear();
 }
 
+void store_client::greet(const welcome& back) {
+  first_number_ = back.number;
+  if (!health_->connect(back.store_id)) {
+    health_->report(availability::unreachable,
+                    "the store at " + socket_ +
+                        " was deleted or replaced while this node was running; stop all "
+                        "nodes, restore a backup if needed, and start them again");
+    return line_.close();
+  }
+  greeted_ = true;
+  keeps_pieces_ = back.protocol >= 2;
+  if (asked_) line_.put(asked_->what);
+  else health_->report(availability::available);
+}
+
 void store_client::hear() {
   line_.receive();
-  if (welcome back; !greeted_ && line_.get(back)) {
-    greeted_ = true;
-    keeps_pieces_ = back.protocol >= 2;
-    away_.is_there();
-    if (asked_) line_.put(asked_->what);
-    std::uint64_t none = 0;  // numbers go on over a store's restart
-    cell_->home().last_call.compare_exchange_strong(none, back.number << calls_per_number);
-  }
+  if (welcome back; !greeted_ && line_.get(back)) greet(back);
   if (outcome answer; greeted_ && asked_ && line_.get(answer)) take_answer(answer);
   go_on();
 }
@@ -132,7 +146,9 @@ void store_client::on(const look_after&) {
     asked_->since = now;
     line_.close();
   }
-  if (!greeted_) is_away();
+  if (!greeted_ && health_->current().state != availability::unreachable) is_away();
+  if (asked_) health_->await();
+  else if (changes_.empty() && looks_.empty()) send(self(), look{probe_key});
   hear();
 }
 
@@ -141,6 +157,10 @@ void store_client::take_answer(outcome& answer) {
   asked_.reset();
   if (answer.code == 0 && answer.changes.size() == q.changes.size() &&
       answer.looks.size() <= q.looks.size()) {
+    const auto refused = [](const written& w) { return w.full; };
+    if (std::none_of(answer.changes.begin(), answer.changes.end(), refused))
+      health_->report(availability::available);
+    else health_->report(availability::full, "its disk has no space left; free some");
     for (std::size_t i = 0; i < q.changes.size(); ++i) {
       if (answer.changes[i].full)
         q.changes[i].answer(error{errc::limit, "the disk of the store is full: make room"});
@@ -153,6 +173,7 @@ void store_client::take_answer(outcome& answer) {
     return;
   }
   const error why{answer.code ? static_cast<errc>(answer.code) : errc::failed, answer.why};
+  health_->report(availability::unreachable, answer.why);
   for (auto& slot : q.changes) slot.answer(why);
   for (auto& slot : q.looks) slot.answer(why);
 }

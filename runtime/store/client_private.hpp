@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/store/absence_private.hpp>
 #include <coppice/runtime/store/database_private.hpp>
+#include <coppice/runtime/store/health_private.hpp>
 #include <coppice/runtime/store/socket_private.hpp>
 #include <coppice/runtime/wire/socket_watch_private.hpp>
 
 #include <chrono>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -42,8 +43,9 @@ class store_client : public actor<change, look, ask_now, line_ready, look_after,
  public:
   using time_point = std::chrono::steady_clock::time_point;
 
-  store_client(std::string socket, absence away, std::shared_ptr<wire::socket_watch> watch)
-      : socket_(std::move(socket)), away_(std::move(away)), watch_(std::move(watch)) {}
+  store_client(std::string socket, std::shared_ptr<health> state,
+               std::shared_ptr<wire::socket_watch> watch)
+      : socket_(std::move(socket)), health_(std::move(state)), watch_(std::move(watch)) {}
 
   void started();
   void on(change c, reply_slot<written> slot);
@@ -58,13 +60,15 @@ class store_client : public actor<change, look, ask_now, line_ready, look_after,
   void go_on();
   void hear();
   void connect();
+  void greet(const welcome& back);
   void take_question();
   void await();
   void take_answer(outcome& answer);
   void is_away();
 
   const std::string socket_;
-  absence away_;
+  const std::shared_ptr<health> health_;
+  std::uint64_t first_number_ = 0;  ///< of this node's requests, once it is admitted
   const std::shared_ptr<wire::socket_watch> watch_;
   message_line line_;
   bool may_connect_ = true;  ///< not at once again: it may be closed as soon as it is open

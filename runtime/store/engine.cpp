@@ -35,20 +35,23 @@ class together {
 
 }  // namespace
 
-engine::engine(std::shared_ptr<sqlite_file> file, absence away)
+engine::engine(std::shared_ptr<sqlite_file> file, std::shared_ptr<health> state)
     : engine(
           [path = file->path(),
            id = file->id()](const std::stop_token&) -> result<std::unique_ptr<database>> {
             auto again = sqlite_file::open(path, reopen_wait, id);
             if (!again) return error{errc::stopped, again.error().why()->what};
+            (*again)->serve_backups();
             return std::unique_ptr<database>{std::move(*again)};
           },
-          std::move(away)) {
+          std::move(state)) {
+  is_file_ = true;
   all_ = std::move(file);
 }
 
 void engine::started() {
   answers_.emplace(cell_->home());
+  send_every(probe_interval, probe_due{});
   work();  // at once, to learn how its calls are numbered
 }
 
@@ -77,10 +80,20 @@ void engine::on(const work_now&) {
   work();
 }
 
+void engine::on(const probe_due&) {
+  if (changes_.empty() && looks_.empty()) send(self(), look{probe_key});
+}
+
 /// What was asked for is seen by who looks later.
 void engine::work() {
   const auto ready = open();
   if (!ready && has_gone(ready.error())) return send_later();
+  if (!health_->is_admitted()) {
+    send_after("again", admission_poll, work_now{});
+    return;
+  }
+  std::uint64_t none = 0;  // numbers go on over this node's lives
+  cell_->home().last_call.compare_exchange_strong(none, first_number_ << calls_per_number);
   if (!write() || !read()) return send_later();
   if (all_ && clock::now() >= sweep_at_) {
     sweep_at_ = clock::now() + between_sweeps;
@@ -96,33 +109,36 @@ void engine::send_later() {
 /// An error leaves it unknown what has been written: it is opened anew, which finds out.
 result<void> engine::open() {
   if (!all_) {
+    health_->await();
     auto again = open_(stop_token());
     if (!again) return again.error();
     all_ = std::move(*again);
   }
   all_->stop = stop_token();
-  std::atomic<std::uint64_t>& last_call = cell_->home().last_call;
-  if (cell_->home().nodes > 1 && last_call == 0) {
+  if (health_->has_connected()) return {};
+  if (cell_->home().nodes > 1) {
     const auto number = all_->take_number();
     if (!number) return number.error();
-    last_call = *number << calls_per_number;  // numbers go on over this node's lives
+    first_number_ = *number;
   }
-  if (changes_.empty() && looks_.empty()) is_there();
+  is_there();
+  health_->connect(all_->id());
   return {};
 }
 
 /// Not when it is connected, but when it has answered.
 void engine::is_there() {
-  away_.is_there();
+  health_->report(availability::available);
   pause_ = first_pause;
 }
 
 /// True: the same is to be asked again.
 bool engine::has_gone(const error& why) {
-  if (why.code() != errc::limit && why.code() != errc::invalid) all_.reset();
-  if (why.code() != errc::unreachable) return false;
-  away_.is_away(clock::now(), why.why()->what + ": durable actors wait for it");
-  return true;
+  if (why.code() == errc::invalid && all_) return is_there(), false;
+  const bool full = why.code() == errc::limit, transient = why.code() == errc::unreachable;
+  if (!full && !(transient && is_file_)) all_.reset();
+  health_->report(full ? availability::full : availability::unreachable, why.why()->what);
+  return full || transient || !health_->has_connected();
 }
 
 bool engine::write() {
@@ -134,6 +150,7 @@ bool engine::write() {
     const auto done = [&]() -> result<std::vector<written>> {
       if (auto ready = open(); !ready) return ready.error();
       next = next.first(alone > 0 ? 1 : all_->most_together(next));
+      health_->await();
       return write_what_fits(*all_, next);
     }();
     if (!done && has_gone(done.error())) {
@@ -145,6 +162,8 @@ bool engine::write() {
       continue;
     }
     if (done) is_there();
+    if (done && std::any_of(done->begin(), done->end(), [](const written& w) { return w.full; }))
+      health_->report(availability::full, "it refuses writes; free space or raise its quota");
     const std::size_t waiting = cell_->depth();  // before those that are answered come back
     {
       const together all{*answers_};
@@ -172,6 +191,7 @@ bool engine::read() {
   while (begun < looks_.size()) {
     auto found = [&]() -> result<std::vector<record>> {
       if (auto ready = open(); !ready) return ready.error();
+      health_->await();
       return all_->read_together(std::span{looks_}.subspan(begun));
     }();
     if (!found && has_gone(found.error())) {

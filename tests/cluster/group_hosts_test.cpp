@@ -10,24 +10,36 @@
 
 using namespace coppice;
 
-TEST_CASE("what nodes tell each other of their groups has the bytes of its first release") {
-  const std::string first =
+namespace {
+
+std::vector<std::byte> from_hex(const std::string& text) {
+  std::vector<std::byte> bytes;
+  for (std::size_t at = 0; at < text.size(); at += 2)
+    bytes.push_back(static_cast<std::byte>(std::stoi(text.substr(at, 2), nullptr, 16)));
+  return bytes;
+}
+
+}  // namespace
+
+TEST_CASE("ranks and the store are appended to what nodes tell each other") {
+  std::vector<std::byte> bytes;
+  detail::writer to{bytes};
+  detail::encode(to, hosting{"beta", {{"/a", 4, 7}}, false, true, {"ab", 9, true, false}});
+  CHECK(bytes == from_hex("95a46265746191"
+                          "93a22f610407"
+                          "c2c3"
+                          "94a2616209c3c2"));
+  CHECK(std::string{hosting::name} == "coppice.hosting");
+  CHECK_FALSE(detail::shapes_differ("{s,[{s,i}],b,b}", detail::shape_of<hosting>()));
+  CHECK_FALSE(detail::shapes_differ("{}", detail::shape_of<hosting_heard>()));
+}
+
+TEST_CASE("what nodes of the first release tell of their groups is read") {
+  const std::vector<std::byte> bytes = from_hex(
       "94a46265746192"
       "92b12f7469636b6574732f636f756e7465727302"
       "92a22f6104"
-      "c2c3";
-  std::vector<std::byte> bytes;
-  detail::writer to{bytes};
-  detail::encode(to, hosting{"beta", {{"/tickets/counters", 2}, {"/a", 4}}, false, true});
-  std::string text;
-  for (const std::byte b : bytes) {
-    static constexpr char digits[] = "0123456789abcdef";
-    text += digits[std::to_integer<unsigned>(b) >> 4];
-    text += digits[std::to_integer<unsigned>(b) & 15];
-  }
-  CHECK(text == first);
-  CHECK(std::string{hosting::name} == "coppice.hosting");
-
+      "c2c3");
   hosting read;
   detail::reader from{bytes, 4'096};
   REQUIRE(detail::decode(from, read));
@@ -35,4 +47,5 @@ TEST_CASE("what nodes tell each other of their groups has the bytes of its first
   CHECK(read.groups.size() == 2);
   CHECK(read.groups[1].copies == 4);
   CHECK(read.ready);
+  CHECK(read.store.id.empty());
 }

@@ -367,6 +367,19 @@ TEST_CASE_FIXTURE(fixture, "with certificates the audit says whose, and who is n
                     "127.0.0.1:9 with the certificate of boss may kill /shop/stock: done"});
 }
 
+TEST_CASE_FIXTURE(fixture, "only an admin may read state") {
+  for (const std::string path : {"/api/state/list", "/api/state/get"}) {
+    CHECK(ask("GET", path).status == 405);  // any node's certificate is enough for a GET
+    http::request r;
+    r.method = "POST";
+    r.path = path;
+    r.body = R"({"group":"pages","key":"home"})";
+    r.certificate = "clerk";
+    CHECK(api(r).status == 403);
+  }
+  CHECK(told.size() == 2);
+}
+
 TEST_CASE_FIXTURE(fixture, "an unknown path and a wrong method are told what there is") {
   CHECK(get("/").starts_with("404 {\"error\":\"there is no /\",\"hint\":\"there are /health"));
   CHECK(get("/api/tree/").starts_with("404 "));

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <string>
+#include <string_view>
+
+/// A key is any bytes; JSON and terminals take text.
+namespace coppice::http {
+
+/// Writes `\xHH` for control characters, for bytes that are not UTF-8, and for a backslash that
+/// would otherwise read as such an escape.
+std::string key_to_text(std::string_view key);
+std::string key_from_text(std::string_view text);
+
+}  // namespace coppice::http

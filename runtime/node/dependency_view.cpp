@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// The health of a node's store and brokers, as its API and metrics show it.
+#include <coppice/runtime/node/api_view_private.hpp>
+
+#include <utility>
+
+namespace coppice {
+
+namespace {
+
+std::string state_name(store::availability state) {
+  if (state == store::availability::available) return "available";
+  return state == store::availability::full ? "full" : "unreachable";
+}
+
+http::dependency_row store_row(const node_store& of) {
+  const store::outage::view now = of.health().current();
+  http::dependency_row row{of.location(), state_name(now.state), now.reason,
+                           of.health().identity()};
+  if (std::string why = of.why_not_ready(); !why.empty()) {
+    row.reason = std::move(why);
+    if (of.is_refused()) row.state = "mismatch";
+    else if (now.state == store::availability::available) row.state = "connecting";
+  }
+  return row;
+}
+
+double is_up(const http::dependency_row& row) {
+  return row.state == "available" || row.state == "full" ? 1 : 0;
+}
+double is_full(const http::dependency_row& row) { return row.state == "full" ? 1 : 0; }
+
+}  // namespace
+
+void api_view::add_dependencies(http::node_status& to) const {
+  if (of_.store->is_open()) to.store = store_row(*of_.store);
+  for (const auto& [queue, now] : of_.brokers.states())
+    to.brokers.push_back({queue, state_name(now.state), now.reason});
+}
+
+void api_view::add_dependencies(http::health_report& to) const {
+  const auto add = [&to](const std::string& what, const store::outage::view& now) {
+    if (now.state != store::availability::available)
+      to.degraded.push_back(what + " is " + state_name(now.state) + ": " + now.reason);
+  };
+  if (std::string why = of_.store->why_not_ready(); !why.empty())
+    to.reasons.push_back(std::move(why));
+  else add("the store", of_.store->health().current());
+  for (const auto& [queue, now] : of_.brokers.states())
+    add("the broker of the queue '" + queue + "'", now);
+}
+
+void api_view::add_dependencies(std::vector<http::metric>& to) const {
+  constexpr auto gauge = http::metric_type::gauge;
+  http::node_status now;
+  add_dependencies(now);
+  if (now.store) {
+    to.push_back(http::metric::of("coppice_store_up", "1 while the cluster's store answers.", gauge,
+                                  is_up(*now.store)));
+    to.push_back(http::metric::of("coppice_store_full",
+                                  "1 while the store refuses writes for lack of space.", gauge,
+                                  is_full(*now.store)));
+    to.push_back(http::metric::of("coppice_unserved_queues",
+                                  "Queues with stored messages that no running node serves.", gauge,
+                                  static_cast<double>(of_.audit.findings().unserved.size())));
+  }
+  if (now.brokers.empty()) return;
+  http::metric up{"coppice_broker_up", "1 while the queue's broker answers.", gauge};
+  http::metric full{"coppice_broker_full", "1 while the queue's broker refuses messages.", gauge};
+  for (const http::dependency_row& row : now.brokers) {
+    up.samples.push_back({{{"queue", row.name}}, is_up(row)});
+    full.samples.push_back({{{"queue", row.name}}, is_full(row)});
+  }
+  to.push_back(std::move(up));
+  to.push_back(std::move(full));
+}
+
+}  // namespace coppice

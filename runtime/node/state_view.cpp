@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// Reads the keys and the state of durable actors from the store, for the admin API.
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/outside.hpp>
+#include <coppice/runtime/groups/key_scan_private.hpp>
+#include <coppice/runtime/groups/store_keys_private.hpp>
+#include <coppice/runtime/groups/stored_record_private.hpp>
+#include <coppice/runtime/http/key_text_private.hpp>
+#include <coppice/runtime/node/api_view_private.hpp>
+
+#include <utility>
+
+namespace coppice {
+
+result<store::record> api_view::read_store(store::look question) {
+  constexpr std::chrono::seconds read_timeout{4};  // other API requests wait meanwhile
+  if (std::string why = of_.store->why_not_ready(); !why.empty())
+    return error{errc::later, std::move(why)};
+  if (!of_.store->is_reachable())
+    return error{errc::later, "the store is unreachable: " + of_.store->health().current().reason};
+  const auto engine = detail_ref::make<store::address>(of_.store->engine().get());
+  return outside{*of_.home}.ask(engine, std::move(question), read_timeout);
+}
+
+result<http::state_keys_page> api_view::state_keys(const std::string& group,
+                                                   const std::string& prefix,
+                                                   const std::string& after, std::uint32_t limit) {
+  if (const auto known = detail::state_schema_of(detail::core_of(*of_.home), group); !known)
+    return known.error();
+  auto scan = detail::key_scan::begin(group, {prefix, after, limit});
+  if (!scan) return scan.error();
+  while (auto question = scan->question()) {
+    const auto answer = read_store(std::move(*question));
+    if (!answer) return answer.error();
+    scan->take(*answer);
+  }
+  key_page page = std::move(*scan).page();
+  return http::state_keys_page{std::move(page.keys), std::move(page.next)};
+}
+
+result<std::string> api_view::state_json(const std::string& group, const std::string& key) {
+  const auto schema = detail::state_schema_of(detail::core_of(*of_.home), group);
+  if (!schema) return schema.error();
+  const auto record = read_store({detail::actor_record_key(group, key)});
+  if (!record) return record.error();
+  auto state = detail::state_as_json(record->value, **schema);
+  if (state) return state;
+  const std::string which = "the key '" + http::key_to_text(key) + "' of '" + group + "'";
+  if (state.error().code() == errc::not_found)
+    return error{errc::not_found,
+                 which + " has no state; `coppice state list " + group + "` shows the keys"};
+  return error{errc::failed, "this build cannot read " + which + ": " + state.error().why()->what};
+}
+
+}  // namespace coppice

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/store/health_private.hpp>
+
+#include <coppice/supervision/detail/route.hpp>
+
+namespace coppice::store {
+
+std::string fingerprint(std::string_view id) {
+  std::string digits;
+  const std::uint64_t hash = detail::route_hash(id);
+  for (int shift = 60; shift >= 0 && !id.empty(); shift -= 4)
+    digits += "0123456789abcdef"[hash >> shift & 15];
+  return digits;
+}
+
+void health::await() {
+  const auto now = std::chrono::steady_clock::now();
+  const std::lock_guard lock{mutex_};
+  outage_.await(now);
+  log_change(outage_.at(now));
+}
+
+void health::report(availability outcome, const std::string& reason) {
+  const auto now = std::chrono::steady_clock::now();
+  const std::lock_guard lock{mutex_};
+  outage_.report(outcome, reason, now);
+  log_change(outage_.at(now));
+}
+
+void health::log_change(const outage::view& now) {
+  constexpr std::size_t most_lines_per_outage = 8;
+  if (!log_) return;
+  if (now.state == availability::available) {
+    if (!logged_.empty()) log_(false, "the store answers again");
+    logged_.clear();
+  } else if (logged_.size() < most_lines_per_outage && logged_.insert(now.reason).second) {
+    log_(true, std::string{"the store is "} +
+                   (now.state == availability::full ? "full" : "unreachable") +
+                   ", durable actors wait for it: " + now.reason);
+  }
+}
+
+bool health::connect(std::string_view id) {
+  if (!id.empty()) {
+    const std::lock_guard lock{mutex_};
+    if (identity_.empty()) identity_ = fingerprint(id);
+    if (identity_ != fingerprint(id)) return false;
+  }
+  if (connected_.exchange(true)) return true;
+  if (on_connected_) on_connected_();
+  else admit(true);
+  return true;
+}
+
+outage::view health::current() const {
+  const std::lock_guard lock{mutex_};
+  return outage_.at(std::chrono::steady_clock::now());
+}
+
+std::string health::identity() const {
+  const std::lock_guard lock{mutex_};
+  return identity_;
+}
+
+}  // namespace coppice::store
