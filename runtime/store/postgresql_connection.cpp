@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/store/postgresql_connection_private.hpp>
 
+#include <coppice/runtime/config/url_private.hpp>
+
 #include <poll.h>
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 
 namespace coppice::store::pg {
@@ -21,21 +22,6 @@ std::string one_line(std::string text) {
   while (text.ends_with('\n')) text.pop_back();
   std::replace(text.begin(), text.end(), '\n', ' ');
   return text;
-}
-
-/// libpq quotes a URL that it cannot parse. It also quotes host, port and database, which receive
-/// parts of a password that contains an unescaped '@' or '/'.
-bool errors_may_quote_password(const std::string& url) {
-  const std::unique_ptr<PQconninfoOption, void (*)(PQconninfoOption*)> options{
-      PQconninfoParse(url.c_str(), nullptr), &PQconninfoFree};
-  if (!options) return true;
-  for (const PQconninfoOption* o = options.get(); o->keyword; ++o) {
-    const std::string_view name = o->keyword, value = o->val ? o->val : "";
-    if ((name == "host" || name == "port" || name == "dbname") &&
-        value.find('@') != std::string_view::npos)
-      return true;
-  }
-  return false;
 }
 
 PGconn* connect_to(const server_options& to, const std::string& password) {
@@ -85,6 +71,10 @@ error statement_error(const PGresult* failed) {
 }  // namespace
 
 result<void> connection::open(const server_options& to) {
+  // libpq would quote a malformed URL with its password. Any other text is a database name.
+  if (to.url.find("://") != std::string::npos || to.url.find('=') != std::string::npos)
+    if (const auto url = detail::parse_postgresql_url(to.url); !url)
+      return close(failure("store.url " + url.error().why()->what));
   std::string password;
   if (to.password.from != secret::source::none) {
     auto known = resolve(to.password);
@@ -92,12 +82,7 @@ result<void> connection::open(const server_options& to) {
     password = std::move(*known);
   }
   handle_ = connect_to(to, password);
-  if (PQstatus(handle_) != CONNECTION_OK) {
-    if (!errors_may_quote_password(to.url)) return lost();
-    return close(
-        failure("cannot connect, and `url` of [store] looks malformed; percent-encode special "
-                "characters, and give the password as `password`"));
-  }
+  if (PQstatus(handle_) != CONNECTION_OK) return lost();
   PQsetNoticeReceiver(handle_, &connection::on_notice, this);
   if (PQsetnonblocking(handle_, 1) != 0 || !PQenterPipelineMode(handle_)) return lost();
 

@@ -124,6 +124,21 @@ TEST_CASE("the documented PostgreSQL privileges suffice for nodes, backup and re
   CHECK(must(must(read_postgresql_snapshot(to))->next()).size() == 1);
 }
 
+TEST_CASE("the documented psql restore keeps the PostgreSQL tables if the dump is missing") {
+  const servers::postgresql one;
+  restore(options_of(one), {{"a", "1"}});
+  const std::string arguments =
+      servers::said_by(R"(sed -n 's/^psql \(.*\) $STORE$/\1/p' )" COPPICE_SOURCE_DIR
+                       "/docs/operating/postgresql.md");
+  REQUIRE_FALSE(arguments.empty());
+
+  const std::string output = one.run("psql", arguments + " 2>&1 || echo failed");
+
+  CHECK(output.find("DROP TABLE") != std::string::npos);
+  CHECK(output.ends_with("failed"));
+  CHECK(one.sql("SELECT count(*) FROM coppice_records") == "1");
+}
+
 TEST_CASE("no error of libpq reveals a password in the URL") {
   const std::string host = "127.0.0.1:" + std::to_string(servers::free_port());
   for (const std::string& rest :
