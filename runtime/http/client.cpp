@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/channel_private.hpp>
 #include <coppice/runtime/http/client.hpp>
+#include <coppice/runtime/http/message_private.hpp>
 #include <coppice/runtime/http/target_private.hpp>
 
 #include <boost/asio/connect.hpp>
@@ -104,12 +105,15 @@ result<void> exchange::secure() {
 }
 
 result<void> exchange::send(std::string_view method, std::string_view body) {
+  if (breaks_line(call_.address + call_.path + call_.token.value_or("")))
+    return wrong(errc::invalid, "the address, path or token contains a line break or a zero byte");
   if (auto there = connect(); !there) return there;
   if (call_.tls)
     if (auto safe = secure(); !safe) return safe;
 
   std::string text{method};
   text += ' ' + call_.path + " HTTP/1.1\r\nHost: " + call_.address + "\r\nConnection: close\r\n";
+  text += "User-Agent: coppice/" COPPICE_VERSION "\r\n";
   if (call_.token) text += "Authorization: Bearer " + *call_.token + "\r\n";
   if (method == "POST")
     text +=

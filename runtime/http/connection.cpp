@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/connection_private.hpp>
+#include <coppice/runtime/http/message_private.hpp>
 #include <coppice/runtime/http/target_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 #include <coppice/runtime/wire/handshake.hpp>
@@ -9,12 +10,13 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <ctime>
+#include <stdexcept>
 #include <utility>
 
 #include <boost/asio/post.hpp>
 #include <boost/beast/core/string.hpp>
 #include <boost/beast/http/error.hpp>
-#include <boost/beast/http/status.hpp>
 
 namespace coppice::http {
 
@@ -35,10 +37,10 @@ constexpr milliseconds drain_time{1'000};
 /// Written at a time, each with a deadline of its own.
 constexpr std::size_t most_written = std::size_t{256} * 1024;
 
-/// What the server says itself; an answer that was fetched elsewhere has its own.
-bool is_of_connection(std::string_view name) {
-  return name == "content-length" || name == "transfer-encoding" || name == "connection" ||
-         name == "keep-alive";
+std::string_view view_of(beast::string_view text) { return {text.data(), text.size()}; }
+
+std::string_view view_of(const beast::flat_buffer& buffer) {
+  return {static_cast<const char*>(buffer.data().data()), buffer.size()};
 }
 
 }  // namespace
@@ -121,8 +123,9 @@ void connection::expect_request(milliseconds within) {
   phase_ = phase::waiting;
   deadline_ = clock::now() + within;
   continued_ = false;
+  with_body_ = true;
+  header_.reset();
   parser_.emplace();
-  parser_->eager(true);
   parser_->header_limit(static_cast<std::uint32_t>(limits().header_bytes));
   parser_->body_limit(limits().body_bytes);
 }
@@ -142,15 +145,54 @@ void connection::read() {
                  });
 }
 
+/// RFC 9112, 2.2. Returns false if the request line has not begun yet.
+bool connection::skip_empty_lines() {
+  for (;;) {
+    const std::string_view text = view_of(buffer_);
+    if (!text.starts_with("\r\n")) return !text.empty() && text != "\r";
+    buffer_.consume(2);
+  }
+}
+
+error_code connection::feed_parser() {
+  // Beast fails an assertion if it resumes a last chunk with fewer than its five bytes.
+  if (header_ && parser_->chunked() && buffer_.size() < 5 && view_of(buffer_).starts_with('0'))
+    return bhttp::error::need_more;
+  error_code failed;
+  try {
+    buffer_.consume(parser_->put(buffer_.data(), failed));
+  } catch (const std::length_error&) {
+    // Beast throws for a field above 64 KiB, and its header limit does not apply to trailers.
+    failed = bhttp::error::header_limit;
+  }
+  if (!header_) with_body_ = parser_->get().method() != bhttp::verb::head;
+  return failed;
+}
+
+/// Takes the complete header from the parser. Returns false, having refused the request, if the
+/// body cannot be decoded (RFC 9112, 6.1 and 6.3).
+bool connection::accept_header() {
+  keep_ = parser_->get().keep_alive();
+  header_.emplace(std::exchange(parser_->get().base(), {}));
+  chunked_ = header_->version() >= 11;
+  const auto [first, end] = header_->equal_range(bhttp::field::transfer_encoding);
+  if (first == end) return true;
+  const std::string last = small_letters(view_of(std::prev(end)->value()));
+  const bool framed = chunked_ && parser_->chunked() && last.ends_with("chunked");
+  if (framed && last == "chunked" && std::next(first) == end) return true;
+  refuse(framed ? 501 : 400, "unsupported Transfer-Encoding",
+         "send Content-Length, or use HTTP/1.1 with chunked as the only coding");
+  return false;
+}
+
 void connection::parse() {
-  if (phase_ == phase::waiting && buffer_.size() > 0) {
+  if (phase_ == phase::waiting) {
+    if (!skip_empty_lines()) return read();
     phase_ = phase::reading;
     deadline_ = clock::now() + limits().request_deadline;
   }
   while (buffer_.size() > 0 && !parser_->is_done()) {
-    error_code failed;
-    const std::size_t used = parser_->put(buffer_.data(), failed);
-    buffer_.consume(used);
+    const error_code failed = feed_parser();
     if (failed == bhttp::error::need_more) break;
     if (failed == bhttp::error::header_limit)
       return refuse(431, "the request's header is too large",
@@ -161,15 +203,17 @@ void connection::parse() {
     if (failed)
       return refuse(400, "this is no HTTP/1.1 request: " + failed.message(),
                     home_.tls ? "" : "this port speaks plain HTTP");
+    if (!header_ && parser_->is_header_done() && !accept_header()) return;
   }
   if (parser_->is_done()) handle_request();
   else go_on_reading();
 }
 
 void connection::go_on_reading() {
-  const bool wants_a_word = !continued_ && parser_->is_header_done() &&
-                            beast::iequals(parser_->get()[bhttp::field::expect], "100-continue");
-  if (!wants_a_word) return read();
+  // RFC 9110, 10.1.1: the expectation is ignored in an HTTP/1.0 request.
+  const bool expects_continue = !continued_ && header_ && header_->version() >= 11 &&
+                                beast::iequals((*header_)[bhttp::field::expect], "100-continue");
+  if (!expects_continue) return read();
   continued_ = true;
   const auto until = deadline_;
   static constexpr std::string_view go_on = "HTTP/1.1 100 Continue\r\n\r\n";
@@ -179,20 +223,37 @@ void connection::go_on_reading() {
 
 // ---- answering
 
-/// What the server itself has against a request, before the handler sees it.
-std::optional<response> connection::objection(const bhttp::request<bhttp::string_body>& message) {
-  const auto hosts = message.count(bhttp::field::host);
-  if (hosts > 1 || (hosts == 0 && message.version() >= 11))
+/// Returns the refusal, if any. An absolute target is first reduced to its path and query, and its
+/// authority replaces the Host header (RFC 9112, 3.2.2); both must pass the Host check.
+std::optional<response> connection::validate_request() {
+  if (auto no = check_host()) return no;
+  if (const auto absolute = split_absolute_target(view_of(header_->target()))) {
+    header_->set(bhttp::field::host, absolute->authority);
+    header_->target(absolute->origin_form);
+    if (auto no = check_host()) return no;
+  }
+  return check_method();
+}
+
+std::optional<response> connection::check_host() const {
+  const auto hosts = header_->count(bhttp::field::host);
+  if (hosts > 1 || (hosts == 0 && header_->version() >= 11))
     return refusal(400, "the request needs one Host header");
+  const std::string_view host = view_of((*header_)[bhttp::field::host]);
+  if (!is_authority(host)) return refusal(400, "invalid Host header", "send host or host:port");
   if (home_.options.for_anyone) return std::nullopt;
   const bool open_to_this_machine = !home_.options.token && !home_.tls && home_.loopback;
-  const std::string_view host{message[bhttp::field::host].data(),
-                              message[bhttp::field::host].size()};
   if (open_to_this_machine && hosts == 1 && !names_loopback(host))
     return refusal(
         403, "the Host header names '" + std::string{host.substr(0, 256)} + "'",
         "without a token this server answers as localhost, or by a loopback address such "
         "as 127.0.0.1, only, so that no page of a foreign site can reach it");
+  return std::nullopt;
+}
+
+std::optional<response> connection::check_method() const {
+  if (home_.options.for_anyone) return std::nullopt;
+  const auto& message = *header_;
   const auto method = message.method();
   if (method != bhttp::verb::get && method != bhttp::verb::head && method != bhttp::verb::post) {
     response no = refusal(
@@ -204,8 +265,8 @@ std::optional<response> connection::objection(const bhttp::request<bhttp::string
   // A form or a script of a foreign page can send a POST without asking, but not of this type, and
   // not without telling where it comes from.
   if (method == bhttp::verb::post) {
-    const std::string_view origin{message[bhttp::field::origin].data(),
-                                  message[bhttp::field::origin].size()};
+    const std::string_view origin = view_of(message[bhttp::field::origin]);
+    const std::string_view host = view_of(message[bhttp::field::host]);
     if (!origin.empty() && origin != (home_.tls ? "https://" : "http://") + std::string{host})
       return refusal(403, "a page of another site may not do this",
                      "the Origin header differs from the Host header");
@@ -228,15 +289,17 @@ bool connection::may(bool post, std::string_view authorization) const {
 }
 
 void connection::handle_request() {
-  bhttp::request<bhttp::string_body> message = parser_->release();
-  const bool keep = message.keep_alive();
-  const bool with_body = message.method() != bhttp::verb::head;
-  chunked_ = message.version() >= 11;
+  std::string body = std::move(parser_->release().body());
+  const auto& message = *header_;
+  const bool keep = keep_, with_body = with_body_;
   const auto refuse_this = [&](response no) {
     home_.counted.refused.fetch_add(1, std::memory_order_relaxed);
     respond(std::move(no), keep, with_body);
   };
-  if (auto no = objection(message)) return refuse_this(std::move(*no));
+  if (auto no = validate_request()) return refuse_this(std::move(*no));
+  // RFC 9110, 9.3.7: this asks about the server, not about any resource of the handler.
+  if (message.method() == bhttp::verb::options && message.target() == "*")
+    return respond({.content_type = ""}, keep);
 
   std::string why;
   const std::string_view text{message.target().data(), message.target().size()};
@@ -248,7 +311,7 @@ void connection::handle_request() {
   asked.method = with_body ? std::string{message.method_string()} : "GET";
   asked.path = std::move(where->path);
   asked.query = std::move(where->query);
-  asked.body = std::move(message.body());
+  asked.body = std::move(body);
   asked.accept = std::string{message[bhttp::field::accept]};
   asked.peer = peer_;
   asked.certificate = certificate_;
@@ -265,17 +328,15 @@ void connection::handle_request() {
   home_.counted.requests.fetch_add(1, std::memory_order_relaxed);
   if (home_.options.at_once && home_.options.at_once(asked))
     return respond(home_.answer(asked), keep, with_body);
-  if (home_.handle_later) hand_over_for_later(std::move(asked), keep, with_body);
+  if (home_.handle_later) hand_over_for_later(std::move(asked));
   else hand_over(std::move(asked), keep, with_body);
 }
 
-void connection::hand_over_for_later(request asked, bool keep, bool with_body) {
+void connection::hand_over_for_later(request asked) {
   at_work(true);
   if (home_.ending) return refuse(503, "the service is stopping", {});
   phase_ = phase::handling;
   deadline_ = clock::now() + home_.options.answer_within;
-  keep_ = keep;
-  with_body_ = with_body;
   way_back back;
   back.office_ = home_.office;
   back.to_ = weak_from_this();
@@ -318,45 +379,25 @@ void connection::hand_over(request asked, bool keep, bool with_body) {
 
 void connection::refuse(unsigned status, std::string_view error, std::string_view hint) {
   home_.counted.refused.fetch_add(1, std::memory_order_relaxed);
-  respond(refusal(status, error, hint), false);
+  respond(refusal(status, error, hint), false, with_body_);
 }
 
 void connection::respond(response answer, bool keep, bool with_body) {
   phase_ = phase::responding;
   timed_out_ = false;
-  if (answer.records && !with_body) std::exchange(answer.records, nullptr)->end();
+  afterwards_ = std::exchange(answer.afterwards, nullptr);
+  if (answer.status < 200 || answer.status > 999) {
+    if (answer.records) answer.records->end();
+    answer =
+        refusal(500, "the handler returned the invalid status " + std::to_string(answer.status));
+  }
+  const bool has_content = allows_content(answer.status), streamed = has_content && answer.records;
+  if (!has_content) answer.body.clear();
+  if (answer.records && !(with_body && has_content)) std::exchange(answer.records, nullptr)->end();
   keep_ = keep && !answer.records && !home_.ending;
+  head_ = format_head(answer, {.streamed = streamed, .chunked = chunked_, .keep_alive = keep_},
+                      std::time(nullptr));
   records_ = std::move(answer.records);
-  afterwards_ = std::move(answer.afterwards);
-
-  const auto reason = bhttp::obsolete_reason(static_cast<bhttp::status>(answer.status));
-  head_ = "HTTP/1.1 " + std::to_string(answer.status) + ' ' + std::string{reason} + "\r\n";
-  // A line break in a value, which may be a user's text, would begin another header.
-  const auto add = [this](std::string_view text) {
-    for (const char c : text) head_ += static_cast<unsigned char>(c) < ' ' || c == 0x7f ? ' ' : c;
-  };
-  const auto has = [&answer](std::string_view wanted) {
-    return std::any_of(answer.headers.begin(), answer.headers.end(),
-                       [&](const auto& h) { return small_letters(h.first) == wanted; });
-  };
-  const auto field = [&](std::string_view name, std::string_view value) {
-    add(name);
-    head_ += ": ";
-    add(value);
-    head_ += "\r\n";
-  };
-  const bool bare = answer.status == 204 || answer.status == 304;  // these have no body
-  if (bare) answer.body.clear();
-  else field("Content-Type", answer.content_type);
-  if (!has("cache-control")) field("Cache-Control", "no-store");
-  if (!has("x-content-type-options")) field("X-Content-Type-Options", "nosniff");
-  for (const auto& [name, value] : answer.headers)
-    if (!is_of_connection(small_letters(name))) field(name, value);
-  if (bare) {
-  } else if (!records_) field("Content-Length", std::to_string(answer.body.size()));
-  else if (chunked_) field("Transfer-Encoding", "chunked");
-  field("Connection", keep_ ? "keep-alive" : "close");
-  head_ += "\r\n";
 
   if (records_) {
     body_ = std::move(answer.body);

@@ -48,14 +48,18 @@ class connection : public std::enable_shared_from_this<connection> {
   void expect_request(std::chrono::milliseconds within);
   void read();
   void parse();
+  bool skip_empty_lines();
+  boost::system::error_code feed_parser();
+  bool accept_header();
   void go_on_reading();
   void handle_request();
   void hand_over(request asked, bool keep, bool with_body);
-  void hand_over_for_later(request asked, bool keep, bool with_body);
+  void hand_over_for_later(request asked);
   friend class way_back;
   void respond_later(std::uint64_t number, response answer);
-  std::optional<response> objection(
-      const boost::beast::http::request<boost::beast::http::string_body>& message);
+  std::optional<response> check_host() const;
+  std::optional<response> check_method() const;
+  std::optional<response> validate_request();
   bool may(bool post, std::string_view authorization) const;
   void refuse(unsigned status, std::string_view error, std::string_view hint);
   void respond(response answer, bool keep, bool with_body = true);
@@ -78,13 +82,15 @@ class connection : public std::enable_shared_from_this<connection> {
   bool from_this_machine_ = false;
   boost::beast::flat_buffer buffer_;
   std::optional<boost::beast::http::request_parser<boost::beast::http::string_body>> parser_;
+  /// Taken from the parser before the body, because the parser adds trailers to its own fields.
+  std::optional<boost::beast::http::request_header<>> header_;
   phase phase_ = phase::waiting;
   clock::time_point deadline_{};
   bool timed_out_ = false;
   bool continued_ = false;  ///< the client was told to go on with its body
   bool chunked_ = true;  ///< HTTP/1.0 knows no chunks: there the end is the connection's
   bool keep_ = false;
-  bool with_body_ = true;  ///< of what is answered later
+  bool with_body_ = true;  ///< the current request is not a HEAD
   std::uint64_t number_ = 0;  ///< of the last request that is
   bool at_work_ = false;
   std::string head_, body_;  ///< of the response

@@ -114,12 +114,16 @@ client::engine::~engine() {
 void client::engine::line_up(std::unique_ptr<transfer> t) {
   const std::string host = t->host;
   due_.emplace(t->until, t.get());
-  hosts_[host].line.push_back(std::move(t));
+  // A redirected request has already waited for its turn.
+  auto& line = hosts_[host].line;
+  if (t->redirects > 0) line.push_front(std::move(t));
+  else line.push_back(std::move(t));
   serve(host);
 }
 
 void client::engine::serve(const std::string& name) {
   const auto at = hosts_.find(name);
+  if (at == hosts_.end()) return;
   host_line& h = at->second;
   while (h.under_way < options_.per_host && !h.line.empty()) {
     auto next = std::move(h.line.front());
@@ -132,7 +136,7 @@ void client::engine::serve(const std::string& name) {
 void client::engine::begin(std::unique_ptr<transfer> t) {
   const auto line_is_open = [&] {
     std::lock_guard lock{guard_};
-    if (open_ == most_waiting) return false;
+    if (open_ >= most_waiting) return false;
     ++open_;
     arrivals_.push_back(std::move(t));
     return true;
@@ -175,7 +179,7 @@ void client::engine::start(std::unique_ptr<transfer> t) {
   CURL* const x = handle.get();
   if (x) t->prepare(x, options_);
   if (!x || curl_multi_add_handle(multi_.get(), x) != CURLM_OK) {
-    t->fail(errc::overloaded, "there is no memory for another request", false);
+    t->fail(errc::overloaded, "there is no memory for another request", t->was_sent());
     return forget(*t);
   }
   t->at = x;
@@ -201,9 +205,16 @@ client::engine::entry client::engine::take_out(CURL* x) {
 
 void client::engine::finish(CURL* x, CURLcode how) {
   entry e = take_out(x);
-  e.what->finish(how, options_);
+  auto next = e.what->finish(how, options_);
   curl_easy_reset(x);
   if (idle_.size() < most_idle) idle_.push_back(std::move(e.handle));
+  if (next) {
+    {
+      std::lock_guard lock{guard_};
+      ++open_;
+    }
+    line_up(std::move(next));
+  }
   serve(e.what->host);
 }
 
@@ -212,9 +223,7 @@ void client::engine::end_what_is_late() {
   while (!due_.empty() && due_.begin()->first <= now) {
     transfer& late = *due_.begin()->second;
     const std::string host = late.host;
-    long sent = 0;
-    if (late.at) curl_easy_getinfo(late.at, CURLINFO_REQUEST_SIZE, &sent);
-    if (sent > 0) late.fail(errc::timeout, "no answer within the deadline", true);
+    if (late.was_sent()) late.fail(errc::timeout, "no answer within the deadline", true);
     else late.fail(errc::unreachable, "no connection within the deadline", false);
     if (late.at) {
       take_out(late.at);

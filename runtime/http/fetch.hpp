@@ -23,7 +23,7 @@
 /// - `disconnected`, `timeout`: the request was sent, or a part of it, and has no answer.
 /// - `denied`: `public_only`, and the name leads to no public address.
 /// - `invalid`: the request itself; the text says what to change.
-/// - `failed`: the answer is larger than `body_bytes`, or leads to more than `redirects` others.
+/// - `failed`: the answer is larger than `body_bytes`, or a redirect cannot be followed.
 /// - `overloaded`: 10,000 requests wait already.
 namespace coppice::http {
 
@@ -34,8 +34,11 @@ struct fetch {
   std::string body{};
   using reply = response;
 
-  /// For `children::guard`: to do it twice does no harm, unless it is a POST or a PATCH.
-  bool idempotent() const noexcept { return method != "POST" && method != "PATCH"; }
+  /// Whether the client or a guard may repeat the request (RFC 9110, 9.2.2).
+  bool idempotent() const noexcept {
+    return method == "GET" || method == "HEAD" || method == "PUT" || method == "DELETE" ||
+           method == "OPTIONS" || method == "TRACE";
+  }
 };
 
 struct client_options {
@@ -44,8 +47,9 @@ struct client_options {
   std::uint32_t connections = 256;
   /// The same to one host and port.
   std::uint32_t per_host = 16;
-  /// Answers with status 3xx that are followed, one after another. 0: they are the answer. At most
-  /// 30.
+  /// How many redirects of a GET, HEAD or POST are followed, at most 30. With 0 the redirect is the
+  /// response. 301, 302 and 303 turn a POST into a GET. Credentials and custom headers are not sent
+  /// to another origin.
   std::uint32_t redirects = 0;
   /// A larger answer is none. At least 1.
   std::size_t body_bytes = std::size_t{1024} * 1024;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/assert.hpp>
 #include <coppice/runtime/http/connection_private.hpp>
+#include <coppice/runtime/http/message_private.hpp>
 #include <coppice/runtime/http/target_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
@@ -83,11 +84,9 @@ void server::implementation::accept() {
     socket.set_option(tcp::no_delay{true}, ignored);
     if (open.size() >= options.limits.connections && !make_room()) {
       counted.refused.fetch_add(1, std::memory_order_relaxed);
-      const std::string body = error_body("too many connections", "try again later");
-      const std::string all =
-          "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nRetry-After: "
-          "1\r\nConnection: close\r\nContent-Length: " +
-          std::to_string(body.size()) + "\r\n\r\n" + body;
+      response busy = refusal(503, "too many connections", "try again later");
+      busy.headers.emplace_back("Retry-After", "1");
+      const std::string all = format_head(busy, {}, std::time(nullptr)) + busy.body;
       socket.non_blocking(true, ignored);
       if (!tls) socket.write_some(asio::buffer(all), ignored);
       socket.shutdown(tcp::socket::shutdown_send, ignored);

@@ -18,24 +18,25 @@ int hex_digit(char c) noexcept {
   return -1;
 }
 
-/// Nothing: a bad escape, a control character, or no UTF-8.
-std::optional<std::string> decode(std::string_view text, bool plus_is_space,
-                                  bool takes_controls = false) {
+/// Nothing: a bad escape, a control character, or no UTF-8. `lenient` accepts all three.
+std::optional<std::string> decode(std::string_view text, bool plus_is_space, bool lenient = false) {
   std::string out;
   for (std::size_t i = 0; i < text.size(); ++i) {
     char c = text[i];
     if (c == '%') {
-      if (i + 2 >= text.size()) return std::nullopt;
-      const int high = hex_digit(text[i + 1]), low = hex_digit(text[i + 2]);
-      if (high < 0 || low < 0) return std::nullopt;
-      c = static_cast<char>(high * 16 + low);
-      i += 2;
+      if (i + 2 < text.size() && hex_digit(text[i + 1]) >= 0 && hex_digit(text[i + 2]) >= 0) {
+        c = static_cast<char>(hex_digit(text[i + 1]) * 16 + hex_digit(text[i + 2]));
+        i += 2;
+      } else if (!lenient) {
+        return std::nullopt;
+      }
     } else if (c == '+' && plus_is_space) {
       c = ' ';
     }
-    if (!takes_controls && (static_cast<unsigned char>(c) < 0x20 || c == 0x7f)) return std::nullopt;
+    if (!lenient && (static_cast<unsigned char>(c) < 0x20 || c == 0x7f)) return std::nullopt;
     out += c;
   }
+  if (lenient) return to_utf8(out);
   if (!is_utf8(out)) return std::nullopt;
   return out;
 }
@@ -90,11 +91,10 @@ std::optional<target> parse_target(std::string_view text, std::string& why, bool
     rest.remove_prefix(std::min(rest.size(), pair.size() + 1));
     if (pair.empty()) continue;
     const auto equals = pair.find('=');
-    auto key = decode(pair.substr(0, equals), true);
+    auto key = decode(pair.substr(0, equals), true, lenient);
     auto value = equals == std::string_view::npos ? std::optional<std::string>{std::string{}}
                                                   : decode(pair.substr(equals + 1), true, lenient);
     if (!key || !value) {
-      if (lenient) continue;
       why = "the query has a wrong % escape, a control character, or is not UTF-8";
       return std::nullopt;
     }

@@ -24,7 +24,7 @@ struct target {
 
 /// Reads a request's target. Nothing: it is none; `why` has a sentence. A query has to be right, or
 /// with `lenient` is taken as forms and people send it: of a key that is there twice the first
-/// value counts, values may have line breaks, and what cannot be decoded is left out.
+/// value counts, control characters and a stray % are kept, and invalid UTF-8 becomes U+FFFD.
 std::optional<target> parse_target(std::string_view text, std::string& why, bool lenient = false);
 
 /// Whether a Host header names this machine from within, as a page of a foreign site cannot: the

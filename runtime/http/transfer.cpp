@@ -2,7 +2,9 @@
 #include <coppice/runtime/http/transfer_private.hpp>
 
 #include <coppice/actors/detail/clipped.hpp>
+#include <coppice/runtime/http/message_private.hpp>
 #include <coppice/runtime/http/public_address_private.hpp>
+#include <coppice/runtime/http/redirect_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
 #include <arpa/inet.h>
@@ -23,16 +25,22 @@ namespace {
 /// Of the answer, all lines together. Browsers and servers allow 8 to 256 KiB.
 constexpr std::size_t most_header_bytes = std::size_t{256} * 1024;
 
-bool is_token(std::string_view text) {
-  constexpr std::string_view others = "!#$%&'*+-.^_`|~";
-  return !text.empty() && std::all_of(text.begin(), text.end(), [&](char c) {
-    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-           others.find(c) != std::string_view::npos;
-  });
+/// RFC 9110, 8.6: a request with such a method has a Content-Length even if its body is empty.
+bool expects_content(std::string_view method) {
+  return method != "GET" && method != "HEAD" && method != "DELETE" && method != "OPTIONS" &&
+         method != "TRACE" && method != "CONNECT";
 }
 
 /// In an error, which may end in a log.
 std::string shortened(std::string_view text) { return detail::clipped(text, 100); }
+
+/// Removes the credentials and the query of a URL, which may be malformed.
+std::string redacted_url(std::string_view url) {
+  const auto credentials_end = url.rfind('@');
+  url = url.substr(0, url.find_first_of("?#"));
+  if (credentials_end == std::string_view::npos) return shortened(url);
+  return "***" + shortened(url.substr(std::min(credentials_end, url.size())));
+}
 
 std::span<const std::uint8_t> bytes_of(const sockaddr& address) noexcept {
   const auto* const at = reinterpret_cast<const std::uint8_t*>(&address);
@@ -51,6 +59,7 @@ std::string as_text(const sockaddr& address) {
 
 std::size_t take_body(char* data, std::size_t, std::size_t size, void* to) {
   auto& t = *static_cast<transfer*>(to);
+  if (t.redirecting) return size;
   if (t.answer.body.size() + size > t.body_limit) {
     t.trouble = "the answer has more than " + std::to_string(t.body_limit) +
                 " bytes, the client's body_bytes";
@@ -60,26 +69,40 @@ std::size_t take_body(char* data, std::size_t, std::size_t size, void* to) {
   return size;
 }
 
+std::string_view without_whitespace(std::string_view text) {
+  constexpr std::string_view blanks = " \t\r\n";
+  text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
+  return text.substr(0, text.find_last_not_of(blanks) + 1);
+}
+
+void end_header(transfer& t) {
+  long status = 0;
+  curl_easy_getinfo(t.at, CURLINFO_RESPONSE_CODE, &status);
+  t.answer.status = static_cast<unsigned>(status);
+  t.header_complete = status >= 200;
+  t.redirecting = t.follows_redirects && is_redirect(t.what, t.answer);
+}
+
 std::size_t take_header(char* data, std::size_t, std::size_t size, void* to) {
   auto& t = *static_cast<transfer*>(to);
-  std::string_view line{data, size};
-  if (line.starts_with("HTTP/")) {  // of the next answer, behind a redirection
-    t.answer.headers.clear();
-    t.answer.content_type.clear();
-  }
   t.header_bytes += size;
   if (t.header_bytes > most_header_bytes) {
     t.trouble = "the answer's header has more than " + std::to_string(most_header_bytes) + " bytes";
     return 0;
   }
-  const auto colon = line.find(':');
-  if (colon == std::string_view::npos) return size;
-  constexpr std::string_view blanks = " \t\r\n";
-  std::string name = small_letters(line.substr(0, colon));
-  line.remove_prefix(std::min(line.find_first_not_of(blanks, colon + 1), line.size()));
-  const std::string_view value = line.substr(0, line.find_last_not_of(blanks) + 1);
-  if (name == "content-type") t.answer.content_type = value;
-  else t.answer.headers.emplace_back(std::move(name), value);
+  const std::string_view line{data, size};
+  auto& headers = t.answer.headers;
+  if (t.header_complete) return size;  // RFC 9112, 7.1.2: trailers are not merged
+  if (line.starts_with("HTTP/")) {
+    headers.clear();  // those of an interim response
+  } else if (line.starts_with(' ') || line.starts_with('\t')) {  // RFC 9112, 5.2: a folded line
+    if (!headers.empty()) headers.back().second.append(" ").append(without_whitespace(line));
+  } else if (const auto colon = line.find(':'); colon != std::string_view::npos) {
+    headers.emplace_back(small_letters(line.substr(0, colon)),
+                         without_whitespace(line.substr(colon + 1)));
+  } else if (without_whitespace(line).empty()) {
+    end_header(t);
+  }
   return size;
 }
 
@@ -87,9 +110,8 @@ std::size_t take_header(char* data, std::size_t, std::size_t size, void* to) {
 /// twice unless that does no harm.
 int before_it_is_sent(void* of, char*, char*, int, int) {
   auto& t = *static_cast<transfer*>(of);
-  long redirects = 0;
-  curl_easy_getinfo(t.at, CURLINFO_REDIRECT_COUNT, &redirects);
-  const bool again = t.times_sent++ > redirects;
+  const bool again = t.times_sent++ > 0;
+  t.header_complete = false;
   return again && !t.what.idempotent() ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
 }
 
@@ -119,13 +141,14 @@ curl_socket_t open_public(void* of, curlsocktype, curl_sockaddr* at) {
 
 std::string objection(const fetch& f) {
   if (!is_token(f.method)) return "the method \"" + shortened(f.method) + "\" is none: write GET";
+  if (breaks_line(f.url)) return "the URL has a line break or a zero byte: percent-encode it";
   const std::string scheme = small_letters(std::string_view{f.url}.substr(0, f.url.find(':')));
   if (scheme != "http" && scheme != "https")
-    return "the URL \"" + shortened(f.url) + "\" begins neither with http:// nor https://";
+    return "the URL \"" + redacted_url(f.url) + "\" begins neither with http:// nor https://";
   for (const auto& [name, value] : f.headers) {
     if (!is_token(name))
       return "no header can be called \"" + shortened(name) + "\": use letters, digits and -";
-    if (value.find_first_of(std::string_view{"\r\n\0", 3}) != std::string::npos)
+    if (breaks_line(value))
       return "the header " + name + " has a line break or a zero byte: encode its value";
     const std::string known = small_letters(name);
     if (known == "content-length" || known == "transfer-encoding")
@@ -148,24 +171,27 @@ void transfer::fail(errc code, std::string why, bool sent) {
 
 void transfer::prepare(CURL* x, const client_options& options) {
   const std::string& method = what.method;
-  // A redirected request that is neither GET, HEAD nor POST would be repeated at the new place.
   const bool own_method = method != "GET" && method != "HEAD" && method != "POST";
   body_limit = options.body_bytes;
+  follows_redirects = options.redirects > 0;
   const auto set = [x](CURLoption option, auto value) { curl_easy_setopt(x, option, value); };
   set(CURLOPT_URL, what.url.c_str());
   set(CURLOPT_PROTOCOLS_STR, "http,https");
-  set(CURLOPT_REDIR_PROTOCOLS_STR, "http,https");
+  set(CURLOPT_USERAGENT, "coppice/" COPPICE_VERSION);
   set(CURLOPT_NOSIGNAL, 1L);
   set(CURLOPT_QUICK_EXIT, 1L);  // a name that nobody resolves holds up nobody's end
-  set(CURLOPT_FOLLOWLOCATION, options.redirects > 0 && !own_method ? 1L : 0L);
-  set(CURLOPT_MAXREDIRS, long{options.redirects});
+  set(CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
   set(CURLOPT_WRITEFUNCTION, &take_body);
   set(CURLOPT_WRITEDATA, this);
   set(CURLOPT_HEADERFUNCTION, &take_header);
   set(CURLOPT_HEADERDATA, this);
   set(CURLOPT_PREREQFUNCTION, &before_it_is_sent);
   set(CURLOPT_PREREQDATA, this);
-  if (!options.ca.empty()) set(CURLOPT_CAINFO, options.ca.c_str());
+  if (!options.ca.empty()) {
+    set(CURLOPT_CAINFO, options.ca.c_str());
+    // libcurl would also trust its built-in directory of authorities.
+    set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+  }
   if (options.public_only) {
     set(CURLOPT_PROXY, "");
     set(CURLOPT_OPENSOCKETFUNCTION, &open_public);
@@ -173,7 +199,7 @@ void transfer::prepare(CURL* x, const client_options& options) {
   }
   if (method == "HEAD") {
     set(CURLOPT_NOBODY, 1L);
-  } else if (!what.body.empty() || method == "POST") {
+  } else if (!what.body.empty() || expects_content(method)) {
     set(CURLOPT_POST, 1L);
     set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(what.body.size()));
     set(CURLOPT_POSTFIELDS, what.body.data());
@@ -193,32 +219,55 @@ void transfer::prepare(CURL* x, const client_options& options) {
   set(CURLOPT_HTTPHEADER, headers);
 }
 
-void transfer::finish(CURLcode how, const client_options& options) {
-  long sent = 0, status = 0;
-  curl_easy_getinfo(at, CURLINFO_REQUEST_SIZE, &sent);
-  curl_easy_getinfo(at, CURLINFO_RESPONSE_CODE, &status);
+bool transfer::was_sent() const {
+  long bytes = 0;
+  if (at) curl_easy_getinfo(at, CURLINFO_REQUEST_SIZE, &bytes);
+  return bytes > 0 || redirects > 0;
+}
+
+std::unique_ptr<transfer> transfer::follow_redirect(const client_options& options) {
+  if (redirects == options.redirects) {
+    fail(errc::failed,
+         "too many redirects: the client's limit is " + std::to_string(options.redirects), true);
+    return nullptr;
+  }
+  const char* location = nullptr;
+  curl_easy_getinfo(at, CURLINFO_REDIRECT_URL, &location);
+  auto next_request = redirected(what, answer.status, location ? location : "");
+  if (!next_request) {
+    slot.answer(next_request.error());
+    return nullptr;
+  }
+  auto next = std::make_unique<transfer>(std::move(*next_request), std::move(slot), until);
+  next->redirects = redirects + 1;
+  return next;
+}
+
+std::unique_ptr<transfer> transfer::finish(CURLcode how, const client_options& options) {
+  const bool sent = was_sent();
   const std::string why = curl_easy_strerror(how);
   if (how == CURLE_OK) {
-    answer.status = static_cast<unsigned>(status);
+    if (!header_complete) end_header(*this);  // libcurl accepts a response without the empty line
+    if (redirecting) return follow_redirect(options);
+    for (const auto& [name, value] : answer.headers)
+      if (name == "content-type") answer.content_type = value;
+    std::erase_if(answer.headers, [](const auto& h) { return h.first == "content-type"; });
     slot.answer(std::move(answer));
   } else if (!trouble.empty()) {
     fail(errc::failed, trouble, true);
   } else if (!refused.empty() && how == CURLE_COULDNT_CONNECT) {
-    fail(errc::denied, "the URL leads to " + refused + ", which is no public address", sent > 0);
-  } else if (how == CURLE_UNSUPPORTED_PROTOCOL && sent > 0) {
+    fail(errc::denied, "the URL leads to " + refused + ", which is no public address", sent);
+  } else if (how == CURLE_UNSUPPORTED_PROTOCOL && sent) {
     fail(errc::failed, "whoever listens there does not speak HTTP/1", true);
   } else if (how == CURLE_URL_MALFORMAT || how == CURLE_UNSUPPORTED_PROTOCOL) {
-    fail(errc::invalid, "the URL \"" + shortened(what.url) + "\" is none: " + why, false);
+    fail(sent ? errc::failed : errc::invalid,
+         "the URL \"" + redacted_url(what.url) + "\" is none: " + why, sent);
   } else if (how == CURLE_ABORTED_BY_CALLBACK) {
     fail(errc::disconnected, "the connection was lost before the answer", true);
-  } else if (how == CURLE_TOO_MANY_REDIRECTS) {
-    fail(errc::failed,
-         "the URL leads on more than " + std::to_string(options.redirects) +
-             " times, the client's redirects",
-         true);
   } else {
-    fail(sent > 0 ? errc::disconnected : errc::unreachable, why, sent > 0);
+    fail(sent ? errc::disconnected : errc::unreachable, why, sent);
   }
+  return nullptr;
 }
 
 }  // namespace coppice::http

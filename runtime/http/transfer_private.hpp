@@ -7,6 +7,8 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -31,8 +33,11 @@ struct transfer {
 
   /// Tells libcurl all about it.
   void prepare(CURL* x, const client_options& options);
-  /// Answers, when libcurl has ended it.
-  void finish(CURLcode how, const client_options& options);
+  /// Called when libcurl has ended the transfer. Either replies to the caller and returns null, or
+  /// returns the transfer that follows a redirect, which takes over the reply.
+  std::unique_ptr<transfer> finish(CURLcode how, const client_options& options);
+  /// Whether a server may have received this request or one that redirected to it.
+  bool was_sent() const;
   /// `sent`: the server may have done what the URL says.
   void fail(errc code, std::string why, bool sent);
 
@@ -42,12 +47,19 @@ struct transfer {
   const std::string host = host_of(what.url);  ///< scheme and port too
   CURL* at = nullptr;  ///< null: it waits for its host
   long times_sent = 0;
+  std::uint32_t redirects = 0;  ///< followed before this request
+  bool follows_redirects = false;
+  bool header_complete = false;  ///< any further fields are trailers
+  bool redirecting = false;  ///< the response is a redirect, whose body is discarded
   curl_slist* headers = nullptr;
   response answer;
   std::size_t header_bytes = 0;
   std::size_t body_limit = 0;
   std::string trouble;  ///< why we have given it up ourselves
   std::string refused;  ///< an address that is not public
+
+ private:
+  std::unique_ptr<transfer> follow_redirect(const client_options& options);
 };
 
 }  // namespace coppice::http

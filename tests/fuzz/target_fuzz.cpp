@@ -3,6 +3,7 @@
 // refused with a sentence.
 #include "fuzz.hpp"
 
+#include <coppice/runtime/http/message_private.hpp>
 #include <coppice/runtime/http/target_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
@@ -33,6 +34,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     for (const auto& [key, value] : read->query)
       require(clean(key) && clean(value), "a query is not clean");
   }
+  if (const auto lenient = parse_target(text, why, true))
+    for (const auto& [key, value] : lenient->query)
+      require(is_utf8(key) && is_utf8(value), "a lenient query is not UTF-8");
+  if (const auto absolute = split_absolute_target(text))
+    require(clean(absolute->authority) && absolute->origin_form.starts_with('/'),
+            "an absolute target is split incorrectly");
   require(is_utf8(to_utf8(text)), "what has been mended is still broken");
   if (const auto at = split_address(text))
     require(!at->port.empty() && at->port.size() <= 5, "a port has no, or too many, digits");

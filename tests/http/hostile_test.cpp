@@ -121,7 +121,7 @@ TEST_CASE("targets, methods and Host headers that make no sense are refused one 
   };
   const std::string here = "Host: localhost\r\n";
   CHECK(refused(answer("GET *", here), 400, "begins with a slash"));
-  CHECK(refused(answer("GET http://localhost/", here), 400, "begins with a slash"));
+  CHECK(refused(answer("GET ftp://localhost/", here), 400, "begins with a slash"));
   CHECK(refused(answer("GET /%00", here), 400, "escape"));
   CHECK(refused(answer("GET /?a&a", here), 400, "gives 'a' twice"));
   CHECK(refused(answer("GET /", ""), 400, "one Host header"));

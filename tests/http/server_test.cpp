@@ -72,14 +72,16 @@ TEST_CASE("a handler's status, type and headers reach the client") {
   peer p{s->address()};
   p.send("GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
   CHECK(p.ended());
+  const std::string date = p.text().substr(p.text().find("Date: "), 37);
   CHECK(p.text() ==
         "HTTP/1.1 503 Service Unavailable\r\n"
         "Content-Type: application/json\r\n"
         "Cache-Control: no-store\r\n"
-        "X-Content-Type-Options: nosniff\r\n"
-        "Retry-After: 5\r\n"
-        "Content-Length: 2\r\n"
-        "Connection: close\r\n\r\n{}");
+        "X-Content-Type-Options: nosniff\r\n" +
+            date +
+            "Retry-After: 5\r\n"
+            "Content-Length: 2\r\n"
+            "Connection: close\r\n\r\n{}");
 }
 
 TEST_CASE("a connection serves one request after another") {

@@ -131,6 +131,27 @@ TEST_CASE("a POST that may have been handled is not sent again") {
   CHECK(keeps.requests() == 3);
 }
 
+TEST_CASE("a LOCK is not sent again on a lost connection, but a PUT is") {
+  for (const std::string method : {"LOCK", "PUT"}) {
+    const liar keeps{"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi", 2};
+    site s;  // destroyed first, which closes the connection that the server reads
+    for (int i = 0; i < 3; ++i) (void)s.talk.ask(s.web, http::fetch{method, keeps.url()}, 60s);
+    CHECK(keeps.requests() == (method == "PUT" ? 4 : 3));
+  }
+}
+
+TEST_CASE("a client unfolds headers and ignores trailers and interim responses") {
+  site s;
+  const liar origin{
+      "HTTP/1.1 103 Early Hints\r\nLink: a\r\n\r\nHTTP/1.1 200 OK\r\nContent-Type: a/b;\r\n c=d\r\n"
+      "Transfer-Encoding: chunked\r\nX: 1\r\n Y: 2\r\n\r\n0\r\nX: 3\r\nContent-Type: e/f\r\n\r\n"};
+  const auto r = s.talk.ask(s.web, http::fetch{.url = origin.url()}, 60s);
+  REQUIRE(r);
+  CHECK(r->content_type == "a/b; c=d");
+  REQUIRE(r->headers.size() == 2);
+  CHECK(r->headers[1].second == "1 Y: 2");
+}
+
 TEST_CASE("a host that hangs holds up no others") {
   site s;
   const liar hangs{"", 1'000'000};
