@@ -118,7 +118,8 @@ void keyed_group::desk::take(std::string&& key, node* x, bool sent_on) {
   }
   // Only what is kept is numbered here, too: a late ask of this node's must not follow a newer one.
   const remote_group* owner = nullptr;
-  if (!durable_ && owner_of(key, owner) && !owner && !book_->has(key))
+  const bool tracked = durable_ || group_.limits_.alone;  // requests follow a singleton that moves
+  if (!tracked && owner_of(key, owner) && !owner && !book_->has(key))
     return group_.serve(std::move(key), x);
   auto* const r = static_cast<request*>(x);
   if (r->held && r->asker()) {  // for whom the one that is asked is going to wait, too
