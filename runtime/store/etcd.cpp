@@ -15,6 +15,10 @@ namespace {
 
 constexpr std::size_t etcd_reads_per_request = 32;
 
+/// The distance between numbers while they are ahead of the clock, as after a restore. A node's
+/// request ids must fit below its next number, see `calls_per_number`.
+constexpr std::uint64_t etcd_number_step = 1'000'000;
+
 /// A record's version is its etcd revision. The bits above count how often this process has seen
 /// the servers restored from an etcd snapshot, after which revisions repeat.
 constexpr int revision_bits = 48;
@@ -160,7 +164,8 @@ result<std::uint64_t> etcd::take_number() {
     const auto found = session_.get({keys().number()});
     if (!found) return found.error();
     const etcd_entry last = first_entry(*found);
-    const std::uint64_t next = std::max(from_decimal(last.value) + 1, microseconds_now());
+    const std::uint64_t previous = from_decimal(last.value), now = microseconds_now();
+    const std::uint64_t next = previous < now ? now : previous + etcd_number_step;
     transaction take;
     take.compare(keys().number(), last.revision);
     take.put(keys().number(), std::to_string(next));

@@ -71,7 +71,8 @@ std::string describe_foreign_response(long status, std::string_view body, bool m
 
 result<std::string> next_etcd_server(const server_options& options) {
   const std::vector<std::string> all = servers_in(options.url).all;
-  if (all.empty()) return error{errc::invalid, "`url` in [store] names no etcd server"};
+  if (all.empty())
+    return error{errc::invalid, "`url` in [store] is not of the form etcd://[user@]host:port"};
   return all[options.next_server % all.size()];
 }
 

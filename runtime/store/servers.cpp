@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/store/servers_private.hpp>
 
+#include <coppice/runtime/config/url_private.hpp>
+
 #include <algorithm>
 #include <string_view>
 #include <unordered_set>
@@ -19,17 +21,10 @@ std::string objection(const store_mark& found, const server_options& to) {
 }
 
 server_list servers_in(std::string_view url) {
-  server_list list;
-  url.remove_prefix(std::min(url.find("://") + 3, url.size()));
-  if (const std::size_t at = url.find('@'); at != std::string_view::npos) {
-    list.user = url.substr(0, at);
-    url.remove_prefix(at + 1);
-  }
-  while (!url.empty()) {
-    const std::size_t end = std::min(url.find(','), url.size());
-    list.all.emplace_back(url.substr(0, end));
-    url.remove_prefix(std::min(end + 1, url.size()));
-  }
+  const auto parsed = detail::parse_url(url);
+  if (!parsed) return {};
+  server_list list{parsed->user, {}};
+  for (const detail::url_host& host : parsed->hosts) list.all.push_back(host.text());
   return list;
 }
 

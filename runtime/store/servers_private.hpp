@@ -69,7 +69,7 @@ struct server_list {
   std::string user;
   std::vector<std::string> all;  ///< host and port of each
 };
-/// Of `etcd://user@host:port,host:port`.
+/// The user and the servers that `detail::parse_url` finds. Empty for a malformed URL.
 server_list servers_in(std::string_view url);
 
 /// Connects. Errors: `unreachable`, no server answers or accepts the connection; `limit`, etcd is

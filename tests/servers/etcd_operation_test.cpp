@@ -19,7 +19,7 @@ server_options add_users(const servers::etcd& server) {
     server.etcdctl(command);
   std::ofstream{server.file("password")} << "turnips";
   server_options to = options_of(server);
-  to.url.insert(to.url.find("//") + 2, "shop@");
+  to.url.insert(to.url.find("//") + 2, "sh%6Fp@");  // percent-encoded
   to.password = {coppice::secret::source::file, server.file("password")};
   return to;
 }

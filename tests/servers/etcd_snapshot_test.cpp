@@ -64,7 +64,7 @@ TEST_CASE("an etcd backup returns what was restored, for its own cluster only") 
   CHECK(revision(one) == before);
   const auto shop = opened(to);
   CHECK(shop->id() == reader->id());
-  CHECK(shop->take_number().value() > future);
+  CHECK(shop->take_number().value() >= future + 1'000'000);
 
   records listed;
   for (look page{{}, 700, "s/", "s0"};; page.from = listed.rbegin()->first + '\0') {
