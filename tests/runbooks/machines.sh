@@ -45,8 +45,10 @@ for package in "\${@:3}"; do
       ;;
     etcd-server)
       install -m 755 "$etcd/usr/bin/etcd" /usr/local/bin/
-      sed 's:/usr/bin/etcd:/usr/local/bin/etcd:' "$etcd/lib/systemd/system/etcd.service" \
-        >/usr/local/units/etcd.service
+      [ ! -f "$etcd/usr/bin/etcdutl" ] || install -m 755 "$etcd/usr/bin/etcdutl" /usr/local/bin/
+      unit="$etcd/usr/lib/systemd/system/etcd.service"
+      [ -f "\$unit" ] || unit="$etcd/lib/systemd/system/etcd.service"
+      sed 's:/usr/bin/etcd:/usr/local/bin/etcd:' "\$unit" >/usr/local/units/etcd.service
       id etcd >/dev/null 2>&1 || useradd --system etcd
       ;;
     etcd-client) install -m 755 "$etcdctl/usr/bin/etcdctl" /usr/local/bin/ ;;
@@ -157,7 +159,7 @@ first_line() { echo "me=$1 here=10.0.0.${number_of[$1]} state=${2:-new}"; }
 run_block() {
   local machine
   case $section:$kind in
-    'What goes to each:toml')
+    'Preparing the files:toml')
       printf '%s' "$block" >cluster.toml
       [ "$cuts" -eq 0 ] || printf '[liveness]\n%s_ms = %s\n%s_ms = %s\n%s_ms = %s\n' heartbeat 100 \
         suspect_after 500 unreachable_after 1000 >>cluster.toml
