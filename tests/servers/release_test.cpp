@@ -14,7 +14,8 @@ TEST_CASE("the fixtures start Debian 13's servers when that release is selected"
     CHECK_MESSAGE(output.find(version) != std::string::npos, output);
   };
   expect(servers::etcd{1}.ask(0, "maintenance/status", "{}"), R"("3.5.)");
-  expect(servers::postgresql{}.sql("SELECT version()"), "PostgreSQL 17.");
+  const servers::postgresql database;
+  expect(servers::pgbouncer{database}.sql("SELECT version()"), "PostgreSQL 17.");
 
   const std::string pooler = "/usr/sbin/pgbouncer";
   expect(servers::said_by(servers::root_of("pgbouncer", pooler) + pooler + " --version"),
