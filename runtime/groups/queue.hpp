@@ -3,7 +3,9 @@
 
 #include <coppice/actors/codec/shape.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/log.hpp>
+#include <coppice/runtime/groups/detail/broker_intake.hpp>
 #include <coppice/runtime/groups/detail/queue_desk.hpp>
 #include <coppice/runtime/groups/detail/queue_front.hpp>
 #include <coppice/runtime/groups/durable.hpp>
@@ -221,6 +223,12 @@ class queue_front final : public actor<E, look_at_broker> {
     read(body, {}, event);
     return event;
   }
+  static bool is_storable(const std::string& body) {
+    std::vector<std::byte> stored;
+    writer to{stored};
+    encode(to, event_in(body));
+    return check_size(stored.size(), to.failure()).has_value();
+  }
 
   void refuse(reply_slot<done>& slot, const error& why) {
     post_->refused.add(1);
@@ -246,10 +254,11 @@ class queue_front final : public actor<E, look_at_broker> {
            !this->cell_->home().attempts.is_closed(post_->gate_slot);
   }
 
-  /// How many events may come. What is in hand is not given up for less.
+  /// The prefetch count; 0: no subscription. Changing it closes the connection, so an open one is
+  /// kept while messages are in flight.
   std::uint32_t in_hand() {
-    const bool open = delivers();
-    if (open || asked_ == 0) in_hand_ = open ? post_->spec.in_hand : 0;
+    if (delivers() && intake_.may_subscribe()) in_hand_ = post_->spec.in_hand;
+    else if (asked_ == 0 || !source_->is_open()) in_hand_ = 0;
     return in_hand_;
   }
 
@@ -271,19 +280,36 @@ class queue_front final : public actor<E, look_at_broker> {
     puts_.wait(look);
     // To open one may take two seconds; meanwhile nobody is answered.
     if (!source_ || this->cell_->home().time() - begun > glance) return;
+    consume();
+    source_->wait(look);
+  }
+
+  void consume() {
     broker_window::actions next = source_->go_on(in_hand());
     if (!next.trouble.empty() && !std::exchange(cut_off_, true))
       log(*this, log_level::warning, "the broker hands out nothing",
           {{"queue", post_->spec.id}, {"why", next.trouble}});
     if (source_->is_open()) cut_off_ = false;
-    if (next.lost) taken_.clear();
-    for (event_broker::taken& t : next.events) taken_.push_back(std::move(t));
+    if (!next.warning.empty())
+      log(*this, log_level::warning, next.warning, {{"queue", post_->spec.id}});
+    if (next.lost) intake_.connection_lost();
+    log_suspension();
+    for (event_broker::taken& t : next.events)
+      if (const std::uint64_t tag = t.tag; !intake_.receive(std::move(t))) source_->confirm(tag);
     if (delivers())
-      for (event_broker::taken& t : std::exchange(taken_, {})) hand_out(std::move(t));
-    source_->wait(look);
+      for (broker_intake::message& t : intake_.take_ready()) hand_out(std::move(t));
+  }
+  void log_suspension() {
+    const bool suspended = !intake_.may_subscribe();
+    if (std::exchange(suspended_, suspended) == suspended) return;
+    log(*this, suspended ? log_level::warning : log_level::info,
+        suspended ? "consuming from the broker is suspended until the store accepts the messages "
+                    "already received"
+                  : "consuming from the broker is resumed",
+        {{"queue", post_->spec.id}});
   }
 
-  void hand_out(event_broker::taken&& t) {
+  void hand_out(broker_intake::message&& t) {
     E event{};
     if (!read(t.body, t.names, event)) return keep_unread(std::move(t));
     // Its last consumer may have died of it: the lanes know what to do with such events.
@@ -296,36 +322,44 @@ class queue_front final : public actor<E, look_at_broker> {
           --asked_;
           if (handled) {
             post_->handled.add(1);
-            return source_->confirm(t.tag);
+            return acknowledge(t);
           }
           const error& why = handled.error();
           // One that has waited too long goes there too, before the broker takes it back.
           if (!why.not_executed() || !is_nobody_there(why.code()) || why.code() == errc::expired)
             return keep(std::move(t));
-          taken_.push_back(std::move(t));  // again at the next glance
+          intake_.retry(std::move(t));  // again at the next glance
         });
   }
-  /// In the store, and then no longer with the broker.
-  void keep(event_broker::taken&& t) {
+  void acknowledge(broker_intake::message& t) {
+    if (intake_.finish(t)) source_->confirm(t.tag);
+  }
+  /// Moves a message from the broker to the store. The ask has no timeout: a write that timed out
+  /// would still be committed later, and each repeat would add a copy.
+  void keep(broker_intake::message&& t) {
+    if (!intake_.begin_write(t)) return;
     ++asked_;
     E event = event_in(t.body);
-    this->ask(lanes_, std::move(event), store_time)
+    this->ask(lanes_, std::move(event), longest_wait)
         .then([this, t = std::move(t)](const result<done>& kept) mutable {
           --asked_;
-          if (kept) return source_->confirm(t.tag);
-          t.again = kept.error().code() != errc::limit;  // too large for it: the consumer again
-          taken_.push_back(std::move(t));
+          if (kept) return acknowledge(t);
+          t.again = kept.error().code() != errc::limit;  // full or too large: the consumer again
+          if (!is_storable(t.body)) intake_.release(t);
+          intake_.retry(std::move(t));
         });
   }
-  /// The lanes know what to do with these, too.
-  void keep_unread(event_broker::taken&& t) {
+  /// The same for a message that this build cannot decode.
+  void keep_unread(broker_intake::message&& t) {
+    if (!intake_.begin_write(t)) return;
     ++asked_;
     queue_stray event = stray_in(t);
-    this->ask(strays_, std::move(event), store_time)
+    this->ask(strays_, std::move(event), longest_wait)
         .then([this, t = std::move(t)](const result<done>& kept) mutable {
           --asked_;
-          if (kept) return source_->confirm(t.tag);
-          if (kept.error().code() != errc::invalid) return void(taken_.push_back(std::move(t)));
+          if (kept) return acknowledge(t);
+          if (kept.error().code() != errc::invalid) return intake_.retry(std::move(t));
+          intake_.release(t);
           log(*this, log_level::warning, "a message that cannot be read stays with the broker",
               {{"queue", post_->spec.id}, {"why", kept.error().message()}});
         });
@@ -340,7 +374,8 @@ class queue_front final : public actor<E, look_at_broker> {
   std::uint32_t in_hand_ = 0;
   std::size_t asked_ = 0;  ///< of what was taken: with the consumer, or in flight into the store
   std::size_t leaving_ = 0;  ///< of what was put: in flight into the store
-  std::vector<event_broker::taken> taken_;  ///< and not handed out yet
+  broker_intake intake_;
+  bool suspended_ = false;  ///< as last logged
   bool in_trouble_ = false, cut_off_ = false;  ///< when putting, and when taking
 };
 

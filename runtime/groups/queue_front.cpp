@@ -126,6 +126,7 @@ void broker_window::hear(actions& to) {
       refuses_ = true;
     }
   to.events = std::move(heard->events);
+  to.warning = std::move(heard->warning);
   if (!refuses_ && (!to.kept.empty() || !to.events.empty())) {
     proven_ = true;
     rest_ = 0ms;

@@ -30,7 +30,8 @@ const std::string of_the_first_release = "\xa3{i}\x91\x07";
 
 class played_broker : public coppice::detail::event_broker {
  public:
-  coppice::result<void> open(std::uint32_t) override {
+  coppice::result<void> open(std::uint32_t in_hand) override {
+    prefetch = in_hand;
     ++opened;
     if (away) return coppice::error{coppice::errc::unreachable, "it is away"};
     return {};
@@ -44,11 +45,15 @@ class played_broker : public coppice::detail::event_broker {
     confirmed.push_back(tag);
     return {};
   }
-  coppice::result<incoming> hear() override { return std::exchange(next, {}); }
+  coppice::result<incoming> hear() override {
+    if (std::exchange(breaks, false)) return coppice::error{coppice::errc::unreachable, "reset"};
+    return std::exchange(next, {});
+  }
   void wait(std::function<void()>) override {}
   void forget() override {}
 
-  bool away = false, keeps = true;
+  bool away = false, keeps = true, breaks = false;
+  std::uint32_t prefetch = 0;
   int opened = 0;
   std::map<std::uint64_t, std::string> bodies;
   std::vector<std::uint64_t> confirmed;
@@ -306,4 +311,74 @@ TEST_CASE("a bare event is the message itself") {
   s.run.advance(1s);
   REQUIRE(s.handled.size() == 1);
   CHECK(s.handled.front().text == "from elsewhere");
+}
+
+TEST_CASE("a broker's message is written once, however long the store is unavailable") {
+  queue_stage<job> s;
+  s.begin();
+  s.run.advance(1s);
+  s.store.holds = true;
+  s.source->next.events = {{3, true, of_the_first_release}, {4, false, "hello"}};
+  s.run.advance(190s);
+  CHECK(s.source->confirmed.empty());
+  s.store.write_always();
+  s.run.advance(5s);
+  CHECK(s.source->confirmed.size() == 2);
+  CHECK(s.handled.size() == 1);
+  CHECK(coppice::metrics::value(s.run.system(), "coppice_queue_dead", {{"queue", "jobs"}}) == 1);
+}
+
+TEST_CASE("a node subscribes again only after the store has accepted what it had received") {
+  queue_stage<job> s;
+  s.begin();
+  s.run.advance(1s);
+  s.store.holds = true;
+  s.source->next.events = {{3, true, of_the_first_release, {}, "a"}};
+  s.run.advance(1s);
+  s.source->breaks = true;
+  s.run.advance(10s);
+  CHECK(s.source->prefetch == 0);
+  s.store.write_always();
+  s.run.advance(5s);
+  CHECK(s.source->prefetch == 64);
+
+  s.source->next.events = {{4, true, "\xa3{i}\x91\x08", {}, "a"},  // another with the same id
+                           {5, true, of_the_first_release, {}, "a"}};
+  s.run.advance(5s);
+  CHECK(s.source->confirmed == std::vector<std::uint64_t>{5, 4});
+  REQUIRE(s.handled.size() == 2);
+  CHECK(s.handled.back().number == 8);
+}
+
+TEST_CASE("a full queue keeps a node from subscribing again, an oversized message does not") {
+  class refusing : public coppice::actor<line> {
+   public:
+    explicit refusing(const bool* refuses) : refuses_(refuses) {}
+    coppice::result<coppice::done> on(const line&) {
+      if (*refuses_) return coppice::error{coppice::errc::failed};
+      return coppice::done{};
+    }
+
+   private:
+    const bool* refuses_;
+  };
+  bool refuses = true;
+  queue_stage<line> s;
+  s.plant([&refuses](coppice::children& top) {
+    top.queue({.id = "jobs", .most = 32}, top.add<refusing>("refusing", &refuses));
+  });
+  const auto prefetch_after_break = [&s](std::uint64_t count, const std::string& body) {
+    s.run.advance(1s);
+    for (std::uint64_t tag = 1; tag <= count; ++tag)
+      s.source->next.events.push_back({tag, false, body});
+    s.run.advance(1s);
+    s.source->breaks = true;
+    s.run.advance(2s);
+    return s.source->prefetch;
+  };
+  CHECK(prefetch_after_break(1, std::string(600'000, 'x')) == 64);
+  CHECK(prefetch_after_break(80, "small") == 0);
+  refuses = false;
+  s.run.advance(2s);
+  CHECK(s.source->prefetch == 64);
 }

@@ -42,12 +42,24 @@ TEST_CASE("RabbitMQ is reached through TLS, and what is wrong with it is said in
   wrong = right;
   wrong.ca = one.file("client.crt");
   says(wrong, "cert verification failed");
+  {
+    INFO("`ca` replaces the system's authorities");
+    servers::said_by("openssl rehash '" + one.file("") + "' 2>&1");
+    ::setenv("SSL_CERT_FILE", right.ca.c_str(), 1);
+    ::setenv("SSL_CERT_DIR", one.file("").c_str(), 1);
+    says(wrong, "cert verification failed");
+    ::unsetenv("SSL_CERT_FILE");
+    ::unsetenv("SSL_CERT_DIR");
+  }
   wrong = right;
   wrong.certificate = wrong.key = "";
   says(wrong, "queue.certificate");
   wrong = right;
   wrong.url += "/none";
   says(wrong, "vhost none not found");
+  coppice::queue_config encoded = right;
+  encoded.url.replace(encoded.url.find("shop"), 4, "sh%6Fp") += "/%2F";
+  CHECK(opened(encoded));
 
   shop s{right};
   s.start();

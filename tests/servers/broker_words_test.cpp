@@ -25,12 +25,23 @@ class stranger {
   stranger(const stranger&) = delete;
   stranger& operator=(const stranger&) = delete;
 
-  void declare(const char* queue, const char* type) {
-    amqp_table_entry_t kind{amqp_cstring_bytes("x-queue-type"), {}};
-    kind.value.kind = AMQP_FIELD_KIND_UTF8;
-    kind.value.value.bytes = amqp_cstring_bytes(type);
-    amqp_queue_declare(to_, 1, amqp_cstring_bytes(queue), 0, 1, 0, 0, {1, &kind});
+  /// With the first `count` of: the type, reject-publish and the delivery limit.
+  void declare(const char* queue, const char* type, int count = 1, int limit = 0) {
+    amqp_table_entry_t all[]{{amqp_cstring_bytes("x-queue-type"), {AMQP_FIELD_KIND_UTF8, {}}},
+                             {amqp_cstring_bytes("x-overflow"), {AMQP_FIELD_KIND_UTF8, {}}},
+                             {amqp_cstring_bytes("x-delivery-limit"), {AMQP_FIELD_KIND_I32, {}}}};
+    all[0].value.value.bytes = amqp_cstring_bytes(type);
+    all[1].value.value.bytes = amqp_cstring_bytes("reject-publish");
+    all[2].value.value.i32 = limit;
+    amqp_queue_declare(to_, 1, amqp_cstring_bytes(queue), 0, 1, 0, 0, {count, all});
     REQUIRE(went_well());
+  }
+  bool is_version_3() {
+    const amqp_table_t& all = *amqp_get_server_properties(to_);
+    return std::any_of(all.entries, all.entries + all.num_entries, [](const amqp_table_entry_t& e) {
+      return std::string_view{static_cast<char*>(e.key.bytes), e.key.len} == "version" &&
+             *static_cast<char*>(e.value.value.bytes.bytes) == '3';
+    });
   }
   void remove(const char* queue) {
     amqp_queue_delete(to_, 1, amqp_cstring_bytes(queue), 0, 0);
@@ -63,6 +74,19 @@ TEST_CASE("a queue that is there is used, unless somebody has declared it otherw
   REQUIRE_FALSE(refused);
   const std::string text = refused.error().why()->what;
   CHECK_MESSAGE(text.find("inequivalent arg 'x-queue-type'") != std::string::npos, text);
+
+  other.declare("site.released", "quorum", 2);  // as 6398330 does
+  const auto released = coppice::detail::make_rabbitmq({.url = one.url()}, "site.released");
+  REQUIRE(released->open(1));
+  CHECK(released->hear().value().warning.empty() == other.is_version_3());
+  CHECK(released->hear().value().warning.empty());
+  if (other.is_version_3()) other.declare("site.new", "quorum", 2);  // after a rollback
+  other.declare("site.unlimited", "quorum", 3, -1);  // which version 3 takes for a limit
+  CHECK(opened("site.unlimited").has_value() != other.is_version_3());
+  other.declare("site.limited", "quorum", 3, 5);
+  const auto limited = opened("site.limited");
+  REQUIRE_FALSE(limited);
+  CHECK(limited.error().why()->what.c_str() == doctest::Contains("'x-delivery-limit'"));
 }
 
 TEST_CASE("the hashes of a message's field names pass through RabbitMQ") {

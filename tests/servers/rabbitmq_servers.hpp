@@ -23,16 +23,16 @@ class rabbitmq {
     std::ofstream{here_.path / ".erlang.cookie"} << "coppicetests";
     fs::permissions(here_.path / ".erlang.cookie", fs::perms::owner_read);
     std::ofstream{here_.path / "plugins"} << "[].\n";
-    std::string nodes, url;
-    for (std::size_t i = 1; i <= size; ++i)
-      nodes += "cluster_formation.classic_config.nodes." + std::to_string(i) + " = r" +
-               std::to_string(i) + "@localhost\n";
+    std::string nodes;
     const std::string erlang = "+S 1:1 +sbwt none -kernel inet_dist_use_interface {127,0,0,1}";
     const std::string epmd = std::to_string(free_port());
     const std::string path = "PATH=" + root + "/usr/bin:" + ::getenv("PATH");
     names_ = std::make_unique<server>(
         std::vector<std::string>{"env", path, "epmd", "-address", "127.0.0.1", "-port", epmd}, root,
         here_.path / "epmd.out");
+    erl_ =
+        "env HOME='" + here_.path.string() + "' '" + path + "' ERL_EPMD_PORT=" + epmd +
+        " erl +S 1:1 +sbwt none -noshell -start_epmd false -dist_listen false -sname ctl@localhost";
     std::string security;
     if (secured) {
       make_certificates(here_);
@@ -46,6 +46,9 @@ class rabbitmq {
     for (std::size_t i = 1; i <= size; ++i) {
       const std::string name = "r" + std::to_string(i), at = (here_.path / name).string();
       ports_.push_back(free_port());
+      // Only the servers started so far: version 4 waits for all that are listed.
+      nodes += "cluster_formation.classic_config.nodes." + std::to_string(i) + " = " + name +
+               "@localhost\n";
       std::ofstream{at + ".conf"} << "cluster_formation.peer_discovery_backend = classic_config\n"
                                   << nodes << "disk_free_limit.absolute = 50MB\n"
                                   << security;
@@ -110,6 +113,16 @@ class rabbitmq {
     start(0);
     wait_until("RabbitMQ", [&] { return answers(0); });
   }
+  /// Calls "module, function, [arguments]" on the first server, as rabbitmqctl does, but faster.
+  void call(const std::string& what) const {
+    said_by("ERL_CRASH_DUMP_BYTES=0 " + erl_ + " -eval 'ok = rpc:call(r1@localhost, " + what +
+            ", 60000), halt().' 2>&1");
+  }
+  void set_policy(const std::string& queue, const std::string& key, int value) const {
+    const auto binary = [](const std::string& text) { return "<<\"" + text + "\">>,"; };
+    call("rabbit_policy, set, [" + binary("/") + binary(queue) + binary(queue) + "[{" +
+         binary(key) + std::to_string(value) + "}], 0," + binary("queues") + "<<>>]");
+  }
   /// It loses its disk.
   void begin_anew() {
     kill(0);
@@ -146,6 +159,7 @@ class rabbitmq {
   }
 
   const folder here_;
+  std::string erl_;  ///< the command that starts an Erlang client
   std::vector<int> ports_, tls_ports_;
   std::unique_ptr<server> names_;  ///< by which they find each other
   std::vector<std::unique_ptr<server>> all_;

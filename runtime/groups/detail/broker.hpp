@@ -20,11 +20,13 @@ class event_broker {
     bool again = false;  ///< somebody has had it before, and did not confirm it
     std::string body;
     std::string names{};  ///< see `attach_names`; empty: the producer has sent none
+    std::string id{};  ///< the same in each delivery; empty: the producer has set none
   };
   struct incoming {
     std::vector<std::uint64_t> kept;  ///< numbers of what was put: it survives
     std::vector<std::uint64_t> refused;
     std::vector<taken> events;
+    std::string warning{};  ///< for the log; empty: none
   };
 
   event_broker() = default;

@@ -39,6 +39,7 @@ class broker_window {
     std::vector<event_broker::taken> events;
     bool lost = false;  ///< a connection, and the events that came over it: they come again
     std::string trouble;  ///< why
+    std::string warning;  ///< for the log; empty: none
   };
 
   /// `clock` is read again after what may block.
