@@ -71,6 +71,15 @@ std::string unaware_of(const std::string& name, const cluster_survey& survey) {
   return names;
 }
 
+/// A restart may repair the nodes that are not ready, and the others must wait for them anyway.
+std::vector<std::string> unready_first(const cluster_survey& survey) {
+  std::vector<std::string> names;
+  for (const bool ready : {false, true})
+    for (const node_row& row : survey.rows)
+      if (row.ready == ready) names.push_back(row.name);
+  return names;
+}
+
 error would_be_refused(const std::string& name, const std::string& unaware) {
   return error{errc::failed, name +
                                  " would be refused by nodes that were started before it was "
@@ -126,9 +135,8 @@ result<std::vector<rolling_task>> plan_restart(const cluster_config& file,
     tasks.push_back({node_action::stop, name});
   }
   std::set<std::string> added;
-  std::vector<std::string> order = names;
+  const std::vector<std::string> order = names.empty() ? unready_first(survey) : names;
   for (const node_row& row : survey.rows) {
-    if (names.empty()) order.push_back(row.name);
     if (!row.trouble.empty() &&
         (survey.unstarted.contains(row.name) || !unaware_of(row.name, survey).empty()))
       added.insert(row.name);

@@ -91,6 +91,8 @@ rolling::step rolling::begin_task(const std::vector<node_row>& all, time_point n
   in_progress_ = true;
   since_ = now;
   process_before_ = process;
+  outages_before_ = 0;
+  for (const node_row& row : all) outages_before_ = std::max(outages_before_, row.degraded.size());
   if (task.action == node_action::stop) return {step::kind::stop, task.node, {}};
   if (task.action == node_action::start) {
     row_before_ = {};
@@ -123,6 +125,9 @@ rolling::step rolling::await_start(const std::vector<node_row>& all, time_point 
                 "machine, and restart it again");
   std::string missing = what_is_missing(expected_of(all));
   if (missing.empty() && !is_new) missing = "it is still the old process";
+  // An outage that began earlier is not caused by the restart, and must not prevent it.
+  if (missing.empty() && is_new && row->degraded.size() > outages_before_)
+    missing = row->degraded.front();
   if (missing.empty()) return finish_task(added ? "has joined" : "is back", now);
   if (now - since_ < options_.deadline) return {};
   return fail(name + (added ? " has not joined within " : " has not come back within ") +
@@ -158,8 +163,15 @@ std::string rolling::how_to_continue(std::size_t from) const {
   return "continue with `coppice restart" + names + '`';
 }
 
+/// The rows that must be healthy for the current task.
 std::vector<node_row> rolling::expected_of(std::vector<node_row> all) const {
   std::erase_if(all, [this](const node_row& r) { return unstarted_.contains(r.name); });
+  // Otherwise two nodes that both need a restart to become ready would block each other.
+  const node_row* const current = in_progress_ ? &row_before_ : find(all, tasks_[at_].node);
+  if (!current || current->ready) return all;
+  for (node_row& row : all)
+    for (std::size_t i = at_ + 1; i < tasks_.size(); ++i)
+      if (tasks_[i].node == row.name) row.ready = true;
   return all;
 }
 

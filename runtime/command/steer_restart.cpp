@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/steer_private.hpp>
+#include <coppice/runtime/command/store_check.hpp>
 #include <coppice/runtime/command/up_client.hpp>
 #include <coppice/runtime/node/exit_codes_private.hpp>
 
@@ -63,6 +64,8 @@ result<void> restart_command::prepare(const std::vector<std::string>& names, boo
   const cluster_survey survey = up_.survey();
   auto tasks = plan_restart(config_, survey, names, accept_outage);
   if (!tasks) return tasks.error();
+  if (const auto checked = check_store(config_, path_, survey.rows); !checked)
+    return error{errc::failed, sentence(checked.error())};
   tasks_ = std::move(*tasks);
   for (rolling_task& task : tasks_) {
     const bool added = task.action == node_action::start;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/steer_private.hpp>
+#include <coppice/runtime/command/store_check.hpp>
 #include <coppice/runtime/command/up_client.hpp>
 #include <coppice/runtime/node/exit_codes_private.hpp>
 
@@ -61,14 +62,15 @@ result<std::string> await_started(const cluster_config& config, const node_confi
   }
 }
 
-result<void> check_startable(const cluster_config& config, const node_config& node,
-                             const up_client& up) {
+result<void> check_startable(const cluster_config& config, const std::string& config_path,
+                             const node_config& node, const up_client& up) {
   const cluster_survey survey = up.survey();
   if (auto checked = check_can_join(config, survey, node.name); !checked) return checked;
   if (!up.manages(node)) return error{errc::failed, start_elsewhere(node.name, up.is_running())};
   for (const node_row& row : survey.rows)
     if (row.name == node.name && row.trouble.empty() && !survey.kept.contains(node.name))
       return error{errc::failed, "is already running, but not under this `coppice up`"};
+  if (auto checked = check_store(config, config_path, survey.rows); !checked) return checked;
   // The command line that an older `up` uses is visible only once the process runs.
   if (!up.is_legacy())
     if (auto checked = up.check_start(node); !checked) return checked;
@@ -94,7 +96,7 @@ int start(const cluster_config& config, const std::string& config_path, const st
     return exit_usage;
   }
   up_client up{config, config_path};
-  if (const auto checked = check_startable(config, *node, up); !checked)
+  if (const auto checked = check_startable(config, config_path, *node, up); !checked)
     return failed(to, name, sentence(checked.error()));
   up.refresh();
   const process_state before = up.process_of(name);

@@ -2,6 +2,8 @@
 #include <coppice/runtime/command/bring_up.hpp>
 #include <coppice/runtime/command/up_client.hpp>
 #include <coppice/runtime/command/up_config.hpp>
+#include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/store/socket_private.hpp>
 
 #include <algorithm>
 #include <filesystem>
@@ -40,6 +42,19 @@ surveyed_node survey_node(const cluster_config& file, const node_config& node) {
     return no_answer(std::string{"malformed answer: "} + e.what());
   }
   return {std::move(*row), std::move(settings)};
+}
+
+/// `up` chooses the file for its store process only once.
+result<void> check_store_is_served(const cluster_config& running, const cluster_config& file,
+                                   const std::string& config_path) {
+  if (file.nodes.size() < 2 || !file.store.url.empty()) return {};
+  const std::string wanted = store_file(file, config_path);
+  std::error_code ignored;
+  if ((running.store.url.empty() && store_file(running, config_path) == wanted) ||
+      std::filesystem::exists(store::socket_of(wanted), ignored))
+    return {};
+  return error{errc::failed, "the running `coppice up` does not serve the store file " + wanted +
+                                 ": stop `coppice up` and start it again"};
 }
 
 }  // namespace
@@ -93,6 +108,8 @@ result<void> up_client::check_start(const node_config& node) const {
     const auto config = running_config(entry.first);
     if (!config) continue;
     if (auto checked = check_compatible(settings_of(*config), file_); !checked) return checked;
+    if (auto checked = check_store_is_served(*config, file_, state_.context.config_path); !checked)
+      return checked;
     break;
   }
   if (const auto process = checked_process(state_.context, node); !process) return process.error();

@@ -59,6 +59,12 @@ TEST_CASE("a restart stops removed nodes first and starts added nodes last") {
   CHECK(edit("abc", "adc").plan() == "-b~a~c+d");
 }
 
+TEST_CASE("nodes that are not ready are restarted first") {
+  edit e{"abc", "abc"};
+  e.survey.rows[0].ready = true;
+  CHECK(e.plan() == "~b~c~a");
+}
+
 TEST_CASE("a restart of named nodes touches no others") {
   CHECK(edit("abc", "abcd").plan({"c", "a", "c"}) == "~c~a.d");
   CHECK(edit("abc", "abcd").plan({"d", "a", "b", "c"}) == "~a~b~c+d");

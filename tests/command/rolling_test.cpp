@@ -139,6 +139,19 @@ TEST_CASE("a node that is not ready may be the one that is restarted") {
   CHECK(rolling{restarts({"n1"})}.look(rows, {}).node == "n1");
 }
 
+TEST_CASE("neither other unready nodes nor an earlier outage block the repair of a node") {
+  auto rows = cluster{2}.look();
+  rows[0].ready = rows[1].ready = false;
+  rows[0].degraded = {"the broker is unreachable"};
+  rolling plan{restarts({"n0", "n1"})};
+  CHECK(plan.look(rows, {}).node == "n0");
+  rows[0].incarnation = rows[0].lives[0] = rows[1].lives[0] = "2";
+  CHECK(plan.look(rows, {}).text == "");
+  rows[0].ready = true;
+  CHECK(plan.look(rows, {}).text == "n0: is back after 0.0 s");
+  CHECK(plan.look(rows, {}).node == "n1");
+}
+
 TEST_CASE("an added node is not expected to answer until it has been started") {
   cluster c{3};
   c.away[2] = true;
@@ -199,6 +212,7 @@ TEST_CASE("a node that comes back without its store ends the restart") {
     rows[0].ready = false;
     rows[0].reasons = {"the store is unreachable"};
   }
+  SUBCASE("lost again") { rows[0].degraded = {"the store is unreachable"}; }
   CHECK(plan.look(rows, now + 1s).text == "");
   const auto failed = plan.look(rows, now + 120s);
   CHECK(failed.what == kind::failed);

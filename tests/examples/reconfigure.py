@@ -191,9 +191,11 @@ def test_mistakes(build: Path) -> None:
             with harmless_edit(site):
                 site.entries["beta"][key] = value
                 site.coppice("restart", fails=message)
-        for old, new, message in (('"test"', '"other"', "is named 'test'"),):
+        for old, new, message in (('"test"', '"other"', "is named 'test'"),
+                                  ("[tls]", '[store]\nfile = "other.db"\n[tls]', "two stores")):
             with harmless_edit(site):
                 site.header = site.header.replace(old, new)
+                site.coppice("start", "beta", fails=message)
                 site.coppice("restart", fails=message)
         with harmless_edit(site):
             site.nodes.pop()
@@ -228,6 +230,23 @@ def test_single_node(build: Path) -> None:
             site.coppice("start", "beta", fails="from 1 to 2")
         site.coppice("restart", "--yes")
         site.up.stop()
+
+
+def test_store_typo(build: Path) -> None:
+    with Site(build, "orders", "alpha", "beta") as site:
+        correct = site.header
+        site.header += f'[store]\nurl = "etcd://127.0.0.1:{next(site.ports)}"\n'
+        site.write()
+        site.up.start(site.command, "up")
+        eventually(lambda: incarnations(site.nodes))
+        site.header = correct
+        site.coppice("restart", fails="does not serve the store file")
+        store = Process("store", site.folder)
+        site.processes.append(store)
+        store.start(site.command, "store", "serve")
+        eventually(lambda: require((site.folder / "test.db-socket").exists(), "no store runs"))
+        site.coppice("restart")
+        site.check_members()
 
 
 def test_last_host(build: Path) -> None:
@@ -293,7 +312,8 @@ def main() -> int:
                         help="adds the scenario old_up, with a `coppice` that reads its file once")
     options = parser.parse_args()
     tests = {test_idempotent: [options.rounds], test_durable: [options.rounds], test_mistakes: [],
-             test_single_node: [], test_last_host: [], test_service_manager: []}
+             test_single_node: [], test_store_typo: [], test_last_host: [],
+             test_service_manager: []}
     if options.old_coppice:
         tests[test_old_up] = [options.old_coppice.resolve()]
     return run_scenarios({
