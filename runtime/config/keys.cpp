@@ -498,7 +498,7 @@ constexpr key store_keys[] = {
      .field = bind<&cluster_config::store, &store_config::url>(),
      .what = "Servers that keep the state in place of a file, for nodes on several machines: "
              "\"etcd://HOST:PORT,HOST:PORT,HOST:PORT\", or the URL of a PostgreSQL database. A "
-             "user's name may stand before the first host, with '@' behind it.",
+             "user name may precede the first host, followed by '@'. Names are percent-encoded.",
      .why = "By default there is nothing to install, and all nodes are on one machine.",
      .range = text_length,
      .looks = &store_url,
@@ -559,7 +559,8 @@ constexpr key queue_keys[] = {
      .field = bind<&cluster_config::queues, &queue_config::url>(),
      .what =
          "The servers of a RabbitMQ cluster, \"amqp://USER@HOST:PORT,HOST:PORT/VHOST\"; amqps:// "
-         "with TLS. Without a user it is guest, without a port 5672 or 5671.",
+         "with TLS. Without a user it is guest, without a port 5672 or 5671. Names are "
+         "percent-encoded, and options are not accepted.",
      .why = "It has no default: without this section the queue is kept in the store.",
      .range = text_length,
      .looks = &broker_url,
