@@ -84,8 +84,8 @@ bool make_room_in_etcd(etcd_line& line, server_options& options) {
                     "and `etcdctl alarm disarm`");
   if (!options.maintenance) return false;
   compact_history(line, options, true);
-  for (const std::string& address : servers_in(options.url).all) {
-    etcd_line server{options, address};
+  for (const std::string& endpoint : servers_in(options.url).all) {
+    etcd_line server{options, endpoint};
     server.stop = line.stop;
     if (auto done = defragment(server); !done)
       warn_of_failure(options, "defragment etcd", done.error());
