@@ -196,7 +196,7 @@ if(COPPICE_EXAMPLES)
              COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/runbooks/${runner} ${page} ${PROJECT_BINARY_DIR})
     set_tests_properties(runbooks.${name} PROPERTIES TIMEOUT 600 COST 100 LABELS runbooks)
   endforeach()
-  set_tests_properties(runbooks.machines runbooks.etcd runbooks.postgresql
+  set_tests_properties(runbooks.machines runbooks.etcd runbooks.postgresql runbooks.migration
                        PROPERTIES LABELS "runbooks;servers")
   add_executable(machine_visits EXCLUDE_FROM_ALL runbooks/visits.cpp)
   target_link_libraries(machine_visits PRIVATE coppice_runtime)
