@@ -69,6 +69,7 @@ void keyed_group::desk::hear(group_places&& elsewhere) {
   told_empty_ = false;
   leaving_ = elsewhere.leaving;
   withdrawn_ = elsewhere.withdrawn;
+  wrong_store_ = durable_ && elsewhere.wrong_store;
   all_.clear();
   // With no other node, events wait here instead of becoming dead letters.
   if (runs_here_ && (!withdrawn_ || elsewhere_.empty()))
@@ -96,6 +97,9 @@ bool keyed_group::desk::owner_of(const std::string& key, const remote_group*& ow
 
 void keyed_group::desk::take(std::string&& key, node* x, bool sent_on) {
   const bool asks = x->type->kind == node_kind::request;
+  if (asks && wrong_store_)
+    return refuse(static_cast<request*>(x), errc::unreachable,
+                  "this node's store is not the one that the cluster uses: see `coppice status`");
   if (sent_on) {
     if (asks && leaving_ && rules.leave_in_order)
       return refuse(static_cast<request*>(x), errc::moved, "the node is being drained");
@@ -138,7 +142,8 @@ void keyed_group::desk::take(std::string&& key, node* x, bool sent_on) {
 bool keyed_group::desk::send(open_ask& x) {
   const std::string& key = x.call->key();
   const remote_group* owner = nullptr;
-  if (group_.cell_->state() == cell_state::stopping || !owner_of(key, owner)) return false;
+  if (wrong_store_ || group_.cell_->state() == cell_state::stopping || !owner_of(key, owner))
+    return false;
   const std::size_t to = owner ? place_of(*owner) : here;
   // One sender's asks keep their order: what others have been given is answered first.
   if (rules.one_place_at_a_time && (!x.call->may_go_to(to) || (owner && group_.is_at_work(key))))

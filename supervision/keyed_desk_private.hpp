@@ -67,7 +67,7 @@ class keyed_group::desk {
   std::vector<remote_group> elsewhere_;
   std::vector<serving_node> all_;  ///< this node, if it can serve, then `elsewhere_`
   std::uint32_t drained_ = 0;  ///< other nodes that run it
-  bool leaving_ = false, ready_ = true, withdrawn_ = false;  ///< this node
+  bool leaving_ = false, ready_ = true, withdrawn_ = false, wrong_store_ = false;  ///< this node
   bool told_empty_ = false;
   std::uint64_t order_ = 0;  ///< of the last ask
   std::map<std::uint64_t, open_ask> waiting_;  ///< by order

@@ -82,7 +82,7 @@ class group_hosts::teller final
 
   // ---- groups of this node ----------------------------------------------------------------------
   void on(const detail::group_opened& g) {
-    ready_ = others_->is_ready();
+    ready_ = is_ready();
     if (g.copies > 0) others_->runs_any = true;
     groups_[g.who.path()] = {g.who, g.copies, g.durable, g.singleton};
     publish_served();
@@ -156,7 +156,7 @@ class group_hosts::teller final
     for (auto& [path, g] : groups_) tell(g, [last] {});
   }
   void on(const glance_due&) {
-    const bool ready = others_->is_ready();
+    const bool ready = is_ready();
     agreement_.observe(others_->reaches_store(), cell_->home().time());
     apply_agreement();
     const bool moved = move_failing_singletons();
@@ -251,10 +251,16 @@ class group_hosts::teller final
     if (verdict == undecided) return;
     const store_announcement now = agreement_.announcement();
     const bool usable = verdict == admitted && !agreement_.is_cut_off();
-    const bool changed = std::exchange(has_store_, usable) != usable;
+    const bool changed = std::exchange(has_store_, usable) != usable || verdict_ != verdict;
     if (changed) tell_groups();
     if (std::exchange(announced_, now) != now || changed) tell_others();
     if (std::exchange(verdict_, verdict) != verdict) others_->decide(verdict == admitted, now.id);
+  }
+  /// Replicas may depend on durable actors, so peers that have the store prefer each other.
+  bool is_ready() const {
+    using enum store_agreement::verdict;
+    return others_->is_ready() && verdict_ != refused &&
+           (verdict_ == admitted || !agreement_.is_cut_off());
   }
   bool lacks_store(const hosted& g) const { return (g.durable || g.singleton) && !has_store_; }
 
@@ -337,6 +343,7 @@ class group_hosts::teller final
     const auto outranked = [&](std::uint64_t rank) {
       return !ranks.empty() && rank > *ranks.begin();
     };
+    places.wrong_store = agreement_.decision() == store_agreement::verdict::refused;
     places.withdrawn = lacks_store(g) || outranked(g.failures.rank());
     for (std::uint32_t i = 0; i < peers_.size(); ++i) {
       const peer& p = peers_[i];

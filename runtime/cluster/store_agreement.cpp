@@ -15,7 +15,8 @@ bool precedes(const store_announcement& a, const store_announcement& b) {
 }  // namespace
 
 void store_agreement::propose(const std::string& id, std::uint64_t wall_time) {
-  own_ = {id, wall_time};
+  if (own_) established_ = own_ = {id, own_->since, true};  // it has served from it all along
+  else own_ = {id, wall_time};
   for (std::size_t i = 0; i < peers_.size(); ++i) hear(i, store_announcement{peers_[i].said});
   establish_if_possible();
 }
@@ -23,8 +24,13 @@ void store_agreement::propose(const std::string& id, std::uint64_t wall_time) {
 void store_agreement::hear(std::size_t peer, const store_announcement& theirs) {
   if (theirs.id.empty()) return;
   peers_[peer].said = theirs;
-  if (own_ && theirs.established && (!established_ || precedes(theirs, *established_)))
-    established_ = theirs;
+  if (!own_ || own_->id.empty()) return;
+  if (theirs.established && (!established_ || precedes(theirs, *established_))) {
+    // Taking precedence makes the minority yield by the usual rule.
+    if (theirs.id != own_->id && has_majority() && theirs.since > 0)
+      established_->since = theirs.since - 1;
+    else established_ = theirs;
+  }
   establish_if_possible();
 }
 
@@ -36,6 +42,15 @@ void store_agreement::settle(std::size_t peer) {
 void store_agreement::lose(std::size_t peer) {
   peers_[peer].said = {};
   establish_if_possible();
+}
+
+bool store_agreement::has_majority() const {
+  const auto agrees = [this](const peer_state& p) {
+    return p.said.reachable && p.said.id == own_->id;
+  };
+  const auto users =
+      1 + static_cast<std::size_t>(std::count_if(peers_.begin(), peers_.end(), agrees));
+  return decision() == verdict::admitted && 2 * users > peers_.size() + 1;
 }
 
 void store_agreement::establish_if_possible() {

@@ -26,7 +26,8 @@ struct store_announcement {
 /// that is the cluster's. Otherwise the node establishes its own once every peer has answered or
 /// failed to, unless an earlier proposal differs. Nodes pass on the established store even if their
 /// own differs, so no rolling restart can change it: only stopping all nodes can. If two were
-/// established during a partition, the earlier one wins when the partition heals.
+/// established during a partition, the one that a majority of the nodes uses wins when the
+/// partition heals, and otherwise the earlier one.
 class store_agreement {
  public:
   using time_point = std::chrono::steady_clock::time_point;
@@ -34,7 +35,8 @@ class store_agreement {
 
   explicit store_agreement(std::size_t peers) : peers_(peers) {}
 
-  /// This node has reached the store `id`. An empty `id` is unknown, and agrees with any other.
+  /// This node has reached the store `id`. An empty `id` is unknown, and agrees with any other;
+  /// only then may this be called again.
   void propose(const std::string& id, std::uint64_t wall_time);
   void hear(std::size_t peer, const store_announcement& theirs);
   /// The peer has answered the proposal, or could not be asked.
@@ -55,6 +57,7 @@ class store_agreement {
     store_announcement said{};
     bool settled = false;
   };
+  bool has_majority() const;
   void establish_if_possible();
 
   std::vector<peer_state> peers_;

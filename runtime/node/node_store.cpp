@@ -66,7 +66,8 @@ void node_store::decide(bool admitted, const std::string& cluster_store) {
   }
   refusal_ = "the store at " + location() + " (identity " + health_->identity() +
              ") is not the store that the cluster uses (identity " + cluster_store +
-             "), so this node serves no durable request. Correct [store] and restart this node. " +
+             "), so this node serves no durable request. Correct [store] and restart this node; if "
+             "[store] is correct, stop all nodes and then start them. " +
              how_to_migrate;
   log_(true, refusal_);
 }

@@ -29,7 +29,8 @@ class health {
   using logger = std::function<void(bool warning, const std::string&)>;
 
   /// `log` gets the beginning and the end of each outage of a store. If `on_connected` is given, it
-  /// is called after the first connection, and the engine serves nothing before `admit(true)`.
+  /// is called after the first connection and when the identity becomes known later, and the engine
+  /// serves nothing before `admit(true)`.
   explicit health(logger log = {}, std::function<void()> on_connected = {})
       : log_(std::move(log)), on_connected_(std::move(on_connected)) {}
 

@@ -37,6 +37,7 @@ struct group_places {
   bool ready = true;  ///< this node; else others prefer not to ask it
   /// The group cannot work on this node: it has no store, or its singleton does not start here.
   bool withdrawn = false;
+  bool wrong_store = false;  ///< this node's store is not the cluster's
   using reply = done;
 };
 

@@ -58,6 +58,31 @@ TEST_CASE("of two stores that were established during a partition the earlier re
   CHECK(late.decision() == verdict::refused);
 }
 
+TEST_CASE("a node that has missed a migration yields to the majority") {
+  store_agreement stale{2}, migrated{2};
+  stale.propose("file", 10);
+  stale.hear(0, {"file", 10, true, true});
+  stale.hear(1, {"file", 10, true, true});
+  migrated.propose("etcd", 20);
+  migrated.hear(0, {"etcd", 20, true, true});
+  for (const std::size_t peer : {0U, 1U}) {
+    migrated.hear(1, stale.announcement());
+    stale.hear(peer, migrated.announcement());
+  }
+  CHECK(migrated.decision() == verdict::admitted);
+  CHECK(stale.decision() == verdict::refused);
+}
+
+TEST_CASE("a node that learns its store's identity late keeps its precedence") {
+  store_agreement node{1};
+  node.propose("", 10);
+  node.hear(0, {"other", 20, true});
+  CHECK(node.decision() == verdict::admitted);
+  CHECK(node.announcement().id.empty());
+  node.propose("file", 30);
+  CHECK(node.announcement() == coppice::store_announcement{"file", 10, true, true});
+}
+
 TEST_CASE("the proposal of a peer that has died blocks no node") {
   store_agreement node{1};
   node.propose("a", 20);
