@@ -121,6 +121,7 @@ smoke_test(rabbitmq "events wait with RabbitMQ*")
 get_directory_property(server_tests TESTS)
 list(FILTER server_tests INCLUDE REGEX "^(servers|smoke)\\.")
 set_tests_properties(${server_tests} PROPERTIES TIMEOUT 900 FIXTURES_REQUIRED server_tests)
+set_tests_properties(servers.migration_test PROPERTIES TIMEOUT 3600)  # a million keys
 
 # What runs as a process of its own is tested with the same tool.
 if(TARGET test_command)

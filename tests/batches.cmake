@@ -31,26 +31,28 @@ batch(supervision backoff_model budget choice decision guard_rules id_index plan
 batch(supervision address arguments auto_shutdown backoff call_order calls children dynamic feed)
 batch(supervision group guard ignore restart shutdown stuck subtree supervision_otp tree)
 
-batch(config digest formats golden keys mutation read reference rules secret store toml warnings)
+batch(config digest formats golden keys mutation read reference rules secret store toml url
+      warnings)
 
 batch(wire certificates links poller tls)
 batch(wire frame handle_table peer_session route session watch_table)
 batch(wire backlog golden lanes proxy_table relations)
 
 batch(cluster liveness liveness_doubt liveness_options liveness_questions liveness_simulation
-      cluster_log group_hosts permissions phi)
+      cluster_log group_hosts permissions phi store_agreement)
 batch(cluster cluster configuration liveness_suspended members silent supervisor_calls)
 batch(cluster attacks crowds)
 
-batch(http api client door hostile metrics public_address server stream target tls trouble)
+batch(http api client door hostile metrics public_address server stream target tls trouble
+      fetch protocol)
 
-batch(groups cluster single_killed)
+batch(groups cluster single_killed broker_health outage)
 
 batch(servers broker broker_words)
 batch(servers engines engine_records etcd)
 
-batch(command cluster groups launcher missing output queues rolling)
-batch(command bring_up command_line pids remote store up whole_nodes)
+batch(command cluster groups launcher missing output queues restart_plan rolling)
+batch(command bring_up backup command_line pids remote store up whole_nodes)
 
 batch(runtime cluster_setup metrics node program service_manager signal_rules stuck_handlers
       two_files)

@@ -118,6 +118,9 @@ result<void> check_unattended(const cluster_config& previous, const cluster_conf
   for (const node_config& node : previous.nodes) {
     const auto now = node_named(file, node.name);
     if (!now) return error{errc::failed, node.name + " was removed from the cluster file" + advice};
+    if (node.program != now->program || node.arguments != now->arguments ||
+        node.directory != now->directory)
+      return error{errc::failed, "the command line of " + node.name + " has changed" + advice};
     if (address_has_changed(node.address, now->address)) ++moved;
   }
   if (moved > 1) return error{errc::failed, "the addresses of several nodes have changed"};

@@ -88,6 +88,10 @@ result<node_row> read_members(std::string_view text) {
                                      {"warnings", &row.warnings}})
       if (const auto* list = body.as_object().if_contains(name))
         for (const auto& line : list->as_array()) into->push_back(as_text(line));
+    if (const auto* config = body.as_object().if_contains("config")) {
+      row.program = as_text(config->at("program"));
+      row.config_digest = as_text(config->at("digest"));
+    }
     if (const auto* store = body.as_object().if_contains("store")) {
       row.store_location = as_text(store->at("location"));
       row.store_state = as_text(store->at("state"));

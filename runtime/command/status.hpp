@@ -30,6 +30,7 @@ struct node_row {
   std::vector<std::string> warnings{};
   /// See `http::dependency_row`. Empty for a node that needs no store, or of an older release.
   std::string store_location{}, store_state{}, store_reason{}, store_identity{};
+  std::string program{}, config_digest{};  ///< see `launch_digest`; empty from an older release
 };
 
 /// Reads what /api/members answers. The error: it is something else.

@@ -3,6 +3,7 @@
 #include <coppice/runtime/command/steer_private.hpp>
 #include <coppice/runtime/command/store_check.hpp>
 #include <coppice/runtime/command/up_client.hpp>
+#include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/node/exit_codes_private.hpp>
 
 #include <signal.h>
@@ -31,6 +32,18 @@ result<void> check_unmanaged_program(const node_config& node) {
   return error{errc::failed, "the program of " + node.name + ", " + node.program +
                                  ", is not found; if the node is started in another way, confirm "
                                  "with --yes"};
+}
+
+/// The program's directory is compared only where the same path means the same file.
+bool runs_with_other_file(const cluster_config& config, const node_config& node,
+                          const node_row& row) {
+  if (row.config_digest.empty()) return false;
+  const std::filesystem::path wanted = node.program, actual = row.program;
+  if (row.config_digest != launch_digest(config, node) || wanted.filename() != actual.filename())
+    return true;
+  std::error_code unknown;
+  return actual.is_absolute() && is_here(node) && std::filesystem::exists(actual, unknown) &&
+         !std::filesystem::equivalent(wanted, actual, unknown);
 }
 
 class restart_command {
@@ -127,10 +140,17 @@ int restart_command::perform(const rolling::step& step) const {
 
 int restart_command::verify() const {
   int code = 0;
+  const std::vector<node_row> rows = look_at_all(config_);
   for (const rolling_task& task : tasks_) {
     const auto node = node_named(config_, task.node);
     if (node && up_.process_of(task.node).running && !up_.is_current(*node))
       code = failed(to_, task.node, "does not run with the current cluster file: restart it again");
+    for (const node_row& row : rows)
+      if (node && row.name == task.node && runs_with_other_file(config_, *node, row))
+        code = failed(
+            to_, task.node,
+            "has restarted with a cluster file that differs from " + path_ +
+                ": update the file that its `coppice up` or service uses, and restart it again");
   }
   for (const std::string& name : unmanaged_)
     code = failed(to_, name,

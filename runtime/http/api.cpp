@@ -267,6 +267,8 @@ response api::implementation::members() {
                                {"since_ms", m.since.count()}});
   body["members"] = std::move(all);
   body["missing"] = as_array(me.missing);
+  if (!me.config_digest.empty())
+    body["config"] = json::object{{"digest", me.config_digest}, {"program", to_utf8(me.program)}};
   if (me.store) body["store"] = as_object(*me.store, "location");
   json::array brokers;
   for (const dependency_row& broker : me.brokers) brokers.push_back(as_object(broker, "queue"));

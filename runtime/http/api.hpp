@@ -77,6 +77,7 @@ struct node_status {
   std::vector<std::string> missing{};
   std::optional<dependency_row> store{};  ///< none: the node needs no store
   std::vector<dependency_row> brokers{};
+  std::string program{}, config_digest{};  ///< of the cluster file that it has read
 };
 
 /// Another node as this one sees it.

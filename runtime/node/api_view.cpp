@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
+#include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/node/process_metrics_private.hpp>
 
 #include <csignal>
@@ -184,6 +185,10 @@ http::node_status api_view::status() {
       s.missing.push_back("THE QUEUE " + id + " IS PAUSED: `coppice queue resume " + id +
                           "` ends that");
   add_dependencies(s);
+  if (const auto entry = node_named(*of_.options.config, s.name)) {
+    s.program = entry->program;
+    s.config_digest = launch_digest(*of_.options.config, *entry);
+  }
   return s;
 }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/node/cluster_setup_private.hpp>
+#include <coppice/supervision/detail/route.hpp>
 
 #include <algorithm>
 
@@ -91,6 +92,12 @@ result<std::optional<http::server_options>> http_part(const cluster_config& conf
   o.limits.request_deadline = config.http.request_deadline;
   o.limits.idle = config.http.idle;
   return std::optional{std::move(o)};
+}
+
+std::string launch_digest(const cluster_config& config, const node_config& node) {
+  std::string text = canonical(config);
+  for (const std::string& argument : node.arguments) text += '\0' + argument;
+  return std::to_string(detail::route_hash(text));
 }
 
 }  // namespace coppice

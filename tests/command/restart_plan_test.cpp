@@ -128,6 +128,9 @@ TEST_CASE("a crash applies no change that could split the cluster or its data") 
   moved.nodes[1].address = "127.0.0.1:9001";
   CHECK(!check_unattended(file_of("ab"), moved));
   moved = file_of("ab");
+  moved.nodes[0].arguments = {"--typo"};
+  CHECK(!check_unattended(file_of("ab"), moved));
+  moved = file_of("ab");
   moved.store.file = "other.db";
   CHECK(!check_unattended(file_of("ab"), moved));
 }

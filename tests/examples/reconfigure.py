@@ -229,6 +229,10 @@ def test_single_node(build: Path) -> None:
             site.coppice("restart", "--yes", fails="from 1 to 2")
             site.coppice("start", "beta", fails="from 1 to 2")
         site.coppice("restart", "--yes")
+        text = (site.folder / "cluster.toml").read_text()
+        for old, new in (("--door", "--gate"), ("orders/orders", "hooks/hooks")):
+            (site.folder / "copy.toml").write_text(text.replace(old, new))
+            site.coppice("restart", "--yes", "--config", "copy.toml", fails="differs from")
         site.up.stop()
 
 

@@ -55,5 +55,9 @@ quietly cmake --install "$build" --prefix "$work/current"
 compile service-old "$old"
 compile service-current "$work/current"
 compile service-appended "$work/current" -DAPPENDED_FIELD
+if [ $# -eq 1 ]; then
+  quietly cmake --build "$build" --parallel "$jobs" --target tickets
+  "$root/tests/examples/reconfigure.sh" "$build" --old-coppice "$old/bin/coppice" --only old_up
+fi
 PYTHONPATH=$root/tests/examples exec python3 -B -u "$root/tests/upgrade/upgrade.py" \
   "$work" "$old/bin/coppice" "$work/current/bin/coppice" "${@:2}"
