@@ -28,9 +28,7 @@ using clock = std::chrono::steady_clock;
 constexpr int heartbeat_seconds = 5;
 constexpr int frame_bytes = 131'072;
 /// Short, for the thread that waits answers nobody who puts an event meanwhile.
-constexpr timeval connecting{1, 500'000}, answering{1, 500'000};
-/// Not zero: with a timeout of zero, rabbitmq-c does not notice missed heartbeats.
-constexpr timeval at_once{0, 1};
+constexpr timeval connecting{1, 500'000}, answering{1, 500'000}, at_once{0, 0};
 constexpr std::chrono::seconds probe_interval{2};
 /// After a queue was deleted. Who has taken from it and has not been told by then is taken for a
 /// consumer of the next one, and gets nothing.

@@ -126,13 +126,14 @@ TEST_CASE("what three RabbitMQ servers have kept is handled, whichever is killed
     all.kill(i);
     put_for(2s);
     all.start(i);
-    servers::wait_until("RabbitMQ", [&] { return all.answers(i); });
+    all.await_start(i);
   }
   for (std::size_t i = 1; i < all.size(); ++i) all.kill(i);  // a majority
   put_for(1s);  // into the store
   all.kill(0);
   put_for(1s);
   for (std::size_t i = 0; i < all.size(); ++i) all.start(i);
+  for (std::size_t i = 0; i < all.size(); ++i) all.await_start(i);
   servers::wait_until("all are handled",
                       [&] { return s.handled() == static_cast<std::size_t>(count); });
   MESSAGE(count << " events, " << s.w.handled.size() - s.handled() << " twice, the longest wait "

@@ -11,7 +11,7 @@ class rabbitmq {
  public:
   static constexpr const char* password = "a carrot a day";
 
-  explicit rabbitmq(std::size_t size, bool secured = false) {
+  explicit rabbitmq(std::size_t size, bool secured = false) : rabbitmq() {
     const std::string script = "/usr/lib/rabbitmq/bin/rabbitmq-server";
     const std::string root = root_of("rabbitmq-server", script);
     // An Erlang that is not installed has to be told where it is; one that is, where its further
@@ -19,7 +19,7 @@ class rabbitmq {
     if (!root.empty() && fs::exists(root + "/usr/lib/erlang/bin"))
       said_by("cd '" + root +
               "/usr/lib/erlang/bin' && sed -i 's:\\(=.\\{0,1\\}\\)/usr/lib/erlang:\\1" + root +
-              "/usr/lib/erlang:' erl start");
+              "/usr/lib/erlang:' erl start ../erts-*/bin/erl");
     std::ofstream{here_.path / ".erlang.cookie"} << "coppicetests";
     fs::permissions(here_.path / ".erlang.cookie", fs::perms::owner_read);
     std::ofstream{here_.path / "plugins"} << "[].\n";
@@ -63,6 +63,7 @@ class rabbitmq {
           path,
           "ERL_LIBS=" + root + "/usr/lib/erlang/lib",
           "ERL_CRASH_DUMP_BYTES=0",
+          "ERL_FLAGS=" + erlang,
           "ERL_EPMD_PORT=" + epmd,
           "ERL_EPMD_ADDRESS=127.0.0.1",
           "RABBITMQ_NODENAME=" + name + "@localhost",
@@ -75,13 +76,13 @@ class rabbitmq {
           "RABBITMQ_CONFIG_FILE=" + at + ".conf",
           "RABBITMQ_ENABLED_PLUGINS_FILE=" + (here_.path / "plugins").string(),
           "RABBITMQ_CONF_ENV_FILE=/dev/null",
-          "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=" + erlang,
           "sh",
           "-c",
           "exec " + root + script};
       all_.push_back(std::make_unique<server>(std::move(command), root, at + ".out"));
       // Two that begin at the same time do not find each other, and are two clusters.
-      wait_until("RabbitMQ", [&] { return answers(i - 1) && (i == 1 || has_joined(name)); });
+      await_start(i - 1);
+      wait_until("RabbitMQ joins its cluster", [&] { return i == 1 || has_joined(name); });
     }
   }
   ~rabbitmq() {
@@ -111,7 +112,7 @@ class rabbitmq {
     kill(0);
     std::ofstream{here_.path / "r1.conf", std::ios::app} << lines << '\n';
     start(0);
-    wait_until("RabbitMQ", [&] { return answers(0); });
+    await_start(0);
   }
   /// Calls "module, function, [arguments]" on the first server, as rabbitmqctl does, but faster.
   void call(const std::string& what) const {
@@ -128,11 +129,21 @@ class rabbitmq {
     kill(0);
     fs::remove_all(here_.path / "r1");
     start(0);
-    wait_until("RabbitMQ", [&] { return answers(0); });
+    await_start(0);
   }
   void start(std::size_t i) {
     fs::remove(here_.path / ("r" + std::to_string(i + 1) + ".pid"));
     all_[i]->start();
+  }
+  /// On a loaded machine a start takes more than a minute.
+  void await_start(std::size_t i) const {
+    const auto deadline = std::chrono::steady_clock::now() + 5min;
+    while (!answers(i)) {
+      if (all_[i]->has_ended() || std::chrono::steady_clock::now() > deadline)
+        FAIL("RabbitMQ did not start: "
+             << said_by("tail -n 20 '" + file("r") + std::to_string(i + 1) + ".out'"));
+      std::this_thread::sleep_for(50ms);
+    }
   }
   bool answers(std::size_t i) const {
     const int one = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -152,6 +163,9 @@ class rabbitmq {
   }
 
  private:
+  /// Delegating to this makes the destructor stop the servers if a later one fails to start.
+  rabbitmq() = default;
+
   bool has_joined(const std::string& name) const {
     std::ifstream log{here_.path / "r1-log" / "r1@localhost.log"};
     const std::string all{std::istreambuf_iterator<char>{log}, {}};
