@@ -8,6 +8,7 @@
 #include <coppice/runtime/store/backup_socket_private.hpp>
 #include <coppice/runtime/store/sqlite_replacement_private.hpp>
 #include <coppice/runtime/store/sqlite_snapshot_private.hpp>
+#include <coppice/runtime/store/sqlite_watch_private.hpp>
 
 #include <unistd.h>
 
@@ -103,8 +104,15 @@ result<void> back_up_servers(const cluster_config& cluster, store::staged_file& 
 
 /// For a store that is stopped, or whose process has no backup socket.
 result<std::unique_ptr<store::sqlite_reader>> read_store_file(const std::string& file) {
+  if (auto complete = store::check_no_orphaned_wal(file); !complete) return complete.error();
   // A connection would make `coppice up` create a missing store.
-  if (::access(file.c_str(), F_OK) != 0) return store::sqlite_reader::open(file);
+  if (::access(file.c_str(), F_OK) != 0) {
+    if (errno != ENOENT) return store::file_error(file, "read the file");
+    return error{errc::not_found,
+                 file +
+                     ": there is no store yet. If it was deleted while in use, keep its process "
+                     "running: its log says how to save the data"};
+  }
   const auto copy = store::request_local_copy(file);
   if (copy) return store::sqlite_reader::open(copy->get(), file);
   if (copy.error().code() != errc::not_found) return copy.error();
@@ -277,6 +285,9 @@ int back_up(const store_location& source, const std::string& path, const termina
 
 int restore(const store_location& target, const std::string& path, const terminal& to) {
   progress_line progress{to.err};
+  const bool new_directory =
+      !target.file.empty() &&
+      ::access(store::directory_of(store::resolve_links(target.file)).c_str(), F_OK) != 0;
   const auto kept = restore_job{target, path, progress}.run();
   progress.clear();
   if (!kept) {
@@ -287,6 +298,9 @@ int restore(const store_location& target, const std::string& path, const termina
   }
   to.out << describe_store(target) << ": a copy of " << path << '\n';
   if (!kept->empty()) to.out << *kept << ": what was there before\n";
+  if (struct stat made{}; new_directory && ::stat(target.file.c_str(), &made) == 0)
+    to.out << "the store and its new directory belong to uid " << made.st_uid << ", gid "
+           << made.st_gid << "; use chown if the store runs as another user\n";
   return 0;
 }
 

@@ -4,6 +4,7 @@
 #include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/node/service_manager_private.hpp>
 #include <coppice/runtime/store/server_private.hpp>
+#include <coppice/runtime/store/sqlite_watch_private.hpp>
 #include <coppice/runtime/store/staged_file_private.hpp>
 
 #include <signal.h>
@@ -58,6 +59,7 @@ int serve_store(const std::string& file, int listening, const terminal& to) {
   for (const int number : {SIGTERM, SIGINT}) sigaddset(&ours, number);
   ::pthread_sigmask(SIG_BLOCK, &ours, nullptr);
   const int stop = ::signalfd(-1, &ours, SFD_CLOEXEC);
+  const bool lost_wal = store::has_lost_wal(file);
   // The process that has opened the file takes the socket: not the other way round, or two that
   // are started together would take it from each other.
   auto opened = store::sqlite_file::open(file, lock_wait);
@@ -65,6 +67,10 @@ int serve_store(const std::string& file, int listening, const terminal& to) {
   if (!opened)
     return refused(opened.error(), to,
                    opened.error().code() == errc::invalid ? exit_usage : exit_failed);
+  if (lost_wal)
+    to.err << "warning: " << file
+           << " was not closed and its WAL is missing, so it may lack acknowledged changes; stop "
+              "all nodes, restore a backup if needed, and start them again\n";
   const std::string socket = store::socket_of(file);
   const bool own = listening < 0;
   if (own) {

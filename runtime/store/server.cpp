@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <system_error>
 
 namespace coppice::store {
 
@@ -20,9 +21,24 @@ namespace {
 constexpr std::size_t most_connections = 1'000;
 constexpr std::chrono::steady_clock::duration longest_wait_for_more = 1ms;
 constexpr auto sweep_every = 1h;
-constexpr int idle_poll_ms = 1'000, missing_file_poll_ms = 100;
+constexpr int idle_poll_ms = 1'000, missing_file_poll_ms = 100, copy_poll_ms = 10;
 /// What a slow disk takes in a second, and far below what a message may be.
 constexpr std::size_t most_answered_at_once = std::size_t{16} << 20;
+
+result<void> copy_store_to(sqlite_file& file, const std::string& path,
+                           const std::stop_token& stop) {
+  const auto target = stage_backup(path, file.path());
+  if (!target) return target.error();
+  const auto copy = sqlite_copy::start(file, (*target)->descriptor());
+  if (!copy) return copy.error();
+  while (!stop.stop_requested()) {
+    const auto more = (*copy)->step();
+    if (!more) return more.error();
+    if (!*more) return (*target)->publish();
+    std::this_thread::sleep_for(1ms);  // lets the server's thread take the connection
+  }
+  return error{errc::stopped, "the backup was cancelled"};
+}
 
 }  // namespace
 
@@ -73,7 +89,7 @@ result<void> server::serve(int stop) {
     for (const auto& n : nodes_)
       all.push_back({n->line.socket(),
                      static_cast<short>(POLLIN | (n->line.has_more_to_write() ? POLLOUT : 0)), 0});
-    ::poll(all.data(), all.size(), asked() > 0 || copy_ ? 0 : idle_poll_ms);
+    ::poll(all.data(), all.size(), asked() > 0 ? 0 : copy_.valid() ? copy_poll_ms : idle_poll_ms);
     if (const auto now = std::chrono::steady_clock::now(); now >= sweep_at_) {
       file_->sweep();
       sweep_at_ = now + sweep_every;
@@ -96,7 +112,7 @@ result<void> server::serve(int stop) {
                          std::chrono::steady_clock::now() < not_before_;
     if (ready > 0 && !gathers)
       if (auto written = answer_all(); !written) return written;
-    if (copy_) continue_copy();
+    if (copy_.valid()) continue_copy();
   }
 }
 
@@ -195,24 +211,27 @@ result<void> server::read(const batch& b, outcome& o) {
 }
 
 result<void> server::start_copy(const std::string& path) {
-  if (copy_) return error{errc::running, "another backup of the store is in progress"};
-  auto target = stage_backup(path, file_->path());
-  if (!target) return target.error();
-  auto copy = sqlite_copy::start(*file_, (*target)->descriptor());
-  if (!copy) return copy.error();
-  copy_target_ = std::move(*target);
-  copy_ = std::move(*copy);
+  if (copy_.valid()) return error{errc::running, "another backup of the store is in progress"};
+  std::promise<result<void>> promise;
+  auto copy = promise.get_future();
+  try {
+    copy_thread_ =
+        std::jthread{[this, path, done = std::move(promise)](const std::stop_token& stop) mutable {
+          done.set_value(copy_store_to(*file_, path, stop));
+        }};
+  } catch (const std::system_error& failure) {
+    return error{errc::failed, std::string{"cannot start the backup: "} + failure.what()};
+  }
+  copy_ = std::move(copy);
   return {};
 }
 
-/// Copies one step, so that nodes do not wait for the whole backup.
+/// Answers the client when its copy has ended, or cancels the copy if the client has left.
 void server::continue_copy() {
-  const auto more = copy_->step();
-  if (more && *more && copied_for_) return;
-  copy_.reset();
-  const auto target = std::move(copy_target_);
+  if (!copied_for_) copy_thread_.request_stop();
+  if (copy_.wait_for(0s) != std::future_status::ready) return;
+  const result<void> done = copy_.get();
   if (!copied_for_) return;
-  const result<void> done = more ? target->publish() : more.error();
   copied_for_->line.put(
       done ? outcome{}
            : outcome{static_cast<std::uint8_t>(done.error().code()), done.error().why()->what});

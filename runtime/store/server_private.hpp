@@ -7,16 +7,15 @@
 #include <chrono>
 #include <cstddef>
 #include <functional>
+#include <future>
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
 namespace coppice::store {
-
-class sqlite_copy;
-class staged_file;
 
 /// Serves a store's file to the nodes of this machine, on one thread. What several of them want
 /// written is one transaction.
@@ -65,8 +64,8 @@ class server {
   std::size_t expected_ = 0;
   std::chrono::steady_clock::time_point not_before_{}, sweep_at_{};
   // For `batch::copy_to`.
-  std::unique_ptr<staged_file> copy_target_;
-  std::unique_ptr<sqlite_copy> copy_;
+  std::future<result<void>> copy_;
+  std::jthread copy_thread_;
   node* copied_for_ = nullptr;
 };
 

@@ -2,6 +2,7 @@
 #include <coppice/runtime/store/sqlite_private.hpp>
 
 #include <coppice/runtime/store/backup_socket_private.hpp>
+#include <coppice/runtime/store/socket_private.hpp>
 #include <coppice/runtime/store/sqlite_connection_private.hpp>
 #include <coppice/runtime/store/sqlite_watch_private.hpp>
 
@@ -15,7 +16,7 @@ namespace {
 
 /// SQLite's default for automatic checkpoints.
 constexpr int checkpoint_frames = 1'000;
-/// Reads check the files at most this often. Writes always do.
+/// Requests start with a check of the files at most this often. Every write ends with one.
 constexpr std::chrono::milliseconds read_check_interval{10};
 
 /// The file's counter is so far ahead of the versions that are given out, so that most commits need
@@ -62,6 +63,7 @@ error sqlite_file::wrong(errc code, const std::string& what) const {
 result<void> sqlite_file::open_and_lock(std::chrono::milliseconds wait, bool may_make) {
   if (auto allowed = check_store_permissions(path_); !allowed)
     return wrong(errc::invalid, "cannot be opened as a store: " + allowed.error().why()->what);
+  if (auto complete = check_no_orphaned_wal(path_); !complete) return complete;
   if (sqlite3_open_v2(
           path_.c_str(), &db_,
           SQLITE_OPEN_READWRITE | (may_make ? SQLITE_OPEN_CREATE : 0) | SQLITE_OPEN_NOMUTEX,
@@ -88,15 +90,22 @@ result<void> sqlite_file::open_and_lock(std::chrono::milliseconds wait, bool may
 }
 
 result<void> sqlite_file::prepare(std::chrono::milliseconds wait, bool may_make) {
+  const bool lost_wal = has_lost_wal(path_);
   if (auto locked = open_and_lock(wait, may_make); !locked) return locked;
   if (auto made = make_or_check(may_make); !made) {
     run("ROLLBACK");
     return made;
   }
+  // Running nodes have seen the lost commits. A new identity makes them refuse this file.
+  if (lost_wal && run("UPDATE store SET id = randomblob(16)") != SQLITE_OK)
+    return wrong(errc::limit, "cannot be written: " + std::string{sqlite3_errmsg(db_)});
   // A commit is on the disk before it is answered.
   if (run("COMMIT") != SQLITE_OK || run("PRAGMA journal_mode = WAL") != SQLITE_OK ||
       run("PRAGMA synchronous = FULL") != SQLITE_OK)
     return wrong(errc::limit, "cannot be written: " + std::string{sqlite3_errmsg(db_)});
+  // After a clean close, the socket of an earlier crash would look like a lost WAL.
+  if (const std::string socket = backup_socket_of(path_); !unique_fd{dial(socket)})
+    ::unlink(socket.c_str());
   const auto prepared = [this](const char* sql, sqlite3_stmt*& into) {
     return sqlite3_prepare_v3(db_, sql, -1, SQLITE_PREPARE_PERSISTENT, &into, nullptr) == SQLITE_OK;
   };
@@ -124,7 +133,10 @@ result<void> sqlite_file::prepare(std::chrono::milliseconds wait, bool may_make)
         return SQLITE_OK;
       },
       &wal_frames_);
-  watch_ = std::make_unique<sqlite_watch>(db_, path_);
+  auto watch = std::make_unique<sqlite_watch>(db_, path_);
+  if (id_.empty() || !watch->is_ready())
+    return wrong(errc::failed, "could not be read; check the disk for I/O errors");
+  watch_ = std::move(watch);
   return {};
 }
 
@@ -153,17 +165,17 @@ result<void> sqlite_file::verify_files() {
   verified_until_ = {};
   if (in_place) verified_until_ = std::chrono::steady_clock::now() + read_check_interval;
   // A main file that was renamed, or has lost its WAL, then holds every commit.
-  else if (watch_->is_intact()) checkpoint();
+  else if (watch_->is_intact() && checkpoint() && watch_->is_intact()) watch_->replace_lost_wal();
   return in_place;
 }
 
 /// Follows every write, whether it succeeded or not, and precedes its acknowledgement.
 result<void> sqlite_file::finish_write() {
-  watch_->wal_written();
+  watch_->wal_written(wal_frames_ > 0);
   if (auto in_place = verify_files(); !in_place || wal_frames_ < checkpoint_frames) return in_place;
   // A new counter distinguishes the main file from all earlier copies of it.
   if (sqlite_query{count_}.with(reserved_ + 1).step() == SQLITE_DONE) ++reserved_;
-  watch_->wal_written();
+  watch_->wal_written(wal_frames_ > 0);
   if (watch_->is_intact() && checkpoint()) watch_->expect_counter(reserved_);
   return verify_files();
 }
@@ -220,8 +232,7 @@ result<std::vector<written>> sqlite_file::write(std::span<const change> all) {
   const std::lock_guard lock{mutex_};
   const bool writes =
       std::any_of(all.begin(), all.end(), [](const change& c) { return !c.confirms; });
-  if (auto in_place = writes ? verify_files() : verify_files_if_due(); !in_place)
-    return in_place.error();
+  if (auto in_place = verify_files_if_due(); !in_place) return in_place.error();
   auto done = commit(all, writes);
   if (writes)
     if (auto in_place = finish_write(); !in_place) return in_place.error();

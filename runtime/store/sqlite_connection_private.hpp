@@ -6,6 +6,7 @@
 #include <sqlite3.h>
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -67,6 +68,18 @@ std::string select_bytes(sqlite3* db, const char* sql);
 /// Opens the database in an open file, which needs no name. There is no locking, no journal and no
 /// syncing, and a WAL is ignored. The descriptor must outlive the connection.
 result<sqlite_connection> open_descriptor(int descriptor, bool writable);
+
+/// Pages that SQLite has written and that are not in the file yet.
+struct page_buffer {
+  static constexpr std::size_t max_bytes = std::size_t{64} << 20;
+  std::map<sqlite3_int64, std::string> pages;  ///< by offset
+  sqlite3_int64 file_size = 0;
+  bool overflowed = false;
+};
+/// Makes a connection from `open_descriptor` write to `buffer` and never touch its empty file.
+/// Reads return zeros. That suits only the target of `sqlite3_backup`, which overwrites whole pages
+/// and keeps the first page in memory.
+void buffer_writes(sqlite3* db, page_buffer& buffer);
 
 /// Creates the tables of an empty store with a new identity. Returns SQLite's result code.
 int create_store_schema(sqlite3* db);

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
@@ -17,6 +18,7 @@ namespace {
 struct vfs_file {
   sqlite3_file base;
   int descriptor;
+  page_buffer* buffer = nullptr;
 };
 
 int vfs_descriptor(sqlite3_file* file) { return reinterpret_cast<vfs_file*>(file)->descriptor; }
@@ -73,6 +75,36 @@ sqlite3_io_methods vfs_methods() {
   return methods;
 }
 
+page_buffer& vfs_buffer(sqlite3_file* file) { return *reinterpret_cast<vfs_file*>(file)->buffer; }
+
+sqlite3_io_methods buffered_vfs_methods() {
+  sqlite3_io_methods methods = vfs_methods();
+  methods.xRead = [](sqlite3_file*, void* into, int size, sqlite3_int64) {
+    std::memset(into, 0, static_cast<std::size_t>(size));
+    return SQLITE_IOERR_SHORT_READ;
+  };
+  methods.xWrite = [](sqlite3_file* file, const void* from, int size, sqlite3_int64 offset) {
+    page_buffer& buffer = vfs_buffer(file);
+    const auto page_size = static_cast<std::size_t>(size);
+    if (buffer.pages.size() * page_size >= page_buffer::max_bytes) {
+      buffer.overflowed = true;
+      return SQLITE_IOERR_WRITE;
+    }
+    buffer.pages[offset].assign(static_cast<const char*>(from), page_size);
+    buffer.file_size = std::max(buffer.file_size, offset + size);
+    return SQLITE_OK;
+  };
+  methods.xTruncate = [](sqlite3_file* file, sqlite3_int64 size) {
+    vfs_buffer(file).file_size = size;
+    return SQLITE_OK;
+  };
+  methods.xFileSize = [](sqlite3_file* file, sqlite3_int64* size) {
+    *size = vfs_buffer(file).file_size;
+    return SQLITE_OK;
+  };
+  return methods;
+}
+
 int vfs_open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags, int* granted) {
   static const sqlite3_io_methods methods = vfs_methods();
   file->pMethods = nullptr;
@@ -115,6 +147,14 @@ result<sqlite_connection> open_descriptor(int descriptor, bool writable) {
     return error{errc::failed,
                  std::string{"cannot open the copy of the store: "} + sqlite3_errstr(code)};
   return opened;
+}
+
+void buffer_writes(sqlite3* db, page_buffer& buffer) {
+  static const sqlite3_io_methods methods = buffered_vfs_methods();
+  sqlite3_file* file = nullptr;
+  sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, static_cast<void*>(&file));
+  reinterpret_cast<vfs_file*>(file)->buffer = &buffer;
+  file->pMethods = &methods;
 }
 
 }  // namespace coppice::store

@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/store/backup_socket_private.hpp>
 #include <coppice/runtime/store/socket_private.hpp>
+#include <coppice/runtime/store/sqlite_watch_private.hpp>
 
 #include <array>
 #include <cerrno>
@@ -31,9 +32,30 @@ std::string unused_dated_name(const std::string& path) {
   ::localtime_r(&now, &date);
   std::strftime(suffix.data(), suffix.size(), ".%Y-%m-%d-%H%M%S", &date);
   std::string name = path + suffix.data();
-  for (int n = 2; path_exists(name) || path_exists(name + "-wal"); ++n)
+  for (int n = 2;
+       path_exists(name) || path_exists(name + "-wal") || path_exists(name + orphaned_wal_suffix);
+       ++n)
     name = path + suffix.data() + '.' + std::to_string(n);
   return name;
+}
+
+/// Root gives new directories to the owner of the nearest existing one or, if that is root, to the
+/// owner of the backup.
+result<void> make_store_directory(const std::string& directory, const std::string& backup) {
+  if (::geteuid() != 0) return make_directories(directory);
+  std::vector<std::string> missing;
+  struct stat owner {};
+  for (std::string at = directory; ::stat(at.c_str(), &owner) != 0; at = directory_of(at)) {
+    if (errno != ENOENT) return file_error(at, "create the directory");
+    missing.push_back(at);
+  }
+  if (owner.st_uid == 0 && ::stat(backup.c_str(), &owner) != 0)
+    return file_error(backup, "read the file");
+  if (auto made = make_directories(directory); !made) return made;
+  for (const std::string& each : missing)
+    if (::lchown(each.c_str(), owner.st_uid, owner.st_gid) != 0)
+      return file_error(each, "set the owner");
+  return {};
 }
 
 }  // namespace
@@ -44,11 +66,12 @@ result<std::unique_ptr<sqlite_replacement>> sqlite_replacement::begin(const std:
   if (unique_fd{dial(backup_socket_of(path))} || unique_fd{dial(socket_of(path))})
     return store_in_use(path);
   std::unique_ptr<sqlite_replacement> made{new sqlite_replacement{resolve_links(path)}};
-  auto ready = make_directories(directory_of(made->path_));
+  auto ready = make_store_directory(directory_of(made->path_), backup);
   if (ready) ready = check_store_permissions(path);
   if (ready) ready = made->stage(backup);
   if (ready) ready = made->lock_old_file();
   if (!ready) return ready.error();
+  ::unlink(backup_socket_of(path).c_str());  // left by a crash, see `has_lost_wal`
   return made;
 }
 
@@ -130,6 +153,12 @@ result<std::string> sqlite_replacement::install() {
   const std::string kept = unused_dated_name(path_);
   auto done = keep_old_files(kept);
   if (done) done = existed_ ? target_->replace() : target_->publish();
+  // Last, so that an interrupted restore does not make an incomplete old file usable.
+  if (const std::string orphan = path_ + orphaned_wal_suffix; done && path_exists(orphan)) {
+    if (std::rename(orphan.c_str(), (kept + orphaned_wal_suffix).c_str()) != 0)
+      done = file_error(orphan, "rename the file");
+    else static_cast<void>(sync_path(directory_of(path_)));
+  }
   if (done) return existed_ ? kept : path_exists(kept + "-wal") ? kept + "-wal" : std::string{};
   if (!target_->is_published()) ::unlink(kept.c_str());
   else if (std::rename(kept.c_str(), path_.c_str()) != 0)

@@ -2,6 +2,7 @@
 #include <coppice/runtime/store/sqlite_snapshot_private.hpp>
 
 #include <coppice/runtime/store/database_private.hpp>
+#include <coppice/runtime/store/sqlite_watch_private.hpp>
 
 #include <fcntl.h>
 
@@ -69,6 +70,7 @@ bool file_has_content(const std::string& path) {
 }  // namespace
 
 result<std::unique_ptr<sqlite_reader>> sqlite_reader::open(const std::string& path) {
+  if (auto complete = check_no_orphaned_wal(path); !complete) return complete.error();
   unique_fd file{::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC)};
   if (!file && errno == ENOENT) return error{errc::not_found, path + ": there is no store yet"};
   if (!file) return file_error(path, "read the file");
@@ -178,7 +180,8 @@ result<std::unique_ptr<staged_file>> stage_backup(const std::string& path,
                                                   const std::string& store_path) {
   struct stat status {};
   // SQLite would apply a leftover WAL or journal to the backup.
-  for (const std::string& name : {path, path + "-wal", path + "-journal"})
+  for (const std::string& name :
+       {path, path + "-wal", path + "-journal", path + orphaned_wal_suffix})
     if (::lstat(name.c_str(), &status) == 0)
       return error{errc::invalid, name + ": already exists; choose another name for the backup"};
   auto staged = staged_file::create(path);

@@ -258,6 +258,11 @@ TEST_CASE("a store file that is deleted, renamed or replaced stops acknowledging
     file.reset();
     return opened(name)->read({"a"})->value == "v";
   };
+  const auto accept_loss = [&] {
+    file.reset();
+    CHECK(refusal(path).find("a.db-wal.orphaned to accept the loss") != std::string::npos);
+    fs::remove(path + "-wal.orphaned");
+  };
   SUBCASE("a deleted directory can still be backed up") {
     fs::remove_all(here.file("data"));
     check_refuses_requests(*file, "a.db was deleted or renamed");
@@ -279,6 +284,27 @@ TEST_CASE("a store file that is deleted, renamed or replaced stops acknowledging
   SUBCASE("a truncated WAL") {
     fs::resize_file(path + "-wal", 0);
     check_refuses_requests(*file, "a.db-wal was overwritten");
+    accept_loss();
+  }
+  SUBCASE("a WAL that is overwritten with more bytes") {
+    std::ofstream{path + "-wal"} << std::string(100'000, 'x');
+    check_refuses_requests(*file, "a.db-wal was overwritten");
+  }
+  SUBCASE("an earlier WAL that is moved in is not applied") {
+    fs::copy_file(path + "-wal", here.file("earlier"));
+    REQUIRE(insert(*file, "b"));
+    fs::rename(here.file("earlier"), path + "-wal");
+    check_refuses_requests(*file, "a.db-wal was deleted or replaced");
+    file.reset();
+    CHECK(opened(path)->read({"b"})->value == "v");
+  }
+  SUBCASE("a replaced file is served again when it is moved back") {
+    fs::rename(path, here.file("original"));
+    fs::rename(other, path);
+    check_refuses_requests(*file, "move it back");
+    fs::rename(here.file("original"), path);
+    CHECK(insert(*file, "b"));
+    CHECK(survives_in(path));
   }
   SUBCASE("a renamed file") {
     fs::rename(path, other);
@@ -293,6 +319,7 @@ TEST_CASE("a store file that is deleted, renamed or replaced stops acknowledging
   SUBCASE("a file that is moved in does not get the old WAL") {
     fs::rename(other, path);
     check_refuses_requests(*file, "a.db was replaced");
+    accept_loss();
     CHECK_FALSE(survives_in(path));
   }
   SUBCASE("a file that is copied in does not get the old WAL") {
@@ -300,6 +327,7 @@ TEST_CASE("a store file that is deleted, renamed or replaced stops acknowledging
     check_refuses_requests(*file, "a.db was overwritten");
     const auto target = stage_backup(here.file("mixed.db"), path).value();
     CHECK_FALSE(sqlite_copy::start(*file, target->descriptor()).value()->step());
+    accept_loss();
     CHECK_FALSE(survives_in(path));
   }
   SUBCASE("an earlier copy of the same size is noticed") {
