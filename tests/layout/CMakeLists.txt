@@ -39,6 +39,10 @@ add_test(NAME layout.snippets
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/snippets.sh ${PROJECT_SOURCE_DIR})
 set_tests_properties(layout.snippets PROPERTIES TIMEOUT 60 LABELS layout)
 
+# Relative links in the Markdown files lead to existing files and headings.
+add_test(NAME layout.links COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/links.sh ${PROJECT_SOURCE_DIR})
+set_tests_properties(layout.links PROPERTIES TIMEOUT 60 LABELS layout)
+
 add_test(NAME layout.coroutine_rules
          COMMAND ${PROJECT_SOURCE_DIR}/cmake/coroutine_rules.sh ${PROJECT_SOURCE_DIR})
 add_test(NAME layout.coroutine_rules_refuse_what_they_should

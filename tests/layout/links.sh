@@ -1,0 +1,53 @@
+#!/bin/bash
+# SPDX-License-Identifier: BSD-3-Clause
+# links.sh SOURCE_DIR: each relative inline link in a Markdown file must name an existing file, and
+# its anchor a heading of that file. Anchors follow GitHub's rules for ASCII headings.
+set -u
+export LC_ALL=C
+cd "${1:?usage: links.sh SOURCE_DIR}" || exit 2
+
+# Skips hidden directories and build trees, which may contain other commits' pages.
+documents() {
+  find . -mindepth 1 -type d \
+    \( -name '.*' -o -path ./build -o -exec test -e '{}/CMakeCache.txt' \; \) -prune \
+    -o -name '*.md' -printf '%P\n' | sort
+}
+
+# Blanks fenced code, and keeps the line numbers.
+prose() { awk '/^ *```/ { fenced = !fenced; $0 = "" } { print (fenced ? "" : $0) }' "$1"; }
+
+# Prints LINE:TARGET for each link outside code.
+links() {
+  prose "$1" | awk '{ gsub(/`[^`]*`/, ""); print }' | grep -noE '\]\([^) ]+' | sed 's/](//'
+}
+
+anchors() {
+  prose "$1" | sed -nE 's/\]\([^)]*\)//g; s/^#+ +//p' | awk '{
+    name = tolower($0)
+    gsub(/[^a-z0-9_ -]/, "", name)
+    gsub(/ /, "-", name)
+    repeats = count[name]++
+    print (repeats ? name "-" repeats : name)
+  }'
+}
+
+bad=0 seen=0
+while IFS= read -r document; do
+  while IFS=: read -r line target; do
+    [[ $target =~ ^[a-z]+: ]] && continue
+    seen=$((seen + 1))
+    file=$document
+    [[ $target == '#'* ]] || file=$(dirname "$document")/${target%%#*}
+    if ! [ -e "$file" ]; then
+      echo "$document:$line: $target: no such file"
+      bad=1
+    elif [[ $file == *.md && $target == *'#'* ]] &&
+      ! grep -qxF -- "${target#*#}" <<<"$(anchors "$file")"; then
+      echo "$document:$line: $target: no such heading"
+      bad=1
+    fi
+  done < <(links "$document")
+done < <(documents)
+echo "$seen links checked"
+[ $seen -gt 0 ] || { echo "no links were found"; bad=1; }
+exit $bad
