@@ -22,9 +22,9 @@ constexpr std::string_view profile_words[] = {"default", "loopback"};
 constexpr key cluster_keys[] = {
     {.name = "name",
      .field = bind<&cluster_config::cluster, &cluster_identity::name>(),
-     .what = "Names the cluster. Nodes refuse each other when it differs.",
-     .why = "It has no default, so that two clusters on one network cannot mix by an address that "
-            "was written wrong.",
+     .what = "The cluster name. Nodes with different cluster names refuse to connect.",
+     .why = "There is no default, so that a mistyped address cannot join two clusters on one "
+            "network.",
      .range = name_length,
      .looks = &node_name,
      .example = "\"shop\"",
@@ -32,17 +32,17 @@ constexpr key cluster_keys[] = {
      .agreed = true},
     {.name = "profile",
      .field = bind<&cluster_config::cluster, &cluster_identity::profile>(),
-     .what = "Which defaults hold: \"default\" for machines on a network, \"loopback\" for a "
-             "cluster on one machine. What the file says itself goes before either.",
-     .why = "A network may be silent for a second and be well; on one machine silence means "
-            "something sooner.",
+     .what = "Selects the defaults: \"default\" for machines on a network, \"loopback\" for a "
+             "cluster on one machine. Explicit settings override both.",
+     .why = "A healthy network can be silent for a second; on one machine, failures can be "
+            "detected sooner.",
      .words = profile_words},
     {.name = "bulk",
      .field = bind<&cluster_config::cluster, &cluster_identity::bulk>(),
-     .what = "Actors whose path matches one of these are addressed over the bulk lane: what is "
-             "sent to them, and what they answer, holds up nothing of what is sent to others.",
-     .why = "By default there is one lane: two keep no order between them, and only messages that "
-            "are long, or very many, are worth that.",
+     .what = "Path patterns of actors that use the bulk lane. Messages to these actors, and their "
+             "replies, do not delay messages to other actors.",
+     .why = "The default is one lane because there is no ordering between lanes. Use the bulk "
+            "lane only for large messages or high volumes.",
      .range = list_length,
      .looks = &path_pattern,
      .example = "[\"/orders/archive/**\"]",
@@ -54,34 +54,31 @@ constexpr key cluster_keys[] = {
 constexpr key tls_keys[] = {
     {.name = "ca",
      .field = bind<&cluster_config::tls, &tls_config::ca>(),
-     .what =
-         "Certificate of the authority that has signed every node's certificate, in PEM. It may "
-         "be one that another authority has signed, which is not needed here. With it go "
-         "certificate and key.",
-     .why = "It has no default: who may join is nothing to guess.",
+     .what = "The PEM certificate of the CA that signed every node's certificate. An intermediate "
+             "CA works without its root. Requires `certificate` and `key`.",
+     .why = "There is no default because the CA determines which nodes may join.",
      .range = text_length,
      .looks = &file_path_per_node,
      .example = "\"certificates/ca.crt\""},
     {.name = "certificate",
      .field = bind<&cluster_config::tls, &tls_config::certificate>(),
      .what = "The node's own certificate, in PEM. It must name the node.",
-     .why = "As ca, it has no default.",
+     .why = "Like `ca`, it has no default.",
      .range = text_length,
      .looks = &file_path_per_node,
      .example = "\"certificates/{node}.crt\""},
     {.name = "key",
      .field = bind<&cluster_config::tls, &tls_config::key>(),
      .what = "The private key of that certificate, in PEM.",
-     .why = "As ca, it has no default.",
+     .why = "Like `ca`, it has no default.",
      .range = text_length,
      .looks = &file_path_per_node,
      .example = "\"certificates/{node}.key\""},
     {.name = "insecure",
      .field = bind<&cluster_config::tls, &tls_config::insecure>(),
-     .what =
-         "True: no TLS. Nothing is encrypted, and a peer that reaches an address may claim to be "
-         "any node.",
-     .why = "Nobody should do without encryption by accident.",
+     .what = "If true, disables TLS. Traffic is unencrypted, and any peer that can connect can "
+             "impersonate any node.",
+     .why = "Disabling encryption must be an explicit choice.",
      .agreed = true},
 };
 
@@ -90,8 +87,8 @@ constexpr key tls_keys[] = {
 constexpr key node_keys[] = {
     {.name = "name",
      .field = bind<&cluster_config::nodes, &node_config::name>(),
-     .what = "Names the node in the cluster: in paths, in logs, in its certificate.",
-     .why = "It has no default: the name picks which of the nodes a process is.",
+     .what = "The node's name, as used in paths, logs and its certificate.",
+     .why = "There is no default because a process selects its node by name.",
      .range = name_length,
      .looks = &node_name,
      .example = "\"alpha\"",
@@ -99,10 +96,10 @@ constexpr key node_keys[] = {
      .agreed = true},
     {.name = "address",
      .field = bind<&cluster_config::nodes, &node_config::address>(),
-     .what = "Where its peers reach the node, and where it listens unless `listen` says otherwise. "
-             "Loopback addresses and Unix sockets are for a cluster on one machine: all nodes have "
-             "one, or none has.",
-     .why = "It has no default: each node needs one of its own.",
+     .what = "The address that peers connect to. The node also listens there unless `listen` is "
+             "set. Loopback addresses and Unix sockets are for a cluster on one machine: use them "
+             "for all nodes or none.",
+     .why = "There is no default because each node needs a unique address.",
      .range = {1, 300},
      .looks = &peer_address,
      .example = "\"127.0.0.1:7101\"",
@@ -110,77 +107,75 @@ constexpr key node_keys[] = {
      .agreed = true},
     {.name = "listen",
      .field = bind<&cluster_config::nodes, &node_config::listen>(),
-     .what = "Where the node listens, if that is not its address: behind a NAT or a container's "
-             "mapped port, or where its host name leads to the machine itself, as Debian has it in "
-             "/etc/hosts. \"0.0.0.0:PORT\" is every IPv4 address of the machine.",
-     .why = "By default a node listens at its address and nowhere else.",
+     .what = "The address to bind, if it differs from `address`. Set it behind a NAT or a "
+             "container's mapped port, or if the host name resolves to loopback, as in Debian's "
+             "/etc/hosts. \"0.0.0.0:PORT\" binds all IPv4 addresses.",
+     .why = "By default a node binds only `address`.",
      .range = {1, 300},
      .looks = &listen_address,
      .example = "\"0.0.0.0:7101\""},
     {.name = "zone",
      .field = bind<&cluster_config::nodes, &node_config::zone>(),
-     .what = "Which rack, hall or site the node stands in. Copies of one service are spread over "
-             "zones.",
-     .why = "By default all nodes stand in one place.",
+     .what = "The node's rack, hall or site. Replicas of a service are spread across zones.",
+     .why = "By default all nodes are in one zone.",
      .range = name_length,
      .looks = &label,
      .example = "\"hall-2\"",
      .agreed = true},
     {.name = "roles",
      .field = bind<&cluster_config::nodes, &node_config::roles>(),
-     .what = "What the node is there for: a program chooses by them what it runs, and [[allow]] "
-             "what it may send. The role \"admin\" may send everything to every actor, the "
-             "runtime's own among them, whatever [[allow]] says, and with http_tls kill and stop "
-             "over HTTP.",
-     .why = "By default a node has no role, hence none of a role's permissions.",
+     .what = "Roles determine what the program runs on the node and which [[allow]] rules apply. "
+             "The role \"admin\" may send any message to any actor, including the runtime's, "
+             "regardless of [[allow]]. With http_tls it may also kill and stop over HTTP.",
+     .why = "By default a node has no roles and none of their permissions.",
      .range = list_length,
      .looks = &label,
      .example = "[\"intake\"]",
      .agreed = true},
     {.name = "program",
      .field = bind<&cluster_config::nodes, &node_config::program>(),
-     .what = "What `coppice up` starts for the node. A name without '/' is looked for in PATH.",
-     .why = "It has no default: nodes may also be started by something else.",
+     .what = "The executable that `coppice up` starts for the node. A name without '/' is looked "
+             "up in PATH.",
+     .why = "It is optional because other tools can also start nodes.",
      .range = text_length,
      .looks = &program_path,
      .example = "\"./orders\""},
     {.name = "arguments",
      .field = bind<&cluster_config::nodes, &node_config::arguments>(),
-     .what = "What the program is given besides the file and the node's name.",
-     .why = "Most programs need no more.",
+     .what = "Arguments passed to the program in addition to the cluster file and node name.",
+     .why = "Most programs need none.",
      .range = {0, 256},
      .looks = &free_text,
      .example = "[\"--workers\", \"2\"]"},
     {.name = "http",
      .field = bind<&cluster_config::nodes, &node_config::http>(),
-     .what = "Where the node serves health, metrics and the commands of `coppice` over HTTP. Other "
-             "than on loopback it needs http_token or http_tls.",
-     .why = "By default there is no port that nobody asked for.",
+     .what = "The HTTP address for health checks, metrics and `coppice` commands. A non-loopback "
+             "address requires http_token or http_tls.",
+     .why = "No HTTP port is opened unless you configure one.",
      .range = {1, 300},
      .looks = &host_and_port,
      .example = "\"127.0.0.1:8101\""},
     {.name = "http_token",
      .field = bind<&cluster_config::nodes, &node_config::http_token>(),
-     .what = "Where the secret is that a caller over HTTP must know: in an environment variable or "
-             "in a file, read when it is needed. Never the secret itself. With http_tls only who "
-             "kills or stops must know it, unless by an admin's certificate.",
-     .why = "By default everybody who reaches the port may ask, hence loopback only.",
+     .what = "The environment variable or file holding the token that HTTP clients must present, "
+             "not the token itself. It is read on demand. With http_tls it is required only to "
+             "kill or stop without an admin's certificate.",
+     .why = "By default requests are unauthenticated, so only loopback is allowed.",
      .range = text_length,
      .looks = &secret_reference,
      .example = "\"env:SHOP_HTTP_TOKEN\""},
     {.name = "http_tls",
      .field = bind<&cluster_config::nodes, &node_config::http_tls>(),
-     .what = "True: HTTP goes through TLS 1.3 with the certificates of [tls]. A client has "
-             "to show one that the authority has signed for a name in this cluster, and may read; "
-             "to kill and to stop it has to be that of a node with the role \"admin\", or "
-             "http_token has to be known besides.",
-     .why =
-         "On loopback, as is usual, nobody else can listen; and what asks for health and metrics "
-         "mostly has no certificate."},
+     .what = "If true, HTTP uses TLS 1.3 with the certificates from [tls]. Reading requires a "
+             "client certificate signed by the CA for a name in this cluster. Killing and "
+             "stopping also require either http_token or the certificate of a node with the role "
+             "\"admin\".",
+     .why = "HTTP usually stays on loopback, where it cannot be intercepted, and most probes and "
+            "scrapers have no certificate."},
     {.name = "directory",
      .field = bind<&cluster_config::nodes, &node_config::directory>(),
-     .what = "The folder that `coppice up` starts the program in.",
-     .why = "By default that is the folder `coppice up` was started in.",
+     .what = "The working directory in which `coppice up` starts the program.",
+     .why = "The default is the working directory of `coppice up`.",
      .range = text_length,
      .looks = &file_path,
      .example = "\"run/alpha\""},
@@ -191,102 +186,102 @@ constexpr key node_keys[] = {
 constexpr key limits_keys[] = {
     {.name = "message_bytes",
      .field = bind<&cluster_config::limits, &limits_config::message_bytes>(),
-     .what = "The largest message between nodes. A larger one is refused to its sender; a peer "
-             "that sends one nevertheless is cut off.",
-     .why = "Far beyond what an event should be, and small enough that a peer cannot fill the "
-            "memory with one.",
+     .what = "The maximum size of a message between nodes. Sending a larger message fails, and a "
+             "peer that transmits one anyway is disconnected.",
+     .why = "The default far exceeds a typical message, yet one message cannot exhaust memory.",
      .unit = "bytes",
      .range = {KiB, GiB},
      .agreed = true},
     {.name = "send_buffer_bytes",
      .field = bind<&cluster_config::limits, &limits_config::send_buffer_bytes>(),
-     .what =
-         "What may wait for one peer, sent or not, until the peer has acknowledged it; for what "
-         "goes over the bulk lane (cluster.bulk) there is as much besides. When it is full, what "
-         "is sent waits in the mailbox of each address, 10,000 events of it; then "
-         "asks are answered `overloaded` and sends become dead letters. Answers, and what keeps "
-         "watches and links true, may use as much again; beyond that the session ends. A message "
-         "that is larger goes alone, when nothing else waits.",
-     .why = "Some 100,000 small events, or what a gigabit link carries in 70 ms.",
+     .what = "The maximum unacknowledged data per peer, whether sent or queued. The bulk lane "
+             "(cluster.bulk) has a second buffer of this size. When the buffer is full, up to "
+             "10,000 messages wait in each address's mailbox; further requests fail with "
+             "`overloaded` and one-way messages become dead letters. Replies and control messages "
+             "for watches and links may fill twice this size, beyond which the session ends. A "
+             "message larger than the buffer is sent alone once the buffer is empty.",
+     .why = "The default holds about 100,000 small messages, or 70 ms of gigabit traffic.",
      .unit = "bytes",
      .range = {64 * KiB, 4 * GiB}},
     {.name = "ack_every_bytes",
      .field = bind<&cluster_config::limits, &limits_config::ack_every_bytes>(),
-     .what = "After how much of what it has received a node acknowledges it.",
-     .why = "A small part of the send buffer, so that the sender never waits for it, and seldom "
-            "enough to cost nothing.",
+     .what = "A node sends an acknowledgement after receiving this many bytes.",
+     .why = "The default is a small fraction of the send buffer, so senders do not stall, and "
+            "its overhead is negligible.",
      .unit = "bytes",
      .range = {KiB, 64 * MiB}},
     {.name = "ack_every_ms",
      .field = bind<&cluster_config::limits, &limits_config::ack_every>(),
-     .what = "After how long at most a node acknowledges what it has received. At most half of "
-             "session_limit_ms, for a peer that acknowledges nothing for that long is given up.",
-     .why = "Frees a sender's memory soon after a burst, at most 20 small frames a second.",
+     .what = "The maximum delay before a node acknowledges received data. It must not exceed half "
+             "of session_limit_ms, after which a session without acknowledgements ends.",
+     .why = "The default frees a sender's memory soon after a burst and costs at most 20 small "
+            "frames per second.",
      .range = {1, 10 * second}},
     {.name = "connect_deadline_ms",
      .field = bind<&cluster_config::limits, &limits_config::connect_deadline>(),
-     .what = "How long it may take to find a peer's host and to connect, before that is tried "
-             "anew.",
-     .why =
-         "The first packet may be lost twice: it is sent again after one second and after three.",
+     .what = "The timeout for resolving a peer's host name and connecting, after which the node "
+             "retries.",
+     .why = "The default tolerates losing the first packet twice: TCP retransmits it after one "
+            "and three seconds.",
      .range = {10, 10 * minute}},
     {.name = "handshake_deadline_ms",
      .field = bind<&cluster_config::limits, &limits_config::handshake_deadline>(),
-     .what = "How long a new connection may be silent while both sides prove who they are; then "
-             "it is closed. What arrives begins the time again, up to four times as much in all.",
-     .why = "Far more than TLS takes on a bad network or a machine with too much to do, and short "
-            "enough that idle connections do not gather.",
+     .what = "A connection that is silent for this long during its handshake is closed. Incoming "
+             "data restarts the timer, up to four times this value in total.",
+     .why = "The default is ample for TLS on a poor network or an overloaded machine, yet keeps "
+            "idle connections from accumulating.",
      .range = {10, 10 * minute}},
     {.name = "session_limit_ms",
      .field = bind<&cluster_config::limits, &limits_config::session_limit>(),
-     .what = "How long a session outlives its connection. A connection that is back by then goes "
-             "on where it was, without a loss; after that, asks fail `disconnected` and "
-             "what was not acknowledged becomes `unconfirmed`.",
-     .why = "Outlives a switch that restarts its port, and is not much longer than a peer takes to "
-            "be unreachable.",
+     .what = "How long a session outlives its connection. Reconnecting within this time resumes "
+             "the session without message loss. Afterwards, requests fail with `disconnected` and "
+             "unacknowledged messages become `unconfirmed`.",
+     .why = "The default outlasts a switch port restart and is not much longer than it takes to "
+            "mark a peer unreachable.",
      .range = {500, hour},  // whether a peer is silent is looked at every 100 ms
      .loopback = 3 * second,
      .agreed = true},
     {.name = "reconnect_first_ms",
      .field = bind<&cluster_config::limits, &limits_config::reconnect_first>(),
-     .what = "The pause before the second attempt to connect; the first comes at once. Each pause "
-             "is up to twice the one before, by chance.",
-     .why = "A node that restarts is back within a few of these.",
+     .what = "The backoff before the second connection attempt; the first is immediate. Each "
+             "later backoff is randomized and up to twice the previous one.",
+     .why = "A restarting node returns within a few such intervals.",
      .range = {1, minute}},
     {.name = "reconnect_most_ms",
      .field = bind<&cluster_config::limits, &limits_config::reconnect_most>(),
-     .what = "The longest pause between two attempts to connect.",
-     .why = "A peer that comes back after a day is found within two seconds, at the cost of one "
-            "packet in as many.",
+     .what = "The maximum backoff between connection attempts.",
+     .why = "Even after a day's outage, a peer is found within two seconds, at the cost of one "
+            "packet every two seconds.",
      .range = {10, 10 * minute}},
     {.name = "pending_handshakes",
      .field = bind<&cluster_config::limits, &limits_config::pending_handshakes>(),
-     .what = "How many connections may be in their handshake at a time; there is always room for "
-             "two from each node. The oldest makes room for the next.",
-     .why =
-         "Unauthenticated peers hold no more than 64, and all nodes of a cluster may come at once.",
+     .what = "The maximum number of concurrent handshakes. At least two per node are always "
+             "allowed. At the limit, a new connection replaces the oldest.",
+     .why = "The default limits unauthenticated peers to 64 connections and lets all nodes "
+            "connect at once.",
      .unit = "connections",
      .range = {1, 10'000}},
     {.name = "remote_addresses",
      .field = bind<&cluster_config::limits, &limits_config::remote_addresses>(),
-     .what = "How many actors of one peer a node may know at a time, and the peer of the node's.",
-     .why = "Far beyond what one node talks to; bounds what a peer can make it remember.",
+     .what = "The maximum number of actor addresses that a node tracks per peer, in each "
+             "direction.",
+     .why = "The default far exceeds normal use and bounds the memory that a peer can consume.",
      .unit = "addresses",
      .range = {16, 16'777'216}},
     {.name = "pending_asks",
      .field = bind<&cluster_config::limits, &limits_config::pending_asks>(),
-     .what = "How many asks to one peer may be unanswered at a time. One more is answered "
+     .what = "The maximum number of in-flight requests per peer. Further requests fail with "
              "`limit`.",
-     .why = "A second's worth for a peer that answers 100,000 a second.",
+     .why = "The default covers one second at 100,000 requests per second.",
      .unit = "asks",
      .range = {1, 10'000'000}},
     {.name = "busy_wait_us",
      .field = bind<&cluster_config::limits, &limits_config::busy_wait_us>(),
-     .what = "How long the thread that reads from peers looks for the next bytes before it sleeps, "
-             "if the last ones came as quickly. 0: it sleeps at once.",
-     .why = "A peer on the same machine or the next one answers within it, and an answer that is "
-            "awaited awake takes a third of the time. A wait in vain costs so much of a core once; "
-            "whatever else has work on that core goes first.",
+     .what = "How long the network thread polls for data before sleeping, provided the previous "
+             "data arrived within that time. 0 disables polling.",
+     .why = "A local or nearby peer replies within the default, and polling cuts latency to a "
+            "third. An unsuccessful poll costs this much CPU time once, and yields to other work "
+            "on the core.",
      .unit = "microseconds",
      .range = {0, 10'000}},
 };
@@ -296,65 +291,65 @@ constexpr key limits_keys[] = {
 constexpr key liveness_keys[] = {
     {.name = "heartbeat_ms",
      .field = bind<&cluster_config::liveness, &liveness_config::heartbeat>(),
-     .what = "How often a node tells each peer that it is alive when it has nothing else to say.",
-     .why = "Five small frames a second and peer cost nothing, and the times below are a few of "
-            "these.",
+     .what = "The interval between heartbeats to a peer when there is no other traffic.",
+     .why = "Five small frames per second and peer are negligible, and the liveness timeouts "
+            "span a few heartbeats.",
      .range = {10, minute},
      .loopback = loopback_liveness.heartbeat.count(),
      .agreed = true},
     {.name = "suspect_after_ms",
      .field = bind<&cluster_config::liveness, &liveness_config::suspect_after>(),
-     .what = "After how long a silence a peer is suspected, and other nodes are asked whether they "
-             "hear it. At least three heartbeats.",
-     .why = "Four heartbeats in a row must be missing, so that a packet that had to be sent again "
-            "is no news.",
+     .what = "A peer that is silent for this long becomes suspect, and the node probes it through "
+             "other nodes. Must be at least three heartbeats.",
+     .why = "By default four consecutive heartbeats must be missed, so one retransmission causes "
+            "no suspicion.",
      .range = {30, hour},
      .loopback = loopback_liveness.suspect_after.count(),
      .agreed = true},
     {.name = "unreachable_after_ms",
      .field = bind<&cluster_config::liveness, &liveness_config::unreachable_after>(),
-     .what = "After how long a silence a peer that nobody hears is unreachable, and what waits for "
-             "it is told so. At least two heartbeats more than suspect_after_ms.",
-     .why = "Outlasts a switch that restarts and a process that swaps; a process that has died is "
-            "noticed at once all the same.",
+     .what = "A peer that is silent for this long, and that no other node hears, becomes "
+             "unreachable. Waiting callers are notified. Must exceed suspect_after_ms by at least "
+             "two heartbeats.",
+     .why = "The default outlasts a switch restart or a swapping process. A dead process is "
+            "still detected immediately.",
      .range = {50, day},
      .loopback = loopback_liveness.unreachable_after.count(),
      .agreed = true},
     {.name = "phi_threshold",
      .field = bind<&cluster_config::liveness, &liveness_config::phi_threshold>(),
-     .what = "How unlikely a silence must be, by what the connection was like lately, before the "
-             "peer is suspected: 8 is once in a hundred million. It only delays the suspicion, and "
-             "only on uneven connections.",
-     .why = "The value that others who use phi-accrual detectors have settled on.",
+     .what = "How improbable a silence must be, given the connection's recent history, before the "
+             "peer becomes suspect. 8 means one in a hundred million. The threshold only delays "
+             "suspicion, and only on connections with jitter.",
+     .why = "The default is the customary value for phi-accrual failure detectors.",
      .range = {1, 16},
      .agreed = true},
     {.name = "indirect_probes",
      .field = bind<&cluster_config::liveness, &liveness_config::indirect_probes>(),
-     .what = "How many other nodes at a time are asked whether they hear a suspected peer. 0: "
-             "nobody is.",
-     .why = "With three, one behind the same broken cable and one that has just died leave one to "
-            "tell.",
+     .what = "The number of other nodes asked at a time whether they hear a suspect peer. 0 "
+             "disables indirect probes.",
+     .why = "With three, one can still reply if another shares the broken link and the third has "
+            "just died.",
      .unit = "nodes",
      .range = {0, 16}},
     {.name = "indirect_most_ms",
      .field = bind<&cluster_config::liveness, &liveness_config::indirect_most>(),
-     .what = "After how long a silence a peer is unreachable although other nodes hear it. At "
-             "least unreachable_after_ms.",
-     .why = "A peer that cannot be talked to is of no use, even if others hear it; three times "
-            "unreachable_after_ms leaves a connection time to come back.",
+     .what = "A peer that is silent for this long becomes unreachable even if other nodes hear "
+             "it. Must be at least unreachable_after_ms.",
+     .why = "A peer is unusable without a direct connection. Three times unreachable_after_ms "
+            "gives the connection time to recover.",
      .range = {50, day},
      .loopback = loopback_liveness.indirect_limit.count()},
     {.name = "memory_keeper",
      .field = bind<&cluster_config::liveness, &liveness_config::memory_keeper>(),
-     .what = "True: beside each node there is a process that shares its memory and sleeps, "
-             "\"coppice-memory\" by name. When the node is killed the system then closes its "
-             "connections first and frees its memory after that.",
-     .why = "The system frees a killed process's memory before it closes its files, a second for "
-            "some 14 GiB, and so long its peers wait for an answer: worth it for nodes with many "
-            "GiB. It costs: for as long as that takes the memory stays in use, and files that were "
-            "mapped stay locked, which a node that is started again at once may meet; and the "
-            "process keeps the rights that the node had at its start, also where the node gives "
-            "some up."},
+     .what = "If true, each node starts an idle helper process, \"coppice-memory\", that shares "
+             "its memory. When the node is killed, the kernel then closes its connections before "
+             "freeing its memory.",
+     .why = "Normally the kernel frees memory first, at about 14 GiB per second, while peers "
+            "wait for replies. Enable this for nodes with many GiB. There are two costs. Until "
+            "the memory is freed it stays in use and mapped files stay locked, which can affect "
+            "an immediate restart. The helper also keeps the node's initial privileges, even if "
+            "the node drops them."},
 };
 
 // ---- [log] --------------------------------------------------------------------------------------
@@ -365,29 +360,29 @@ constexpr std::string_view log_format_words[] = {"text", "json"};
 constexpr key log_keys[] = {
     {.name = "level",
      .field = bind<&cluster_config::log, &log_config::level>(),
-     .what = "The least severe records that are written.",
-     .why = "Shows what went wrong and what was done about it; starts of children are \"debug\".",
+     .what = "The minimum severity that is logged.",
+     .why = "The default shows failures and recovery. Child starts are logged at \"debug\".",
      .words = severity_words},
     {.name = "file",
      .field = bind<&cluster_config::log, &log_config::file>(),
-     .what = "Where records are written. It is rotated at 10 MiB, and three old ones are kept. If "
-             "others rotate it, the node follows within a second, or on SIGHUP, and from then on "
-             "leaves it to them up to 1 GiB.",
-     .why = "By default that is standard error, which `coppice up` and systemd collect.",
+     .what = "The log file. It is rotated at 10 MiB, and three old files are kept. After an "
+             "external rotation, the node reopens it within a second or on SIGHUP, and from then "
+             "on rotates it only at 1 GiB.",
+     .why = "The default is standard error, which `coppice up` and systemd collect.",
      .range = text_length,
      .looks = &file_path_per_node,
      .example = "\"log/{node}.log\""},
     {.name = "format",
      .field = bind<&cluster_config::log, &log_config::format>(),
-     .what = "How a record is written: \"text\" for people, \"json\" for programs, one object a "
-             "line.",
-     .why = "People read it first.",
+     .what = "The record format: \"text\" for people, or \"json\" (one object per line) for "
+             "programs.",
+     .why = "Logs are usually read by people first.",
      .words = log_format_words},
     {.name = "records_per_second",
      .field = bind<&cluster_config::log, &log_config::records_per_second>(),
-     .what = "How many records of one kind are written in a second. What is left out is counted, "
-             "and told with the next one.",
-     .why = "A storm of crashes must not become a storm of logs.",
+     .what = "The rate limit for each kind of record. The next record written reports how many "
+             "were suppressed.",
+     .why = "The limit keeps a burst of crashes from flooding the log.",
      .unit = "records",
      .range = {1, 1'000'000}},
 };
@@ -397,26 +392,26 @@ constexpr key log_keys[] = {
 constexpr key http_keys[] = {
     {.name = "connections",
      .field = bind<&cluster_config::http, &http_config::connections>(),
-     .what = "How many connections a node serves at a time. One more takes the place of the one "
-             "that has been idle for longest, or is refused if none is.",
-     .why = "Scrapers, probes and a few people; no web site.",
+     .what = "The maximum number of concurrent HTTP connections. At the limit, a new connection "
+             "replaces the longest-idle one, or is refused if none is idle.",
+     .why = "The default is sized for scrapers, probes and a few operators.",
      .unit = "connections",
      .range = {1, 10'000}},
     {.name = "body_bytes",
      .field = bind<&cluster_config::http, &http_config::body_bytes>(),
-     .what = "The largest body of a request.",
-     .why = "All requests there are take less than one kibibyte.",
+     .what = "The maximum size of a request body.",
+     .why = "Every supported request is smaller than 1 KiB.",
      .unit = "bytes",
      .range = {KiB, 16 * MiB}},
     {.name = "request_deadline_ms",
      .field = bind<&cluster_config::http, &http_config::request_deadline>(),
-     .what = "How long a caller may take from a request's first byte to its last.",
-     .why = "A slow network needs less, and a caller that drips gets no more.",
+     .what = "The timeout for receiving a request, from its first byte to its last.",
+     .why = "The default tolerates slow networks but disconnects clients that trickle data.",
      .range = {100, 10 * minute}},
     {.name = "idle_ms",
      .field = bind<&cluster_config::http, &http_config::idle>(),
      .what = "How long a connection may be idle between two requests.",
-     .why = "Longer than scrapers usually pause, so that they need not connect anew.",
+     .why = "The default exceeds common scrape intervals, so scrapers need not reconnect.",
      .range = {100, hour}},
 };
 
@@ -425,8 +420,8 @@ constexpr key http_keys[] = {
 constexpr key allow_keys[] = {
     {.name = "roles",
      .field = bind<&cluster_config::allow, &allow_rule::roles>(),
-     .what = "Nodes with one of these roles are meant.",
-     .why = "It has no default: a rule for everybody should name everybody.",
+     .what = "The rule applies to senders on nodes with any of these roles.",
+     .why = "There is no default: a rule for all roles must list them.",
      .range = {1, 64},
      .looks = &label,
      .example = "[\"intake\"]",
@@ -434,8 +429,8 @@ constexpr key allow_keys[] = {
      .agreed = true},
     {.name = "paths",
      .field = bind<&cluster_config::allow, &allow_rule::paths>(),
-     .what = "Actors whose path matches one of these may be addressed.",
-     .why = "It has no default: that is what a rule is about.",
+     .what = "Path patterns of the actors that these nodes may send to.",
+     .why = "There is no default: a rule must name its targets.",
      .range = {1, 64},
      .looks = &path_pattern,
      .example = "[\"/orders/stock/**\"]",
@@ -443,8 +438,8 @@ constexpr key allow_keys[] = {
      .agreed = true},
     {.name = "events",
      .field = bind<&cluster_config::allow, &allow_rule::events>(),
-     .what = "Events whose name matches one of these may be sent to them.",
-     .why = "An actor refuses what it does not accept in any case.",
+     .what = "Name patterns of the events (message types) that may be sent.",
+     .why = "An actor always rejects message types that it does not accept.",
      .range = {1, 64},
      .looks = &event_pattern,
      .example = "[\"shop.*\"]",
@@ -456,27 +451,26 @@ constexpr key allow_keys[] = {
 constexpr key actors_keys[] = {
     {.name = "own_threads",
      .field = bind<&cluster_config::actors, &actors_config::own_threads>(),
-     .what = "How many actors of a node may have a thread to themselves at a time (`own_thread` in "
-             "a child's options). One more cannot start.",
-     .why = "They are for what blocks, such as a database's client: a few dozen, while a thread "
-            "costs memory and the system's attention.",
+     .what = "The maximum number of actors per node with a dedicated thread (the child option "
+             "`own_thread`). Further such actors fail to start.",
+     .why = "Dedicated threads are for blocking code, such as database clients. The default is a "
+            "few dozen because each costs memory and scheduling time.",
      .unit = "threads",
      .range = {0, 10'000}},
     {.name = "pending_asks",
      .field = bind<&cluster_config::actors, &actors_config::pending_asks>(),
-     .what = "How many answers, pauses and room in mailboxes one actor may wait for at a time. The "
-             "next one fails with `limit`.",
-     .why = "A second's worth for an actor that asks 100,000 times a second; more is a loop that "
-            "never waits.",
+     .what = "The maximum number of concurrent waits per actor, for replies, pauses or mailbox "
+             "space. Further waits fail with `limit`.",
+     .why = "The default covers one second at 100,000 requests per second; more suggests a loop "
+            "that never waits.",
      .unit = "asks",
      .range = {1, 10'000'000}},
     {.name = "mailbox_bytes",
      .field = bind<&cluster_config::actors, &actors_config::mailbox_bytes>(),
-     .what = "How much the events that wait for one actor may take, where its own options say "
-             "nothing else.",
-     .why =
-         "Far above what services let wait; it keeps a slow receiver of large events from taking "
-         "all memory.",
+     .what = "The maximum total size of the messages in an actor's mailbox, unless the actor's "
+             "options override it.",
+     .why = "The default far exceeds normal backlogs, and keeps a slow receiver of large "
+            "messages from exhausting memory.",
      .unit = "bytes",
      .range = {64 * KiB, 1'024 * GiB}},
 };
@@ -486,51 +480,51 @@ constexpr key actors_keys[] = {
 constexpr key store_keys[] = {
     {.name = "file",
      .field = bind<&cluster_config::store, &store_config::file>(),
-     .what = "The SQLite file in which durable actors keep their state. It is made when the first "
-             "of them needs it; beside it there are its log and, in a cluster of several nodes, a "
-             "socket by which they reach the process that has it.",
-     .why = "By default it is named after the cluster, with .db behind, and lies beside the "
-            "cluster file.",
+     .what = "The SQLite file that persists the state of durable actors. It is created on first "
+             "use. Its directory also holds its write-ahead log and, with several nodes, the "
+             "socket of the process that serves it.",
+     .why = "The default is the cluster name plus .db, in the directory of the cluster file.",
      .range = text_length,
      .looks = &file_path,
      .example = "\"/var/lib/shop/shop.db\""},
     {.name = "url",
      .field = bind<&cluster_config::store, &store_config::url>(),
-     .what = "Servers that keep the state in place of a file, for nodes on several machines: "
+     .what = "The servers that store state instead of a file, for nodes on several machines: "
              "\"etcd://HOST:PORT,HOST:PORT,HOST:PORT\", or the URL of a PostgreSQL database. A "
              "user name may precede the first host, followed by '@'. Names are percent-encoded.",
-     .why = "By default there is nothing to install, and all nodes are on one machine.",
+     .why = "The default store needs no installation but limits the cluster to one machine.",
      .range = text_length,
      .looks = &store_url,
      .example = "\"etcd://10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379\"",
      .agreed = true},
     {.name = "password",
      .field = bind<&cluster_config::store, &store_config::password>(),
-     .what = "Where that user's password is: in an environment variable or in a file, read at each "
-             "connection. Never the password itself.",
-     .why = "By default the servers ask for none.",
+     .what = "The environment variable or file holding the password of the user in `url`, not the "
+             "password itself. It is read for each connection.",
+     .why = "By default no password is configured.",
      .range = text_length,
      .looks = &secret_reference,
      .example = "\"file:/etc/shop/store-password\""},
     {.name = "ca",
      .field = bind<&cluster_config::store, &store_config::ca>(),
-     .what = "Certificate of the authority that has signed those of the servers, in PEM. With it "
-             "all goes through TLS, and a server has to be who its certificate says.",
-     .why = "By default etcd is asked without encryption, and PostgreSQL as its URL says.",
+     .what = "The PEM certificate of the CA that signed the servers' certificates. Setting it "
+             "enables TLS and verifies each server's identity.",
+     .why = "By default etcd connections are unencrypted, and PostgreSQL connections follow the "
+            "URL's options.",
      .range = text_length,
      .looks = &file_path_per_node,
      .example = "\"certificates/store-ca.crt\""},
     {.name = "certificate",
      .field = bind<&cluster_config::store, &store_config::certificate>(),
-     .what = "What the node shows to the servers, in PEM, if they ask for a certificate.",
-     .why = "By default it shows none.",
+     .what = "The node's client certificate, in PEM, for servers that require one.",
+     .why = "By default the node presents no certificate.",
      .range = text_length,
      .looks = &file_path_per_node,
      .example = "\"certificates/{node}.crt\""},
     {.name = "key",
      .field = bind<&cluster_config::store, &store_config::key>(),
      .what = "The private key of that certificate, in PEM.",
-     .why = "As certificate, it is not needed by default.",
+     .why = "It is needed only with `certificate`.",
      .range = text_length,
      .looks = &file_path_per_node,
      .example = "\"certificates/{node}.key\""},
@@ -548,8 +542,9 @@ constexpr key store_keys[] = {
 constexpr key queue_keys[] = {
     {.name = "name",
      .field = bind<&cluster_config::queues, &queue_config::name>(),
-     .what = "The queue's id in the program. With the broker it is called <cluster>.<name>.",
-     .why = "It has no default: it says which of the program's queues is meant.",
+     .what = "The queue's id in the program. On the broker, the queue is named "
+             "`<cluster>.<name>`.",
+     .why = "There is no default because the name selects the queue to configure.",
      .range = name_length,
      .looks = &label,
      .example = "\"hooks\"",
@@ -557,10 +552,9 @@ constexpr key queue_keys[] = {
      .agreed = true},
     {.name = "url",
      .field = bind<&cluster_config::queues, &queue_config::url>(),
-     .what =
-         "The servers of a RabbitMQ cluster, \"amqp://USER@HOST:PORT,HOST:PORT/VHOST\"; amqps:// "
-         "with TLS. Without a user it is guest, without a port 5672 or 5671. Names are "
-         "percent-encoded, and options are not accepted.",
+     .what = "The servers of a RabbitMQ cluster: \"amqp://USER@HOST:PORT,HOST:PORT/VHOST\", or "
+             "amqps:// for TLS. The user defaults to guest and the port to 5672 (5671 with TLS). "
+             "Names are percent-encoded, and options are not accepted.",
      .why = "It has no default: without this section the queue is kept in the store.",
      .range = text_length,
      .looks = &broker_url,
@@ -569,32 +563,31 @@ constexpr key queue_keys[] = {
      .agreed = true},
     {.name = "password",
      .field = bind<&cluster_config::queues, &queue_config::password>(),
-     .what = "Where that user's password is: in an environment variable or in a file, read at each "
-             "connection. Never the password itself.",
-     .why = "By default it is guest, as a new broker has it, which takes that from its own machine "
-            "only.",
+     .what = "The environment variable or file holding the password of the user in `url`, not the "
+             "password itself. It is read for each connection.",
+     .why = "The default is guest, which a newly installed broker accepts only from its own "
+            "machine.",
      .range = text_length,
      .looks = &secret_reference,
      .example = "\"env:HOOKS_PASSWORD\""},
     {.name = "ca",
      .field = bind<&cluster_config::queues, &queue_config::ca>(),
-     .what = "For amqps://: certificate of the authority that has signed those of the servers, in "
-             "PEM.",
-     .why = "It has no default: whom to trust is nothing to guess.",
+     .what = "For amqps://, the PEM certificate of the CA that signed the servers' certificates.",
+     .why = "There is no default because trust must be configured explicitly.",
      .range = text_length,
      .looks = &file_path_per_node,
      .example = "\"certificates/broker-ca.crt\""},
     {.name = "certificate",
      .field = bind<&cluster_config::queues, &queue_config::certificate>(),
-     .what = "What the node shows to the servers, in PEM, if they ask for a certificate.",
-     .why = "By default it shows none.",
+     .what = "The node's client certificate, in PEM, for servers that require one.",
+     .why = "By default the node presents no certificate.",
      .range = text_length,
      .looks = &file_path_per_node,
      .example = "\"certificates/{node}.crt\""},
     {.name = "key",
      .field = bind<&cluster_config::queues, &queue_config::key>(),
      .what = "The private key of that certificate, in PEM.",
-     .why = "As certificate, it is not needed by default.",
+     .why = "It is needed only with `certificate`.",
      .range = text_length,
      .looks = &file_path_per_node,
      .example = "\"certificates/{node}.key\""},
@@ -603,54 +596,54 @@ constexpr key queue_keys[] = {
 // ---- all of them --------------------------------------------------------------------------------
 
 constexpr section all_sections[] = {
-    {.name = "cluster", .required = true, .what = "The cluster as a whole.", .keys = cluster_keys},
+    {.name = "cluster", .required = true, .what = "Cluster-wide settings.", .keys = cluster_keys},
     {.name = "tls",
-     .what = "How nodes prove to each other who they are: by TLS 1.3 with a certificate on both "
-             "sides. Either ca, certificate and key are given, or insecure = true.",
+     .what = "Nodes authenticate each other with mutual TLS 1.3. Set either `insecure = true` or "
+             "all of `ca`, `certificate` and `key`.",
      .keys = tls_keys},
     {.name = "node",
      .repeated = true,
      .required = true,
      .entries = {1, 256},
-     .what = "One for each node. Every node is connected with every other one, which bounds them.",
+     .what = "One entry per node. Nodes form a full mesh, which limits their number.",
      .keys = node_keys,
      .count = [](const cluster_config& config) { return config.nodes.size(); },
      .append = [](cluster_config& config) { config.nodes.emplace_back(); }},
     {.name = "limits",
-     .what = "Bounds of what passes between two nodes, each for every peer.",
+     .what = "Limits on traffic between nodes. Each applies per peer.",
      .keys = limits_keys},
     {.name = "liveness",
-     .what = "When a node takes a silent peer for suspect, and for unreachable. Every byte counts "
-             "as a sign of life.",
+     .what = "Failure detection: when a silent peer becomes suspect, then unreachable. Any "
+             "received byte counts as a heartbeat.",
      .keys = liveness_keys},
     {.name = "log",
-     .what = "What each node writes about itself. No actor waits for it: 4 MiB of records may wait "
-             "for a slow disk or reader; what is over is counted in "
-             "`coppice_log_records_dropped_total`, and told with the next one. A process that is "
-             "killed, or crashes, takes with it what still waits.",
+     .what = "Logging on each node. Actors never block on it: up to 4 MiB of records are buffered "
+             "for a slow disk or reader. Further records are dropped, counted in "
+             "`coppice_log_records_dropped_total` and reported with the next record. Buffered "
+             "records are lost if the process crashes or is killed.",
      .keys = log_keys},
     {.name = "http",
-     .what = "Bounds of each node's HTTP server; where it listens is said at the node.",
+     .what = "Limits of each node's HTTP server. Its address is set by node.http.",
      .keys = http_keys},
     {.name = "allow",
      .repeated = true,
      .entries = {0, 1'000},
-     .what = "Who may send what to whom: one rule each, and what no rule allows is answered "
-             "`denied`. Without any rule all nodes may send everything to everybody, the runtime's "
-             "own actors excepted.",
+     .what = "Authorization rules, one per entry. A message that no rule allows fails with "
+             "`denied`. If there are no rules, every node may send any message to any actor "
+             "except the runtime's own.",
      .keys = allow_keys,
      .count = [](const cluster_config& config) { return config.allow.size(); },
      .append = [](cluster_config& config) { config.allow.emplace_back(); }},
-    {.name = "actors", .what = "Bounds of the actors of each node.", .keys = actors_keys},
+    {.name = "actors", .what = "Limits on the actors of each node.", .keys = actors_keys},
     {.name = "store",
-     .what = "What durable actors keep: in one file for a cluster whose nodes are all on one "
-             "machine, else on servers that all of them reach.",
+     .what = "Storage for durable actors: one file if all nodes run on one machine, otherwise "
+             "servers that every node can reach.",
      .keys = store_keys},
     {.name = "queue",
      .repeated = true,
      .entries = {0, 1'000},
-     .what = "One for each of the program's queues whose events wait with a broker. All others are "
-             "in the store.",
+     .what = "One entry per queue whose messages are kept on a broker. All other queues use the "
+             "store.",
      .keys = queue_keys,
      .count = [](const cluster_config& config) { return config.queues.size(); },
      .append = [](cluster_config& config) { config.queues.emplace_back(); }},

@@ -107,7 +107,7 @@ std::string wrapped(std::string_view text, std::string_view indent, std::size_t 
 
 std::string what_of(const section& of) {
   std::string out{of.what};
-  if (of.repeated) out += " At most " + std::to_string(of.entries.most) + '.';
+  if (of.repeated) out += " At most " + std::to_string(of.entries.most) + " entries.";
   return out;
 }
 
@@ -178,9 +178,9 @@ error unknown(std::string_view asked) {
 constexpr std::size_t file_width = 98;
 
 constexpr std::string_view file_introduction =
-    R"(# Every key of a Coppice cluster file. Each stands here with its default; those that have none
-# stand in comments, with an example. `coppice config check FILE` checks a file like this one, and
-# `coppice config explain KEY` tells more about a key.
+    R"(# Every key of a Coppice cluster file. Each is set to its default; optional keys without one
+# are commented out, with an example. `coppice config check FILE` validates a file, and
+# `coppice config explain KEY` describes a key.
 #
 # This file is printed by `coppice config reference`.
 )";
@@ -205,8 +205,8 @@ constexpr std::string_view page_introduction =
 
 <!-- Made by `coppice config reference --markdown` from the key tables, runtime/config/keys.cpp. -->
 
-One TOML file describes a cluster and every node of it. The same file goes to every machine;
-`--node NAME` picks which of the nodes a process is. A small one:
+One TOML file describes a cluster and all its nodes. Deploy the same file to every machine, and
+select each process's node with `--node NAME`. For example:
 
 ```toml
 [cluster]
@@ -227,21 +227,20 @@ address = "127.0.0.1:7102"
 roles = ["stock", "payment"]
 ```
 
-A [complete file](cluster.reference.toml) with all defaults stands beside this page.
-`coppice config check FILE` tells all mistakes of a file at once, each with its line and column;
-`coppice config explain KEY` prints what this page says about a key.
+The [reference file](cluster.reference.toml) lists every key with its default.
+`coppice config check FILE` reports all errors in a file, each with its line and column.
+`coppice config explain KEY` prints a key's description from this page.
 
-- **Times and sizes** are whole numbers; the unit is the end of the key's name: `_ms`, `_bytes`.
-- **Relative paths** are taken from the folder of the file. `{node}` in a path of `[tls]` or `[log]`
-  stands for the node's name, so that one file serves all.
-- **Secrets** do not stand in the file. A key that needs one says where it is: `env:NAME` is an
-  environment variable, `file:PATH` a file, which its owner alone should be able to read; blanks and
-  empty lines at its end do not count. It is read when it is needed, so that it may change while the
-  node runs.
-- **What all nodes must agree on** is marked below. Nodes compare it when they meet: where it
-  differs, both log the lines that do, and go on.
-- **Profiles** change defaults, never what the file says. `loopback` is for one machine.
-- **Unknown keys** are mistakes, and so is a file of more than )";
+- **Durations and sizes** are whole numbers. The key's suffix gives the unit: `_ms`, `_bytes`.
+- **Relative paths** are resolved against the file's directory. In the paths of `[tls]` and `[log]`,
+  `{node}` expands to the node's name, so all nodes can share one file.
+- **Secrets** are given by reference: `env:NAME` for an environment variable, or `file:PATH` for a
+  file that only its owner should be able to read. Trailing spaces and empty lines in that file are
+  ignored. Secrets are read on demand, so you can rotate them while the node runs.
+- **Keys that all nodes must agree on** are marked below. Nodes compare them when they connect. On a
+  mismatch, both nodes log the differing lines and continue.
+- **Profiles** change defaults and never override explicit settings. `loopback` is for one machine.
+- **Unknown keys** are errors, as is a file larger than )";
 
 std::string in_cell(std::string_view text) {
   std::string out;
@@ -254,7 +253,7 @@ std::string in_cell(std::string_view text) {
 
 void append_table(std::string& out, const section& in) {
   out += "\n## " + header_of(in) + "\n\n" + wrapped(what_of(in), "", file_width);
-  out += "\n| Key | Type and range | Default | What and why |\n|---|---|---|---|\n";
+  out += "\n| Key | Type and range | Default | Description and rationale |\n|---|---|---|---|\n";
   for (const key& k : in.keys) {
     const std::string range = range_of(k);
     out += "| `" + std::string{k.name} + "` | " + type_of(k);

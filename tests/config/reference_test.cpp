@@ -85,14 +85,13 @@ TEST_CASE("the reference page has a row for each key") {
 TEST_CASE("what is explained of a key is all that its row says") {
   CHECK(explained("liveness.heartbeat_ms") ==
         R"(liveness.heartbeat_ms
-  How often a node tells each peer that it is alive when it has nothing else to
-  say.
+  The interval between heartbeats to a peer when there is no other traffic.
 
   type      whole number of milliseconds
   range     10 to 60000 (1 min)
   default   200; under the profile "loopback" 100
-  why       Five small frames a second and peer cost nothing, and the times
-            below are a few of these.
+  why       Five small frames per second and peer are negligible, and the
+            liveness timeouts span a few heartbeats.
   agreed    the same on all nodes
   example
     [liveness]
