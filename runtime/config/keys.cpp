@@ -534,7 +534,8 @@ constexpr key store_keys[] = {
              "defragment it and clear its alarm. False: the operator does all of this.",
      .why = "Without compaction etcd fills up. Compaction discards the history of all keys, so set "
             "this to false if other applications share the servers or the user lacks etcd's root "
-            "role, and start etcd with --auto-compaction-retention."},
+            "role, and start etcd with --auto-compaction-retention.",
+     .example = "true"},
 };
 
 // ---- [[queue]] ----------------------------------------------------------------------------------
