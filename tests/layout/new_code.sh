@@ -60,12 +60,13 @@ changes=$(changed_lines | awk '{ print length($1), $0 }' | sort -rn) || exit 2
 filter="[$(cut -d ' ' -f 3 <<<"$changes" | paste -sd ,)]"
 changed=$(cut -d ' ' -f 2 <<<"$changes")
 
-# A header is checked by itself, unless its own source file is checked and includes it.
+# A header is checked by itself, unless a source file beside it is checked and includes it.
 units=()
 for file in $changed; do
-  source=${file%.hpp}.cpp
-  grep -qxF "$source" <<<"$changed" &&
-    grep -qF -e "#include <coppice/$file>" -e "#include \"${file##*/}\"" "$source" && continue
+  for source in $changed; do
+    [[ $file == *.hpp && $source == *.cpp && ${source%/*} == "${file%/*}" ]] &&
+      grep -qF -e "#include <coppice/$file>" -e "#include \"${file##*/}\"" "$source" && continue 2
+  done
   units+=("$file")
 done
 echo "$(wc -w <<<"$changed") files have changed since ${base:0:10}"
