@@ -275,8 +275,10 @@ void cell::remove_requests(Take take) noexcept {
 }
 
 void cell::give_back() noexcept {
+  // A request for a key waits for an actor that restarts, but not for a silent node.
+  const errc why = type().proxy ? errc::unreachable : errc::restarting;
   remove_requests(
-      [](request* r) { return r->sink() && r->sink()->takes_back(r, errc::restarting, nullptr); });
+      [why](request* r) { return r->sink() && r->sink()->takes_back(r, why, nullptr); });
 }
 
 void cell::refuse_cycles() noexcept {

@@ -45,6 +45,16 @@ TEST_CASE("when a node is lost others go on with its keys, and nobody is told") 
   }
 }
 
+TEST_CASE("requests that have not left for a node when it falls silent go to another") {
+  ledger l{1};
+  l.run.end(1, testing::crash::powered_off);  // before its group's address has been resolved
+  std::vector<testing::executor::question<note>> asked;
+  asked.reserve(40);
+  for (int i = 0; i < 40; ++i) asked.push_back(l.begin(0, note{std::to_string(i % 10), i}, 2s));
+  l.run.advance(3s);
+  for (auto& a : asked) CHECK(a.take());
+}
+
 TEST_CASE("a node that is drained fails no ask, and ends with no actor") {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     CAPTURE(seed);
