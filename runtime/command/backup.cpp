@@ -3,7 +3,7 @@
 
 #include <coppice/runtime/command/restored_leases.hpp>
 #include <coppice/runtime/command/running_nodes.hpp>
-#include <coppice/runtime/command/store_access.hpp>
+#include <coppice/runtime/command/store_access_private.hpp>
 #include <coppice/runtime/node/exit_codes_private.hpp>
 #include <coppice/runtime/store/backup_socket_private.hpp>
 #include <coppice/runtime/store/sqlite_replacement_private.hpp>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/command/store_access.hpp>
+#include <coppice/runtime/command/store_access_private.hpp>
 
 #include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/store/backup_socket_private.hpp>

@@ -2,7 +2,7 @@
 // `coppice store`: the process, copies, and what is refused.
 #include <coppice/runtime/command/pulse_private.hpp>
 #include <coppice/runtime/command/store.hpp>
-#include <coppice/runtime/command/store_access.hpp>
+#include <coppice/runtime/command/store_access_private.hpp>
 #include <coppice/runtime/store/backup_socket_private.hpp>
 #include <coppice/runtime/store/sqlite_private.hpp>
 

@@ -481,7 +481,7 @@ TEST_CASE_FIXTURE(fixture,
   for (std::uint64_t v = 6; v < 40'000; ++v) node.changes(change(v, "/shop", "till"));
   {
     std::lock_guard lock{node.guard};
-    node.top = row("/shop", 1, {row("/shop/last", 50'000)});
+    node.top = row("/shop", 1, {row("/shop/till", 39'999), row("/shop/last", 50'000)});
   }
   CHECK(tools::eventually([&] {
     std::lock_guard lock{node.feed->guard};

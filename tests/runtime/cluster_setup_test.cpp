@@ -154,6 +154,7 @@ const use uses[] = {
     {"store.ca", [](const parts& p) -> detail::value { return p.store.ca; }},
     {"store.certificate", [](const parts& p) -> detail::value { return p.store.certificate; }},
     {"store.key", [](const parts& p) -> detail::value { return p.store.key; }},
+    {"store.maintenance", [](const parts& p) -> detail::value { return p.store.maintenance; }},
 };
 
 /// Keys of which nothing is made here: who needs them reads them in the config itself.
