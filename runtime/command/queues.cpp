@@ -6,10 +6,12 @@
 #include <coppice/runtime/http/client.hpp>
 #include <coppice/runtime/node/exit_codes_private.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
 #include <ctime>
+#include <future>
 #include <ostream>
 #include <vector>
 
@@ -54,25 +56,60 @@ error not_of_a_node(const std::exception& e) {
   return error{errc::failed, std::string{"its answer is none of a node's: "} + e.what()};
 }
 
-/// The first node that answers at all. The error: none does.
+/// The answer of the first node that has the queue and reaches the store.
 result<http::response> first_answer(const cluster_config& config, const std::string& path,
                                     const std::string& body) {
   std::string why;
   for (const node_config& node : config.nodes) {
-    const auto call = reach(config, node, path);
+    auto call = reach(config, node, path);
+    if (call && !body.empty()) call->deadline = std::chrono::seconds{25};  // the node waits 20
     const auto got = !call          ? result<http::response>{call.error()}
                      : body.empty() ? http::get(*call)
                                     : http::post(*call, body);
-    if (got && got->status != 404) return *got;
+    if (got && got->status != 404 && got->status != 503) return *got;
     why += (why.empty() ? "" : "\n") + node.name + ": " +
            (got ? refusal_in(*got) : sentence(got.error()));
+    if (!got && !body.empty() && got.error().code() == errc::timeout)
+      why += "; it may still apply the change";
   }
   return error{errc::unreachable, why};
 }
 
-int show(const cluster_config& config, const std::string& path, bool as_json, const terminal& to,
+/// Adds the queues that only `other` has, or of which it reaches more partitions.
+void merge_queues(json::array& all, const json::value& other) {
+  const auto missing = [](const json::value& q) { return q.at("missing_lanes").to_number<int>(); };
+  for (const json::value& q : other.at("queues").as_array()) {
+    const auto same = [&q](const json::value& known) { return known.at("queue") == q.at("queue"); };
+    json::value* const known = std::find_if(all.begin(), all.end(), same);
+    if (known == all.end()) all.push_back(q);
+    else if (missing(q) < missing(*known)) *known = q;
+  }
+}
+
+/// Nodes may run different programs, so each is asked.
+result<http::response> queues_of_all_nodes(const cluster_config& config) try {
+  std::vector<std::future<result<std::string>>> asked;
+  asked.reserve(config.nodes.size());
+  for (const node_config& node : config.nodes)
+    asked.push_back(std::async(
+        std::launch::async, [&config, &node] { return answer_of(config, node, "/api/queues"); }));
+  json::value merged;
+  std::string why;
+  for (std::size_t i = 0; i < asked.size(); ++i) {
+    const auto text = asked[i].get();
+    if (!text)
+      why += (why.empty() ? "" : "\n") + config.nodes[i].name + ": " + sentence(text.error());
+    else if (merged.is_null()) merged = json::parse(*text);
+    else merge_queues(merged.at("queues").as_array(), json::parse(*text));
+  }
+  if (merged.is_null()) return error{errc::unreachable, why};
+  return http::response{.body = json::serialize(merged) + '\n'};
+} catch (const std::exception& e) {
+  return not_of_a_node(e);
+}
+
+int show(const result<http::response>& got, bool as_json, const terminal& to,
          const std::function<result<std::string>(std::string_view)>& in_words) {
-  const auto got = first_answer(config, path, {});
   if (!got || got->status != 200) {
     to.err << (got ? refusal_in(*got) : sentence(got.error())) << '\n';
     return exit_failed;
@@ -159,16 +196,16 @@ result<std::string> letters_text(std::string_view text, bool whole) {
 }
 
 int show_queues(const cluster_config& config, bool as_json, const terminal& to) {
-  return show(config, "/api/queues", as_json, to, &queues_table);
+  return show(queues_of_all_nodes(config), as_json, to, &queues_table);
 }
 
 int show_letters(const cluster_config& config, const std::string& queue, const std::string& number,
                  bool as_json, const terminal& to) {
   std::string path = "/api/letters?queue=" + http::encoded(queue);
   if (!number.empty()) path += "&number=" + http::encoded(number);
-  return show(config, path, as_json, to, [whole = !number.empty()](std::string_view text) {
-    return letters_text(text, whole);
-  });
+  return show(
+      first_answer(config, path, {}), as_json, to,
+      [whole = !number.empty()](std::string_view text) { return letters_text(text, whole); });
 }
 
 int change_queue(const cluster_config& config, const queue_order& order, const terminal& to) {

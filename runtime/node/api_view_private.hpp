@@ -40,6 +40,7 @@ class api_view final : public http::node_view {
   void add_dependencies(http::health_report& to) const;
   void add_dependencies(http::node_status& to) const;
   void add_dependencies(std::vector<http::metric>& to) const;
+  result<void> check_store_answers() const;
   result<store::record> read_store(store::look question);
 
   result<void> end(bool to_begin_anew);

@@ -32,6 +32,14 @@ double is_full(const http::dependency_row& row) { return row.state == "full" ? 1
 
 }  // namespace
 
+result<void> api_view::check_store_answers() const {
+  if (std::string why = of_.store->why_not_ready(); !why.empty())
+    return error{errc::later, std::move(why)};
+  if (!of_.store->is_reachable())
+    return error{errc::later, "the store is unreachable: " + of_.store->health().current().reason};
+  return {};
+}
+
 void api_view::add_dependencies(http::node_status& to) const {
   if (of_.store->is_open()) to.store = store_row(*of_.store);
   for (const auto& [queue, now] : of_.brokers.states())

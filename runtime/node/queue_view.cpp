@@ -28,8 +28,17 @@ result<detail::queue_report> api_view::ask_queue(const std::string& queue, verb 
   if (!to) to = detail::cell_ptr{detail_ref::get(of_.home->spawn<queue_office>({.id = office}))};
   const bool looks = what == verb::look || what == verb::letters || what == verb::letter;
   const milliseconds time = looks ? timeout : change_timeout;
-  return outside{*of_.home}.ask(detail_ref::make<ref<queue_question>>(to.get()),
-                                queue_question{queue, what, number, time}, time + timeout);
+  // A change that is accepted now would take effect whenever the store is back.
+  if (what != verb::look)
+    if (const auto usable = check_store_answers(); !usable) return usable.error();
+  auto report = outside{*of_.home}.ask(detail_ref::make<ref<queue_question>>(to.get()),
+                                       queue_question{queue, what, number, time}, time + timeout);
+  const std::uint32_t asked = number == 0 ? queue_lanes : 1;
+  if (!report || what == verb::look || report->lanes >= asked) return report;
+  return error{errc::timeout, std::to_string(asked - report->lanes) +
+                                  " of the queue's 32 partitions did not answer" +
+                                  (looks ? "" : ", and may still apply the change") +
+                                  "; check `coppice status` and try again"};
 }
 
 std::vector<http::queue_row> api_view::queues() {
@@ -82,9 +91,6 @@ result<std::uint64_t> api_view::change_queue(const std::string& queue, const std
                                                  {"resume", verb::resume}};
   const auto r = ask_queue(queue, verbs.at(action), number);
   if (!r) return r.error();
-  if (number == 0 && r->lanes < queue_lanes)
-    return error{errc::unreachable, "for " + std::to_string(queue_lanes - r->lanes) +
-                                        " of the queue's 32 lanes nobody has answered: try again"};
   if (number && r->changed == 0)
     return error{errc::not_found,
                  "the queue '" + queue + "' has no dead letter " + std::to_string(number)};

@@ -14,10 +14,7 @@ namespace coppice {
 
 result<store::record> api_view::read_store(store::look question) {
   constexpr std::chrono::seconds read_timeout{4};  // other API requests wait meanwhile
-  if (std::string why = of_.store->why_not_ready(); !why.empty())
-    return error{errc::later, std::move(why)};
-  if (!of_.store->is_reachable())
-    return error{errc::later, "the store is unreachable: " + of_.store->health().current().reason};
+  if (const auto usable = check_store_answers(); !usable) return usable.error();
   const auto engine = detail_ref::make<store::address>(of_.store->engine().get());
   return outside{*of_.home}.ask(engine, std::move(question), read_timeout);
 }

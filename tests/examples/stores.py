@@ -75,6 +75,8 @@ def outages() -> None:
             await_store(node, "unreachable", ready=True)
         coppice(cluster, "status", prints="degraded")
         coppice(cluster, "state", "list", "stock", code=1, prints="unreachable")
+        for verb in ("dead", "pause"):
+            coppice(cluster, "queue", verb, "inbox", code=1, prints="unreachable")
         cluster.store.send(signal.SIGCONT)
         await_store(cluster.nodes[1], "available", ready=True)
         ship(cluster.nodes[1], range(12, 15))
@@ -139,6 +141,9 @@ def renamed_queue() -> None:
             eventually(lambda: require(text in (cluster.folder / "alpha.log").read_text(), text))
         cluster.start_node(cluster.nodes[1], ORDERS)
         eventually(lambda: require("'inbox'" not in coppice(cluster, "queue"), "still unserved"))
+        eventually(lambda: coppice(cluster, "queue", prints="inbox IS PAUSED"))
+        cluster.store.send(signal.SIGSTOP)  # before the nodes have noticed it
+        coppice(cluster, "queue", "dead", "hooks", code=1)
 
 
 if __name__ == "__main__":
