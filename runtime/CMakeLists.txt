@@ -41,8 +41,10 @@ set_source_files_properties(wire/dialler.cpp wire/listener.cpp wire/poller.cpp w
                             PROPERTIES UNITY_GROUP asio)
 # Of a file that is included g++ wants no base with a type of its own.
 set_source_files_properties(cluster/group_hosts.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-set_target_properties(coppice_wire coppice_http PROPERTIES
-                      UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
+if(NOT "$CACHE{CMAKE_UNITY_BUILD}" STREQUAL "OFF")  # clang-tidy needs each file's own options
+  set_target_properties(coppice_wire coppice_http PROPERTIES
+                        UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
+endif()
 coppice_module(store SQLite::SQLite3 Boost::headers OpenSSL::Crypto CURL::libcurl
              PostgreSQL::PostgreSQL)
 coppice_module(groups Boost::headers rabbitmq::rabbitmq)
