@@ -10,7 +10,8 @@ namespace {
 using broker_tools::job;
 
 struct observed_node : broker_tools::shop {
-  observed_node(coppice::store_config store, std::vector<coppice::queue_config> queues) : shop({}, 1) {
+  observed_node(coppice::store_config store, std::vector<coppice::queue_config> queues)
+      : shop({}, 1) {
     coppice::cluster_config c = *place.config;
     c.store = std::move(store);
     c.queues = std::move(queues);
@@ -19,9 +20,12 @@ struct observed_node : broker_tools::shop {
     start();
   }
   coppice::http::response get(const std::string& path) const {
-    return coppice::http::get({.address = place.config->nodes[0].http, .path = path, .deadline = 60s}).value();
+    return coppice::http::get(
+               {.address = place.config->nodes[0].http, .path = path, .deadline = 60s})
+        .value();
   }
-  void await(const std::string& metric, unsigned ready_status, const std::string& ready_text) const {
+  void await(const std::string& metric, unsigned ready_status,
+             const std::string& ready_text) const {
     servers::wait_until(metric.c_str(), [&] {
       const coppice::http::response ready = get("/health/ready");
       return ready.status == ready_status && ready.body.find(ready_text) != std::string::npos &&
