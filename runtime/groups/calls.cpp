@@ -30,6 +30,15 @@ calls::caller& calls::of(std::string_view node) {
   return all_.emplace_back(caller{{std::string{node}}});
 }
 
+bool calls::is_in_sequence(const call_mark& which) {
+  caller& c = of(which.from);
+  // Storing a reply also stores those of the reads before it.
+  const auto is_predecessor = [&which](const outcome& o) { return o.number == which.after; };
+  c.in_sequence = c.in_sequence || which.after == 0 ||
+                  std::any_of(c.answers.begin(), c.answers.end(), is_predecessor);
+  return c.in_sequence;
+}
+
 calls::known calls::look_up(const call_mark& which) {
   caller& c = of(which.from);
   if (which.oldest > c.oldest) {

@@ -47,9 +47,18 @@ keeper::~keeper() {
 bool keeper::knows(request* x) {
   again_ = false;
   const call_mark* const which = x->mark();
+  if (which && which->is_sent_on() && !calls_.is_in_sequence(*which))
+    return return_to_sender(x, "the actor has restarted, and an earlier reply is still in flight");
   if (which && (knows_delivery(x, *which) || knows_call(x, *which))) return true;
   mark_ = which;
   return false;
+}
+
+/// The sender retries the request once its earlier ones are answered or returned. Always true.
+bool keeper::return_to_sender(request* x, std::string why) {
+  x->stage = may_be_replay() ? request_stage::replayed : request_stage::waiting;
+  answer_failed(here_.detach_in_hand(), errc::moved, make_cause(std::move(why), here_.path()));
+  return true;
 }
 
 /// The reply leaves once the record that it comes from is confirmed.
@@ -86,10 +95,9 @@ bool keeper::knows_call(request* x, const call_mark& which) {
   switch (calls_.look_up(which)) {
     case calls::known::nothing:
       if (calls_.admits(which)) return false;
-      x->stage = may_be_replay() ? request_stage::replayed : request_stage::waiting;
-      return turn_down(errc::moved, "the reply cache of key '" + key() +
-                                        "' is full of replies that node " +
-                                        std::string{which.from} + " has not acknowledged");
+      return return_to_sender(x, "the reply cache of key '" + key() +
+                                     "' is full of replies that node " + std::string{which.from} +
+                                     " has not acknowledged");
     case calls::known::no_change: again_ = !delivery; return false;
     case calls::known::answered: answer_from_record(x, calls_.answer()); return true;
     case calls::known::overtaken:

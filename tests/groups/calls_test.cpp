@@ -102,6 +102,28 @@ TEST_CASE("a read whose reply was too long to keep is not replayed after a later
   CHECK(c.look_up(mark("beta", 1, 1)) == calls::known::overtaken);
 }
 
+TEST_CASE("a new incarnation accepts a request only if it knows the replies in flight before it") {
+  const auto after = [](std::uint64_t number) {
+    return call_mark{.from = "beta", .number = number + 1, .oldest = 1, .after = number};
+  };
+  calls before;
+  before.executed(mark("beta", 1, 1), outcome(1), true);
+  before.executed(mark("beta", 2, 1), std::vector<std::byte>(1'000), false);
+  std::vector<std::byte> bytes;
+  writer to{bytes};
+  before.write(to, "");
+  calls c;
+  reader from{bytes, 10'000};
+  std::string names;
+  REQUIRE(c.read(from, names));
+  CHECK_FALSE(c.is_in_sequence(after(2)));
+  CHECK_FALSE(c.is_in_sequence(after(3)));
+  CHECK(c.is_in_sequence(mark("gamma", 9, 9)));
+  SUBCASE("the read is retried") { CHECK(c.is_in_sequence(after(1))); }
+  SUBCASE("its reply has arrived") { CHECK(c.is_in_sequence(mark("beta", 3, 3))); }
+  CHECK(c.is_in_sequence(after(7)));  // 7 may have expired in the mailbox
+}
+
 TEST_CASE("a change whose reply was too long to keep is reported as executed") {
   calls c;
   c.executed(mark("beta", 1, 1), std::vector<std::byte>(140'000), true);

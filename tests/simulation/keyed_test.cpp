@@ -2,6 +2,8 @@
 // A durable keyed group over several nodes, of which some are lost.
 #include "ledger.hpp"
 
+#include <coppice/supervision/calls.hpp>
+
 using namespace simulated_ledger;
 
 TEST_CASE("each key has one actor, on whichever node it is, and all nodes see the same state") {
@@ -53,6 +55,27 @@ TEST_CASE("requests that have not left for a node when it falls silent go to ano
   for (int i = 0; i < 40; ++i) asked.push_back(l.begin(0, note{std::to_string(i % 10), i}, 2s));
   l.run.advance(3s);
   for (auto& a : asked) CHECK(a.take());
+}
+
+TEST_CASE("a read whose reply is lost is retried in order, also if its actor has restarted") {
+  ledger l{1};
+  REQUIRE(l.ask(0, note{"b", 1}));  // beta serves this key
+  l.run.cut(1, 0);
+  auto read = l.begin(0, read_all{"b"});
+  l.run.advance(20ms);
+  auto actor = l.run[1].run().begin_ask(
+      detail_ref::make<ref<which_child>>(detail_ref::get(l.accounts[1])), which_child{"b"});
+  REQUIRE(l.run.advance_until([&] { return actor.answered(); }, 10ms));
+  l.run.run_on(1, [&](testing::simulated_node&) {
+    detail_ref::get(actor.take().value().address)->kill(exit_reason::killed());
+  });
+  l.run.advance(20ms);
+  auto change = l.begin(0, note{"b", 2});
+  l.run.advance(20ms);
+  l.run.end(1, testing::crash::powered_off);
+  l.run.advance(3s);
+  CHECK(read.take().value().entries == std::vector{1});
+  CHECK(change.take().value().count == 2);
 }
 
 TEST_CASE("a node that is drained fails no ask, and ends with no actor") {

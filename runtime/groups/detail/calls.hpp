@@ -27,6 +27,10 @@ class calls {
     over  ///< nobody waits for its answer any more
   };
 
+  /// False if a request could overtake a read that an earlier incarnation answered without storing
+  /// the reply. If that reply were lost, a retry of the read would see later changes. The node must
+  /// send the request again once it has the earlier replies.
+  bool is_in_sequence(const call_mark& which);
   /// Asks of one node for one key are executed in the order of their numbers.
   known look_up(const call_mark& which);
   /// Of the one that was looked up last.
@@ -76,6 +80,7 @@ class calls {
     std::size_t bytes = 0;  ///< of `answers`
     std::vector<outcome> reads{};  ///< from the first long one on; empty bytes: not kept
     std::uint64_t refused = 0;  ///< the first request that was not admitted; 0: none
+    bool in_sequence = false;  ///< this incarnation has seen every request that the record lacks
   };
 
   void keep(caller& c, outcome reply);

@@ -158,6 +158,7 @@ class keeper {
     };
   };
 
+  bool return_to_sender(request* x, std::string why);
   bool knows_delivery(request* x, const call_mark& which);
   bool knows_call(request* x, const call_mark& which);
   void answer_from_record(request* x, std::vector<std::byte> outcome);
