@@ -25,6 +25,11 @@ http::dependency_row store_row(const node_store& of) {
   return row;
 }
 
+http::dependency_row broker_row(const std::string& queue, const store::outage::view& now) {
+  if (now.connecting) return {queue, "connecting", "it has not been reached yet"};
+  return {queue, state_name(now.state), now.reason};
+}
+
 double is_up(const http::dependency_row& row) {
   return row.state == "available" || row.state == "full" ? 1 : 0;
 }
@@ -43,19 +48,19 @@ result<void> api_view::check_store_answers() const {
 void api_view::add_dependencies(http::node_status& to) const {
   if (of_.store->is_open()) to.store = store_row(*of_.store);
   for (const auto& [queue, now] : of_.brokers.states())
-    to.brokers.push_back({queue, state_name(now.state), now.reason});
+    to.brokers.push_back(broker_row(queue, now));
 }
 
 void api_view::add_dependencies(http::health_report& to) const {
-  const auto add = [&to](const std::string& what, const store::outage::view& now) {
-    if (now.state != store::availability::available)
-      to.degraded.push_back(what + " is " + state_name(now.state) + ": " + now.reason);
+  const auto add = [&to](const std::string& what, const http::dependency_row& row) {
+    if (row.state != "available")
+      to.degraded.push_back(what + " is " + row.state + ": " + row.reason);
   };
   if (std::string why = of_.store->why_not_ready(); !why.empty())
     to.reasons.push_back(std::move(why));
-  else add("the store", of_.store->health().current());
+  else if (of_.store->is_open()) add("the store", store_row(*of_.store));
   for (const auto& [queue, now] : of_.brokers.states())
-    add("the broker of the queue '" + queue + "'", now);
+    add("the broker of the queue '" + queue + "'", broker_row(queue, now));
 }
 
 void api_view::add_dependencies(std::vector<http::metric>& to) const {

@@ -31,10 +31,14 @@ std::shared_ptr<detail::event_broker> node_brokers::open(const cluster_config& c
 std::map<std::string, store::outage::view> node_brokers::states() const {
   std::map<std::string, store::outage::view> all;
   const std::lock_guard lock{mutex_};
-  for (const auto& [queue, connection] : connections_)
-    if (const auto health = connection.lock();
-        health && all[queue].state == store::availability::available)
-      all[queue] = health->current();
+  for (const auto& [queue, connection] : connections_) {
+    const auto health = connection.lock();
+    if (!health) continue;
+    // The first outage counts. A connection without an outcome counts only if no other has one.
+    const store::outage::view now = health->current();
+    store::outage::view& shown = all.try_emplace(queue, now).first->second;
+    if (shown.state == store::availability::available && !now.connecting) shown = now;
+  }
   return all;
 }
 

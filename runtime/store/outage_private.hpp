@@ -20,6 +20,7 @@ class outage {
   struct view {
     availability state = availability::available;
     std::string reason{};
+    bool connecting = false;  ///< `available` only because there is no outcome yet
   };
 
   /// A request was sent. Without a `report` the server counts as unreachable after three seconds.
@@ -30,6 +31,7 @@ class outage {
     if (outcome != last_) since_ = awaited_since_.value_or(now);
     if (last_ == availability::full) full_until_ = now + full_hold;
     last_ = outcome;
+    has_answered_ = has_answered_ || outcome != availability::unreachable;
     awaited_since_.reset();
     if (outcome == availability::unreachable) failure_ = reason;
     if (outcome == availability::full) refusal_ = reason;
@@ -40,13 +42,14 @@ class outage {
     if (awaited_since_ && now - *awaited_since_ >= silence)
       return {availability::unreachable, "it does not answer"};
     if (last_ == availability::full || now < full_until_) return {availability::full, refusal_};
-    return {};
+    return {.connecting = !has_answered_};
   }
 
  private:
   static constexpr std::chrono::seconds grace{1}, silence{3}, full_hold{2};
 
   availability last_ = availability::available;
+  bool has_answered_ = false;
   std::string failure_, refusal_;
   time_point since_{}, full_until_{};
   std::optional<time_point> awaited_since_;

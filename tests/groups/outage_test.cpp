@@ -41,3 +41,14 @@ TEST_CASE("a full store that answers reads is full until it refuses no more writ
   CHECK(store.at(start + 61s).reason == "no space");
   CHECK(store.at(start + 63s).state == availability::available);
 }
+
+TEST_CASE("a server is connecting until its first answer or outage") {
+  outage broker;
+  CHECK(broker.at(start).connecting);
+  broker.report(availability::unreachable, "refused", start);
+  CHECK(broker.at(start + 900ms).connecting);
+  CHECK_FALSE(broker.at(start + 1s).connecting);
+  broker.report(availability::available, {}, start + 2s);
+  broker.report(availability::unreachable, "reset", start + 3s);
+  CHECK_FALSE(broker.at(start + 3s).connecting);
+}
