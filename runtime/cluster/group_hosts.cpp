@@ -84,7 +84,7 @@ class group_hosts::teller final
   void on(const detail::group_opened& g) {
     ready_ = is_ready();
     if (g.copies > 0) others_->runs_any = true;
-    groups_[g.who.path()] = {g.who, g.copies, g.durable, g.singleton};
+    groups_[g.who.path()] = {g.who, g.copies, g.durable, g.singleton, is_queue(g.who.path())};
     publish_served();
     watch(g.who);
     if (groups_.size() == 1) send_every("again", glance, glance_due{});
@@ -202,7 +202,7 @@ class group_hosts::teller final
   struct hosted {
     detail::group_ref who;
     std::uint32_t copies = 0;
-    bool durable = false, singleton = false;
+    bool durable = false, singleton = false, queue = false;
     start_failures failures{};
     bool answers = false;  ///< it has started
     bool empty = false;  ///< while this node leaves: nobody elsewhere waits for it
@@ -232,15 +232,18 @@ class group_hosts::teller final
 
   std::size_t index_of(const peer& p) const { return static_cast<std::size_t>(&p - peers_.data()); }
 
+  static std::string id_in(const std::string& path) { return path.substr(path.rfind('/') + 1); }
+  bool is_queue(const std::string& path) const {
+    const std::lock_guard lock{cell_->home().store_guard};
+    return cell_->home().queues.contains(id_in(path));
+  }
   void publish_served() const {
     std::set<std::string> ids;
-    const auto add = [&ids](const std::string& path) {
-      ids.insert(path.substr(path.rfind('/') + 1));
-    };
     for (const auto& [path, g] : groups_)
-      if (g.copies > 0) add(path);
+      if (g.copies > 0 && g.queue) ids.insert(id_in(path));
     for (const peer& p : peers_)
-      for (const hosted_group& g : p.said.what.groups) add(g.path);
+      for (const hosted_group& g : p.said.what.groups)
+        if (g.may_be_queue) ids.insert(id_in(g.path));
     std::lock_guard lock{others_->guard};
     others_->served = std::move(ids);
   }
@@ -303,7 +306,7 @@ class group_hosts::teller final
     hosting all{others_->self, {}, others_->leaving, ready_, agreement_.announcement()};
     for (const auto& [path, g] : groups_)
       if (g.copies > 0 && !lacks_store(g))
-        all.groups.push_back({path, g.copies, g.failures.rank()});
+        all.groups.push_back({path, g.copies, g.failures.rank(), g.queue});
     return all;
   }
   void tell_node(const peer& p) { tell_node(p.name, own()); }
@@ -418,7 +421,7 @@ void group_hosts::propose_store(std::string id) {
   detail_ref::get(follower_)->send(new detail::event_node<store_reached>({std::move(id)}));
 }
 
-std::set<std::string> group_hosts::served_groups() const {
+std::set<std::string> group_hosts::served_queues() const {
   std::lock_guard lock{others_->guard};
   return others_->served;
 }

@@ -24,6 +24,7 @@ struct hosted_group {
   std::string path;
   std::uint32_t copies = 0;
   std::uint64_t rank = 0;  ///< of a singleton, see `start_failures`
+  bool may_be_queue = true;  ///< an older node does not say
 
   bool operator==(const hosted_group&) const = default;
 };
@@ -92,8 +93,8 @@ class group_hosts {
   void starved() noexcept;
   /// The node has reached the store with this identity; see `store_agreement`.
   void propose_store(std::string id);
-  /// The ids of the groups that this node or a running peer serves.
-  std::set<std::string> served_groups() const;
+  /// The ids of the queues that this node or a running peer serves, and of an older peer's groups.
+  std::set<std::string> served_queues() const;
 
   // Not in a handler: they wait.
   /// As `drain`, and waits until nobody elsewhere waits for an answer of a group here. `timeout`:

@@ -91,7 +91,7 @@ void queue_audit::start() {
 }
 
 std::set<std::string> queue_audit::served() const {
-  if (of_.store->peers) return of_.store->peers->served_groups();
+  if (of_.store->peers) return of_.store->peers->served_queues();
   const std::vector<std::string> own = queues_of(*of_.home);
   return {own.begin(), own.end()};
 }

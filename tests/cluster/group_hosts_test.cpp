@@ -24,9 +24,9 @@ std::vector<std::byte> from_hex(const std::string& text) {
 TEST_CASE("ranks and the store are appended to what nodes tell each other") {
   std::vector<std::byte> bytes;
   detail::writer to{bytes};
-  detail::encode(to, hosting{"beta", {{"/a", 4, 7}}, false, true, {"ab", 9, true, false}});
+  detail::encode(to, hosting{"beta", {{"/a", 4, 7, false}}, false, true, {"ab", 9, true, false}});
   CHECK(bytes == from_hex("95a46265746191"
-                          "93a22f610407"
+                          "94a22f610407c2"
                           "c2c3"
                           "94a2616209c3c2"));
   CHECK(std::string{hosting::name} == "coppice.hosting");
@@ -46,6 +46,7 @@ TEST_CASE("what nodes of the first release tell of their groups is read") {
   CHECK(read.node == "beta");
   CHECK(read.groups.size() == 2);
   CHECK(read.groups[1].copies == 4);
+  CHECK(read.groups[1].may_be_queue);
   CHECK(read.ready);
   CHECK(read.store.id.empty());
 }
