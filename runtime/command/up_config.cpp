@@ -106,10 +106,12 @@ result<up_config::launch> up_config::prepare(const std::string& node, bool reque
   why.resize(std::min(why.find('\n'), why.size()));  // an invalid file has a line for each mistake
   if (requested) return error{errc::failed, why};
   auto previous = from_previous_file(node);
-  if (!previous)
-    return error{errc::failed, why + "; the previous cluster file cannot be used either: " +
-                                   sentence(previous.error())};
-  return launch{std::move(*previous), "starting with the previous cluster file: " + why};
+  if (previous)
+    return launch{std::move(*previous), "starting with the previous cluster file: " + why};
+  if (auto process = with_previous_command(node))
+    return launch{std::move(*process), "starting with the previous command line: " + why};
+  return error{errc::failed, why + "; the previous cluster file cannot be used either: " +
+                                 sentence(previous.error())};
 }
 
 result<up_process> up_config::from_current_file(const std::string& node, bool requested) {
@@ -150,6 +152,24 @@ result<up_process> up_config::from_previous_file(const std::string& node) {
     return written.error();
   copies_.insert(with_copy.config_path);
   return process;
+}
+
+/// Needs no copy of the file, and works if only command lines have changed.
+result<up_process> up_config::with_previous_command(const std::string& node) const {
+  const auto previous = parse_in(context_, text_of(node));
+  if (!previous) return previous.error();
+  auto file = read_config(context_.config_path);
+  if (!file) return file.error();
+  for (node_config& entry : file->nodes)
+    if (const auto before = node_named(*previous, entry.name)) {
+      entry.program = before->program;
+      entry.arguments = before->arguments;
+      entry.directory = before->directory;
+    }
+  if (*file != *previous) return error{errc::failed, "other settings have changed too"};
+  const auto entry = node_named(*previous, node);
+  if (!entry) return entry.error();
+  return checked_process(context_, *entry);
 }
 
 }  // namespace coppice::command

@@ -49,6 +49,7 @@ class up_config {
  private:
   result<up_process> from_current_file(const std::string& node, bool requested);
   result<up_process> from_previous_file(const std::string& node);
+  result<up_process> with_previous_command(const std::string& node) const;
 
   const up_context context_;
   const cluster_config initial_;

@@ -218,3 +218,20 @@ TEST_CASE("a node that crashes while the file is half edited restarts with the p
   CHECK(p.exit_code() == 0);
   CHECK(!std::filesystem::exists(f.path + "/.cluster.toml.beta"));
 }
+
+TEST_CASE("a crashed node keeps its command line although the previous file cannot be written") {
+  const tools::folder f;
+  const std::string script = R"sh(echo "old with ${1##*/}"; cd ${1%/*}; )sh"
+                             "until rm crash 2>/dev/null; do sleep 0.05; done; exit 1";
+  const std::string file = cluster(f, orderly, script);
+  std::filesystem::create_directory(f.path + "/.cluster.toml.beta");  // stops root too
+  auto p = up({file});
+  REQUIRE(p.printed("old with cluster.toml"));
+  cluster(f, orderly, "echo edited; " + orderly);
+  f.file("crash", "");
+  CHECK(p.printed("beta  | starting with the previous command line"));
+  CHECK(p.printed("old with cluster.toml"));
+  p.signal(SIGTERM);
+  CHECK(p.exit_code() == 0);
+  CHECK_FALSE(contains(p.output(), "| edited"));
+}
