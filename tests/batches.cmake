@@ -52,7 +52,8 @@ batch(servers broker broker_words)
 batch(servers engines engine_records etcd)
 
 batch(command cluster groups launcher missing output queues restart_plan rolling)
-batch(command bring_up backup command_line pids remote store store_faults up whole_nodes)
+batch(command bring_up backup command_line pids remote store store_check store_faults up
+      whole_nodes)
 
 batch(runtime cluster_setup metrics node program service_manager signal_rules stuck_handlers
       two_files)

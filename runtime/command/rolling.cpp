@@ -27,6 +27,11 @@ bool has_same_members(const node_row& node, const std::vector<node_row>& all) {
                      [&](const node_row& r) { return has_member(node, r.name); });
 }
 
+bool has_other_store(const node_row& before, const node_row& now) {
+  return before.store_state == "available" && !before.store_identity.empty() &&
+         !now.store_identity.empty() && now.store_identity != before.store_identity;
+}
+
 }  // namespace
 
 bool has_member(const node_row& node, const std::string& name) {
@@ -91,8 +96,9 @@ rolling::step rolling::begin_task(const std::vector<node_row>& all, time_point n
   in_progress_ = true;
   since_ = now;
   process_before_ = process;
-  outages_before_ = 0;
-  for (const node_row& row : all) outages_before_ = std::max(outages_before_, row.degraded.size());
+  if (at_ == 0)  // an outage that one restart has caused must not excuse the next
+    for (const node_row& row : all)
+      outages_before_ = std::max(outages_before_, row.degraded.size());
   if (task.action == node_action::stop) return {step::kind::stop, task.node, {}};
   if (task.action == node_action::start) {
     row_before_ = {};
@@ -123,6 +129,9 @@ rolling::step rolling::await_start(const std::vector<node_row>& all, time_point 
     return fail(name +
                 " has started with a different list of nodes: copy the cluster file to every "
                 "machine, and restart it again");
+  if (is_new && has_other_store(row_before_, *row))
+    return fail(name + " has started with another store, " + row->store_location +
+                ", and its data is still in " + row_before_.store_location);
   std::string missing = what_is_missing(expected_of(all));
   if (missing.empty() && !is_new) missing = "it is still the old process";
   // An outage that began earlier is not caused by the restart, and must not prevent it.

@@ -68,7 +68,7 @@ class rolling {
   bool in_progress_ = false;
   node_row row_before_{};  ///< of the current task's node
   process_state process_before_{};
-  std::size_t outages_before_ = 0;  ///< the most that any node reported before the current task
+  std::size_t outages_before_ = 0;  ///< the most that any node reported before the first task
   time_point since_{};  ///< the start of the current wait
   std::string told_;  ///< the last reason for waiting that was reported
   bool begun_ = false;

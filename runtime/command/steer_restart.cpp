@@ -77,7 +77,7 @@ result<void> restart_command::prepare(const std::vector<std::string>& names, boo
   const cluster_survey survey = up_.survey();
   auto tasks = plan_restart(config_, survey, names, accept_outage);
   if (!tasks) return tasks.error();
-  if (const auto checked = check_store(config_, path_, survey.rows); !checked)
+  if (const auto checked = check_store(config_, path_, survey.rows, up_.running_store()); !checked)
     return error{errc::failed, sentence(checked.error())};
   tasks_ = std::move(*tasks);
   for (rolling_task& task : tasks_) {
@@ -93,9 +93,9 @@ result<void> restart_command::prepare(const std::vector<std::string>& names, boo
       return checked;
     }
   }
-  if (!accept_outage)
-    if (auto checked = check_groups_stay(); !checked) return checked;
-  return {};
+  if (accept_outage) return {};
+  if (auto checked = check_store_has_space(config_, survey.rows); !checked) return checked;
+  return check_groups_stay();
 }
 
 result<void> restart_command::check_groups_stay() const {

@@ -48,15 +48,14 @@ result<std::string> await_started(const cluster_config& config, const node_confi
       return error{errc::failed, "failed to start: " + why};
     const bool runs = process.running && !process.stopping;
     if (std::exchange(starts, process.starts) != process.starts || !runs) running_since = now;
-    std::string missing = "its process is not running";
-    if (runs && !up.is_legacy() && process.starts == before.starts) {
-      if (now - running_since >= must_survive) return std::string{"is already running"};
-    } else if (runs && node.http.empty()) {
-      if (now - running_since >= must_survive) return std::string{"is running"};
-    } else if (runs) {
-      missing = why_not_ready(config, node);
-      if (missing.empty()) return std::string{"is ready"};
-    }
+    const bool ran_before = !up.is_legacy() && process.starts == before.starts;
+    const auto entry = up.running_entry(node.name);  // its API may have moved in the file
+    const bool has_api = entry && !entry->http.empty();
+    std::string missing = runs ? "" : "its process is not running";
+    if (runs && has_api) missing = why_not_ready(config, *entry);
+    if (missing.empty() && !ran_before && has_api) return std::string{"is ready"};
+    if (missing.empty() && now - running_since >= must_survive)
+      return std::string{ran_before ? "is already running" : "is running"};
     if (now - begin >= deadline)
       return error{errc::failed, "is not ready after " + duration_text(deadline) + ": " + missing};
   }
@@ -70,7 +69,8 @@ result<void> check_startable(const cluster_config& config, const std::string& co
   for (const node_row& row : survey.rows)
     if (row.name == node.name && row.trouble.empty() && !survey.kept.contains(node.name))
       return error{errc::failed, "is already running, but not under this `coppice up`"};
-  if (auto checked = check_store(config, config_path, survey.rows); !checked) return checked;
+  if (auto checked = check_store(config, config_path, survey.rows, up.running_store()); !checked)
+    return checked;
   // The command line that an older `up` uses is visible only once the process runs.
   if (!up.is_legacy())
     if (auto checked = up.check_start(node); !checked) return checked;

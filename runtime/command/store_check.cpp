@@ -20,10 +20,41 @@ error store_changed(const std::string& in_file, const std::string& in_use) {
                              how_to_migrate};
 }
 
-/// Older nodes do not name their store. One case is still evident: the default file is being
-/// served.
+std::string store_location_in(const cluster_config& config, const std::string& config_path) {
+  return config.store.url.empty() ? store_file(config, config_path)
+                                  : detail::redacted(config.store.url);
+}
+
+/// The file that a single node's --data argument puts in place of `file` in [store]; empty: none.
+/// `in_use` stands for a relative path that it ends with, because the node's directory may be
+/// unknown.
+std::string data_argument(const cluster_config& config, const std::string& in_use) {
+  if (config.nodes.size() != 1) return {};
+  const node_config& node = config.nodes.front();
+  const std::string joined = "--data=";
+  std::filesystem::path file;
+  for (std::size_t i = 0; i < node.arguments.size(); ++i)
+    if (node.arguments[i].starts_with(joined)) file = node.arguments[i].substr(joined.size());
+    else if (i > 0 && node.arguments[i - 1] == "--data") file = node.arguments[i];
+  if (file.empty()) return {};
+  if (node.directory.empty() && in_use.ends_with('/' + file.string())) return in_use;
+  return node.directory / file;
+}
+
+/// Older nodes do not name their store. Two changes are still evident: `up` has started them with
+/// another [store], or the default file is being served.
 result<void> check_older_nodes(cluster_config config, const std::string& config_path,
-                               const std::string& wanted) {
+                               const std::optional<store_config>& started_with) {
+  const std::string wanted = store_location_in(config, config_path);
+  if (started_with) {
+    config.store = *started_with;
+    const std::string in_use = store_location_in(config, config_path);
+    if (in_use == wanted) return {};
+    return error{errc::invalid, "[store] has changed from " + in_use + " to " + wanted +
+                                    ", and nodes of an older release cannot tell whether that is "
+                                    "the same store: upgrade them first. " +
+                                    how_to_migrate};
+  }
   config.store = {};
   const std::string usual = store_file(config, config_path);
   std::error_code failed;
@@ -36,10 +67,9 @@ result<void> check_older_nodes(cluster_config config, const std::string& config_
 
 }  // namespace
 
-result<void> check_store(const cluster_config& config, const std::string& config_path,
-                         const std::vector<node_row>& nodes) {
-  const std::string wanted = config.store.url.empty() ? store_file(config, config_path)
-                                                      : detail::redacted(config.store.url);
+result<void> check_store(cluster_config config, const std::string& config_path,
+                         const std::vector<node_row>& nodes,
+                         const std::optional<store_config>& started_with) {
   const auto first = [&nodes](const auto& matches) -> const node_row* {
     const auto found = std::find_if(nodes.begin(), nodes.end(), matches);
     return found == nodes.end() ? nullptr : &*found;
@@ -54,16 +84,25 @@ result<void> check_store(const cluster_config& config, const std::string& config
   if (!user) user = first(has_used);
   if (!user) {
     const auto is_older = [](const node_row& r) {
-      return r.trouble.empty() && r.store_state.empty();
+      return r.trouble.empty() && r.store_state.empty() && r.config_digest.empty();
     };
-    return first(is_older) ? check_older_nodes(config, config_path, wanted) : result<void>{};
+    return first(is_older) ? check_older_nodes(config, config_path, started_with) : result<void>{};
   }
+  if (std::string file = data_argument(config, user->store_location); !file.empty())
+    config.store.file = std::move(file);
+  const std::string wanted = store_location_in(config, config_path);
+  // Files on another machine cannot be compared. `rolling` checks the store after the restart.
+  const bool remote_files = config.store.url.empty() && user->store_location.starts_with('/') &&
+                            std::none_of(config.nodes.begin(), config.nodes.end(), is_here);
+  // Two URLs can be equal once they are redacted.
+  const bool unchanged = remote_files || (user->store_location == wanted &&
+                                          (config.store.url.empty() || config.store.url == wanted));
   // This machine may lack the store's credentials, so it connects only if it has to.
-  if (reaches(*user) && user->store_location == wanted) return {};
+  if (reaches(*user) && unchanged) return {};
   const auto id = store_identity(config, config_path);
   if (id && !user->store_identity.empty() && store::fingerprint(*id) == user->store_identity)
     return {};
-  if (user->store_location == wanted)
+  if (unchanged)
     return error{errc::unreachable,
                  "no node reaches the store, so a restarted node would not become ready: " +
                      user->store_reason};
@@ -73,6 +112,17 @@ result<void> check_store(const cluster_config& config, const std::string& config
                                       ", and the file now names " + wanted +
                                       ", which cannot be compared with it: " +
                                       sentence(id.error()) + ". " + how_to_migrate};
+}
+
+result<void> check_store_has_space(const cluster_config& config,
+                                   const std::vector<node_row>& nodes) {
+  if (config.store.url.empty()) return {};  // a full store file admits a starting node
+  for (const node_row& node : nodes)
+    if (node.store_state == "full")
+      return error{errc::failed, "the store is full, so a restarted node would not become ready: " +
+                                     node.store_reason +
+                                     ". Free some space first, or confirm with --yes"};
+  return {};
 }
 
 }  // namespace coppice::command

@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/command/status.hpp>
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,7 +11,13 @@ namespace coppice::command {
 
 /// Whether a node that starts from this file would get the store that the running nodes use. Fails
 /// if the file names another store, or if no node reaches its store. Creates no store.
-result<void> check_store(const cluster_config& config, const std::string& config_path,
-                         const std::vector<node_row>& nodes);
+/// `started_with`: the running nodes' [store], if `coppice up` knows it.
+result<void> check_store(cluster_config config, const std::string& config_path,
+                         const std::vector<node_row>& nodes,
+                         const std::optional<store_config>& started_with = {});
+
+/// Fails if a restarted node could not become ready, because it must first write to a full server.
+result<void> check_store_has_space(const cluster_config& config,
+                                   const std::vector<node_row>& nodes);
 
 }  // namespace coppice::command

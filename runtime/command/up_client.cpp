@@ -153,6 +153,12 @@ result<node_config> up_client::running_entry(const std::string& node) const {
   return node_named(config ? *config : file_, node);
 }
 
+std::optional<store_config> up_client::running_store() const {
+  for (const auto& entry : state_.nodes)
+    if (auto config = running_config(entry.first)) return std::move(config->store);
+  return std::nullopt;
+}
+
 cluster_survey up_client::survey() const {
   cluster_survey all;
   std::vector<std::future<surveyed_node>> answers;

@@ -32,6 +32,8 @@ class up_client {
   bool is_current(const node_config& node) const;
   /// The entry that the node was started with, which says where its API is. Defaults to the file's.
   result<node_config> running_entry(const std::string& node) const;
+  /// The [store] that the nodes were started with; empty if `up` does not say.
+  std::optional<store_config> running_store() const;
   /// Queries all nodes of the file in parallel.
   cluster_survey survey() const;
 

@@ -218,3 +218,35 @@ TEST_CASE("a node that comes back without its store ends the restart") {
   CHECK(failed.what == kind::failed);
   CHECK(failed.text.find("the store is unreachable") != std::string::npos);
 }
+
+TEST_CASE("an outage that begins during the restart does not excuse the next node's") {
+  cluster c{2};
+  rolling plan{restarts(c.names)};
+  plan.look(c.look(), {});
+  ++c.life[0];
+  CHECK(plan.look(c.look(), {}).text == "n0: is back after 0.0 s");
+  auto rows = c.look();
+  rows[0].degraded = {"the broker is unreachable"};
+  CHECK(plan.look(rows, {}).node == "n1");
+  ++c.life[1];
+  rows = c.look();
+  rows[1].degraded = {"the broker is unreachable"};
+  CHECK(plan.look(rows, rolling::time_point{120s}).what == kind::failed);
+}
+
+TEST_CASE("a node that comes back with another store ends the restart, unless that repairs it") {
+  const auto after = [](const std::string& state) {
+    cluster c{1};
+    rolling plan{restarts(c.names)};
+    auto rows = c.look();
+    rows[0].store_state = state;
+    rows[0].store_identity = "a";
+    plan.look(rows, {});
+    ++c.life[0];
+    rows = c.look();
+    rows[0].store_identity = "b";
+    return plan.look(rows, {}).text;
+  };
+  CHECK(after("available").starts_with("n0 has started with another store"));
+  CHECK(after("mismatch") == "n0: is back after 0.0 s");
+}

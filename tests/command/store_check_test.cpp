@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// What `coppice restart` checks about the store before it touches a node.
+#include <coppice/runtime/command/store_check.hpp>
+#include <coppice/runtime/store/health_private.hpp>
+#include <coppice/runtime/store/sqlite_private.hpp>
+
+#include <doctest/doctest.h>
+
+#include <filesystem>
+
+#include "tools.hpp"
+
+using namespace std::chrono_literals;
+using coppice::command::node_row;
+using tools::contains;
+
+namespace {
+
+/// One node that serves from the default store file.
+struct running_node {
+  running_node() {
+    config.cluster.name = "shop";
+    config.nodes.push_back({.name = "alpha", .address = "unix:" + here.path + "/alpha"});
+    row.store_identity =
+        coppice::store::fingerprint(coppice::store::sqlite_file::open(db, 0ms).value()->id());
+  }
+  /// Empty if the restart may begin.
+  std::string objection(const std::optional<coppice::store_config>& started_with = {}) const {
+    const auto checked =
+        coppice::command::check_store(config, here.path + "/cluster.toml", {row}, started_with);
+    return checked ? "" : checked.error().message();
+  }
+  /// A server of this test that is not running.
+  std::string absent_server() const { return "postgresql:///shop?host=" + here.path; }
+
+  const tools::folder here;
+  const std::string db = here.path + "/shop.db";
+  coppice::cluster_config config;
+  node_row row{.name = "alpha", .store_location = db, .store_state = "available"};
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(running_node, "a restart compares the store's identity, not its path") {
+  CHECK(objection().empty());
+  config.store.file = here.path + "/link.db";
+  CHECK(contains(objection(), "two stores"));
+  std::filesystem::create_symlink(db, config.store.file);
+  CHECK(objection().empty());
+}
+
+TEST_CASE_FIXTURE(running_node, "a new URL is refused if its store cannot be compared") {
+  config.store.url = absent_server();
+  CHECK(contains(objection(), "cannot be compared"));
+  CHECK(contains(objection(), "coppice store restore"));
+}
+
+TEST_CASE_FIXTURE(running_node, "a restart is refused while no node reaches the store") {
+  config.store.url = row.store_location = absent_server();
+  CHECK(objection().empty());
+  row.store_state = "unreachable";
+  CHECK(contains(objection(), "no node reaches the store"));
+}
+
+TEST_CASE_FIXTURE(running_node, "a single node's --data names its store") {
+  std::vector<std::string>& arguments = config.nodes[0].arguments;
+  arguments = {"--data", here.path + "/other.db"};
+  CHECK(contains(objection(), "two stores"));
+  row.store_location = arguments[1];
+  CHECK(objection().empty());
+  arguments = {"--data=other.db"};
+  CHECK(objection().empty());
+  config.nodes[0].directory = here.path + "/elsewhere";
+  CHECK(contains(objection(), "two stores"));
+}
+
+TEST_CASE_FIXTURE(running_node, "the store of older nodes may not change under `up`") {
+  row = {.name = "alpha"};
+  const coppice::store_config before{.file = here.path + "/x.db"};
+  config.store = before;
+  CHECK(objection(before).empty());
+  config.store = {.url = absent_server()};
+  CHECK(contains(objection(before), "upgrade them first"));
+  row.config_digest = "1";  // a current node whose program needs no store
+  CHECK(objection(before).empty());
+}
+
+TEST_CASE_FIXTURE(running_node, "a full server prevents a restart, and a full file does not") {
+  row.store_state = "full";
+  CHECK(coppice::command::check_store_has_space(config, {row}));
+  config.store.url = absent_server();
+  CHECK_FALSE(coppice::command::check_store_has_space(config, {row}));
+}
