@@ -69,7 +69,7 @@ result<boost::json::value> etcd_session::run_guarded(transaction& t, bool repeat
     return response;
   return error{errc::unreachable, "etcd, prefix " + keys_.prefix() +
                                       ": the store was deleted or restored while this node was "
-                                      "running; restart the node"};
+                                      "running; stop all nodes, then start them"};
 }
 
 result<boost::json::value> etcd_session::get(const etcd_range& range) {

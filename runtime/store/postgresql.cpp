@@ -74,7 +74,7 @@ result<void> postgresql::open() {
 
 error postgresql::replaced() {
   return server_.close(failure("the store of cluster '" + cluster_.name +
-                               "' was restored or deleted; restart this node"));
+                               "' was restored or deleted; stop all nodes, then start them"));
 }
 
 /// Appends the cluster's name and the expected identity to the parameters of `q`.

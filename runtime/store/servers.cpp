@@ -15,8 +15,8 @@ std::string objection(const store_mark& found, const server_options& to) {
            ", and this build knows " + std::to_string(store_mark::format) +
            " at most: a newer one wrote them; use that again";
   if (!to.id.empty() && found.id != to.id)
-    return "it is another store than before: the store was deleted, restored or replaced; restart "
-           "this node to use the new one";
+    return "it is another store than before: the store was deleted, restored or replaced; to use "
+           "the new one, stop all nodes, then start them";
   return {};
 }
 

@@ -194,7 +194,7 @@ TEST_CASE("etcd acknowledges nothing to a node whose store was deleted or restor
     check_contains(outcome(shop->write({&c, 1})), "deleted or restored");
   CHECK_FALSE(shop->read({"a"}));
   CHECK_FALSE(shop->take_number());
-  check_contains(outcome(open_etcd(to)), "restart this node");
+  check_contains(outcome(open_etcd(to)), "stop all nodes");
   CHECK(revision(one) == before);
 }
 
