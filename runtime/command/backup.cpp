@@ -104,7 +104,7 @@ result<void> back_up_servers(const cluster_config& cluster, store::staged_file& 
 
 /// For a store that is stopped, or whose process has no backup socket.
 result<std::unique_ptr<store::sqlite_reader>> read_store_file(const std::string& file) {
-  if (auto complete = store::check_no_orphaned_wal(file); !complete) return complete.error();
+  if (auto complete = store::check_has_all_commits(file); !complete) return complete.error();
   // A connection would make `coppice up` create a missing store.
   if (::access(file.c_str(), F_OK) != 0) {
     if (errno != ENOENT) return store::file_error(file, "read the file");
@@ -192,6 +192,7 @@ class restore_job {
     if (::access(path_.c_str(), F_OK) != 0) return store::file_error(path_, "read the file");
     if (std::error_code failed; std::filesystem::equivalent(path_, target_.file, failed))
       return error{errc::invalid, path_ + " is the store itself; name a backup"};
+    if (auto complete = store::check_has_all_commits(path_); !complete) return complete;
     auto opened = store::sqlite_reader::open(path_);
     if (!opened) return opened.error();
     backup_ = std::move(*opened);

@@ -28,9 +28,14 @@ constexpr std::chrono::milliseconds lock_wait{5'000};
 /// The server reports a heartbeat every second.
 constexpr std::chrono::seconds store_heartbeat_timeout{2};
 
-int refused(const error& why, const terminal& to, int code = exit_usage) {
+int refused(const error& why, const terminal& to, int code) {
   to.err << sentence(why) << '\n';
   return code;
+}
+
+/// systemd does not restart the store after `exit_usage`, so only a permanent cause may return it.
+int start_failed(const error& why, const terminal& to) {
+  return refused(why, to, why.code() == errc::later ? exit_failed : exit_usage);
 }
 
 /// Runs the server, and reports its state to systemd.
@@ -53,13 +58,13 @@ result<void> run_store_server(store::server& serving, int stop, const service_ma
 int serve_store(const std::string& file, int listening, const terminal& to) {
   const service_manager systemd;
   if (auto made = store::make_directories(store::directory_of(file)); !made)
-    return refused(made.error(), to);
+    return start_failed(made.error(), to);
   sigset_t ours;
   sigemptyset(&ours);
   for (const int number : {SIGTERM, SIGINT}) sigaddset(&ours, number);
   ::pthread_sigmask(SIG_BLOCK, &ours, nullptr);
   const int stop = ::signalfd(-1, &ours, SFD_CLOEXEC);
-  const bool lost_wal = store::has_lost_wal(file);
+  const std::string warning = store::lost_wal_warning(file);
   // The process that has opened the file takes the socket: not the other way round, or two that
   // are started together would take it from each other.
   auto opened = store::sqlite_file::open(file, lock_wait);
@@ -67,15 +72,12 @@ int serve_store(const std::string& file, int listening, const terminal& to) {
   if (!opened)
     return refused(opened.error(), to,
                    opened.error().code() == errc::invalid ? exit_usage : exit_failed);
-  if (lost_wal)
-    to.err << "warning: " << file
-           << " was not closed and its WAL is missing, so it may lack acknowledged changes; stop "
-              "all nodes, restore a backup if needed, and start them again\n";
+  if (!warning.empty()) to.err << "warning: " << warning << '\n';
   const std::string socket = store::socket_of(file);
   const bool own = listening < 0;
   if (own) {
     const auto made = store::listen_at(socket);
-    if (!made) return refused(made.error(), to);
+    if (!made) return start_failed(made.error(), to);
     listening = *made;
   }
   store::server serving{std::move(*opened), listening};

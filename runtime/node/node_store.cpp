@@ -9,6 +9,7 @@
 #include <coppice/runtime/node/node_log_private.hpp>
 #include <coppice/runtime/store/client_private.hpp>
 #include <coppice/runtime/store/engine_private.hpp>
+#include <coppice/runtime/store/sqlite_watch_private.hpp>
 
 #include <unistd.h>
 
@@ -131,8 +132,10 @@ detail::cell_ptr node_store::open() {
     return cell_of(home_.spawn<store::store_client>(
         {.id = "coppice.store", .capacity = detail::lane::max_capacity}, store::socket_of(file_),
         health_, watch));
+  const std::string warning = store::lost_wal_warning(file_);
   auto opened = store::sqlite_file::open(file_, lock_wait);
   if (!opened) throw bad_result{opened.error()};
+  if (!warning.empty()) log_(true, warning);
   (*opened)->serve_backups();
   log_(false, "durable actors keep their state in " + file_);
   return cell_of(home_.spawn<store::engine>(

@@ -205,8 +205,19 @@ result<void> request_backup(const std::string& file, int target,
   if (auto greeted = holder.receive(status, backup_greeting_timeout); !greeted) return greeted;
   if (!descriptor_message{}.send(holder.line.socket(), target))
     return file_error(file, "request a backup");
+  std::uint64_t most_copied = 0;
+  auto advanced_at = std::chrono::steady_clock::now();
   while (!status.finished) {
     progress(status);
+    // A failed commit restarts the copy, so a status message alone is no progress.
+    const auto now = std::chrono::steady_clock::now();
+    if (const std::uint64_t copied = status.total_pages - status.remaining_pages;
+        copied > most_copied) {
+      most_copied = copied;
+      advanced_at = now;
+    }
+    if (now - advanced_at > backup_step_timeout)
+      return error{errc::timeout, file + ": the backup makes no progress; see the store's log"};
     if (auto received = holder.receive(status, backup_step_timeout); !received) return received;
   }
   if (!status.failure.empty()) return error{errc::failed, status.failure};

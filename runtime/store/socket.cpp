@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/store/socket_private.hpp>
 
+#include <coppice/runtime/store/staged_file_private.hpp>
+
 #include <fcntl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -66,7 +68,7 @@ int dial(const std::string& path) noexcept {
 
 result<int> listen_at(const std::string& path) {
   const auto failed = [&](int why) {
-    return error{errc::failed,
+    return error{is_transient_errno(why) ? errc::later : errc::failed,
                  path + ": no socket can be there: " + std::generic_category().message(why) +
                      "; choose another folder by `file` in [store]"};
   };

@@ -41,6 +41,7 @@ struct outcome {
 
 std::string socket_of(const std::string& file);
 /// Takes the place of a socket that nobody listens at. `running`: somebody does.
+/// `later`: see `is_transient_errno`.
 result<int> listen_at(const std::string& path);
 /// Negative: nobody listens there.
 int dial(const std::string& path) noexcept;

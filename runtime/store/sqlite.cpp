@@ -23,6 +23,7 @@ constexpr std::chrono::milliseconds read_check_interval{10};
 /// not write it.
 constexpr std::uint64_t ahead = 1'000'000;
 
+constexpr const char* full_disk = "the disk is full: make room; what is there can still be read";
 constexpr const char* other_file =
     "choose another file, by --data for a program or by `file` in [store] for a cluster";
 
@@ -233,7 +234,10 @@ result<std::vector<written>> sqlite_file::write(std::span<const change> all) {
   const bool writes =
       std::any_of(all.begin(), all.end(), [](const change& c) { return !c.confirms; });
   if (auto in_place = verify_files_if_due(); !in_place) return in_place.error();
+  // Each rollback would make SQLite restart the backup at its first page.
+  if (writes && disk_full_ && running_copies_ > 0) return wrong(errc::limit, full_disk);
   auto done = commit(all, writes);
+  if (writes) disk_full_ = !done && done.error().code() == errc::limit;
   if (writes)
     if (auto in_place = finish_write(); !in_place) return in_place.error();
   return done;
@@ -255,8 +259,7 @@ result<std::vector<written>> sqlite_file::commit(std::span<const change> all, bo
   const std::string why = sqlite3_errmsg(db_);
   last_ = before;
   const bool undone = sqlite3_get_autocommit(db_) || run("ROLLBACK") == SQLITE_OK;
-  if (code == SQLITE_FULL && undone)
-    return wrong(errc::limit, "the disk is full: make room; what is there can still be read");
+  if (code == SQLITE_FULL && undone) return wrong(errc::limit, full_disk);
   return wrong(errc::failed, "could not be written: " + why);
 }
 

@@ -26,12 +26,14 @@ result<std::unique_ptr<sqlite_copy>> sqlite_copy::start(sqlite_file& source, int
   const std::lock_guard lock{source.mutex_};
   copy->backup_ = sqlite3_backup_init(copy->db_.get(), "main", source.db_, "main");
   if (!copy->backup_) return page_copy_error(source, sqlite3_errmsg(copy->db_.get()));
+  ++source.running_copies_;
   return copy;
 }
 
 sqlite_copy::~sqlite_copy() {
   if (!backup_) return;
   const std::lock_guard lock{source_.mutex_};
+  --source_.running_copies_;
   sqlite3_backup_finish(backup_);
 }
 
@@ -67,6 +69,7 @@ result<bool> sqlite_copy::copy_pages() {
     return page_copy_error(
         source_, "the destination is too slow for the rate of changes; back up to a faster disk");
   if (stepped == SQLITE_OK) return true;
+  --source_.running_copies_;
   const int finished = sqlite3_backup_finish(std::exchange(backup_, nullptr));
   if (stepped == SQLITE_DONE && finished == SQLITE_OK) return false;
   return page_copy_error(source_, sqlite3_errstr(stepped == SQLITE_DONE ? finished : stepped));

@@ -79,6 +79,8 @@ class sqlite_file : public database {
   const std::chrono::steady_clock::time_point opened_at_ = std::chrono::steady_clock::now();
   std::chrono::steady_clock::time_point verified_until_{};
   int wal_frames_ = 0;
+  int running_copies_ = 0;
+  bool disk_full_ = false;  ///< at the last commit
   std::string path_, id_;
   sqlite3* db_ = nullptr;
   std::uint64_t last_ = 0;  ///< the version given out last

@@ -66,12 +66,14 @@ result<std::unique_ptr<sqlite_replacement>> sqlite_replacement::begin(const std:
   if (unique_fd{dial(backup_socket_of(path))} || unique_fd{dial(socket_of(path))})
     return store_in_use(path);
   std::unique_ptr<sqlite_replacement> made{new sqlite_replacement{resolve_links(path)}};
+  const bool lost_wal = has_lost_wal(path);
   auto ready = make_store_directory(directory_of(made->path_), backup);
   if (ready) ready = check_store_permissions(path);
   if (ready) ready = made->stage(backup);
   if (ready) ready = made->lock_old_file();
   if (!ready) return ready.error();
-  ::unlink(backup_socket_of(path).c_str());  // left by a crash, see `has_lost_wal`
+  // Locking has merged the WAL, which would look lost beside the socket of a crashed store.
+  if (!lost_wal) ::unlink(backup_socket_of(path).c_str());
   return made;
 }
 
@@ -159,6 +161,7 @@ result<std::string> sqlite_replacement::install() {
       done = file_error(orphan, "rename the file");
     else static_cast<void>(sync_path(directory_of(path_)));
   }
+  if (done) ::unlink(backup_socket_of(path_).c_str());  // see `has_lost_wal`
   if (done) return existed_ ? kept : path_exists(kept + "-wal") ? kept + "-wal" : std::string{};
   if (!target_->is_published()) ::unlink(kept.c_str());
   else if (std::rename(kept.c_str(), path_.c_str()) != 0)

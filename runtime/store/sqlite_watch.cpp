@@ -16,6 +16,9 @@ namespace coppice::store {
 
 namespace {
 
+constexpr const char* lost_wal_text =
+    " was not closed and its WAL is missing, so it may lack acknowledged changes";
+
 bool rename_wal(const std::string& from, const std::string& to) {
   if (std::rename(from.c_str(), to.c_str()) != 0) return false;
   static_cast<void>(sync_path(directory_of(to)));
@@ -39,6 +42,20 @@ bool has_lost_wal(const std::string& path) {
   // A store creates its backup socket after its WAL, and removes it before.
   return ::access((resolve_links(path) + "-wal").c_str(), F_OK) != 0 && errno == ENOENT &&
          ::access(backup_socket_of(path).c_str(), F_OK) == 0 && ::access(path.c_str(), F_OK) == 0;
+}
+
+std::string lost_wal_warning(const std::string& path) {
+  if (!has_lost_wal(path)) return {};
+  return path + lost_wal_text +
+         "; stop all nodes, restore a backup if needed, and start them again";
+}
+
+result<void> check_has_all_commits(const std::string& path) {
+  if (auto complete = check_no_orphaned_wal(path); !complete || !has_lost_wal(path))
+    return complete;
+  return error{errc::invalid, path + lost_wal_text + ". Put " + resolve_links(path) +
+                                  "-wal back, or delete " + backup_socket_of(path) +
+                                  " to accept the loss"};
 }
 
 sqlite_watch::sqlite_watch(sqlite3* db, const std::string& path)

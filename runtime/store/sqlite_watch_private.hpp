@@ -18,6 +18,10 @@ inline constexpr const char* orphaned_wal_suffix = "-wal.orphaned";
 result<void> check_no_orphaned_wal(const std::string& path);
 /// Whether the store was not closed, and yet has no WAL. It may then lack acknowledged commits.
 bool has_lost_wal(const std::string& path);
+/// What to log before such a store is opened; empty for any other.
+std::string lost_wal_warning(const std::string& path);
+/// For a file that is to be copied: fails with `invalid` if its WAL is orphaned or lost.
+result<void> check_has_all_commits(const std::string& path);
 
 /// SQLite keeps committing to files that were deleted or replaced, and the next start does not find
 /// those commits. This class detects that with a few system calls.

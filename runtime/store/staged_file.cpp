@@ -13,10 +13,16 @@ namespace coppice::store {
 
 namespace fs = std::filesystem;
 
+bool is_transient_errno(int number) noexcept {
+  return number == ENOSPC || number == EDQUOT || number == EIO || number == EMFILE ||
+         number == ENFILE || number == ENOMEM || number == ENOBUFS;
+}
+
 error file_error(const std::string& path, const char* action) {
   const int number = errno;
   const std::string text =
       path + ": cannot " + action + ": " + std::generic_category().message(number);
+  if (is_transient_errno(number)) return {errc::later, text};
   if (number != EACCES && number != EPERM) return {errc::failed, text};
   return {errc::denied, text + " (running as uid " + std::to_string(::geteuid()) +
                             "); check the owner and permissions of the file and its directory"};

@@ -64,7 +64,10 @@ class staged_file {
   bool published_ = false;
 };
 
-/// Describes `errno` as "PATH: cannot ACTION: reason". Missing permissions give `denied`.
+/// Whether the same call may succeed later without a change of settings, as on a full disk.
+bool is_transient_errno(int number) noexcept;
+/// Describes `errno` as "PATH: cannot ACTION: reason". Missing permissions give `denied`, and a
+/// transient cause gives `later`.
 error file_error(const std::string& path, const char* action);
 std::string directory_of(const std::string& path);
 /// The absolute path with all symbolic links resolved, even if their target does not exist.

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A store file under I/O errors, lost files and slow backups, and the recovery from each.
 #include <coppice/runtime/store/sqlite_copy_private.hpp>
+#include <coppice/runtime/store/sqlite_replacement_private.hpp>
 #include <coppice/runtime/store/sqlite_snapshot_private.hpp>
+#include <coppice/runtime/store/sqlite_watch_private.hpp>
 
 #include <doctest/doctest.h>
 
@@ -55,6 +57,30 @@ struct failing_read {
     for (const char* name : {"pread", "pread64"}) vfs->xSetSystemCall(vfs, name, call);
   }
 };
+
+/// Makes all of SQLite's writes fail with ENOSPC.
+struct full_disk {
+  full_disk() { install(reinterpret_cast<sqlite3_syscall_ptr>(&write)); }
+  ~full_disk() { install(nullptr); }
+  static ssize_t write(int, const void*, std::size_t, off_t) {
+    errno = ENOSPC;
+    return -1;
+  }
+  static void install(sqlite3_syscall_ptr call) {
+    sqlite3_vfs* const vfs = sqlite3_vfs_find(nullptr);
+    for (const char* name : {"pwrite", "pwrite64"}) vfs->xSetSystemCall(vfs, name, call);
+  }
+};
+
+/// Leaves a commit of "a" in the WAL, as a killed store does.
+void commit_and_crash(const std::string& path) {
+  tools::process child{[&]() -> int {
+    const auto file = open_store(path);
+    file->serve_backups();
+    ::_exit(insert(*file, "a") ? 0 : 1);
+  }};
+  REQUIRE(child.exit_code() == 0);
+}
 
 }  // namespace
 
@@ -120,6 +146,54 @@ TEST_CASE("a killed store keeps its identity only if it keeps its commits") {
   CHECK((new_id == id) == complete);
   CHECK(holds(db, "a") == complete);
   CHECK(open_store(db)->id() == new_id);
+}
+
+TEST_CASE("a killed store that has lost its WAL is neither backed up nor restored from") {
+  const tools::folder f;
+  const std::string db = f.path + "/s.db", copy = f.path + "/copy.db";
+  commit_and_crash(db);
+  fs::rename(db + "-wal", f.path + "/saved-wal");
+  for (const auto& refused : {tools::coppice({"store", "backup", copy, "--data", db}),
+                              tools::coppice({"store", "restore", db, "--data", copy})}) {
+    CHECK(refused.code > 0);
+    CHECK(contains(refused.err, "its WAL is missing"));
+  }
+  CHECK_FALSE(fs::exists(copy));
+  bool complete = true;
+  SUBCASE("until the WAL is put back") { fs::rename(f.path + "/saved-wal", db + "-wal"); }
+  SUBCASE("until the loss is accepted") { complete = !fs::remove(db + "-backup-socket"); }
+  REQUIRE(tools::coppice({"store", "backup", copy, "--data", db}).code == 0);
+  CHECK(holds(copy, "a") == complete);
+}
+
+TEST_CASE("only a successful restore clears the sign of a lost WAL") {
+  const tools::folder f;
+  const std::string db = f.path + "/s.db", copy = f.path + "/copy.db";
+  open_store(copy);
+  commit_and_crash(db);
+  fs::remove(db + "-wal");
+  REQUIRE(sqlite_replacement::begin(db, copy));  // and is abandoned
+  CHECK(has_lost_wal(db));
+  REQUIRE(tools::coppice({"store", "restore", copy, "--data", db}).code == 0);
+  CHECK_FALSE(has_lost_wal(db));
+}
+
+TEST_CASE("a backup finishes while commits are retried on a full disk") {
+  const tools::folder f;
+  const auto file = open_store(f.path + "/s.db");
+  REQUIRE(insert(*file, "large", 5'000'000));
+  const auto target = staged_file::create(f.path + "/copy.db").value();
+  const auto copy = sqlite_copy::start(*file, target->descriptor()).value();
+  int steps = 0;
+  for (; steps < 100 && copy->step().value(); ++steps) {
+    const full_disk fault;
+    const auto refused = insert(*file, "a");
+    REQUIRE_FALSE(refused);
+    CHECK(refused.error().code() == coppice::errc::limit);
+  }
+  CHECK(steps < 100);
+  CHECK(verify_store_file(target->descriptor(), "the copy"));
+  CHECK(insert(*file, "a"));
 }
 
 TEST_CASE("the advised command saves a store whose directory was deleted") {

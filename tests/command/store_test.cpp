@@ -8,7 +8,9 @@
 
 #include <doctest/doctest.h>
 
+#include <sched.h>
 #include <signal.h>
+#include <sys/mount.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -19,6 +21,7 @@
 #include <thread>
 
 #include "process.hpp"
+#include "skip.hpp"
 #include "tools.hpp"
 
 using namespace std::chrono_literals;
@@ -130,6 +133,23 @@ TEST_CASE("a damaged store is replaced by a copy, and kept") {
   CHECK(contains(empty.err, "is empty: there is no store in it"));
   CHECK_FALSE(std::filesystem::exists(db + ".new"));
   CHECK(value_in(db) == "1");
+}
+
+TEST_CASE("a store that finds the disk full exits with a code after which it is restarted") {
+  const tools::folder f;
+  tools::process full{[&] {
+    if (::unshare(CLONE_NEWNS) != 0 ||
+        ::mount("none", "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0 ||
+        ::mount("none", f.path.c_str(), "tmpfs", 0, "nr_inodes=1") != 0)
+      return 77;
+    return tools::coppice({"store", "serve", "--data", f.path + "/new/s.db"},
+                          {std::cout, std::cerr});
+  }};
+  const int code = full.exit_code();
+  if (code == 77) return skip_test("needs root and mount namespaces");
+  CHECK(contains(full.output(), "No space left on device"));
+  CHECK(code == 1);
+  CHECK(tools::coppice({"store", "serve", "--data", f.file("text", "") + "/s.db"}).code == 2);
 }
 
 TEST_CASE("a store that does not answer for ten seconds is taken for hanging") {
