@@ -1,7 +1,13 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """What examples/orders and the command report when the store is absent, hangs, or is another one."""
+import contextlib
 import json
+import os
+import re
+import select
 import signal
+import socket
+import sqlite3
 import subprocess
 import sys
 from pathlib import Path
@@ -87,6 +93,78 @@ def outages() -> None:
         eventually(lambda: coppice(cluster, "status", prints="deleted or replaced"))
 
 
+def systemd_readiness() -> None:
+    with Cluster("") as cluster, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(str(cluster.folder / "notify"))
+
+        def has_told_ready() -> bool:
+            while select.select([systemd], [], [], 0)[0]:
+                if b"READY=1" in systemd.recv(4096):
+                    return True
+            return False
+
+        alpha = cluster.nodes[0]
+        alpha.process.start("env", f"NOTIFY_SOCKET={systemd.getsockname()}", ORDERS, "--config",
+                            "cluster.toml", "--node", "alpha",
+                            "--door", f"127.0.0.1:{alpha.service_port}")
+        await_store(alpha, "unreachable", ready=False)
+        require(not has_told_ready(), "systemd was told READY=1 without a store")
+        cluster.start_store(COPPICE)
+        eventually(lambda: require(has_told_ready(), "systemd was not told READY=1"))
+
+
+def start_without_store() -> None:
+    with Cluster("") as cluster:
+        alpha, path = cluster.nodes[0], cluster.folder / "cluster.toml"
+        entry = f'program = "{ORDERS}"\narguments = ["--door", "127.0.0.1:{alpha.service_port}"]\n'
+        path.write_text(path.read_text().replace('name = "alpha"\n', f'name = "alpha"\n{entry}')
+                        + f'[store]\nurl = "postgresql:///absent?host={cluster.folder}"\n')
+        alpha.process.start(COPPICE, "up", "--node", "alpha")
+        start = cluster.nodes[1].process
+        try:
+            await_store(alpha, "unreachable", ready=False)
+            start.start(COPPICE, "start", "alpha")
+            assert start.child
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                start.child.wait(3)
+            require(start.child.poll() is None, "`start` did not wait for a node that is not ready")
+        finally:
+            alpha.process.stop()
+
+
+def many_keys() -> None:
+    with Cluster("") as cluster:
+        cluster.start(COPPICE, ORDERS)
+        ship(cluster.nodes[0], range(1))
+        cluster.store.stop()
+        keys = [f"k{n:05}" for n in range(10_001)]  # more than two pages
+        with contextlib.closing(sqlite3.connect(cluster.store_file)) as db, db:
+            db.executemany("INSERT INTO records SELECT ?, version, value FROM records WHERE key = ?",
+                           [(f"s/accounts/{key}".encode(), b"s/accounts/c0") for key in keys])
+        cluster.store.start()
+        eventually(lambda: require(coppice(cluster, "state", "list", "accounts").split()
+                                   == ["c0", *keys], "the listing is incomplete"))
+
+
+def synced_copies() -> None:
+    """A copy is synced before it gets its name, and its directory afterwards."""
+    with Cluster("") as cluster:
+        cluster.start_store(COPPICE)
+        eventually(lambda: coppice(cluster, "store", "backup", "first.db"))
+        cluster.store.stop()
+        folder = re.escape(str(cluster.folder.resolve()))
+        for verb, name in (("backup", "copy.db"), ("restore", "test.db")):
+            trace = cluster.folder / "trace"
+            # The leak check cannot run in a traced process.
+            subprocess.run(["strace", "-y", "-o", trace, "-e", "trace=fsync,/^link,/^rename",
+                            COPPICE, "store", verb, "copy.db"], cwd=cluster.folder, check=True,
+                           env={**os.environ, "ASAN_OPTIONS": "detect_leaks=0"}, timeout=DEADLINE)
+            order = (rf'fsync\(\d+<{folder}/[#.][^>]*>.* = 0\n'
+                     rf'(link|rename).*, "{folder}/{name}"(, \w+)?\) += 0\n'
+                     rf'(.*\n)*fsync\(\d+<{folder}>\) += 0\n')
+            require(re.search(order, trace.read_text()), f"{verb}: {trace.read_text()}")
+
+
 def two_stores() -> None:
     with Cluster("") as cluster:
         alpha, _, gamma = cluster.nodes
@@ -133,7 +211,9 @@ def renamed_queue() -> None:
         eventually(lambda: alpha.call("POST", order(1)))
         alpha.process.stop()
         with open(cluster.folder / "cluster.toml", "a", encoding="utf-8") as file:
-            file.write(f'[[queue]]\nname = "hoks"\nurl = "amqp://127.0.0.1:{alpha.peer_port}"\n')
+            for name in ("hoks", "orders"):
+                file.write(f'[[queue]]\nname = "{name}"\n'
+                           f'url = "amqp://127.0.0.1:{alpha.peer_port}"\n')
         cluster.start_node(alpha, BUILD / "examples/hooks/hooks")
         for text in ("queue 'inbox', which no running node serves", "entry 'hoks' matches no"):
             eventually(lambda: coppice(cluster, "queue", prints=text))
@@ -142,10 +222,15 @@ def renamed_queue() -> None:
         cluster.start_node(cluster.nodes[1], ORDERS)
         eventually(lambda: require("'inbox'" not in coppice(cluster, "queue"), "still unserved"))
         eventually(lambda: coppice(cluster, "queue", prints="inbox IS PAUSED"))
+        for node in ("alpha", "beta"):  # `orders` is a keyed group
+            eventually(lambda: coppice(cluster, "status", "--node", node,
+                                       prints="entry 'orders' matches no"))
         cluster.store.send(signal.SIGSTOP)  # before the nodes have noticed it
         coppice(cluster, "queue", "dead", "hooks", code=1)
 
 
 if __name__ == "__main__":
-    sys.exit(run_scenarios({f.__name__: f for f in (outages, two_stores, renamed_queue)},
+    scenarios = (outages, systemd_readiness, start_without_store, many_keys, synced_copies,
+                 two_stores, renamed_queue)
+    sys.exit(run_scenarios({f.__name__: f for f in scenarios},
                            sys.argv[2] if len(sys.argv) > 2 else None))

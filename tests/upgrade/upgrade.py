@@ -21,13 +21,14 @@ import functools
 import itertools
 import random
 import signal
+import subprocess
 import sys
 import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from cluster import Cluster, Node, eventually, load, require, run_scenarios
+from cluster import DEADLINE, Cluster, Node, eventually, load, require, run_scenarios
 
 SETTINGS = """
 [liveness]
@@ -331,6 +332,27 @@ def open_cluster_store(writer: Version, reader: Version) -> None:
         deployment.end_outage()
 
 
+def move_by_backup(writer: Version, reader: Version, command: Version) -> None:
+    """`command` backs up a running store, and the other version restores and serves the copy."""
+    with new_deployment() as deployment:
+        cluster = deployment.cluster
+
+        def store(version: Version, verb: str) -> None:
+            done = subprocess.run([version.coppice, "store", verb, "copy.db"], cwd=cluster.folder,
+                                  capture_output=True, timeout=DEADLINE, check=False)
+            require(done.returncode == 0, f"{version.name}: {done}")
+
+        deployment.start_cluster(writer)
+        deployment.fill(backlog_for(reader))
+        store(command, "backup")
+        deployment.stop()
+        cluster.store_file.unlink()
+        store(reader, "restore")
+        deployment.start_cluster(reader)
+        deployment.verify()
+        deployment.end_outage()
+
+
 def upgrade_and_roll_back(old: Version, current: Version) -> None:
     """A cluster is upgraded and rolled back. Each version delivers what the other enqueued."""
     with new_deployment() as deployment:
@@ -367,6 +389,9 @@ def main() -> int:
         "standalone-rollback": lambda: open_standalone_store(current, old),
         "cluster-upgrade": lambda: open_cluster_store(old, current),
         "cluster-rollback": lambda: open_cluster_store(current, old),
+        "old-backup": lambda: move_by_backup(old, current, command=old),
+        "backup-of-old-store": lambda: move_by_backup(old, current, command=current),
+        "backup-rollback": lambda: move_by_backup(current, old, command=current),
         "rolling": lambda: upgrade_and_roll_back(old, current),
         "appended-field": lambda: roll_back_appended_field(current, appended),
     }, options.scenario)
