@@ -4,7 +4,7 @@
 #include "coppice_house.hpp"
 
 #include <coppice/actors/detail/core.hpp>
-#include <coppice/runtime/groups/durable.hpp>
+#include <coppice/runtime/durable/durable.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <atomic>

@@ -5,8 +5,8 @@
 #include "coppice_nodes.hpp"
 #include "coppice_state_rows.hpp"
 
-#include <coppice/runtime/groups/durable.hpp>
-#include <coppice/runtime/store/server_private.hpp>
+#include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/store/sqlite/server_private.hpp>
 
 #include <atomic>
 #include <cstdint>

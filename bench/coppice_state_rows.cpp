@@ -7,8 +7,8 @@
 #include "coppice_callers.hpp"
 #include "coppice_house.hpp"
 
-#include <coppice/runtime/groups/queue.hpp>
-#include <coppice/runtime/store/engine_private.hpp>
+#include <coppice/runtime/queue/queue.hpp>
+#include <coppice/runtime/store/batcher_private.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 
 #include <sqlite3.h>

@@ -6,11 +6,11 @@
 
 #include "coppice_callers.hpp"
 
-#include <coppice/runtime/groups/queue.hpp>
-#include <coppice/runtime/groups/rabbitmq_private.hpp>
-#include <coppice/runtime/store/engine_private.hpp>
-#include <coppice/runtime/store/etcd_private.hpp>
-#include <coppice/runtime/store/etcd_words_private.hpp>
+#include <coppice/runtime/engines/etcd/etcd_private.hpp>
+#include <coppice/runtime/engines/etcd/protocol_private.hpp>
+#include <coppice/runtime/engines/rabbitmq/rabbitmq_private.hpp>
+#include <coppice/runtime/queue/queue.hpp>
+#include <coppice/runtime/store/batcher_private.hpp>
 #include <coppice/runtime/store/servers_private.hpp>
 
 #include <amqp.h>

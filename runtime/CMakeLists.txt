@@ -6,11 +6,12 @@ add_compile_options(${COPPICE_FEWER_CHECKS})
 coppice_library(runtime LAYER runtime
                 SOURCES *.cpp
                 HEADERS config/*.hpp wire/*.hpp cluster/*.hpp http/*.hpp store/detail/*.hpp groups/*.hpp
-                        groups/detail/*.hpp node/*.hpp
+                        durable/*.hpp durable/detail/*.hpp queue/*.hpp queue/detail/*.hpp single/*.hpp
+                        single/detail/*.hpp base/detail/*.hpp node/*.hpp
                 LINKS coppice_supervision)
 
 function(coppice_module module)
-  file(GLOB sources CONFIGURE_DEPENDS ${module}/*.cpp)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${module}/*.cpp)
   if(NOT sources)
     return()
   endif()
@@ -28,14 +29,14 @@ function(coppice_module module)
   target_sources(coppice_runtime PRIVATE $<TARGET_OBJECTS:coppice_${module}>)
 endfunction()
 
-coppice_module(config tomlplusplus::tomlplusplus PostgreSQL::PostgreSQL)
+coppice_module(base Boost::headers)
+coppice_module(config tomlplusplus::tomlplusplus)
 coppice_module(wire Boost::headers OpenSSL::SSL OpenSSL::Crypto)
 coppice_module(cluster)
 coppice_module(http Boost::headers OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core CURL::libcurl)
 target_compile_definitions(coppice_http PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
 # Asio takes longer to compile than all that is done with it: once for those who need it.
 set_source_files_properties(wire/dialler.cpp wire/listener.cpp wire/poller.cpp wire/socket_link.cpp
-                            wire/socket_watch.cpp
                             wire/sockets.cpp
                             http/channel.cpp http/client.cpp http/connection.cpp http/server.cpp
                             PROPERTIES UNITY_GROUP asio)
@@ -45,9 +46,13 @@ if(NOT "$CACHE{CMAKE_UNITY_BUILD}" STREQUAL "OFF")  # clang-tidy needs each file
   set_target_properties(coppice_wire coppice_http PROPERTIES
                         UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
 endif()
-coppice_module(store SQLite::SQLite3 Boost::headers OpenSSL::Crypto CURL::libcurl
-             PostgreSQL::PostgreSQL)
-coppice_module(groups Boost::headers rabbitmq::rabbitmq)
+coppice_module(store SQLite::SQLite3)
+coppice_module(durable)
+coppice_module(queue Boost::headers)
+coppice_module(single)
+coppice_module(engines Boost::headers OpenSSL::Crypto CURL::libcurl SQLite::SQLite3
+               PostgreSQL::PostgreSQL rabbitmq::rabbitmq)
+set_target_properties(coppice_engines PROPERTIES UNITY_BUILD OFF)
 coppice_module(node spdlog::spdlog CLI11::CLI11)
 
 # CLI11 and toml++ are headers only: users of the package need the others at link time.

@@ -2,6 +2,6 @@
 add_compile_options(${COPPICE_FEWER_CHECKS})
 
 coppice_library(supervision LAYER supervision
-                SOURCES *.cpp detail/*.cpp
-                HEADERS *.hpp detail/*.hpp
+                SOURCES *.cpp groups/*.cpp guard/*.cpp
+                HEADERS *.hpp detail/*.hpp groups/detail/*.hpp guard/detail/*.hpp
                 LINKS coppice_actors)

@@ -3,10 +3,10 @@
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/supervision/calls.hpp>
-#include <coppice/supervision/detail/group.hpp>
-#include <coppice/supervision/detail/guard.hpp>
-#include <coppice/supervision/detail/keyed.hpp>
 #include <coppice/supervision/detail/supervisor.hpp>
+#include <coppice/supervision/groups/detail/keyed.hpp>
+#include <coppice/supervision/groups/detail/replicas.hpp>
+#include <coppice/supervision/guard/detail/guard.hpp>
 
 #include <functional>
 #include <memory>
@@ -289,13 +289,13 @@ class children {
   /// harm. Any other is there once at a time, but what its handler does may happen late: see
   /// `single_actor::term`.
   ///
-  /// Needs `#include <coppice/runtime/groups/single.hpp>`.
+  /// Needs `#include <coppice/runtime/single/single.hpp>`.
   template <class T, class... As>
   single_ref<T> single(const group_spec& spec, As&&... arguments) {
     using made = detail::single_group<T, std::decay_t<As>...>;
     static_assert(
         requires { sizeof(made); },
-        "coppice: include <coppice/runtime/groups/single.hpp> to use a single");
+        "coppice: include <coppice/runtime/single/single.hpp> to use a single");
     return detail_ref::make<single_ref<T>>(
         add_keyed<made>(detail::keyed_type_of<T, made>, made::fitted(parent_, spec),
                         std::tuple<std::decay_t<As>...>{std::forward<As>(arguments)...}));
@@ -317,13 +317,13 @@ class children {
   /// with one `key` are handled in their order, one after another. With `ref<E>{}` a node only
   /// puts.
   ///
-  /// Needs `#include <coppice/runtime/groups/queue.hpp>`.
+  /// Needs `#include <coppice/runtime/queue/queue.hpp>`.
   template <detail::request_event E>
   ref<E> queue(const queue_spec& spec, const ref<E>& consumer) {
     using lane = detail::queue_lane<E>;
     static_assert(
         requires { sizeof(lane); },
-        "coppice: include <coppice/runtime/groups/queue.hpp> to use a queue");
+        "coppice: include <coppice/runtime/queue/queue.hpp> to use a queue");
     const group_spec group = lanes_of(spec, detail_ref::get(consumer) != nullptr);
     auto post = std::make_shared<detail::queue_post>(parent_, spec,
                                                      detail::cell_ptr{detail_ref::get(consumer)},

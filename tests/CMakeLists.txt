@@ -25,7 +25,7 @@ find_package(rapidcheck REQUIRED)
 
 add_library(doctest_main OBJECT main.cpp)
 target_link_libraries(doctest_main PUBLIC doctest::doctest)
-target_include_directories(doctest_main PUBLIC .)  # for skip.hpp
+target_include_directories(doctest_main PUBLIC . support)
 
 add_custom_target(concurrency_tests)
 
@@ -77,16 +77,18 @@ endfunction()
 
 coppice_tests(actors LINKS coppice_actors_testing LABELS concurrency)
 coppice_tests(supervision LINKS coppice_supervision coppice_actors_testing rapidcheck)
-coppice_tests(config LINKS coppice_config)
-coppice_tests(wire LINKS coppice_wire coppice_actors_testing)
-coppice_tests(cluster LINKS coppice_config coppice_wire coppice_cluster coppice_actors_testing)
-coppice_tests(http LINKS coppice_http coppice_wire OpenSSL::SSL OpenSSL::Crypto
-              prometheus-cpp::core)
-coppice_tests(groups LINKS coppice_runtime coppice_actors_testing SQLite::SQLite3
-              PRECOMPILE <coppice/actors/testing/executor.hpp> <coppice/runtime/groups/durable.hpp>
-                         <fstream> <random>)
-coppice_tests(servers LINKS coppice_runtime coppice_actors_testing rabbitmq::rabbitmq
-              PostgreSQL::PostgreSQL)
+coppice_tests(config LINKS coppice_runtime)
+coppice_tests(wire LINKS coppice_runtime coppice_actors_testing)
+coppice_tests(cluster LINKS coppice_runtime coppice_actors_testing)
+coppice_tests(http LINKS coppice_runtime OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core)
+coppice_tests(store LINKS coppice_runtime coppice_actors_testing SQLite::SQLite3)
+foreach(layer durable queue single)
+  coppice_tests(${layer} LINKS coppice_runtime coppice_actors_testing SQLite::SQLite3
+                PRECOMPILE <coppice/actors/testing/executor.hpp>
+                           <coppice/runtime/durable/durable.hpp> <fstream> <random>)
+endforeach()
+coppice_tests(engines LINKS coppice_runtime coppice_actors_testing rabbitmq::rabbitmq
+              PostgreSQL::PostgreSQL LABELS servers)
 coppice_tests(command LINKS coppice_runtime coppice_command_parts)
 coppice_tests(runtime LINKS coppice_runtime coppice_actors_testing)
 coppice_tests(simulation LINKS coppice_runtime_testing
@@ -99,17 +101,16 @@ if("$CACHE{CMAKE_UNITY_BUILD}" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
 endif()
 
 # The tests against real servers are not part of `./dev test`, so they are built when one is run.
-set_target_properties(test_servers PROPERTIES EXCLUDE_FROM_ALL ON)
-target_include_directories(test_servers PRIVATE groups runtime)
-add_dependencies(test_servers coppice_command)
+set_target_properties(test_engines PROPERTIES EXCLUDE_FROM_ALL ON)
+add_dependencies(test_engines coppice_command)
 add_test(NAME build_server_tests
-         COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR} --target test_servers)
+         COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR} --target test_engines)
 set_tests_properties(build_server_tests PROPERTIES
                      TIMEOUT 1800 LABELS servers FIXTURES_SETUP server_tests RUN_SERIAL ON)
 
 # One short test against each real server, for CI.
 function(smoke_test server case)
-  add_test(NAME smoke.${server} COMMAND test_servers --test-case=${case})
+  add_test(NAME smoke.${server} COMMAND test_engines --test-case=${case})
   set_tests_properties(smoke.${server} PROPERTIES LABELS "servers;smoke"
                        ENVIRONMENT "${sanitizer_options}")
 endfunction()
@@ -119,18 +120,9 @@ smoke_test(rabbitmq "events wait with RabbitMQ*")
 
 # Servers that are killed, filled and restored take their time.
 get_directory_property(server_tests TESTS)
-list(FILTER server_tests INCLUDE REGEX "^(servers|smoke)\\.")
+list(FILTER server_tests INCLUDE REGEX "^(engines|smoke)\\.")
 set_tests_properties(${server_tests} PROPERTIES TIMEOUT 900 FIXTURES_REQUIRED server_tests)
-set_tests_properties(servers.migration_test PROPERTIES TIMEOUT 3600)  # a million keys
-
-# What runs as a process of its own is tested with the same tool.
-if(TARGET test_command)
-  target_include_directories(test_command PRIVATE runtime)
-endif()
-
-if(TARGET test_groups)
-  target_include_directories(test_groups PRIVATE runtime)
-endif()
+set_tests_properties(engines.migration_test PROPERTIES TIMEOUT 3600)  # a million keys
 
 target_include_directories(test_simulation PRIVATE simulation)
 target_include_directories(test_examples PRIVATE ${PROJECT_SOURCE_DIR}/examples)
@@ -179,9 +171,9 @@ if(COPPICE_EXAMPLES)
 endif()
 
 if(COPPICE_EXAMPLES)
-  add_test(NAME groups.flush
-           COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/groups/flush_test.sh $<TARGET_FILE:hits>)
-  set_tests_properties(groups.flush PROPERTIES TIMEOUT 120 LABELS groups)
+  add_test(NAME store.flush
+           COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/store/flush_test.sh $<TARGET_FILE:hits>)
+  set_tests_properties(store.flush PROPERTIES TIMEOUT 120 LABELS store)
 endif()
 
 # The pages of docs/operating, each run as it stands.

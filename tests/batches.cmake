@@ -46,10 +46,8 @@ batch(cluster attacks crowds)
 batch(http api client door hostile metrics public_address server stream target tls trouble
       fetch protocol)
 
-batch(groups cluster single_killed broker_health outage)
-
-batch(servers broker broker_words)
-batch(servers engines engine_records etcd)
+batch(engines broker broker_words)
+batch(engines engines engine_records etcd)
 
 batch(command cluster groups launcher missing output queues restart_plan rolling)
 batch(command bring_up backup command_line pids remote store store_check store_faults up

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Counts the visits of pages, and goes on counting after it was stopped, or killed.
-#include <coppice/runtime/groups/durable.hpp>
+#include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/node/node.hpp>
 
 #include <cstdio>

@@ -5,10 +5,10 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/metrics.hpp>
 #include <coppice/actors/time.hpp>
-#include <coppice/runtime/groups/queue.hpp>
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/http/fetch.hpp>
 #include <coppice/runtime/node/node.hpp>
+#include <coppice/runtime/queue/queue.hpp>
 
 using namespace std::chrono_literals;
 namespace http = coppice::http;

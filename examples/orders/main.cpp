@@ -5,9 +5,9 @@
 #include "payment.hpp"
 #include "stock.hpp"
 
-#include <coppice/runtime/groups/queue.hpp>
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/node/node.hpp>
+#include <coppice/runtime/queue/queue.hpp>
 
 int main(int argc, char** argv) {
   coppice::program shop{"orders", "Takes orders and leads them to their ends."};

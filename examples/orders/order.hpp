@@ -3,7 +3,7 @@
 
 #include "events.hpp"
 
-#include <coppice/runtime/groups/durable.hpp>
+#include <coppice/runtime/durable/durable.hpp>
 
 #include <utility>
 

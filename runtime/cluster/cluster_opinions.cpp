@@ -4,7 +4,7 @@
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/runtime/cluster/cluster_peer_private.hpp>
 #include <coppice/runtime/config/config.hpp>
-#include <coppice/supervision/errand_private.hpp>
+#include <coppice/supervision/groups/forwarded_ask_private.hpp>
 
 #include <utility>
 

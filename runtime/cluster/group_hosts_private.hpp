@@ -5,7 +5,7 @@
 #include <coppice/runtime/cluster/cluster.hpp>
 #include <coppice/runtime/cluster/store_agreement_private.hpp>
 #include <coppice/runtime/wire/exchange.hpp>
-#include <coppice/supervision/detail/group.hpp>
+#include <coppice/supervision/groups/detail/replicas.hpp>
 
 #include <chrono>
 #include <cstdint>

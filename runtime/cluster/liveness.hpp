@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/cluster/liveness_options.hpp>
 #include <coppice/runtime/cluster/opinion.hpp>
 #include <coppice/runtime/cluster/phi.hpp>
+#include <coppice/runtime/config/liveness_options.hpp>
 
 #include <chrono>
 #include <cstdint>

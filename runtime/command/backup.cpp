@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/backup.hpp>
 
+#include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/restored_leases.hpp>
 #include <coppice/runtime/command/running_nodes.hpp>
 #include <coppice/runtime/command/store_access_private.hpp>
-#include <coppice/runtime/node/exit_codes_private.hpp>
-#include <coppice/runtime/store/backup_socket_private.hpp>
-#include <coppice/runtime/store/sqlite_replacement_private.hpp>
-#include <coppice/runtime/store/sqlite_snapshot_private.hpp>
-#include <coppice/runtime/store/sqlite_watch_private.hpp>
+#include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
+#include <coppice/runtime/store/sqlite/replacement_private.hpp>
+#include <coppice/runtime/store/sqlite/snapshot_private.hpp>
+#include <coppice/runtime/store/sqlite/watch_private.hpp>
 
 #include <unistd.h>
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/bring_up.hpp>
 #include <coppice/runtime/command/pids.hpp>
 #include <coppice/runtime/command/store.hpp>
 #include <coppice/runtime/command/up_config.hpp>
-#include <coppice/runtime/node/exit_codes_private.hpp>
 
 #include <signal.h>
 #include <unistd.h>

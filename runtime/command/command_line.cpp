@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/backup.hpp>
 #include <coppice/runtime/command/bring_up.hpp>
 #include <coppice/runtime/command/command_line.hpp>
@@ -9,7 +10,6 @@
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/store.hpp>
 #include <coppice/runtime/command/trees.hpp>
-#include <coppice/runtime/node/exit_codes_private.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/wire/certificates.hpp>
 

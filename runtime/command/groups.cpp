@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/groups.hpp>
 #include <coppice/runtime/command/output.hpp>
 #include <coppice/runtime/command/status.hpp>
-#include <coppice/runtime/node/exit_codes_private.hpp>
 
 #include <algorithm>
 #include <future>

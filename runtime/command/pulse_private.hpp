@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/store/socket_private.hpp>
+#include <coppice/runtime/store/sqlite/socket_private.hpp>
 
 #include <chrono>
 #include <string>

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/clipped.hpp>
+#include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/output.hpp>
 #include <coppice/runtime/command/queues.hpp>
 #include <coppice/runtime/command/status.hpp>
 #include <coppice/runtime/http/client.hpp>
-#include <coppice/runtime/node/exit_codes_private.hpp>
 
 #include <algorithm>
 #include <chrono>

@@ -2,7 +2,7 @@
 #include <coppice/runtime/command/restored_leases.hpp>
 
 #include <coppice/actors/codec/codec.hpp>
-#include <coppice/runtime/groups/detail/claim.hpp>
+#include <coppice/runtime/single/detail/lease.hpp>
 
 #include <algorithm>
 #include <span>

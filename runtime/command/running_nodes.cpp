@@ -3,8 +3,8 @@
 
 #include <coppice/runtime/command/pids.hpp>
 #include <coppice/runtime/config/formats.hpp>
-#include <coppice/runtime/store/socket_private.hpp>
-#include <coppice/runtime/store/staged_file_private.hpp>
+#include <coppice/runtime/store/sqlite/socket_private.hpp>
+#include <coppice/runtime/store/sqlite/staged_file_private.hpp>
 
 #include <netdb.h>
 #include <poll.h>

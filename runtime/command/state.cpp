@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/state.hpp>
 
+#include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
-#include <coppice/runtime/node/exit_codes_private.hpp>
 
 #include <map>
 #include <ostream>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/steer_private.hpp>
 #include <coppice/runtime/command/store_check.hpp>
 #include <coppice/runtime/command/up_client.hpp>
-#include <coppice/runtime/node/exit_codes_private.hpp>
 
 #include <chrono>
 #include <ostream>

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/store.hpp>
-#include <coppice/runtime/node/exit_codes_private.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/node/service_manager_private.hpp>
-#include <coppice/runtime/store/server_private.hpp>
-#include <coppice/runtime/store/sqlite_watch_private.hpp>
-#include <coppice/runtime/store/staged_file_private.hpp>
+#include <coppice/runtime/store/sqlite/server_private.hpp>
+#include <coppice/runtime/store/sqlite/staged_file_private.hpp>
+#include <coppice/runtime/store/sqlite/watch_private.hpp>
 
 #include <signal.h>
 #include <sys/signalfd.h>

@@ -2,8 +2,8 @@
 #include <coppice/runtime/command/store_access_private.hpp>
 
 #include <coppice/runtime/node/node_store_private.hpp>
-#include <coppice/runtime/store/backup_socket_private.hpp>
-#include <coppice/runtime/store/sqlite_snapshot_private.hpp>
+#include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
+#include <coppice/runtime/store/sqlite/snapshot_private.hpp>
 
 #include <unistd.h>
 

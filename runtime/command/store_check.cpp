@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/store_check.hpp>
 
+#include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/command/store_access_private.hpp>
-#include <coppice/runtime/config/url_private.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
-#include <coppice/runtime/store/socket_private.hpp>
+#include <coppice/runtime/store/sqlite/socket_private.hpp>
 
 #include <algorithm>
 #include <filesystem>

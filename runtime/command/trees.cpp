@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/trees.hpp>
-#include <coppice/runtime/node/exit_codes_private.hpp>
 
 #include <algorithm>
 #include <chrono>

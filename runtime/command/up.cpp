@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/cluster.hpp>
 #include <coppice/runtime/command/output.hpp>
 #include <coppice/runtime/command/pids.hpp>
 #include <coppice/runtime/command/pulse_private.hpp>
 #include <coppice/runtime/command/up.hpp>
 #include <coppice/runtime/command/up_config.hpp>
-#include <coppice/runtime/node/exit_codes_private.hpp>
 
 #include <fcntl.h>
 #include <poll.h>

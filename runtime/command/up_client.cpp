@@ -3,7 +3,7 @@
 #include <coppice/runtime/command/up_client.hpp>
 #include <coppice/runtime/command/up_config.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
-#include <coppice/runtime/store/socket_private.hpp>
+#include <coppice/runtime/store/sqlite/socket_private.hpp>
 
 #include <algorithm>
 #include <filesystem>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/config/config.hpp>
 
+#include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/config/keys.hpp>
 #include <coppice/runtime/config/text_private.hpp>
-#include <coppice/runtime/config/url_private.hpp>
 
 #include <algorithm>
 #include <map>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/config/formats.hpp>
 
+#include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/config/text_private.hpp>
-#include <coppice/runtime/config/url_private.hpp>
 
 #include <arpa/inet.h>
 #include <sys/un.h>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/groups/queue_office.hpp>
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/node/node_private.hpp>
+#include <coppice/runtime/queue/admin.hpp>
 
 namespace coppice {
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/node/cluster_setup_private.hpp>
-#include <coppice/supervision/detail/route.hpp>
+#include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
 

@@ -76,7 +76,7 @@ struct node_options {
   /// When all workers, the spare ones too, have been in one handler each for so long the node does
   /// not live any more: `/health/live` says 503, with their paths.
   std::chrono::milliseconds stuck_limit = supervisor_spec{}.stuck_limit;
-  /// The file in which durable actors keep their state (runtime/groups/durable.hpp). Empty:
+  /// The file in which durable actors keep their state (runtime/durable/durable.hpp). Empty:
   /// `<name>.db` beside the program; with a config, `<cluster>.db`.
   std::string data{};
 };

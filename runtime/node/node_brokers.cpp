@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/node/node_brokers_private.hpp>
 
-#include <coppice/runtime/groups/rabbitmq_private.hpp>
+#include <coppice/runtime/engines/rabbitmq/rabbitmq_private.hpp>
 
 namespace coppice {
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/config/config.hpp>
-#include <coppice/runtime/groups/detail/broker.hpp>
+#include <coppice/runtime/queue/detail/broker.hpp>
 #include <coppice/runtime/store/health_private.hpp>
 
 #include <map>

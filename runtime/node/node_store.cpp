@@ -2,14 +2,14 @@
 #include <coppice/runtime/node/node_store_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/config/formats.hpp>
-#include <coppice/runtime/config/url_private.hpp>
-#include <coppice/runtime/groups/detail/claims.hpp>
 #include <coppice/runtime/node/last_words_private.hpp>
 #include <coppice/runtime/node/node_log_private.hpp>
-#include <coppice/runtime/store/client_private.hpp>
-#include <coppice/runtime/store/engine_private.hpp>
-#include <coppice/runtime/store/sqlite_watch_private.hpp>
+#include <coppice/runtime/single/detail/lease_manager.hpp>
+#include <coppice/runtime/store/batcher_private.hpp>
+#include <coppice/runtime/store/sqlite/client_private.hpp>
+#include <coppice/runtime/store/sqlite/watch_private.hpp>
 
 #include <unistd.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/deadline.hpp>
-#include <coppice/runtime/node/exit_codes_private.hpp>
+#include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/node/last_words_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
 #include <coppice/runtime/node/service_manager_private.hpp>

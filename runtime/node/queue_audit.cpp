@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/groups/queue_office.hpp>
-#include <coppice/runtime/groups/store_keys_private.hpp>
+#include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
+#include <coppice/runtime/queue/admin.hpp>
 
 #include <optional>
 #include <utility>

@@ -2,9 +2,9 @@
 // Reads the keys and the state of durable actors from the store, for the admin API.
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/outside.hpp>
-#include <coppice/runtime/groups/key_scan_private.hpp>
-#include <coppice/runtime/groups/store_keys_private.hpp>
-#include <coppice/runtime/groups/stored_record_private.hpp>
+#include <coppice/runtime/durable/key_scan_private.hpp>
+#include <coppice/runtime/durable/store_keys_private.hpp>
+#include <coppice/runtime/durable/stored_record_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/store/health_private.hpp>
 
-#include <coppice/supervision/detail/route.hpp>
+#include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 namespace coppice::store {
 

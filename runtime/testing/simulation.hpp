@@ -3,8 +3,8 @@
 
 #include <coppice/actors/testing/executor.hpp>
 #include <coppice/runtime/cluster/cluster.hpp>
-#include <coppice/runtime/cluster/liveness_options.hpp>
-#include <coppice/runtime/wire/limits.hpp>
+#include <coppice/runtime/config/limits.hpp>
+#include <coppice/runtime/config/liveness_options.hpp>
 
 #include <chrono>
 #include <cstdint>

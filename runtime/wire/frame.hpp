@@ -2,7 +2,7 @@
 #pragma once
 
 #include <coppice/actors/detail/assert.hpp>
-#include <coppice/runtime/wire/limits.hpp>
+#include <coppice/runtime/config/limits.hpp>
 
 #include <array>
 #include <chrono>

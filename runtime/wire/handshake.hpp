@@ -2,8 +2,8 @@
 #pragma once
 
 #include <coppice/actors/result.hpp>
+#include <coppice/runtime/config/limits.hpp>
 #include <coppice/runtime/wire/frame.hpp>
-#include <coppice/runtime/wire/limits.hpp>
 
 #include <chrono>
 #include <cstddef>

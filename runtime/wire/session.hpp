@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/config/limits.hpp>
 #include <coppice/runtime/wire/frame.hpp>
 #include <coppice/runtime/wire/frame_queue.hpp>
-#include <coppice/runtime/wire/limits.hpp>
 
 #include <array>
 #include <cstddef>

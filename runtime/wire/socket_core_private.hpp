@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/socket_watch_private.hpp>
 #include <coppice/runtime/wire/dialler_private.hpp>
 #include <coppice/runtime/wire/listener_private.hpp>
 #include <coppice/runtime/wire/poller_private.hpp>
 #include <coppice/runtime/wire/socket_link_private.hpp>
-#include <coppice/runtime/wire/socket_watch_private.hpp>
 #include <coppice/runtime/wire/sockets.hpp>
 
 #include <boost/asio/executor_work_guard.hpp>

@@ -2,7 +2,7 @@
 #pragma once
 
 #include <coppice/actors/system.hpp>
-#include <coppice/runtime/wire/limits.hpp>
+#include <coppice/runtime/config/limits.hpp>
 #include <coppice/runtime/wire/link.hpp>
 
 #include <chrono>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/cluster/liveness_options.hpp>
 #include <coppice/runtime/config/config.hpp>
+#include <coppice/runtime/config/liveness_options.hpp>
 
 #include <doctest/doctest.h>
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// `coppice store backup` and `restore` on store files. Servers are in tests/servers.
+// `coppice store backup` and `restore` on store files. Servers are in tests/engines.
 #include <coppice/actors/codec/codec.hpp>
-#include <coppice/runtime/groups/detail/claim.hpp>
-#include <coppice/runtime/store/backup_socket_private.hpp>
-#include <coppice/runtime/store/sqlite_connection_private.hpp>
-#include <coppice/runtime/store/sqlite_private.hpp>
+#include <coppice/runtime/single/detail/lease.hpp>
+#include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
+#include <coppice/runtime/store/sqlite/connection_private.hpp>
+#include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 
 #include <doctest/doctest.h>
 
@@ -268,7 +268,7 @@ TEST_CASE_FIXTURE(backed_up, "a restored tombstone's age counts from the restore
 
 TEST_CASE_FIXTURE(backed_up, "files written by earlier releases can be restored") {
   for (const std::string name : {"store-1.db", "store-2.db"}) {
-    CHECK(run("restore", COPPICE_SOURCE_DIR "/tests/groups/golden/" + name).err == "");
+    CHECK(run("restore", COPPICE_SOURCE_DIR "/tests/store/golden/" + name).err == "");
     CHECK_FALSE(value_of(db, "s/accounts/a").empty());
   }
 }

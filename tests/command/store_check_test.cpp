@@ -2,7 +2,7 @@
 // What `coppice restart` checks about the store before it touches a node.
 #include <coppice/runtime/command/store_check.hpp>
 #include <coppice/runtime/store/health_private.hpp>
-#include <coppice/runtime/store/sqlite_private.hpp>
+#include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 
 #include <doctest/doctest.h>
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A store file under I/O errors, lost files and slow backups, and the recovery from each.
-#include <coppice/runtime/store/sqlite_copy_private.hpp>
-#include <coppice/runtime/store/sqlite_replacement_private.hpp>
-#include <coppice/runtime/store/sqlite_snapshot_private.hpp>
-#include <coppice/runtime/store/sqlite_watch_private.hpp>
+#include <coppice/runtime/store/sqlite/copy_private.hpp>
+#include <coppice/runtime/store/sqlite/replacement_private.hpp>
+#include <coppice/runtime/store/sqlite/snapshot_private.hpp>
+#include <coppice/runtime/store/sqlite/watch_private.hpp>
 
 #include <doctest/doctest.h>
 

@@ -3,8 +3,8 @@
 #include <coppice/runtime/command/pulse_private.hpp>
 #include <coppice/runtime/command/store.hpp>
 #include <coppice/runtime/command/store_access_private.hpp>
-#include <coppice/runtime/store/backup_socket_private.hpp>
-#include <coppice/runtime/store/sqlite_private.hpp>
+#include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
+#include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 
 #include <doctest/doctest.h>
 

@@ -2,7 +2,7 @@
 // The URLs of stores and brokers, and the passwords in them.
 #include "tools.hpp"
 
-#include <coppice/runtime/config/url_private.hpp>
+#include <coppice/runtime/base/url_private.hpp>
 
 #include <doctest/doctest.h>
 

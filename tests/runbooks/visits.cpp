@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A node whose visitors ask as soon as they have been answered, and print each number with the time
 // that it took: for `machines.sh`, which cuts machines off meanwhile.
-#include <coppice/runtime/groups/durable.hpp>
+#include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/node/node.hpp>
 
 #include <chrono>

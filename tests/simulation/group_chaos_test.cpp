@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // What groups promise while chance kills, stalls, cuts off, drains and restarts the nodes that run
 // them, one at a time; and that each rule which keeps a promise is needed for it.
-#include <coppice/supervision/errand_private.hpp>
+#include <coppice/supervision/groups/forwarded_ask_private.hpp>
 
 #include "office.hpp"
 #include "planted_fault.hpp"

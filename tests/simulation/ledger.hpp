@@ -5,9 +5,9 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
-#include <coppice/runtime/groups/durable.hpp>
+#include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/testing/simulation.hpp>
-#include <coppice/supervision/errand_private.hpp>
+#include <coppice/supervision/groups/forwarded_ask_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <doctest/doctest.h>

@@ -3,7 +3,7 @@
 // "old", and the producer and the consumer on "new".
 #include "shared_store.hpp"
 
-#include <coppice/runtime/groups/queue.hpp>
+#include <coppice/runtime/queue/queue.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <doctest/doctest.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/supervision/errand_private.hpp>
+#include <coppice/supervision/groups/forwarded_ask_private.hpp>
 
 #include <cstdint>
 #include <cstdio>

@@ -6,7 +6,7 @@
 #include "planted_fault.hpp"
 #include "seeds.hpp"
 
-#include <coppice/runtime/groups/queue.hpp>
+#include <coppice/runtime/queue/queue.hpp>
 
 #include <map>
 #include <set>

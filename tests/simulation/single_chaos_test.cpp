@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Of a single no two begin a turn at the same time, while chance kills, stalls, cuts off, drains
 // and restarts the nodes, and takes their store away.
-#include <coppice/runtime/groups/single.hpp>
+#include <coppice/runtime/single/single.hpp>
 
 #include "ledger.hpp"
 #include "planted_fault.hpp"

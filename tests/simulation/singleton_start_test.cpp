@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A singleton that cannot start on one node is tried on the others.
-#include <coppice/runtime/groups/single.hpp>
+#include <coppice/runtime/single/single.hpp>
 
 #include <stdexcept>
 

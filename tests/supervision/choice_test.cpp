@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/supervision/detail/choice.hpp>
+#include <coppice/supervision/groups/detail/balancer.hpp>
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/supervision/guard_rules_private.hpp>
+#include <coppice/supervision/guard/guard_rules_private.hpp>
 
 #include <doctest/doctest.h>
 

@@ -4,7 +4,7 @@
 #include "history.hpp"
 #include "plan.hpp"
 
-#include <coppice/runtime/groups/durable.hpp>
+#include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/testing/simulation.hpp>
 
 #include <map>

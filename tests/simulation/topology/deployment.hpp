@@ -4,7 +4,7 @@
 #include "shared_store.hpp"
 #include "stages.hpp"
 
-#include <coppice/runtime/groups/queue_office.hpp>
+#include <coppice/runtime/queue/admin.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <cstdio>

@@ -2,7 +2,7 @@
 #pragma once
 
 #include <coppice/actors/result.hpp>
-#include <coppice/runtime/groups/detail/queue_calls.hpp>
+#include <coppice/runtime/queue/detail/requests.hpp>
 
 #include <cstdint>
 #include <optional>

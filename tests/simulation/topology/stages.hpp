@@ -3,8 +3,8 @@
 
 #include "actors.hpp"
 
-#include <coppice/runtime/groups/queue.hpp>
-#include <coppice/runtime/groups/single.hpp>
+#include <coppice/runtime/queue/queue.hpp>
+#include <coppice/runtime/single/single.hpp>
 
 namespace topology {
 

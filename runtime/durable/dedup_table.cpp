@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/durable/detail/dedup_table.hpp>
+#include <coppice/runtime/durable/detail/output_gate.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+constexpr std::size_t most_answer_bytes = std::size_t{128} << 10, short_answer_bytes = 256;
+constexpr std::size_t answer_overhead = 16;
+/// Beyond `shared_cache_bytes` a node may use `reserved_cache_bytes` only, so that a silent node
+/// blocks no other. Beyond `most_cache_bytes` long replies are no longer kept.
+constexpr std::size_t shared_cache_bytes = std::size_t{256} << 10;
+constexpr std::size_t reserved_cache_bytes = std::size_t{4} << 10;
+constexpr std::size_t most_cache_bytes = std::size_t{416} << 10;
+
+const delivery_progress& progress_in(const call_mark& mark) {
+  static constinit const delivery_progress unknown{};
+  return mark.delivery ? mark.delivery->progress : unknown;
+}
+
+}  // namespace
+
+calls::caller& calls::of(std::string_view node) {
+  for (caller& c : all_)
+    if (c.node == node) return c;
+  return all_.emplace_back(caller{{std::string{node}}});
+}
+
+bool calls::is_in_sequence(const call_mark& which) {
+  caller& c = of(which.from);
+  // Storing a reply also stores those of the reads before it.
+  const auto is_predecessor = [&which](const outcome& o) { return o.number == which.after; };
+  c.in_sequence = c.in_sequence || which.after == 0 ||
+                  std::any_of(c.answers.begin(), c.answers.end(), is_predecessor);
+  return c.in_sequence;
+}
+
+calls::known calls::look_up(const call_mark& which) {
+  caller& c = of(which.from);
+  if (which.oldest > c.oldest) {
+    c.oldest = which.oldest;
+    std::erase_if(c.reads, [&](const outcome& o) { return o.number < c.oldest; });
+    std::erase_if(c.answers, [&](const outcome& o) {
+      if (o.number >= c.oldest) return false;
+      bytes_ -= o.bytes.size() + answer_overhead;
+      c.bytes -= o.bytes.size() + answer_overhead;
+      return true;
+    });
+  }
+  if (which.number > c.last) return known::nothing;
+  bool overtaken = false;
+  for (const outcome& o : c.answers) {
+    overtaken = overtaken || o.number > which.number;
+    if (o.number != which.number) continue;
+    answer_ = &o.bytes;
+    return known::answered;
+  }
+  return which.number < c.oldest ? known::over : overtaken ? known::overtaken : known::no_change;
+}
+
+bool calls::admits(const call_mark& which) {
+  caller& c = of(which.from);
+  if (c.refused != 0 && which.number > c.refused && c.refused >= c.oldest) return false;
+  const bool room = bytes_ <= shared_cache_bytes || c.bytes <= reserved_cache_bytes;
+  c.refused = room ? 0 : which.number;
+  return room;
+}
+
+void calls::keep(caller& c, outcome reply) {
+  const std::size_t size = reply.bytes.size();
+  if (size > most_answer_bytes || (size > short_answer_bytes && bytes_ + size > most_cache_bytes))
+    reply.bytes = failed_outcome(error{errc::unanswered,
+                                       "the request was executed, but its reply was lost in a "
+                                       "failover and was too large to be kept"});
+  bytes_ += reply.bytes.size() + answer_overhead;
+  c.bytes += reply.bytes.size() + answer_overhead;
+  c.answers.push_back(std::move(reply));
+}
+
+void calls::executed(const call_mark& which, std::vector<std::byte> answer, bool changed) {
+  caller& c = of(which.from);
+  c.last = std::max(c.last, which.number);
+  std::erase_if(c.reads, [&](const outcome& o) { return o.number == which.number; });
+  if (!changed && (answer.size() > short_answer_bytes || !c.reads.empty())) {
+    std::size_t held = answer.size();
+    for (const outcome& o : c.reads) held += o.bytes.size();
+    // One placeholder is enough to keep the short reads that follow out of the record.
+    if (held <= most_answer_bytes) c.reads.push_back({which.number, std::move(answer)});
+    else if (c.reads.empty()) c.reads.push_back({which.number, {}});
+    return;
+  }
+  keep(c, {which.number, std::move(answer)});
+  // A replay of these would now see the effects of a later request.
+  for (outcome& read : std::exchange(c.reads, {}))
+    if (!read.bytes.empty()) keep(c, std::move(read));
+}
+
+delivery_verdict calls::judge(const call_mark& delivery, consumer_scope scope) {
+  caller& c = of(delivery.lane);
+  if (!c.log) {
+    c.log.emplace();
+    if (c.last != 0) c.log->applied.add(c.last);
+  }
+  return scope == consumer_scope::one_key
+             ? c.log->judge_in_order(delivery.event, c.last, progress_in(delivery))
+             : c.log->judge(delivery.event, progress_in(delivery));
+}
+
+void calls::delivered(const call_mark& delivery, bool overran) {
+  caller& c = of(delivery.lane);
+  c.last = std::max(c.last, delivery.event);
+  if (!c.log) return;
+  c.log->record(delivery.event, progress_in(delivery));
+  c.log->overran = overran;
+}
+
+bool calls::has_unacknowledged() const noexcept {
+  return std::any_of(all_.begin(), all_.end(), [](const caller& c) {
+    return c.log && !c.log->applied.ranges.empty() && !c.log->is_only(c.last);
+  });
+}
+
+bool calls::has_deliveries() const noexcept {
+  return std::any_of(all_.begin(), all_.end(), [](const caller& c) {
+    return c.last != 0 && c.node.find('/') != std::string::npos;
+  });
+}
+
+// By hand, so that an entry has no more fields than it needs.
+void calls::write(writer& to, std::string_view names) const {
+  const auto write_entry = [&to](const entry& e, std::string_view with_names) {
+    const bool with_log = e.log && !e.log->is_only(e.last);
+    const std::size_t appended = with_log ? 2 : with_names.empty() ? 0 : 1;
+    std::byte* at = to.text(to.array(to.open(), 5 + appended), e.node);
+    for (const std::uint64_t n : {e.last, e.oldest, e.commit}) at = to.unsigned_integer(at, n);
+    at = put_nested(to, at, e.answers, 0);
+    if (appended > 0) at = to.text(at, with_names);
+    to.close(with_log ? put_nested(to, at, *e.log, 0) : at);
+  };
+  to.array(all_.size() + !names.empty());
+  for (const caller& c : all_) write_entry(c, {});
+  if (!names.empty()) write_entry({}, names);
+}
+
+bool calls::read(reader& from, std::string& names) {
+  std::vector<entry> stored;
+  if (!decode(from, stored)) return false;
+  all_.clear();
+  bytes_ = 0;
+  for (entry& e : stored) {
+    if (e.node.empty()) {
+      names = std::move(e.names);
+      continue;
+    }
+    caller& c = all_.emplace_back(caller{std::move(e)});
+    for (const outcome& o : c.answers) c.bytes += o.bytes.size() + answer_overhead;
+    bytes_ += c.bytes;
+  }
+  return true;
+}
+
+std::uint64_t calls::last_commit_of(std::string_view node) const {
+  for (const caller& c : all_)
+    if (c.node == node) return c.commit;
+  return 0;
+}
+
+void calls::forget_answers() {
+  for (caller& c : all_) {
+    c.answers.clear();
+    c.bytes = 0;
+  }
+  bytes_ = 0;
+}
+
+}  // namespace coppice::detail

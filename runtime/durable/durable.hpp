@@ -1,0 +1,361 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/codec/codec.hpp>
+#include <coppice/actors/detail/deadline.hpp>
+#include <coppice/runtime/durable/detail/persister.hpp>
+#include <coppice/supervision/children.hpp>
+
+#include <chrono>
+#include <concepts>
+#include <string>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+/// An actor whose state survives its process. What may be asked twice comes first: the asks of a
+/// handler that is run again, and what a handler does by itself (a file, a mail), so an ask carries
+/// what identifies it.
+///
+///     struct total { int visits = 0; };
+///     struct visit {
+///       std::string page;
+///       static constexpr auto key = &visit::page;      // each page has an actor of its own
+///       using reply = total;
+///     };
+///     class page : public coppice::durable<total, visit> {
+///      public:
+///       total on(const visit&) { ++change().visits; return state(); }
+///     };
+///     ...
+///     coppice::ref<visit> pages = site.keyed<page>("pages");
+///
+/// A turn is one event with all that its handler waits for. Its changes are committed whole or not
+/// at all, and its reply and sends leave after the commit. A handler that throws changes nothing.
+///
+/// Sends are not stored: if the process is killed after the commit, they are lost. For a message
+/// that must arrive see "Messages that must arrive" in docs/concepts/state.md.
+namespace coppice {
+
+/// An ask of a durable actor: awaited or continued as any other.
+template <class E>
+class [[nodiscard]] durable_ask {
+ public:
+  using reply = detail::reply_of<E>;
+
+  auto make_awaiter() noexcept { return asked_.make_awaiter(); }
+
+  /// What `f` changes is kept as a turn of its own, or with the one that waits at that moment.
+  template <class F>
+  void then(F f) && {
+    std::move(asked_).then([by = by_, f = std::move(f)](result<reply> answer) mutable {
+      if (by->in_turn()) return f(std::move(answer));
+      by->begin(false);
+      f(std::move(answer));
+      by->end(nullptr);
+    });
+  }
+
+ private:
+  template <class State, class... Es>
+  friend class durable;
+  durable_ask(detail::keeper& by, detail::cell* to, E&& event, std::int64_t ms)
+      : by_(&by), asked_(detail_asked::make<E>(by, to, std::move(event), ms)) {}
+
+  detail::keeper* by_;
+  asked<E> asked_;
+};
+
+namespace detail {
+
+struct durable_turns;
+template <request_event E>
+class queue_lane;
+
+template <class E>
+inline constexpr bool is_interleaved_event = bare<E>::interleaved;
+
+/// A request that asks for the state as the store has it says `static constexpr bool may_be_old =
+/// true;`.
+template <class E>
+consteval bool may_be_old() {
+  if constexpr (requires {
+                  { *&E::may_be_old } -> std::convertible_to<bool>;
+                })
+    return E::may_be_old;
+  else return false;
+}
+
+template <class State>
+state_codec codec_for(State& state, bool keeps_confirmed) {
+  return {&state,
+          [](const void* x, writer& to) { detail::encode(to, *static_cast<const State*>(x)); },
+          [](void* x, reader& from) { return detail::decode(from, *static_cast<State*>(x)); },
+          schema_of<State>(), keeps_confirmed};
+}
+
+}  // namespace detail
+
+template <class State, class... Es>
+class durable : public actor<Es...> {
+  static_assert(std::is_default_constructible_v<State> && std::is_aggregate_v<State>,
+                "coppice: a durable actor's state is a plain aggregate");
+  static_assert(!(detail::is_interleaved_event<Es> || ...),
+                "coppice: a durable actor handles one event at a time: none is interleaved");
+
+ public:
+  using durable_turns = detail::durable_turns;
+
+ protected:
+  using milliseconds = actor_base::milliseconds;
+
+  durable() : keeper_(*this->cell_, detail::codec_for(state_, (detail::may_be_old<Es>() || ...))) {}
+
+  const State& state() const noexcept { return state_; }
+  /// The state, to be changed. The reference may be used until the turn ends, also after a
+  /// `co_await` or `save_so_far`.
+  State& change() {
+    keeper_.lend();
+    return state_;
+  }
+  /// The state is as new, and its record is deleted.
+  void erase() {
+    keeper_.erase();
+    state_ = State{};
+    keeper_.watch_state();
+  }
+  /// Commits the handler's changes and releases its sends, whatever becomes of the rest: after a
+  /// failure the event is handled from its beginning, on that state.
+  ///
+  ///     auto saved = save_so_far();
+  ///     co_await saved;
+  task<> save_so_far() { return keeper_.save(); }
+  /// Which one of its group this is.
+  const std::string& key() const noexcept { return keeper_.key(); }
+
+  /// See `actor_base`, these three. What is sent leaves with the turn; what is asked leaves when
+  /// all turns before it are on the disk.
+  template <class E, class... Rs>
+  void send(const ref<Rs...>& to, E event) {
+    detail::check_accepts<ref<Rs...>, E>();
+    if (!keeper_.in_turn()) return actor_base::send(to, std::move(event));
+    if (detail::cell* x = detail_ref::get(to))
+      keeper_.hold(
+          new detail::held_send{detail::cell_ptr{x}, new detail::event_node<E>(std::move(event))});
+    else actor_base::send(to, std::move(event));
+  }
+  /// Whether there is room is not known before the turn is over.
+  template <class E, class... Rs>
+  void offer(const ref<Rs...>&, E) {
+    static_assert(
+        !std::is_class_v<E>,
+        "coppice: what a durable actor sends leaves when its turn is on the disk, so that "
+        "it cannot be told at once whether it was taken: use send, or ask");
+  }
+  template <class E, class... Rs>
+  durable_ask<E> ask(const ref<Rs...>& to, E event, milliseconds deadline) {
+    detail::check_accepts<ref<Rs...>, E>();
+    return durable_ask<E>{keeper_, detail_ref::get(to), std::move(event), deadline.count()};
+  }
+
+ private:
+  friend struct detail::durable_turns;
+  template <detail::request_event E>
+  friend class detail::queue_lane;
+
+  /// Runs `f` on the state that the store has.
+  template <class F>
+  void with_confirmed(const F& f) {
+    struct exchanged {
+      explicit exchanged(durable& x) : of(x), newer(std::exchange(x.state_, State{})) {}
+      exchanged(const exchanged&) = delete;
+      exchanged& operator=(const exchanged&) = delete;
+      ~exchanged() { of.state_ = std::move(newer); }
+      durable& of;
+      State newer;
+    };
+    if (keeper_.is_confirmed()) return f();
+    const exchanged meanwhile{*this};
+    keeper_.read_confirmed();
+    f();
+  }
+
+  State state_{};
+  detail::keeper keeper_;
+};
+
+namespace detail {
+
+/// How the turns of a durable actor run; see `handle` and `describe` in actor.hpp.
+struct durable_turns {
+  /// Registers a group of `T`. Throws unless there is a store.
+  template <class T>
+  static void check(const cell& parent, const group_spec& spec) {
+    check(parent, spec, state_schema(static_cast<const T*>(nullptr)));
+  }
+  /// `keyed`: the actor gets the events of one key only.
+  static std::shared_ptr<durable_place> place_of(const cell& group, const std::string& key,
+                                                 bool keyed);
+
+  /// As `detail::factory`, with the place.
+  template <class T, class... As>
+  struct factory {
+    std::shared_ptr<durable_place> place;
+    detail::factory<T, As...> own;
+
+    static void construct(const void* self, void* where) {
+      const auto& x = *static_cast<const factory*>(self);
+      const place_of_new here{x.place};
+      detail::factory<T, As...>::construct(&x.own, where);
+    }
+    static void move(void* from, void* to) noexcept {
+      ::new (to) factory(std::move(*static_cast<factory*>(from)));
+    }
+    static void destroy(void* self) noexcept { static_cast<factory*>(self)->~factory(); }
+    static void return_events(const void* self, cell& here, bool final) noexcept {
+      static_cast<const factory*>(self)->place->return_events(here, final);
+    }
+    static const factory_type record;
+  };
+
+  template <class T>
+  static constexpr void install(actor_type& t) {
+    t.started = &started<T>;
+    t.stopping = &stopping<T>;
+  }
+
+  template <class T, class E>
+  static dispatch_result handle(T& object, node* x, const E& event, bool asked_for, cell& here) {
+    static_assert(
+        requires { object.on(event); },
+        "coppice: a durable actor has a public `on(const E&)` for each of its events, and "
+        "answers with what that returns: the event may have to be handled again");
+    using returned = decltype(object.on(event));
+    keeper& k = object.keeper_;
+    if (!k.is_readable()) [[unlikely]]
+      return k.refuse_unreadable(x);
+    if constexpr (may_be_old<E>()) {
+      static_assert(request_event<E> && !is_task<returned>,
+                    "coppice: an event that may be answered with an old state is a request whose "
+                    "handler returns its reply at once");
+      object.with_confirmed([&] {
+        auto outcome = object.on(event);
+        if (!asked_for) return;
+        here.detach_in_hand();
+        answer_with<E>(static_cast<request_node<E>*>(x), std::move(outcome));
+      });
+      return asked_for ? dispatch_result::kept : dispatch_result::done;
+    }
+    if (asked_for && k.knows(static_cast<request*>(x))) return dispatch_result::kept;
+    k.begin(is_task<returned>);
+    if constexpr (is_task<returned>) {
+      auto t = object.on(event);
+      return here.begin_turn(t.release(), x, &finish<T, E, typename task_value<returned>::type>);
+    } else if constexpr (std::is_void_v<returned>) {
+      object.on(event);
+      return end(k, x, here);
+    } else {
+      auto outcome = object.on(event);
+      if constexpr (std::is_same_v<returned, result<done>>)
+        if (!asked_for && !outcome) k.count_refused_send(*x, outcome.error());
+      if (!asked_for) return end(k, x, here);
+      here.detach_in_hand();
+      k.end(new held_answer<E>{static_cast<request_node<E>*>(x), std::move(outcome)});
+      return dispatch_result::kept;
+    }
+  }
+
+ private:
+  static void check(const cell& parent, const group_spec& spec, const schema& of_state);
+  template <class State, class... Es>
+  static const schema& state_schema(const durable<State, Es...>*) {
+    return schema_of<State>();
+  }
+
+  /// Of an event that nobody wants an answer to. A notice comes for one incarnation only.
+  static dispatch_result end(keeper& k, node* x, cell& here) {
+    if (!k.is_worth_keeping() || !x->type->counted()) {
+      k.end(nullptr);
+      return dispatch_result::done;
+    }
+    here.detach_in_hand();
+    k.end(new held_event{here.home(), x});
+    return dispatch_result::kept;
+  }
+
+  template <class T, class E, class R>
+  static void finish(turn& t) {
+    keeper& k = static_cast<T*>(t.here->object())->keeper_;
+    node* const x = std::exchange(t.envelope, nullptr);
+    if constexpr (!std::is_void_v<R>) {
+      if (x && x->type->kind == node_kind::request)
+        return k.end(new held_answer<E>{static_cast<request_node<E>*>(x), task<R>::take(*t.root)});
+    }
+    if (x && x->type->counted()) return k.end(new held_event{t.here->home(), x});
+    if (x) destroy(x);
+    k.end(nullptr);
+  }
+
+  /// Coroutines that are templates are members of an object: clang 14 cannot compile others with
+  /// -fsanitize=function, which is part of -fsanitize=undefined.
+  static const durable_turns& itself() noexcept {
+    static constexpr durable_turns one{};
+    return one;
+  }
+
+  template <class T>
+  static void started(void* object, cell& here) {
+    auto t = itself().start(*static_cast<T*>(object));
+    here.begin_phase(t.release(), turn_kind::started);
+  }
+  template <class T>
+  task<> start(T& object) const {
+    keeper& k = object.keeper_;
+    auto asked =
+        object.actor_base::ask(k.at(), k.question(), longest_wait);  // as the store is away
+    auto found = co_await asked;
+    if (!k.load(found.value())) co_return;
+    k.begin(true);
+    if constexpr (requires { object.started(); }) {
+      if constexpr (is_task<decltype(object.started())>) {
+        auto own = object.started();
+        co_await own;
+      } else {
+        object.started();
+      }
+    }
+    k.end(nullptr);
+  }
+
+  template <class T>
+  static void stopping(void* object, cell& here, const exit_reason& why) {
+    if (!why.clean()) return;  // what was not written is handled again, as after any crash
+    auto t = itself().stop(*static_cast<T*>(object), why);
+    here.begin_phase(t.release(), turn_kind::stopping);
+  }
+  template <class T>
+  task<> stop(T& object, const exit_reason& why) const {
+    keeper& k = object.keeper_;
+    if (!k.is_readable()) co_return;
+    if constexpr (requires { object.stopping(why); }) {
+      k.begin(true);
+      if constexpr (is_task<decltype(object.stopping(why))>) {
+        auto own = object.stopping(why);
+        co_await own;
+      } else {
+        object.stopping(why);
+      }
+      k.end(nullptr);
+    }
+    auto settled = k.settled();
+    co_await settled;
+  }
+};
+
+template <class T, class... As>
+constinit const factory_type durable_turns::factory<T, As...>::record{
+    sizeof(factory), alignof(factory), &construct, &move, &destroy, nullptr, &return_events};
+
+}  // namespace detail
+
+}  // namespace coppice

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// Where a durable actor's record is, and what one incarnation leaves to the next.
+#include <coppice/runtime/durable/durable.hpp>
+
+#include <coppice/actors/detail/cell_private.hpp>
+#include <coppice/runtime/durable/store_keys_private.hpp>
+#include <coppice/supervision/groups/forwarded_ask_private.hpp>
+
+#include <memory>
+#include <mutex>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+thread_local std::shared_ptr<durable_place> place_now;
+
+}  // namespace
+
+place_of_new::place_of_new(std::shared_ptr<durable_place> x) noexcept { place_now = std::move(x); }
+place_of_new::~place_of_new() { place_now.reset(); }
+const std::shared_ptr<durable_place>& place_of_new::current() noexcept { return place_now; }
+
+void durable_place::replay(cell& here) noexcept {
+  node_queue events;
+  const auto take_events = [&events](held_list& from) {
+    held_list sends;
+    while (held* const x = from.pop()) {
+      if (node* const event = x->take_back()) {
+        event->next = nullptr;
+        events.append(event);
+        delete x;
+      } else {
+        sends.add(x);
+      }
+    }
+    return sends;
+  };
+  sent = take_events(sent);
+  take_events(unsent);
+  replayed_up_to = std::max(replayed_up_to, here.handled());
+  for (const node* x = events.first; x; x = x->next) ++replayed_up_to;
+  here.handle_again(events.first);
+}
+
+void durable_place::return_events(cell& here, bool final) noexcept {
+  if (!rules.release_orphaned_requests) return;
+  replay(here);
+  if (!final) return;
+  while (held* const x = sent.pop()) {
+    x->abandon();
+    delete x;
+  }
+}
+
+void durable_turns::check(const cell& parent, const group_spec& spec, const schema& of_state) {
+  if (!parent.home().open_store)
+    throw bad_result{error{errc::invalid,
+                           "the actors of \"" + spec.id +
+                               "\" are durable, and there is no store here: a node has one, see "
+                               "coppice::run and coppice::node",
+                           parent.path()}};
+  parent.home().open_store();
+  const std::string path = parent.path() + '/' + spec.id;
+  std::lock_guard lock{parent.home().store_guard};
+  const auto [known, added] = parent.home().durable_groups.emplace(spec.id, path);
+  if (!added && known->second != path)
+    throw bad_result{error{errc::invalid,
+                           "the durable group at " + known->second + " has the id \"" + spec.id +
+                               "\" already, by which its state is found: choose another one",
+                           parent.path()}};
+  parent.home().durable_schemas[spec.id] = &of_state;
+}
+
+std::shared_ptr<durable_place> durable_turns::place_of(const cell& group, const std::string& key,
+                                                       bool keyed) {
+  auto place = std::make_shared<durable_place>();
+  place->key = key;
+  place->scope = keyed ? consumer_scope::one_key : consumer_scope::many_keys;
+  place->record = actor_record_key(group.id(), key);
+  place->at = detail_ref::make<store::address>(group.home().open_store().get());
+  return place;
+}
+
+}  // namespace coppice::detail

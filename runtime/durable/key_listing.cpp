@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/durable/key_scan_private.hpp>
+
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/durable/store_keys_private.hpp>
+#include <coppice/runtime/durable/stored_record_private.hpp>
+
+#include <algorithm>
+#include <mutex>
+#include <utility>
+
+namespace coppice {
+
+namespace detail {
+
+result<const schema*> state_schema_of(core& home, const std::string& group) {
+  const std::lock_guard lock{home.store_guard};
+  std::string known;
+  for (const auto& [id, of_state] : home.durable_schemas) {
+    if (home.queues.contains(id)) continue;
+    if (id == group) return of_state;
+    known += (known.empty() ? "; its durable groups are: " : ", ") + id;
+  }
+  return error{errc::not_found, "this node has no durable group '" + group + "'" + known};
+}
+
+result<key_scan> key_scan::begin(const std::string& group, const list_keys& request) {
+  if (request.limit == 0 || request.limit > list_keys::max_limit)
+    return error{errc::invalid,
+                 "`limit` must be from 1 to " + std::to_string(list_keys::max_limit)};
+  constexpr std::size_t longest_key = 256;
+  if (request.prefix.size() > longest_key || request.after.size() > longest_key)
+    return error{errc::invalid, "`prefix` and `after` have at most 256 bytes, like a key"};
+  key_scan scan;
+  const std::string first = actor_record_key(group, request.prefix);
+  scan.base_ = actor_record_key(group, {});
+  scan.from_ = std::max(first, actor_record_key(group, request.after) + '\0');
+  scan.to_ = end_of_prefix(first);
+  scan.limit_ = request.limit;
+  return scan;
+}
+
+std::optional<store::look> key_scan::question() const {
+  constexpr std::uint32_t fewest_rows = 64;  // some may be erased
+  if (reads_left_ == 0) return std::nullopt;
+  const auto missing = limit_ - static_cast<std::uint32_t>(page_.keys.size());
+  return store::look{{}, std::max(missing + 1, fewest_rows), from_, to_};
+}
+
+void key_scan::take(const store::record& answer) {
+  reads_left_ = answer.rows.empty() ? 0 : reads_left_ - 1;
+  if (answer.rows.empty()) page_.next.clear();
+  calls table;
+  for (const store::piece& row : answer.rows) {
+    const auto record = parse_record(row.value, table);
+    const bool live = !record || !record->erased;
+    if (live && page_.keys.size() == limit_) {
+      reads_left_ = 0;
+      return;
+    }
+    from_ = row.key + '\0';
+    page_.next = from_key_segment(std::string_view{row.key}.substr(base_.size()));
+    if (live) page_.keys.push_back(page_.next);
+  }
+}
+
+}  // namespace detail
+
+key_listing::key_listing(std::string group) : group_(std::move(group)) {
+  if (const auto known = detail::state_schema_of(cell_->home(), group_); !known)
+    throw bad_result{known.error()};
+  store_ = detail_ref::make<store::address>(cell_->home().open_store().get());
+}
+
+task<result<key_page>> key_listing::on(const list_keys& request) {
+  constexpr std::chrono::seconds read_timeout{10};
+  auto scan = detail::key_scan::begin(group_, request);
+  if (!scan) co_return scan.error();
+  while (auto question = scan->question()) {
+    auto asked = ask(store_, std::move(*question), read_timeout);
+    const auto answer = co_await asked;
+    if (!answer) co_return answer.error();
+    scan->take(*answer);
+  }
+  co_return std::move(*scan).page();
+}
+
+}  // namespace coppice

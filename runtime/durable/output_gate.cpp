@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/durable/detail/output_gate.hpp>
+
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/supervision/calls.hpp>
+
+#include <utility>
+
+namespace coppice::detail {
+
+held_event::~held_event() {
+  if (!event_) return;
+  if (event_->type->kind == node_kind::request) {
+    answer_failed(static_cast<request*>(event_), errc::crashed,
+                  make_cause("the actor has ended before it could handle the event again"));
+    return;
+  }
+  home_.dead(dead_letter_reason::crashed, event_->type->event, nullptr);
+  destroy(event_);
+}
+held_send::~held_send() {
+  if (!x_) return;
+  // The turn that said it is given up, and nobody waits; but what goes with a request wants its
+  // end.
+  if (x_->type->kind == node_kind::request && static_cast<request*>(x_)->sink())
+    answer_failed(static_cast<request*>(x_), errc::stopped, {});
+  else destroy(x_);
+}
+
+void held_send::abandon() noexcept {
+  to_->home().dead(dead_letter_reason::unconfirmed, x_->type->event, to_.get());
+}
+
+std::vector<std::byte> well_outcome() {
+  std::vector<std::byte> bytes;
+  writer to{bytes};
+  to.unsigned_integer(0);
+  encode(to, done{});
+  return bytes;
+}
+
+std::vector<std::byte> failed_outcome(const error& why) {
+  std::vector<std::byte> bytes;
+  writer to{bytes};
+  to.unsigned_integer(static_cast<std::uint64_t>(why.code()));
+  to.text(why.why() ? why.why()->what : std::string{});
+  return bytes;
+}
+
+held_bytes::~held_bytes() {
+  if (x_)
+    answer_failed(x_, errc::crashed,
+                  make_cause("the actor has ended before its record was confirmed"));
+}
+void held_bytes::release() noexcept {
+  request* const x = std::exchange(x_, nullptr);
+  reader from{bytes_, bytes_.size() * 64 + 65'536};
+  std::uint64_t code = 0;
+  std::string_view why = "its outcome cannot be read";
+  if (from.unsigned_integer(code) && code == 0 && x->type->event->wire->decode_reply(x, from))
+    return answer(x);
+  if (code != 0) from.text(why);
+  x->stage = request_stage::begun;
+  answer_failed(x, code != 0 ? static_cast<errc>(code) : errc::unanswered,
+                make_cause(std::string{why}));
+}
+
+}  // namespace coppice::detail

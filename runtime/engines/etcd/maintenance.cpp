@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/engines/etcd/maintenance_private.hpp>
+
+#include <coppice/runtime/engines/etcd/layout_private.hpp>
+#include <coppice/runtime/engines/etcd/protocol_private.hpp>
+
+namespace coppice::store {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr auto maintenance_timeout = 2s;
+constexpr auto rewrite_timeout = 30s;  ///< for operations that go through the whole database
+constexpr auto between_recoveries = 10s;
+constexpr auto between_warnings = 10min;
+
+void warn_seldom(server_options& options, const std::string& kind, const std::string& details) {
+  const auto now = std::chrono::steady_clock::now();
+  auto& quiet_until = options.quiet_until[kind];
+  if (!options.warn || now < quiet_until || options.stop.stop_requested()) return;
+  quiet_until = now + between_warnings;
+  options.warn(kind + ": " + details);
+}
+
+void warn_of_failure(server_options& options, const std::string& action, const error& failure) {
+  if (!mentions(failure, "permission denied"))
+    return warn_seldom(options, "could not " + action, failure.why()->what);
+  warn_seldom(options, "not permitted to " + action,
+              failure.why()->what +
+                  "; grant the user etcd's root role, or set `maintenance = false` in [store] and "
+                  "start etcd with --auto-compaction-retention");
+}
+
+/// `physical`: waits until the space is free.
+void compact_history(etcd_line& line, server_options& options, bool physical) {
+  options.written = 0;
+  auto done = line.post("kv/range", etcd_range{etcd_keys{options.cluster}.mark()}.text(),
+                        maintenance_timeout);
+  if (done)
+    done = line.post("kv/compaction",
+                     R"({"revision":")" + std::to_string(revision_in(*done)) +
+                         (physical ? R"(","physical":true})" : "\"}"),
+                     physical ? rewrite_timeout : maintenance_timeout);
+  if (!done && !mentions(done.error(), "has been compacted"))
+    warn_of_failure(options, "compact etcd", done.error());
+}
+
+result<void> defragment(etcd_line& server) {
+  const auto status = server.post("maintenance/status", "{}", maintenance_timeout);
+  if (!status) return status.error();
+  // A server answers no request while it defragments, so a gain below 5% is not worth it.
+  if (number_of(*status, "dbSizeInUse") > number_of(*status, "dbSize") / 20 * 19) return {};
+  if (auto done = server.post("maintenance/defragment", "{}", rewrite_timeout); !done)
+    return done.error();
+  return {};
+}
+
+/// etcd raises the alarm again if it is still full.
+result<void> clear_space_alarms(etcd_line& line) {
+  const auto alarms = line.post("maintenance/alarm", R"({"action":"GET"})", maintenance_timeout);
+  if (!alarms) return alarms.error();
+  for (const boost::json::value& alarm : list_of(*alarms, "alarms")) {
+    const std::string body = R"({"action":"DEACTIVATE","alarm":"NOSPACE","memberID":")" +
+                             std::to_string(number_of(alarm, "memberID")) + "\"}";
+    if (auto done = line.post("maintenance/alarm", body, maintenance_timeout); !done)
+      return done.error();
+  }
+  return {};
+}
+
+}  // namespace
+
+void compact_etcd(etcd_line& line, server_options& options) {
+  if (options.maintenance) compact_history(line, options, false);
+}
+
+bool make_room_in_etcd(etcd_line& line, server_options& options) {
+  if (std::chrono::steady_clock::now() < options.full_until) return false;
+  warn_seldom(options, "etcd is full (database space exceeded)",
+              options.maintenance
+                  ? "compacting and defragmenting it; if it stays full, raise --quota-backend-bytes"
+                  : "`maintenance` is off in [store], so run `etcdctl compact`, `etcdctl defrag` "
+                    "and `etcdctl alarm disarm`");
+  if (!options.maintenance) return false;
+  compact_history(line, options, true);
+  for (const std::string& endpoint : servers_in(options.url).all) {
+    etcd_line server{options, endpoint};
+    server.stop = line.stop;
+    if (auto done = defragment(server); !done)
+      warn_of_failure(options, "defragment etcd", done.error());
+  }
+  const auto cleared = clear_space_alarms(line);
+  if (!cleared) warn_of_failure(options, "clear etcd's NOSPACE alarm", cleared.error());
+  options.full_until = std::chrono::steady_clock::now() + between_recoveries;
+  return cleared.has_value();
+}
+
+}  // namespace coppice::store

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/engines/etcd/pager_private.hpp>
+
+#include <boost/json/array.hpp>
+#include <boost/json/value.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+/// Requests and responses of etcd's JSON gateway.
+namespace coppice::store {
+
+// By default a server accepts 1.5 MiB in a request and 128 operations in a transaction. A nested
+// transaction may have as many operations as its parent leaves unused.
+inline constexpr std::size_t etcd_bytes = 1'250'000, etcd_operations = 128;
+/// The size of an operation without its key and value.
+inline constexpr std::size_t etcd_operation_bytes = 64;
+
+std::string base64(std::string_view text);
+std::string from_base64(std::string_view text);
+/// 0 if `text` is not a number.
+std::uint64_t from_decimal(std::string_view text);
+
+// The gateway omits fields that are zero, false or empty, and sends numbers as strings.
+std::string_view text_of(const boost::json::value& in, std::string_view name);
+std::uint64_t number_of(const boost::json::value& in, std::string_view name);
+bool is_true(const boost::json::value& in, std::string_view name);
+const boost::json::array& list_of(const boost::json::value& in, std::string_view name);
+const boost::json::value& part_of(const boost::json::value& in, std::string_view name);
+
+/// etcd's revision when it produced a response.
+std::uint64_t revision_in(const boost::json::value& response);
+/// The result of the `index`th operation of a transaction, which was a `get`.
+const boost::json::value& range_in(const boost::json::value& response, std::size_t index = 0);
+
+struct etcd_entry {
+  std::string key{}, value{};
+  std::uint64_t revision = 0;  ///< of its last change; 0: the key does not exist
+};
+etcd_entry entry_of(const boost::json::value& key_value);
+/// The first entry in the result of a range request, or an empty one.
+etcd_entry first_entry(const boost::json::value& range);
+/// The entries in the result of the pager's current request. Advances the pager past them.
+std::vector<etcd_entry> take_page(const boost::json::value& range, etcd_pager& pager);
+
+/// A request for one key, or for the keys from `key` to before `end`.
+struct etcd_range {
+  std::string key, end{};
+  std::size_t limit = 0;
+  bool keys_only = false, count_only = false;
+
+  std::string text() const;
+};
+
+/// Builds a transaction: its operations run only if all its comparisons hold.
+class transaction {
+ public:
+  /// Requires that the key, or each key before `end`, was last changed at `revision`; with 0, that
+  /// it does not exist.
+  void compare(std::string_view key, std::uint64_t revision, std::string_view end = {});
+  /// Requires that the key has this value. If any comparison fails, the response holds the key.
+  void guard(std::string_view key, std::string_view value);
+  void put(std::string_view key, std::string_view value, std::uint64_t lease = 0);
+  /// Deletes one key, or the keys from `key` to before `end`.
+  void drop(std::string_view key, std::string_view end = {});
+  void get(const etcd_range& range);
+  void add(const transaction& nested);
+  std::string text() const;
+
+ private:
+  std::string compares_, operations_, on_failure_;
+};
+
+}  // namespace coppice::store

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/engines/etcd/session_private.hpp>
+
+#include <coppice/runtime/engines/etcd/maintenance_private.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace coppice::store {
+
+namespace {
+
+/// A server that loses its leader during a request takes 7 s to report it, whereas a repeated
+/// request finds the new leader much sooner. The timeout doubles for a server that is merely slow.
+constexpr std::chrono::milliseconds first_etcd_timeout{1'000}, longest_etcd_timeout{8'000};
+
+constexpr std::size_t min_bytes_between_compactions = std::size_t{4} << 20;
+
+}  // namespace
+
+result<void> etcd_session::open() {
+  options_.timeout = std::max(options_.timeout, first_etcd_timeout);
+  // Not a transaction: a server that is over its quota may refuse even one that only reads.
+  const std::string read_mark = etcd_range{keys_.mark()}.text();
+  auto found = post("kv/range", read_mark, true);
+  if (found && first_entry(*found).revision == 0 && options_.id.empty()) {
+    transaction create;
+    create.compare(keys_.mark(), 0);
+    create.put(keys_.mark(), encode_etcd_mark(new_etcd_mark()));
+    if (auto created = post("kv/txn", create.text(), true); !created) return created.error();
+    found = post("kv/range", read_mark, true);
+  }
+  if (!found) return found.error();
+  std::string stored = first_entry(*found).value;
+  const auto mark = check_etcd_mark(stored, options_);
+  if (!mark) return mark.error();
+  options_.id = mark->id;
+  const std::string_view servers = text_of(part_of(*found, "header"), "cluster_id");
+  if (!options_.servers_id.empty() && options_.servers_id != servers) ++options_.restored;
+  options_.servers_id = servers;
+  mark_ = std::move(stored);
+  line_.keep_connection();
+  return {};
+}
+
+result<boost::json::value> etcd_session::post(const char* path, std::string_view body,
+                                              bool repeatable) {
+  line_.stop = stop_;
+  const bool is_open = !mark_.empty();
+  const auto timeout = is_open ? options_.timeout : first_etcd_timeout;
+  auto response = line_.post(path, body, timeout);
+  if (!response && response.error().code() == errc::limit && make_room_in_etcd(line_, options_) &&
+      repeatable)
+    response = line_.post(path, body, timeout);
+  if (response) return response;
+  if (mentions(response.error(), "lease not found")) lease_until_ = {};
+  if (is_open && response.error().code() == errc::unreachable)
+    options_.timeout = std::min(2 * options_.timeout, longest_etcd_timeout);
+  return response;
+}
+
+result<boost::json::value> etcd_session::run_guarded(transaction& t, bool repeatable) {
+  // The guard's read also makes the transaction linearizable. etcd answers one that has only
+  // comparisons from the local state of a server, which may be cut off from the majority.
+  t.guard(keys_.mark(), mark_);
+  auto response = post("kv/txn", t.text(), repeatable);
+  if (!response || is_true(*response, "succeeded") ||
+      first_entry(range_in(*response)).value == mark_)
+    return response;
+  return error{errc::unreachable, "etcd, prefix " + keys_.prefix() +
+                                      ": the store was deleted or restored while this node was "
+                                      "running; stop all nodes, then start them"};
+}
+
+result<boost::json::value> etcd_session::get(const etcd_range& range) {
+  transaction read;
+  read.get(range);
+  const auto response = run_repeatable(std::move(read));
+  if (!response) return response.error();
+  return range_in(*response);
+}
+
+result<void> etcd_session::put_record(transaction& to, const std::string& key,
+                                      const std::string& value) {
+  const bool expires = is_tombstone(key, value);
+  if (expires && std::chrono::steady_clock::now() >= lease_until_) {
+    const auto granted = post("lease/grant", tombstone_lease_request, true);
+    if (!granted) return granted.error();
+    lease_ = number_of(*granted, "ID");
+    lease_until_ = std::chrono::steady_clock::now() + tombstone_lease_reuse;
+  }
+  if (value.empty()) to.drop(keys_.record(key));
+  else to.put(keys_.record(key), value, expires ? lease_ : 0);
+  return {};
+}
+
+void etcd_session::reset_timeout() { options_.timeout = first_etcd_timeout; }
+
+void etcd_session::compact_if_due() {
+  const std::size_t share = server_options::compacted_after / options_.nodes;
+  if (options_.written > std::max(share, min_bytes_between_compactions))
+    compact_etcd(line_, options_);
+}
+
+}  // namespace coppice::store

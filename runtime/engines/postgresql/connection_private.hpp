@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/engines/postgresql/statements_private.hpp>
+#include <coppice/runtime/engines/postgresql/values_private.hpp>
+#include <coppice/runtime/store/servers_private.hpp>
+
+#include <chrono>
+#include <optional>
+#include <set>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace coppice::store::pg {
+
+/// A statement with its parameters in binary format, which it does not own.
+struct query {
+  statement sql;
+  std::vector<std::string_view> parameters{};
+};
+
+inline error failure(const std::string& what, errc code = errc::unreachable) {
+  return {code, "PostgreSQL: " + what};
+}
+
+/// A connection to a server, directly or through a pooler. Functions block; not thread-safe.
+///
+/// A pooler may run each transaction on another backend, which it shares with other clients. A
+/// pooled connection therefore keeps no state on the server: it repeats its settings in every
+/// transaction and prepares no statements.
+///
+/// Errors: `limit`, the disk is full; `invalid`, the server will never accept the data;
+/// `unreachable`, anything else, and the transaction may have been committed.
+class connection {
+ public:
+  static constexpr std::chrono::milliseconds default_timeout{5'000};
+
+  /// Both arguments must outlive the connection's requests. `timeout` limits each round trip. When
+  /// it expires, the connection closes and doubles it, so that a slow request succeeds on a retry.
+  connection(const std::stop_token& stop, std::chrono::milliseconds& timeout) noexcept
+      : stop_(stop), timeout_(timeout) {}
+  ~connection() { PQfinish(handle_); }
+  connection(const connection&) = delete;
+  connection& operator=(const connection&) = delete;
+
+  result<void> open(const server_options& to);
+  /// Disconnects. Returns `why`, and so do all later requests.
+  error close(error why);
+
+  /// Runs the queries in one round trip as one READ COMMITTED transaction under `apply_settings`,
+  /// and returns a result for each. Success includes the confirmation of a synchronous standby.
+  result<std::vector<rows>> transact(std::vector<query> queries);
+  /// Runs the queries in one round trip, as part of a transaction that the caller begins,
+  /// configures and commits.
+  result<std::vector<rows>> execute(const std::vector<query>& queries);
+  /// Rolls back the open transaction, if there is one.
+  void abandon_transaction();
+
+ private:
+  using time_point = std::chrono::steady_clock::time_point;
+
+  result<std::vector<rows>> transact_pooled(std::vector<query> queries);
+  result<void> prepare(const statement& sql);
+  bool send(const query& q);
+  result<std::vector<rows>> receive();
+  result<void> wait_for_result(time_point deadline);
+  error lost();
+  static void on_notice(void* self, const PGresult* notice);
+
+  const std::stop_token& stop_;
+  std::chrono::milliseconds& timeout_;
+  PGconn* handle_ = nullptr;
+  std::optional<error> closed_;
+  std::set<std::string_view> prepared_;
+  std::size_t transactions_ = 0;
+  std::uint64_t server_start_ = 0;
+  bool pooled_ = true;
+  bool standby_wait_cancelled_ = false;
+};
+
+}  // namespace coppice::store::pg

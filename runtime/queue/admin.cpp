@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/queue/admin.hpp>
+
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/system.hpp>
+
+#include <algorithm>
+#include <iterator>
+#include <memory>
+#include <mutex>
+#include <utility>
+
+namespace coppice {
+
+namespace {
+
+using detail::queue_lanes;
+
+/// What has come together so far. The last one to let go of it answers.
+struct collected {
+  explicit collected(reply_slot<detail::queue_report> to) : slot(std::move(to)) {}
+  collected(const collected&) = delete;
+  collected& operator=(const collected&) = delete;
+  ~collected() {
+    std::sort(all.letters.begin(), all.letters.end(),
+              [](const auto& a, const auto& b) { return a.died < b.died; });
+    slot.answer(std::move(all));
+  }
+
+  void add(detail::queue_report&& one, std::uint32_t lane) {
+    all.waiting += one.waiting;
+    all.aside += one.aside;
+    all.in_hand += one.in_hand;
+    all.dead += one.dead;
+    all.handled += one.handled;
+    all.lately += one.lately;
+    all.changed += one.changed;
+    all.paused = all.paused || one.paused;
+    if (one.oldest != 0) all.oldest = all.oldest ? std::min(all.oldest, one.oldest) : one.oldest;
+    ++all.lanes;
+    for (detail::queue_letter& l : one.letters) {
+      l.number = detail::letter_number(l.number, lane);
+      all.letters.push_back(std::move(l));
+    }
+  }
+
+  reply_slot<detail::queue_report> slot;
+  detail::queue_report all;
+};
+
+}  // namespace
+
+void queue_office::on(const queue_question& q, reply_slot<detail::queue_report> slot) {
+  detail::cell_ptr queue;
+  {
+    detail::core& home = cell_->home();
+    std::lock_guard lock{home.store_guard};
+    const auto found = home.queues.find(q.queue);
+    if (found != home.queues.end()) queue = found->second;
+  }
+  if (!queue)
+    return slot.answer(error{errc::not_found, "there is no queue '" + q.queue + "' on this node"});
+  if (q.number != 0 && q.number < queue_lanes) return slot.answer(detail::queue_report{.lanes = 1});
+  const auto to = detail_ref::make<ref<detail::queue_call>>(queue.get());
+  const auto sum = std::make_shared<collected>(std::move(slot));
+  for (std::uint32_t lane = 0; lane < queue_lanes; ++lane) {
+    if (q.number != 0 && q.number % queue_lanes != lane) continue;
+    ask(to, detail::queue_call{lane, q.what, q.number / queue_lanes}, q.timeout)
+        .then([sum, lane](result<detail::queue_report> one) {
+          if (one) sum->add(std::move(*one), lane);
+        });
+  }
+}
+
+std::vector<std::string> queues_of(coppice::system& home) {
+  detail::core& core = detail::core_of(home);
+  std::lock_guard lock{core.store_guard};
+  std::vector<std::string> ids;
+  std::transform(core.queues.begin(), core.queues.end(), std::back_inserter(ids),
+                 [](const auto& q) { return q.first; });
+  return ids;
+}
+
+}  // namespace coppice

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/queue/detail/block_log.hpp>
+
+#include <algorithm>
+#include <iterator>
+
+namespace coppice::detail {
+
+namespace {
+
+/// Of events that wait, in memory; the others are read when their turn comes.
+constexpr std::size_t most_in_memory = std::size_t{1} << 20;
+/// A block is ended that has so much.
+constexpr std::size_t most_block_bytes = std::size_t{256} << 10;
+/// Of events that are gone within blocks: with more the oldest block is written anew without them.
+constexpr std::size_t most_gaps = 200;
+
+}  // namespace
+
+void append_hex(std::string& to, std::uint64_t x, int digits) {
+  constexpr char all[] = "0123456789abcdef";
+  for (int shift = 4 * (digits - 1); shift >= 0; shift -= 4) to += all[x >> shift & 15];
+}
+
+std::string queue_engine::key_of(char kind, std::uint64_t first) const {
+  std::string key;
+  key.reserve(folder_.size() + 18);
+  (key += folder_) += kind;
+  key += '/';
+  append_hex(key, first, 16);
+  return key;
+}
+
+void queue_engine::open(std::uint64_t first, const std::string& index,
+                        const std::function<void(const event_row&)>& tell) {
+  block b{first};
+  event_row e;
+  for (block_reader rows{std::make_shared<const std::string>(index)}; rows.next(e);) {
+    b.last = e.number;
+    if (gone_.has(e.number)) continue;
+    ++b.left;
+    tell(e);
+  }
+  blocks_.emplace(first, std::move(b));
+}
+
+// ---- put, take, confirm -------------------------------------------------------------------------
+
+void queue_engine::put(const event_row& e) {
+  if (next_first_ == 0) next_first_ = e.number;
+  if (next_.count() == 0) block_first_ = e.number;
+  block_last_ = e.number;
+  next_.add(e);
+  next_index_.add({e.number, e.key, e.born, e.shape});
+  uncommitted_ += e.body.size();
+  if (next_.size() > most_block_bytes) end_block();
+}
+
+bool queue_engine::take(std::uint64_t number, taken& into) {
+  block_reader& from = block_of(number)->second.value;
+  if (!from) return false;
+  into.bytes = from.value();
+  if (!from.find(number, into.event)) into.event = {number};  // it is damaged, and has no body
+  return true;
+}
+
+void queue_engine::confirm(std::uint64_t number, pieces& to) {
+  const auto at = block_of(number);
+  if (--at->second.left > 0) return gone_.add(number);
+  gone_.remove(at->first, at->second.last);
+  to.push_back({key_of('e', at->first), {}});
+  to.push_back({key_of('i', at->first), {}});
+  forget(at->second);
+  blocks_.erase(at);
+}
+
+// ---- writing and reading ------------------------------------------------------------------------
+
+void queue_engine::write(std::uint64_t first, block_writer& rows, block_writer& index, pieces& to) {
+  to.push_back({key_of('e', first), rows.take()});
+  to.push_back({key_of('i', first), index.take()});
+}
+
+void queue_engine::commit(pieces& to) {
+  end_block();
+  std::move(ended_.begin(), ended_.end(), std::back_inserter(to));
+  ended_.clear();
+  uncommitted_ = 0;
+  next_first_ = 0;
+}
+
+std::string queue_engine::where(std::uint64_t number) {
+  return key_of('e', reads_ = block_of(number)->first);
+}
+
+std::string queue_engine::with_gaps() {
+  return gone_.ranges.size() > most_gaps ? where(gone_.ranges.front().from) : std::string{};
+}
+
+void queue_engine::has_read(std::string value, pieces& to) {
+  const auto at = blocks_.find(reads_);
+  if (at == blocks_.end()) return;  // its last event was confirmed meanwhile
+  remember(at->first, at->second, std::move(value));
+  if (gone_.ranges.size() <= most_gaps) return;
+  block_writer rows, index;
+  event_row e;
+  bool any_gone = false;
+  for (block_reader all{at->second.value.value()}; all.next(e);) {
+    if (gone_.has(e.number)) {
+      any_gone = true;
+      continue;
+    }
+    rows.add(e);
+    index.add({e.number, e.key, e.born, e.shape});
+  }
+  if (!any_gone) return;
+  gone_.remove(at->first, at->second.last);
+  write(at->first, rows, index, to);
+  remember(at->first, at->second, to[to.size() - 2].value);
+}
+
+/// In the place of those that have been there for longest.
+void queue_engine::remember(std::uint64_t first, block& b, std::string value) {
+  forget(b);
+  in_memory_ += value.size();
+  b.value = block_reader{std::make_shared<const std::string>(std::move(value))};
+  remembered_.push_back(first);
+  while (in_memory_ > most_in_memory && remembered_.size() > 1) {
+    const auto oldest = blocks_.find(remembered_.front());
+    remembered_.pop_front();
+    if (oldest != blocks_.end() && &oldest->second != &b) forget(oldest->second);
+  }
+}
+
+void queue_engine::forget(block& b) {
+  if (b.value) in_memory_ -= b.value.value()->size();
+  b.value = {};
+}
+
+void queue_engine::end_block() {
+  const std::uint32_t count = next_.count();
+  if (count == 0) return;
+  write(block_first_, next_, next_index_, ended_);
+  block& b = blocks_.emplace_hint(blocks_.end(), block_first_, block{block_last_, count})->second;
+  const std::string& value = ended_[ended_.size() - 2].value;
+  if (in_memory_ == 0 || in_memory_ + value.size() <= most_in_memory)
+    remember(block_first_, b, value);
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// A partition's dead letters: how they are made, retried and deleted.
+#include <coppice/runtime/queue/partition_private.hpp>
+
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/log.hpp>
+
+namespace coppice::detail {
+
+namespace {
+
+constexpr tick between_tidying = 600'000;
+constexpr std::size_t deletions_per_commit = 10'000;
+
+}  // namespace
+
+void queue_desk::bury(parcel& p, errc code, bool begun, std::string why) {
+  const std::int64_t now = wall_now();
+  add_cause(p.past, code, begun, std::move(why));
+  block_writer own;
+  own.add(p.what.event);
+  const std::uint32_t tries = p.past.tries + (begun || code == errc::failed);
+  dead_event l{{p.number, ms_of(p.what.event.born), now, tries, std::move(p.past.causes)},
+               own.take()};
+  log(who_, log_level::warning, "an event is given up: it is a dead letter",
+      {{"queue", post_->spec.id},
+       {"number", letter_number(p.number, lane_)},
+       {"why", l.what.causes.back().why}});
+  touch();
+  write(letter_key(p.number, seconds_of(now)), l);
+  letters_.emplace(p.number, seconds_of(now));
+  if (!ledger_.origin_of(p.number)) {
+    const letter_origin origin{p.number, p.what.event.key};
+    ledger_.track(p.number, origin);
+    write(key_of('o', p.number), origin);
+  }
+  finish(p);
+  // A partition that is within its share keeps its letters, however many the others have.
+  if (++post_->letters > post_->spec.most && letters_.size() > post_->spec.most / queue_lanes)
+    delete_letter(letters_.begin(), "there are more dead letters than the queue's `most`");
+}
+
+/// The message will not be delivered under this number again.
+void queue_desk::settle_for_good(std::uint64_t number) {
+  if (ledger_.origin_of(number)) erase(key_of('o', number));
+  ledger_.settle(number);
+}
+
+void queue_desk::remove_letter(letter_map::iterator at) {
+  touch();
+  erase(letter_key(at->first, at->second));
+  settle_for_good(at->first);
+  letters_.erase(at);
+  --post_->letters;
+}
+
+void queue_desk::delete_letter(letter_map::iterator at, const char* why) {
+  log(who_, log_level::warning, "a dead letter is deleted",
+      {{"queue", post_->spec.id}, {"number", letter_number(at->first, lane_)}, {"why", why}});
+  post_->deleted.add(1);
+  remove_letter(at);
+}
+
+/// A full queue takes it too: it has been acknowledged, and needs no more room than before.
+bool queue_desk::put_in_again(dead_event& letter) {
+  const auto at = letters_.find(letter.what.number);
+  event_row e;
+  block_reader from{std::make_shared<const std::string>(std::move(letter.event))};
+  if (at == letters_.end() || !from.next(e)) return false;
+  std::optional<letter_origin> origin;
+  if (const letter_origin* const known = ledger_.origin_of(at->first)) origin = *known;
+  remove_letter(at);
+  ++post_->messages;
+  const std::uint64_t number = append(e.key, e.shape, e.body);
+  if (origin) {
+    ledger_.track(number, *origin);
+    write(key_of('o', number), *origin);
+  }
+  return true;
+}
+
+bool queue_desk::drop_some(const queue_call& c, queue_report& to) {
+  if (c.what != queue_call::verb::drop) return false;
+  for (std::size_t n = 0; n < deletions_per_commit; ++n, ++to.changed) {
+    const auto at = c.number == 0 ? letters_.begin() : letters_.find(c.number);
+    if (at == letters_.end()) return false;
+    delete_letter(at, "`coppice queue drop`");
+  }
+  return true;
+}
+
+void queue_desk::tidy() {
+  if (here_.now() < tidy_at_) return;
+  const std::int64_t oldest = wall_now() - post_->spec.life.count();
+  std::size_t deleted = 0;
+  for (auto at = letters_.begin(); at != letters_.end() && deleted < deletions_per_commit;) {
+    const auto letter = at++;
+    if (ms_of(letter->second) >= oldest) continue;
+    delete_letter(letter, "it has been a dead letter for the queue's `life`");
+    ++deleted;
+  }
+  tidy_at_ = here_.now() + (deleted < deletions_per_commit ? between_tidying : 10'000);
+}
+
+}  // namespace coppice::detail

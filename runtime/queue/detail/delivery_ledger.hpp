@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/attempt.hpp>
+#include <coppice/runtime/queue/detail/event_block.hpp>
+#include <coppice/runtime/queue/detail/partition_schedule.hpp>
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <utility>
+
+namespace coppice::detail {
+
+/// Where a dead letter comes from. Stored: fields are appended.
+struct letter_origin {
+  std::uint64_t number = 0;  ///< under which it was delivered first
+  std::uint32_t key = 0;  ///< the hash of its key
+};
+
+/// Decides what a partition tells its consumers about settled messages. A number is *open* while
+/// its message is in the partition or is a dead letter, and *settled* after that. Pure; the other
+/// half is `delivery_log`.
+class delivery_ledger {
+ public:
+  /// `last`: the number of the partition's newest message. Both must outlive the ledger.
+  delivery_ledger(const lane_book& book, const std::uint64_t& last) noexcept
+      : book_(book), last_(last) {}
+
+  /// `number` is a dead letter, or a dead letter that is being retried.
+  void track(std::uint64_t number, letter_origin origin);
+  /// Null: `number` is not tracked.
+  const letter_origin* origin_of(std::uint64_t number) const noexcept;
+  /// `number` has left the book or the dead letters for good.
+  void settle(std::uint64_t number);
+
+  /// What the next delivery of `number`, which is in the book, carries.
+  delivery_progress progress_for(std::uint64_t number);
+  /// That delivery has failed, so a later one repeats what it reported.
+  void report_again(const delivery_progress& lost);
+
+ private:
+  std::uint64_t open_before(std::uint64_t number) const noexcept;
+  std::uint64_t open_from(std::uint64_t number) const noexcept;
+  void report_around(std::uint64_t number);
+  void report(std::uint64_t from, std::uint64_t to);
+
+  const lane_book& book_;
+  const std::uint64_t& last_;
+  std::map<std::uint64_t, letter_origin> origins_;  ///< by current number
+  std::set<std::uint64_t> pinned_;  ///< their first numbers
+  std::set<std::pair<std::uint32_t, std::uint64_t>> pinned_by_key_;
+  number_set unreported_;
+  std::uint64_t swept_ = 0;  ///< the open number up to which settled ones were reported again
+};
+
+}  // namespace coppice::detail

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/queue/detail/event_block.hpp>
+
+#include <coppice/actors/codec/reader.hpp>
+#include <coppice/actors/codec/writer.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace coppice::detail {
+
+void block_writer::add(const event_row& e) {
+  writer to{rows_};
+  to.array(5);
+  to.unsigned_integer(e.number);
+  to.unsigned_integer(e.key);
+  to.unsigned_integer(e.born);
+  to.unsigned_integer(e.shape);
+  to.text(e.body);
+  ++count_;
+}
+
+std::string block_writer::take() {
+  std::string value{reinterpret_cast<const char*>(rows_.data()), rows_.size()};
+  rows_.clear();
+  count_ = 0;
+  return value;
+}
+
+bool block_reader::next(event_row& into) {
+  if (!value_ || at_ >= value_->size()) return false;
+  const auto all = std::as_bytes(std::span{*value_});
+  reader from{all.subspan(at_), 0};
+  std::size_t fields = 0;
+  std::uint64_t key = 0, born = 0, shape = 0;
+  if (!from.array(fields) || fields < 5 || !from.unsigned_integer(into.number) ||
+      !from.unsigned_integer(key) || !from.unsigned_integer(born) ||
+      !from.unsigned_integer(shape) || !from.text(into.body))
+    return false;
+  for (; fields > 5; --fields)
+    if (!from.skip()) return false;
+  into.key = static_cast<std::uint32_t>(key);
+  into.born = static_cast<std::uint32_t>(born);
+  into.shape = static_cast<std::uint32_t>(shape);
+  at_ = all.size() - from.left();
+  after_ = into.number;
+  return true;
+}
+
+bool block_reader::find(std::uint64_t number, event_row& into) {
+  if (number <= after_) at_ = after_ = 0;
+  while (next(into))
+    if (into.number >= number) return into.number == number;
+  return false;
+}
+
+// ---- numbers ------------------------------------------------------------------------------------
+
+namespace {
+
+/// The first range that ends at `n` or behind it.
+template <class Ranges>
+auto range_at(Ranges& all, std::uint64_t n) {
+  return std::lower_bound(all.begin(), all.end(), n,
+                          [](const number_set::range& r, std::uint64_t x) { return r.to < x; });
+}
+
+}  // namespace
+
+bool number_set::has_any(std::uint64_t from, std::uint64_t to) const noexcept {
+  const auto at = range_at(ranges, from);
+  return at != ranges.end() && at->from <= to;
+}
+
+void number_set::add(std::uint64_t from, std::uint64_t to) {
+  const auto first = range_at(ranges, from == 0 ? 0 : from - 1);
+  auto last = first;
+  while (last != ranges.end() && (last->from <= to || last->from - 1 == to)) ++last;
+  if (first == last) {
+    ranges.insert(first, {from, to});
+    return;
+  }
+  *first = {std::min(from, first->from), std::max(to, std::prev(last)->to)};
+  ranges.erase(std::next(first), last);
+}
+
+void number_set::remove(std::uint64_t from, std::uint64_t to) {
+  auto at = range_at(ranges, from);
+  if (at != ranges.end() && at->from < from) {
+    const range rest{to + 1, at->to};
+    at->to = from - 1;
+    ++at;
+    if (rest.from <= rest.to) {
+      ranges.insert(at, rest);
+      return;
+    }
+  }
+  auto last = at;
+  while (last != ranges.end() && last->to <= to) ++last;
+  if (last != ranges.end() && last->from <= to) last->from = to + 1;
+  ranges.erase(at, last);
+}
+
+}  // namespace coppice::detail

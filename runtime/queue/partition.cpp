@@ -1,0 +1,374 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// A queue's lane and its consumer: who gets what, and what becomes of it.
+#include <coppice/runtime/queue/partition_private.hpp>
+
+#include <coppice/actors/backoff.hpp>
+#include <coppice/actors/detail/cell_of.hpp>
+#include <coppice/actors/detail/clipped.hpp>
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/event_codec.hpp>
+#include <coppice/actors/time.hpp>
+#include <coppice/supervision/groups/forwarded_ask_private.hpp>
+
+#include <algorithm>
+
+namespace coppice::detail {
+
+namespace {
+
+/// An event that was in hand by itself so often when its process died is given up.
+constexpr std::size_t most_deaths = 3;
+constexpr std::size_t most_causes = 20, longest_why = 500;
+/// A delivery that has not started by then gives up its permit for a moment.
+constexpr tick longest_start_wait = 600'000;
+/// A lane that waits for a place is told; should that be lost it looks by itself.
+constexpr tick glance = 1'000;
+/// A node that stops opens this queue again if it has to wait for another one.
+constexpr tick gate_poll_ms = 100;
+
+/// Makes a node that stops wait until the outcome of a delivery is committed.
+class held_outcome final : public held {
+ public:
+  held_outcome(attempt_gate& gate, attempt_gate::slot queue) noexcept : gate_(gate), queue_(queue) {
+    gate_.count(queue_, 1);
+  }
+  ~held_outcome() override { gate_.count(queue_, -1); }
+  void release() noexcept override {}
+  bool outlives() const noexcept override { return false; }
+
+ private:
+  attempt_gate& gate_;
+  const attempt_gate::slot queue_;
+};
+
+}  // namespace
+
+bool is_nobody_there(errc code) {
+  switch (code) {
+    case errc::overloaded:
+    case errc::restarting:
+    case errc::parked:
+    case errc::stopped:
+    case errc::gone:
+    case errc::expired:
+    case errc::unreachable:
+    case errc::moved:
+    case errc::limit: return true;
+    default: return false;
+  }
+}
+
+queue_desk::queue_desk(const actor_base& who, keeper& record, lane_state& state,
+                       std::shared_ptr<queue_post> post)
+    : who_(who),
+      here_(cell_of::get(who)),
+      record_(record),
+      state_(state),
+      post_(std::move(post)),
+      name_(post_->spec.id + '/' + record.key()),
+      base_('q' + record.record().substr(1) + '/'),
+      lane_(static_cast<std::uint32_t>(std::stoul(record.key()))),
+      seat_{cell_ptr{&here_}},
+      engine_(base_, state.gone),
+      chance_(here_.home().clock.rouse ? std::random_device{}()
+                                       : static_cast<std::minstd_rand::result_type>(
+                                             here_.home().seed ^ here_.number())) {
+  record_.keep_company(this);
+  if (here_.home().nodes > 1) quota_.emplace(post_->spec.most);
+  alarm_.owner = this;
+  alarm_.resume = [](waiting& w) { static_cast<wait&>(w).owner->on_alarm(); };
+  metric_series* const all[] = {&post_->waiting, &post_->aside, &post_->in_hand, &post_->dead,
+                                &post_->paused};
+  for (std::size_t i = 0; i < shown_.size(); ++i) all[i]->put_in(shown_[i]);
+}
+
+queue_desk::~queue_desk() {
+  release();
+  post_->messages -= book_.size();
+  post_->letters -= letters_.size();
+  count(false);
+  alarm_.forget();
+  post_->waiting.take_out(shown_[0]);
+  post_->aside.take_out(shown_[1]);
+  post_->in_hand.take_out(shown_[2]);
+  post_->dead.take_out(shown_[3]);
+  post_->paused.take_out(shown_[4]);
+  post_->forget(seat_);
+  for (std::size_t left = book_.in_hand(); left > 0; --left) post_->give_back();
+}
+
+std::int64_t queue_desk::wall_now() const {
+  using std::chrono::milliseconds;
+  return std::chrono::duration_cast<milliseconds>(wall_time(who_).time_since_epoch()).count();
+}
+
+// ---- handing out --------------------------------------------------------------------------------
+
+/// Takes back what is being read and what no handler has started.
+void queue_desk::close() {
+  closed_ = true;
+  count(false);
+  release();
+  post_->forget(seat_);
+  for (const auto& [number, p] : std::exchange(wanted_, {})) give_back(*p);
+  for (parcel* const p : std::vector{in_flight_})
+    if (p->timer.withdraw()) give_back(*land(*p));
+}
+
+bool queue_desk::is_busy() const noexcept {
+  return !in_flight_.empty() && !here_.home().attempts.has_expired();
+}
+
+bool queue_desk::is_gate_closed() const noexcept {
+  return here_.home().attempts.is_closed(post_->gate_slot);
+}
+
+void queue_desk::give_back(const parcel& p) {
+  book_.give_back(p.number);
+  post_->give_back();
+}
+
+void queue_desk::hand_out() {
+  const tick now = here_.now();
+  if (!letters_.empty()) wake_at(std::max(tidy_at_, now + 1));
+  watch_quota();
+  watch_predecessor();
+  const bool gate_closed = is_gate_closed();
+  if (gate_closed && book_.size() > 0) wake_at(now + gate_poll_ms);
+  if (closed_ || state_.paused || !post_->consumer || gate_closed) {
+    post_->forget(seat_);
+    return note();
+  }
+  while (book_.has_ready(now)) {
+    const std::uint64_t next = engine_.first_uncommitted();
+    if (next != 0 && book_.first_ready() >= next) break;  // with the next commit
+    if (careful_ > 0 && book_.in_hand() > 0) break;
+    const auto how = post_->enter(seat_, now);
+    if (how == queue_post::entry::wait) {
+      wake_at(now + glance);
+      break;
+    }
+    if (how == queue_post::entry::shut) {
+      wake_at(std::max(post_->next_probe(), now + 1));
+      break;
+    }
+    start(*book_.take(now), how == queue_post::entry::probe);
+  }
+  if (const tick due = book_.next_due()) wake_at(std::max(due, now + 1));
+  read_next();
+  note();
+}
+
+void queue_desk::start(std::uint64_t number, bool probe) {
+  auto p = std::make_unique<parcel>(*this, number, probe);
+  if (book_.find(number)->due == 0 && engine_.take(number, p->what)) return deliver(std::move(p));
+  wanted_.emplace(number, std::move(p));
+}
+
+void queue_desk::deliver(std::unique_ptr<parcel> owned) {
+  parcel& p = *owned;
+  event_row& e = p.what.event;
+  const lane_book::event& known = *book_.find(p.number);
+  e.key = known.key;  // also of one that is damaged
+  e.born = known.born;
+  if (ms_of(e.born) + post_->spec.life.count() < wall_now())
+    return bury(p, errc::expired, false, "it is older than its queue lets an event become");
+  for (const queue_suspect& s : state_.suspects)
+    if (s.number == p.number && s.deaths.size() >= most_deaths)
+      return bury(p, errc::crashed, true,
+                  std::to_string(s.deaths.size()) + " processes have died with it in hand");
+  if (e.shape >= verdicts_.size() || e.body.empty())
+    return bury(p, errc::invalid, false, "what is in the store is damaged");
+  const shape_verdict& verdict = verdicts_[e.shape];
+  if (!verdict.conflict.empty())
+    return bury(p, errc::invalid, false, "it cannot be read: " + verdict.conflict);
+  // Without names an inserted field looks like an appended one.
+  if (verdict.newer && schema_at(e.shape).names.empty())
+    return put_aside(p, errc::later, false,
+                     "it has fields that this build does not know, and waits for a newer build",
+                     false);
+  reader from{std::as_bytes(std::span{e.body}), e.body.size() * 64 + 65'536};
+  request* const what = post_->event.wire->decode_request(from);
+  if (!what) return bury(p, errc::invalid, false, std::string{"it is damaged: "} + from.failure());
+  if (careful_ > 0) {
+    touch();
+    state_.alone = p.number;
+  }
+  send(std::move(owned), what);
+}
+
+void queue_desk::send(std::unique_ptr<parcel> owned, request* what) {
+  parcel& p = *owned.release();
+  p.slot = in_flight_.size();
+  in_flight_.push_back(&p);
+  const event_row& e = p.what.event;
+  const tick timeout = post_->spec.each.count();
+  call_mark mark{.from = {}, .lane = name_, .event = p.number};
+  mark.delivery = std::make_shared<attempt>(here_.home(), post_->gate_slot, timeout,
+                                            ledger_.progress_for(p.number));
+  if (verdicts_[e.shape].newer) {
+    const stored_schema of = schema_at(e.shape);
+    mark.original = std::make_shared<const original_message>(
+        original_message{std::string{of.shape}, std::string{of.names}, std::string{e.body}});
+  }
+  const tick longest = std::min<tick>(longest_start_wait, post_->spec.life.count());
+  const tick may_wait = rules.waiting_is_no_attempt ? std::max(longest, timeout) : timeout;
+  request* const ready =
+      p.timer.prepare(here_, post_->consumer.get(), what, p, mark, here_.deadline_in(may_wait));
+  if (!ready) return;  // its answer is on the way
+  if (rules.settle_first) hold(new held_send{post_->consumer, ready});
+  else post_->consumer->ask(ready);
+}
+
+/// The delivery is no longer in flight.
+std::unique_ptr<queue_desk::parcel> queue_desk::land(parcel& p) noexcept {
+  in_flight_[p.slot] = in_flight_.back();
+  in_flight_[p.slot]->slot = p.slot;
+  in_flight_.pop_back();
+  return std::unique_ptr<parcel>{&p};
+}
+
+void queue_desk::answered(parcel& p) {
+  if (rules.waiting_is_no_attempt && p.timer.extend(p)) return;
+  const std::unique_ptr<parcel> owned = land(p);
+  errc code = errc::timeout;
+  bool begun = true;
+  cause_ptr why;
+  if (const request* const r = p.answer) {
+    code = r->status;
+    begun = r->stage != request_stage::waiting && r->stage != request_stage::replayed;
+    if (r->failed()) why = r->type->event->wire->failure(r);
+  } else if (p.timer.expired_waiting()) {
+    code = errc::expired;
+    begun = false;
+    why = make_cause("the consumer is busy, and has not started with it");
+  } else {
+    why = make_cause("no answer within the time for a consumer");
+  }
+  if (code != errc{}) ledger_.report_again(p.timer.get()->progress);
+  in_turn([&] {
+    if (is_gate_closed()) hold(new held_outcome{here_.home().attempts, post_->gate_slot});
+    settle(p, code, begun, why);
+    hand_out();
+  });
+}
+
+void queue_desk::settle(parcel& p, errc code, bool begun, const cause_ptr& why) {
+  if (state_.alone == p.number) {
+    touch();
+    state_.alone = 0;
+  }
+  if (careful_ > 0) --careful_;
+  if (code == errc{}) {
+    ++handled_;
+    post_->handled.add(1);
+    finish(p);
+    return settle_for_good(p.number);
+  }
+  if (code == errc::later && !begun && is_gate_closed()) return give_back(p);
+  std::string text = why ? to_string(why) : std::string{};
+  // A node that stops has refused it, which must not lengthen its retry delay.
+  if (code == errc::later && !begun && !p.timer.get()->has_started()) code = errc::expired;
+  if (code == errc::later || (code == errc::expired && !begun))
+    return put_aside(p, code, false, std::move(text), false);
+  // It steps aside, so that the next try is with another one: its key alone may be the trouble.
+  if (!begun && is_nobody_there(code))
+    return put_aside(p, code, false, std::move(text), false, false);
+  post_->failures.add(1);
+  // Nodes that were lost one after another with it in hand have died of it.
+  const bool deadly = code == errc::crashed && p.answer && p.answer->stage == request_stage::lost;
+  if (deadly || p.past.tries + 1 >= post_->spec.retry.tries)
+    return bury(p, code, begun, std::move(text));
+  put_aside(p, code, begun, std::move(text), true);
+}
+
+void queue_desk::confirm(std::uint64_t number) {
+  queue_engine::pieces gone;
+  engine_.confirm(number, gone);
+  add(std::move(gone));
+}
+
+/// It is over: it has been handled, or is a letter.
+void queue_desk::finish(const parcel& p) {
+  touch();
+  if (book_.find(p.number)->due != 0) erase(key_of('t', p.number));
+  else confirm(p.number);
+  std::erase_if(state_.suspects, [&p](const queue_suspect& s) { return s.number == p.number; });
+  book_.end(p.number);
+  --post_->messages;
+  if (quota_) quota_->shrink(book_.size());
+  post_->leave(here_.now(), true, p.probe, chance_());
+}
+
+void queue_desk::add_cause(trouble& t, errc code, bool begun, std::string why) const {
+  why = clipped(why, longest_why);
+  const auto number = static_cast<std::uint8_t>(code);
+  if (!t.causes.empty() && t.causes.back().code == number && t.causes.back().why == why) {
+    ++t.causes.back().times;
+    t.causes.back().at = wall_now();
+    t.causes.back().begun |= begun;
+    return;
+  }
+  if (t.causes.size() == most_causes) t.causes.erase(t.causes.begin() + 1);  // the first tells most
+  t.causes.push_back({wall_now(), 1, number, begun, std::move(why)});
+}
+
+void queue_desk::put_aside(parcel& p, errc code, bool begun, std::string why, bool counts,
+                           bool well) {
+  trouble& t = p.past;
+  const bool only_waited = code == errc::expired && !begun;
+  t.row += !only_waited;
+  t.tries += counts;
+  add_cause(t, code, begun, std::move(why));
+  const std::int64_t now = wall_now();
+  const std::int64_t end = ms_of(p.what.event.born) + post_->spec.life.count() + 1'000;
+  const std::int64_t delay = only_waited ? std::min<tick>(glance, post_->spec.retry.most.count())
+                                         : pause_after(post_->spec.retry, t.row, chance_()).count();
+  const std::int64_t pause =
+      std::clamp<std::int64_t>(delay, 1, std::max<std::int64_t>(end - now, 1));
+  t.due = now + pause;
+  block_writer own;
+  own.add(p.what.event);
+  t.event = own.take();
+  touch();
+  if (book_.find(p.number)->due == 0) confirm(p.number);
+  write(key_of('t', p.number), t);
+  book_.put_aside(p.number, here_.now() + pause);
+  post_->leave(here_.now(), well, p.probe, chance_());
+}
+
+// ---- time ---------------------------------------------------------------------------------------
+
+void queue_desk::wake_at(tick then) {
+  if (alarm_.previous && alarm_.until <= then) return;
+  alarm_.forget();
+  alarm_.complete = false;
+  here_.expect(alarm_, then);
+}
+
+void queue_desk::on_alarm() {
+  in_turn([this] {
+    tidy();
+    hand_out();
+  });
+}
+
+void queue_desk::count(bool open) {
+  if (std::exchange(counted_, open) != open) post_->open_lanes += open ? 1 : -1;
+}
+
+void queue_desk::note() {
+  count(!closed_ && !state_.paused);
+  const std::size_t numbers[] = {book_.size() - book_.in_hand(), book_.aside(), book_.in_hand(),
+                                 letters_.size(), state_.paused};
+  for (std::size_t i = 0; i < shown_.size(); ++i)
+    shown_[i].store(static_cast<double>(numbers[i]), std::memory_order_relaxed);
+  constexpr tick ten_seconds = 10'000;
+  const tick passed = here_.now() - lately_since_;
+  if (passed < ten_seconds) return;
+  lately_ = passed < 2 * ten_seconds ? handled_ - handled_before_ : 0;
+  handled_before_ = handled_;
+  lately_since_ = here_.now();
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/queue/partition_private.hpp>
+
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+constexpr std::uint32_t letters_at_once = 100;
+
+}  // namespace
+
+std::optional<store::look> queue_desk::question(const queue_call& c) {
+  using enum queue_call::verb;
+  if (c.what == letter || (c.what == retry && c.number != 0)) {
+    const std::string first = key_of('d', c.number);
+    return store::look{{}, 1, first + '/', first + '0'};
+  }
+  // A letter that fails again at once has a higher number, and is not retried a second time.
+  if (c.what == letters || c.what == retry)
+    return store::look{{}, letters_at_once, base_ + "d/", key_of('d', state_.last + 1)};
+  return std::nullopt;
+}
+
+std::optional<store::look> queue_desk::read(const queue_call& c, const store::record& found,
+                                            store::look last, queue_report& to) {
+  using enum queue_call::verb;
+  for (const store::piece& row : found.rows) {
+    dead_event l;
+    if (reader from{std::as_bytes(std::span{row.value}), row.value.size() * 64 + 65'536};
+        !decode(from, l))
+      continue;
+    if (c.what == retry) {
+      to.changed += put_in_again(l);
+      continue;
+    }
+    event_row e;
+    if (block_reader event{std::make_shared<const std::string>(std::move(l.event))};
+        c.what == letter && event.next(e))
+      l.what.event = as_json(e.body);
+    to.letters.push_back(std::move(l.what));
+  }
+  if (c.what != retry || c.number != 0 || found.rows.empty()) return std::nullopt;
+  last.from = found.rows.back().key + '\0';
+  return last;
+}
+
+void queue_desk::answer(const queue_call& c, queue_report& to) {
+  using enum queue_call::verb;
+  if ((c.what == pause || c.what == resume) && state_.paused != (c.what == pause)) {
+    record_.touch();
+    state_.paused = c.what == pause;
+    ++to.changed;
+  }
+  hand_out();
+  to.waiting = book_.size() - book_.in_hand();
+  to.aside = book_.aside();
+  to.in_hand = book_.in_hand();
+  to.dead = letters_.size();
+  if (const lane_book::event* const e = book_.oldest()) to.oldest = std::int64_t{e->born} * 1'000;
+  to.paused = state_.paused;
+  to.handled = handled_;
+  to.lately = lately_;
+}
+
+}  // namespace coppice::detail

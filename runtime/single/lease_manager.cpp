@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/codec/codec.hpp>
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/system.hpp>
+#include <coppice/runtime/base/detail/process_id.hpp>
+#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/store/database_private.hpp>
+#include <coppice/supervision/groups/forwarded_ask_private.hpp>
+
+#include <time.h>
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+namespace coppice::detail {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+constexpr auto between_steps = 50ms;
+/// The store's own engine waits for it as long as it is away.
+constexpr auto store_time = 1h;
+/// Of what a claim lasts: so long before its end its actor is killed if it has not been renewed.
+constexpr claim_time last_part = 10;
+
+std::string record_of(const std::string& path) { return "c" + path; }
+
+std::string as_bytes_of(const claim_record& r) {
+  std::vector<std::byte> bytes;
+  writer to{bytes};
+  encode(to, r);
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+claim_record claim_record_in(const std::string& value) {
+  claim_record r;
+  reader from{std::as_bytes(std::span{value}), 65'536};
+  decode(from, r);
+  return r;
+}
+
+}  // namespace
+
+claim_time claim_clock() {
+  timespec t{};
+  ::clock_gettime(CLOCK_BOOTTIME, &t);
+  return claim_time{t.tv_sec} * 1'000 + t.tv_nsec / 1'000'000;
+}
+
+bool held_claim::is_valid() const noexcept {
+  return now() < until.load(std::memory_order_acquire) || !rules.end_with_claim;
+}
+
+claims::claims(store::address at, claim_time lasts, claim_time (*now)(),
+               std::shared_ptr<last_resort> watch)
+    : store_(std::move(at)),
+      me_(cell_->home().node + '#' + std::to_string(new_life(cell_->home()))),
+      lasts_(lasts),
+      now_(now),
+      watch_(std::move(watch)) {}
+
+void claims::on(want_claim w, reply_slot<claim_ptr> slot) {
+  const std::string name = w.path;
+  if (const auto before = all_.find(name); before != all_.end()) give_back(name, before->second);
+  all_.emplace(name, single{claim{me_, lasts_}, std::move(w), std::move(slot), ++number_});
+  on(look_at_claims{});
+}
+
+void claims::on(const leave_claim& l) {
+  if (const auto found = all_.find(l.path); found != all_.end()) give_back(l.path, found->second);
+}
+
+/// Who comes next need not wait. If that is not written he waits for the claim's end.
+void claims::give_back(const std::string& name, single& s) {
+  if (s.held) {
+    s.held->over = true;
+    const claim::question q = s.state.give_back();
+    ask(store_, store::change{record_of(name), q.seen, as_bytes_of(q.record)}, store_time)
+        .then([](const result<store::written>&) {});
+  }
+  all_.erase(name);
+}
+
+void claims::on(const look_at_claims&) {
+  for (auto at = all_.begin(); at != all_.end();) {
+    const auto next = std::next(at);
+    note(at->second);
+    if (!at->second.asks) ask_next(at->first, at->second);
+    at = next;
+  }
+  if (!all_.empty()) send_after("look", between_steps, look_at_claims{});
+}
+
+void claims::ask_next(const std::string& name, single& s) {
+  const auto q = s.state.next(now_());
+  if (!q) return;
+  s.asks = true;
+  // It may have been left, or wanted anew, when the answer comes.
+  const auto still = [this, name, number = s.number]() -> single* {
+    const auto found = all_.find(name);
+    if (found == all_.end() || found->second.number != number) return nullptr;
+    found->second.asks = false;
+    return &found->second;
+  };
+  if (q->writes) {
+    ask(store_, store::change{record_of(name), q->seen, as_bytes_of(q->record)}, store_time)
+        .then([this, still, name, term = q->record.term](const result<store::written>& done) {
+          single* const one = still();
+          if (!one) {  // it was left meanwhile, and is written down as ours
+            if (done && done->version != 0)
+              ask(store_,
+                  store::change{record_of(name), done->version, as_bytes_of({{}, term, lasts_})},
+                  store_time)
+                  .then([](const result<store::written>&) {});
+            return;
+          }
+          if (done) one->state.has_written(done->version, now_());
+          note(*one);
+        });
+  } else {
+    ask(store_, store::look{record_of(name)}, store_time)
+        .then([this, still](const result<store::record>& found) {
+          single* const one = still();
+          if (!one) return;
+          if (found) one->state.has_seen(found->version, claim_record_in(found->value), now_());
+          note(*one);
+          on(look_at_claims{});  // it may be free
+        });
+  }
+}
+
+/// What the state says becomes true.
+void claims::note(single& s) {
+  const claim_time until = s.state.until();
+  if (s.held) {
+    s.held->until.store(until, std::memory_order_release);
+    if (now_() >= until - lasts_ / last_part && !std::exchange(s.ends, true))
+      s.wanted.actor->kill(
+          exit_reason{exit_reason::kind::renewed,
+                      make_cause("the store has not confirmed for " + std::to_string(lasts_) +
+                                     " ms that it may run here, and another node may begin",
+                                 s.wanted.path)});
+  } else if (s.slot && now_() < until - lasts_ / last_part) {
+    s.held = claim_ptr{new held_claim{s.wanted.path, s.state.term(), now_, until}};
+    if (watch_) watch_->add(s.held);
+    std::exchange(s.slot, std::nullopt)->answer(s.held);
+  }
+}
+
+// ---- the singles themselves --------------------------------------------------------------------
+
+std::uint64_t& term_under_construction() noexcept {
+  thread_local std::uint64_t term = 0;
+  return term;
+}
+
+cell_ptr claims_of(const cell& here) {
+  core& home = here.home();
+  if (home.nodes <= 1) return {};
+  if (home.open_store) home.open_store();  // and the office with it
+  cell_ptr office = spawned(home, claims::id);
+  if (!office)
+    throw bad_result{error{errc::invalid,
+                           "of a single one runs in the whole cluster, and there is no store in "
+                           "which its nodes could agree: a node has one, see coppice::run",
+                           here.path()}};
+  return office;
+}
+
+std::uint64_t lone_term() { return store::microseconds_now(); }
+
+dispatch_result refuse_late(node* x, cell& here) {
+  if (x->type->kind != node_kind::request) {
+    if (x->type->counted()) here.home().dead(dead_letter_reason::stopped, x->type->event, &here);
+    return dispatch_result::done;
+  }
+  request* const r = here.detach_in_hand();
+  r->stage = request_stage::waiting;
+  answer_failed(r, errc::moved, make_cause("it does not run here any more", here.path()));
+  return dispatch_result::kept;
+}
+
+}  // namespace coppice::detail

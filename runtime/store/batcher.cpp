@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/store/batcher_private.hpp>
+
+#include <coppice/actors/detail/core.hpp>
+
+#include <sched.h>
+
+#include <algorithm>
+
+namespace coppice::store {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+using clock = std::chrono::steady_clock;
+
+constexpr clock::duration longest_gathering = 1ms;
+constexpr auto between_sweeps = 1min;
+
+/// Nobody else should have the file, which is ours.
+constexpr auto reopen_wait = 100ms;
+
+/// Who gets an answer while it is there begins with it at its end.
+class together {
+ public:
+  explicit together(detail::delivery& answers) : answers_(answers) { answers_.begin(); }
+  together(const together&) = delete;
+  together& operator=(const together&) = delete;
+  ~together() { answers_.end(false); }
+
+ private:
+  detail::delivery& answers_;
+};
+
+}  // namespace
+
+engine::engine(std::shared_ptr<sqlite_file> file, std::shared_ptr<health> state)
+    : engine(
+          [path = file->path(),
+           id = file->id()](const std::stop_token&) -> result<std::unique_ptr<database>> {
+            auto again = sqlite_file::open(path, reopen_wait, id);
+            if (!again) return error{errc::stopped, again.error().why()->what};
+            (*again)->serve_backups();
+            return std::unique_ptr<database>{std::move(*again)};
+          },
+          std::move(state)) {
+  is_file_ = true;
+  all_ = std::move(file);
+}
+
+void engine::started() {
+  answers_.emplace(cell_->home());
+  send_every(probe_interval, probe_due{});
+  work();  // at once, to learn how its calls are numbered
+}
+
+void engine::gather() {
+  if (changes_.size() + looks_.size() == 1) send(self(), work_now{});
+}
+
+void engine::on(change c, reply_slot<written> slot) {
+  changes_.push_back(std::move(c));
+  written_.push_back(std::move(slot));
+  if (changes_.size() == most_at_once) work();
+  else gather();
+}
+
+void engine::on(look l, reply_slot<record> slot) {
+  looks_.push_back(std::move(l));
+  read_.push_back(std::move(slot));
+  gather();
+}
+
+void engine::on(const work_now&) {
+  if (looks_.empty() && changes_.size() < expected_ && clock::now() < not_before_) {
+    ::sched_yield();
+    return send(self(), work_now{});
+  }
+  work();
+}
+
+void engine::on(const probe_due&) {
+  if (changes_.empty() && looks_.empty()) send(self(), look{probe_key});
+}
+
+/// What was asked for is seen by who looks later.
+void engine::work() {
+  const auto ready = open();
+  if (!ready && has_gone(ready.error())) return send_later();
+  if (!health_->is_admitted()) {
+    send_after("again", admission_poll, work_now{});
+    return;
+  }
+  std::uint64_t none = 0;  // numbers go on over this node's lives
+  cell_->home().last_call.compare_exchange_strong(none, first_number_ << calls_per_number);
+  if (!write() || !read()) return send_later();
+  if (all_ && clock::now() >= sweep_at_) {
+    sweep_at_ = clock::now() + between_sweeps;
+    all_->sweep();
+  }
+}
+
+void engine::send_later() {
+  send_after("again", pause_, work_now{});
+  pause_ = std::min(2 * pause_, longest_pause);
+}
+
+/// An error leaves it unknown what has been written: it is opened anew, which finds out.
+result<void> engine::open() {
+  if (!all_) {
+    health_->await();
+    auto again = open_(stop_token());
+    if (!again) return again.error();
+    all_ = std::move(*again);
+  }
+  all_->stop = stop_token();
+  if (health_->has_connected()) return {};
+  if (cell_->home().nodes > 1) {
+    const auto number = all_->take_number();
+    if (!number) return number.error();
+    first_number_ = *number;
+  }
+  is_there();
+  health_->connect(all_->id());
+  return {};
+}
+
+/// Not when it is connected, but when it has answered.
+void engine::is_there() {
+  health_->report(availability::available);
+  pause_ = first_pause;
+}
+
+/// True: the same is to be asked again.
+bool engine::has_gone(const error& why) {
+  if (why.code() == errc::invalid && all_) return is_there(), false;
+  const bool full = why.code() == errc::limit, transient = why.code() == errc::unreachable;
+  if (!full && !(transient && is_file_)) all_.reset();
+  health_->report(full ? availability::full : availability::unreachable, why.why()->what);
+  return full || transient || !health_->has_connected();
+}
+
+bool engine::write() {
+  std::size_t begun = 0, alone = 0;
+  bool well = true;
+  while (begun < changes_.size()) {
+    const auto since = clock::now();
+    std::span<const change> next = std::span{changes_}.subspan(begun);
+    const auto done = [&]() -> result<std::vector<written>> {
+      if (auto ready = open(); !ready) return ready.error();
+      next = next.first(alone > 0 ? 1 : all_->most_together(next));
+      health_->await();
+      return write_what_fits(*all_, next);
+    }();
+    if (!done && has_gone(done.error())) {
+      well = false;
+      break;
+    }
+    if (!done && done.error().code() == errc::invalid && next.size() > 1) {
+      alone = next.size();  // one of them is wrong, and no matter of the others
+      continue;
+    }
+    if (done) is_there();
+    if (done && std::any_of(done->begin(), done->end(), [](const written& w) { return w.full; }))
+      health_->report(availability::full, "it refuses writes; free space or raise its quota");
+    const std::size_t waiting = cell_->depth();  // before those that are answered come back
+    {
+      const together all{*answers_};
+      for (std::size_t i = 0; i < next.size(); ++i) {
+        reply_slot<written>& slot = written_[begun + i];
+        if (!done) slot.answer(done.error());
+        else if ((*done)[i].full) slot.answer(error{errc::limit, "the store is full: make room"});
+        else slot.answer((*done)[i]);
+      }
+    }
+    begun += next.size();
+    if (alone > 0) --alone;
+    const auto now = clock::now();
+    expected_ = next.size() + waiting;
+    not_before_ = now + std::min((now - since) / 2, longest_gathering);
+  }
+  changes_.erase(changes_.begin(), changes_.begin() + static_cast<std::ptrdiff_t>(begun));
+  written_.erase(written_.begin(), written_.begin() + static_cast<std::ptrdiff_t>(begun));
+  return well;
+}
+
+bool engine::read() {
+  std::size_t begun = 0;
+  bool well = true;
+  while (begun < looks_.size()) {
+    auto found = [&]() -> result<std::vector<record>> {
+      if (auto ready = open(); !ready) return ready.error();
+      health_->await();
+      return all_->read_together(std::span{looks_}.subspan(begun));
+    }();
+    if (!found && has_gone(found.error())) {
+      well = false;
+      break;
+    }
+    if (!found) {
+      read_[begun++].answer(found.error());
+      continue;
+    }
+    is_there();
+    const together all{*answers_};
+    for (record& r : *found) read_[begun++].answer(std::move(r));
+  }
+  looks_.erase(looks_.begin(), looks_.begin() + static_cast<std::ptrdiff_t>(begun));
+  read_.erase(read_.begin(), read_.begin() + static_cast<std::ptrdiff_t>(begun));
+  return well;
+}
+
+}  // namespace coppice::store

@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/store/sqlite/client_private.hpp>
+
+#include <coppice/actors/detail/core.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace coppice::store {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+/// Asked together at most.
+constexpr std::size_t most_at_once = 4'096, most_bytes_at_once = std::size_t{8} << 20;
+/// A store that has not answered for so long has lost the question.
+constexpr auto answer_time = 10s;
+constexpr auto between_tries = 10ms;
+
+}  // namespace
+
+void store_client::started() {
+  send_every(probe_interval, look_after{});
+  go_on();  // at once, to learn how its calls are numbered
+}
+
+void store_client::gather() {
+  if (!asked_ && changes_.size() + looks_.size() == 1) send(self(), ask_now{});
+}
+
+void store_client::on(change c, reply_slot<written> slot) {
+  changes_.emplace_back(std::move(c), std::move(slot));
+  gather();
+}
+
+void store_client::on(look l, reply_slot<record> slot) {
+  looks_.emplace_back(std::move(l), std::move(slot));
+  gather();
+}
+
+void store_client::on(const ask_now&) { go_on(); }
+
+void store_client::is_away() {
+  health_->report(availability::unreachable,
+                  "no store answers at " + socket_ +
+                      ". `coppice store serve` with the cluster's file "
+                      "starts it, or says what is in the way; `coppice up` does so by itself where "
+                      "all nodes are on one machine");
+}
+
+void store_client::connect() {
+  greeted_ = awaits_reading_ = awaits_writing_ = false;
+  line_ = message_line{dial(socket_)};
+  if (!line_.is_open()) return is_away();
+  watch_->watch(line_.socket());
+  line_.put(hello{protocol, cell_->home().node});
+}
+
+/// Asks what waits, if nothing is in flight.
+void store_client::go_on() {
+  if (!line_.is_open() && std::exchange(may_connect_, false)) connect();
+  const bool admitted = health_->is_admitted();
+  if (std::uint64_t none = 0; admitted && first_number_ != 0)  // they go on over a store's restart
+    cell_->home().last_call.compare_exchange_strong(none, std::exchange(first_number_, 0)
+                                                              << calls_per_number);
+  if (line_.is_open()) {
+    if (greeted_ && admitted && !asked_ && !(changes_.empty() && looks_.empty())) take_question();
+    line_.send();
+  }
+  if (line_.is_open()) await();
+  if (!line_.is_open() || !admitted) send_after("again", between_tries, try_again{});
+}
+
+void store_client::on(const try_again&) {
+  may_connect_ = true;
+  go_on();
+}
+
+void store_client::take_question() {
+  question& q = asked_.emplace();
+  q.since = std::chrono::steady_clock::now();
+  std::size_t bytes = 0;
+  while (!changes_.empty() && q.changes.size() < most_at_once && bytes < most_bytes_at_once) {
+    auto& [what, slot] = changes_.front();
+    if (!what.pieces.empty() && !keeps_pieces_) {
+      slot.answer(error{errc::unreachable,
+                        "the store's process is of an older build, which keeps no queues: stop it, "
+                        "and `coppice up` starts it again"});
+      changes_.pop_front();
+      continue;
+    }
+    bytes += what.bytes();
+    q.what.changes.push_back(std::move(what));
+    q.changes.push_back(std::move(slot));
+    changes_.pop_front();
+  }
+  for (; !looks_.empty() && q.looks.size() < most_at_once; looks_.pop_front()) {
+    q.what.looks.push_back(std::move(looks_.front().first));
+    q.looks.push_back(std::move(looks_.front().second));
+  }
+  health_->await();
+  line_.put(q.what);
+}
+
+void store_client::await() {
+  const auto tell = [to = self()](bool written) {
+    return
+        [to, written] { detail_ref::get(to)->send(new detail::event_node<line_ready>({written})); };
+  };
+  if (!std::exchange(awaits_reading_, true)) watch_->wait(false, tell(false));
+  if (line_.has_more_to_write() && !std::exchange(awaits_writing_, true))
+    watch_->wait(true, tell(true));
+}
+
+void store_client::on(const line_ready& r) {
+  (r.to_write ? awaits_writing_ : awaits_reading_) = false;
+  hear();
+}
+
+void store_client::greet(const welcome& back) {
+  first_number_ = back.number;
+  if (!health_->connect(back.store_id)) {
+    health_->report(availability::unreachable,
+                    "the store at " + socket_ +
+                        " was deleted or replaced while this node was running; stop all "
+                        "nodes, restore a backup if needed, and start them again");
+    return line_.close();
+  }
+  greeted_ = true;
+  keeps_pieces_ = back.protocol >= 2;
+  if (asked_) line_.put(asked_->what);
+  else health_->report(availability::available);
+}
+
+void store_client::hear() {
+  line_.receive();
+  if (welcome back; !greeted_ && line_.get(back)) greet(back);
+  if (outcome answer; greeted_ && asked_ && line_.get(answer)) take_answer(answer);
+  go_on();
+}
+
+void store_client::on(const look_after&) {
+  const auto now = std::chrono::steady_clock::now();
+  if (asked_ && now - asked_->since > answer_time) {
+    asked_->since = now;
+    line_.close();
+  }
+  if (!greeted_ && health_->current().state != availability::unreachable) is_away();
+  if (asked_) health_->await();
+  else if (changes_.empty() && looks_.empty()) send(self(), look{probe_key});
+  hear();
+}
+
+void store_client::take_answer(outcome& answer) {
+  question q = std::move(*asked_);
+  asked_.reset();
+  if (answer.code == 0 && answer.changes.size() == q.changes.size() &&
+      answer.looks.size() <= q.looks.size()) {
+    const auto refused = [](const written& w) { return w.full; };
+    if (std::none_of(answer.changes.begin(), answer.changes.end(), refused))
+      health_->report(availability::available);
+    else health_->report(availability::full, "its disk has no space left; free some");
+    for (std::size_t i = 0; i < q.changes.size(); ++i) {
+      if (answer.changes[i].full)
+        q.changes[i].answer(error{errc::limit, "the disk of the store is full: make room"});
+      else q.changes[i].answer(answer.changes[i]);
+    }
+    for (std::size_t i = q.looks.size(); i-- > answer.looks.size();)  // there were too many
+      looks_.emplace_front(std::move(q.what.looks[i]), std::move(q.looks[i]));
+    for (std::size_t i = 0; i < answer.looks.size(); ++i)
+      q.looks[i].answer(std::move(answer.looks[i]));
+    return;
+  }
+  const error why{answer.code ? static_cast<errc>(answer.code) : errc::failed, answer.why};
+  health_->report(availability::unreachable, answer.why);
+  for (auto& slot : q.changes) slot.answer(why);
+  for (auto& slot : q.looks) slot.answer(why);
+}
+
+}  // namespace coppice::store

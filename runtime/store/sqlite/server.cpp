@@ -1,0 +1,242 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/store/sqlite/server_private.hpp>
+
+#include <coppice/runtime/store/sqlite/copy_private.hpp>
+#include <coppice/runtime/store/sqlite/snapshot_private.hpp>
+
+#include <poll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <system_error>
+
+namespace coppice::store {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+/// A cluster has 256 nodes, and each may have two for a moment while it is restarted.
+constexpr std::size_t most_connections = 1'000;
+constexpr std::chrono::steady_clock::duration longest_wait_for_more = 1ms;
+constexpr auto sweep_every = 1h;
+constexpr int idle_poll_ms = 1'000, missing_file_poll_ms = 100, copy_poll_ms = 10;
+/// What a slow disk takes in a second, and far below what a message may be.
+constexpr std::size_t most_answered_at_once = std::size_t{16} << 20;
+
+result<void> copy_store_to(sqlite_file& file, const std::string& path,
+                           const std::stop_token& stop) {
+  const auto target = stage_backup(path, file.path());
+  if (!target) return target.error();
+  const auto copy = sqlite_copy::start(file, (*target)->descriptor());
+  if (!copy) return copy.error();
+  while (!stop.stop_requested()) {
+    const auto more = (*copy)->step();
+    if (!more) return more.error();
+    if (!*more) return (*target)->publish();
+    std::this_thread::sleep_for(1ms);  // lets the server's thread take the connection
+  }
+  return error{errc::stopped, "the backup was cancelled"};
+}
+
+}  // namespace
+
+server::server(std::unique_ptr<sqlite_file> file, int listening)
+    : file_(std::move(file)), listening_(listening) {
+  file_->serve_backups();
+}
+server::~server() { ::close(listening_); }
+
+result<void> server::run(int stop) {
+  for (;;) {
+    auto ended = serve(stop);
+    if (ended || ended.error().code() != errc::unreachable) return ended;
+    // Nodes send unanswered requests again when they have reconnected.
+    copied_for_ = nullptr;
+    nodes_.clear();
+    if (!wait_for_file(stop, ended.error())) return {};
+    log(file_->path() + ": the store file is back in place; serving again");
+  }
+}
+
+/// Returns false if the server is to stop.
+bool server::wait_for_file(int stop, error why) {
+  for (std::string logged;;) {
+    heartbeat();
+    if (logged != why.why()->what) {
+      logged = why.why()->what;
+      log("error: " + logged);
+    }
+    for (std::size_t i = 0; i < most_connections; ++i)
+      if (!unique_fd{::accept4(listening_, nullptr, nullptr, SOCK_CLOEXEC)}) break;
+    pollfd stopped{stop, POLLIN, 0};
+    if (::poll(&stopped, 1, missing_file_poll_ms) > 0) return false;
+    const auto in_place = file_->check();
+    if (in_place) return true;
+    why = in_place.error();
+  }
+}
+
+result<void> server::serve(int stop) {
+  std::vector<pollfd> all;
+  for (;;) {
+    heartbeat();
+    if (auto in_place = file_->check(); !in_place) return in_place;
+    // Also what came while the last answer was written.
+    if (auto well = hear_all(); !well) return well;
+    all.assign({{stop, POLLIN, 0}, {listening_, POLLIN, 0}});
+    for (const auto& n : nodes_)
+      all.push_back({n->line.socket(),
+                     static_cast<short>(POLLIN | (n->line.has_more_to_write() ? POLLOUT : 0)), 0});
+    ::poll(all.data(), all.size(), asked() > 0 ? 0 : copy_.valid() ? copy_poll_ms : idle_poll_ms);
+    if (const auto now = std::chrono::steady_clock::now(); now >= sweep_at_) {
+      file_->sweep();
+      sweep_at_ = now + sweep_every;
+    }
+    if (all[0].revents) return {};
+    if (all[1].revents) take_new();
+    for (std::size_t i = 2; i < all.size(); ++i)
+      if (all[i].revents) {
+        nodes_[i - 2]->line.send();
+        nodes_[i - 2]->line.receive();
+      }
+    if (auto well = hear_all(); !well) return well;
+    std::erase_if(nodes_, [this](const auto& n) {
+      if (n->line.is_open()) return false;
+      if (copied_for_ == n.get()) copied_for_ = nullptr;
+      return true;
+    });
+    const std::size_t ready = asked();
+    const bool gathers = ready < std::min(expected_, nodes_.size()) &&
+                         std::chrono::steady_clock::now() < not_before_;
+    if (ready > 0 && !gathers)
+      if (auto written = answer_all(); !written) return written;
+    if (copy_.valid()) continue_copy();
+  }
+}
+
+result<void> server::hear_all() {
+  for (const auto& n : nodes_)
+    if (auto well = hear(*n); !well) return well;
+  return {};
+}
+
+void server::take_new() {
+  const int one = ::accept4(listening_, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
+  if (one < 0) return;
+  nodes_.push_back(std::make_unique<node>());
+  nodes_.back()->line = message_line{one};
+  if (nodes_.size() > most_connections) nodes_.back()->line.close();
+}
+
+/// False: the file cannot be used.
+result<void> server::hear(node& n) {
+  if (hello who; !n.greeted && n.line.get(who)) {
+    const auto number = file_->take_number();
+    if (!number) return number.error();
+    n.greeted = true;
+    n.line.put(welcome{protocol, *number, file_->id()});
+    n.line.send();
+  }
+  // Who does not read its answers is asked nothing more.
+  if (n.greeted && !n.asked && !n.line.has_more_to_write())
+    if (batch asked; n.line.get(asked)) n.asked = std::move(asked);
+  return {};
+}
+
+std::size_t server::asked() const {
+  return static_cast<std::size_t>(std::count_if(
+      nodes_.begin(), nodes_.end(), [](const auto& n) { return n->asked.has_value(); }));
+}
+
+/// What they want written is one transaction, up to some size.
+result<void> server::answer_all() {
+  std::vector<change> all;
+  std::vector<node*> now;
+  std::size_t bytes = 0;
+  expected_ = asked();
+  for (const auto& n : nodes_) {
+    if (!n->asked || bytes > most_answered_at_once) continue;
+    now.push_back(n.get());
+    for (change& c : n->asked->changes) {
+      bytes += c.bytes();
+      all.push_back(std::move(c));
+    }
+  }
+  const auto since = std::chrono::steady_clock::now();
+  auto done = write_what_fits(*file_, all);
+  if (!done) return done.error();
+  auto next = done->begin();
+  for (node* n : now) {
+    const batch b = std::move(*n->asked);
+    n->asked.reset();
+    outcome o;
+    const auto end = next + static_cast<std::ptrdiff_t>(b.changes.size());
+    o.changes.assign(next, end);
+    next = end;
+    if (auto in_place = read(b, o); !in_place) return in_place;
+    if (!b.copy_to.empty()) {
+      const auto begun = start_copy(b.copy_to);
+      if (begun) {
+        copied_for_ = n;
+        continue;  // it is answered at the end
+      }
+      o = {static_cast<std::uint8_t>(begun.error().code()), begun.error().why()->what};
+    }
+    n->line.put(o);
+    n->line.send();
+  }
+  const auto after = std::chrono::steady_clock::now();
+  not_before_ = after + std::min((after - since) / 2, longest_wait_for_more);
+  return {};
+}
+
+/// As many as an answer should hold: who has asked asks for the rest again.
+result<void> server::read(const batch& b, outcome& o) {
+  std::size_t bytes = 0;
+  for (const look& l : b.looks) {
+    if (bytes > most_answered_at_once) break;
+    auto found = file_->read(l);
+    if (!found) {
+      if (found.error().code() == errc::unreachable) return found.error();
+      o = {static_cast<std::uint8_t>(found.error().code()), found.error().why()->what};
+      break;
+    }
+    bytes += found->value.size();
+    for (const piece& p : found->rows) bytes += p.value.size();
+    o.looks.push_back(std::move(*found));
+  }
+  return {};
+}
+
+result<void> server::start_copy(const std::string& path) {
+  if (copy_.valid()) return error{errc::running, "another backup of the store is in progress"};
+  std::promise<result<void>> promise;
+  auto copy = promise.get_future();
+  try {
+    copy_thread_ =
+        std::jthread{[this, path, done = std::move(promise)](const std::stop_token& stop) mutable {
+          done.set_value(copy_store_to(*file_, path, stop));
+        }};
+  } catch (const std::system_error& failure) {
+    return error{errc::failed, std::string{"cannot start the backup: "} + failure.what()};
+  }
+  copy_ = std::move(copy);
+  return {};
+}
+
+/// Answers the client when its copy has ended, or cancels the copy if the client has left.
+void server::continue_copy() {
+  if (!copied_for_) copy_thread_.request_stop();
+  if (copy_.wait_for(0s) != std::future_status::ready) return;
+  const result<void> done = copy_.get();
+  if (!copied_for_) return;
+  copied_for_->line.put(
+      done ? outcome{}
+           : outcome{static_cast<std::uint8_t>(done.error().code()), done.error().why()->what});
+  copied_for_->line.send();
+  copied_for_ = nullptr;
+}
+
+}  // namespace coppice::store

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/store/sqlite/socket_private.hpp>
+#include <coppice/runtime/store/sqlite/sqlite_private.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <functional>
+#include <future>
+#include <memory>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+namespace coppice::store {
+
+/// Serves a store's file to the nodes of this machine, on one thread. What several of them want
+/// written is one transaction.
+class server {
+ public:
+  /// Owns the listening socket.
+  server(std::unique_ptr<sqlite_file> file, int listening);
+  ~server();
+  server(const server&) = delete;
+  server& operator=(const server&) = delete;
+
+  /// Until `stop`, a descriptor, can be read. The error: the file cannot be written any more, and
+  /// nobody knows what of it is; another process has to open it.
+  ///
+  /// While the file is deleted or replaced, the server keeps it open and closes all connections.
+  /// Exiting would discard the data, and the next process would serve an empty or stale store.
+  result<void> run(int stop);
+
+  /// Called by `run` at least once a second, unless it hangs.
+  std::function<void()> heartbeat = [] {};
+  /// Called by `run` with a log line when it stops or resumes serving.
+  std::function<void(const std::string&)> log = [](const std::string&) {};
+
+ private:
+  struct node {
+    message_line line;
+    bool greeted = false;
+    std::optional<batch> asked{};
+  };
+  result<void> serve(int stop);
+  bool wait_for_file(int stop, error why);
+  void take_new();
+  result<void> hear_all();
+  result<void> hear(node& n);
+  std::size_t asked() const;
+  result<void> answer_all();
+  result<void> read(const batch& b, outcome& o);
+  result<void> start_copy(const std::string& path);
+  void continue_copy();
+
+  std::unique_ptr<sqlite_file> file_;
+  const int listening_;
+  std::vector<std::unique_ptr<node>> nodes_;
+  // After a write those that it has answered tend to come back at once: to wait a moment for them
+  // makes one flush of two.
+  std::size_t expected_ = 0;
+  std::chrono::steady_clock::time_point not_before_{}, sweep_at_{};
+  // For `batch::copy_to`.
+  std::future<result<void>> copy_;
+  std::jthread copy_thread_;
+  node* copied_for_ = nullptr;
+};
+
+}  // namespace coppice::store

@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/store/sqlite/socket_private.hpp>
+
+#include <coppice/runtime/store/sqlite/staged_file_private.hpp>
+
+#include <fcntl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <system_error>
+#include <utility>
+
+namespace coppice::store {
+
+namespace {
+
+/// A socket's path has 107 bytes at most, folders may have more: it is reached by way of its
+/// folder's descriptor.
+class socket_place {
+ public:
+  explicit socket_place(const std::string& path) {
+    const auto slash = path.rfind('/');
+    const std::string folder = slash == std::string::npos ? "." : path.substr(0, slash + 1);
+    const std::string name = slash == std::string::npos ? path : path.substr(slash + 1);
+    folder_ = ::open(folder.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC);
+    const std::string short_one = "/proc/self/fd/" + std::to_string(folder_) + '/' + name;
+    good_ = folder_ >= 0 && short_one.size() < sizeof bytes_.sun_path;
+    bytes_.sun_family = AF_UNIX;
+    if (good_) std::memcpy(bytes_.sun_path, short_one.c_str(), short_one.size() + 1);
+  }
+  ~socket_place() {
+    if (folder_ >= 0) ::close(folder_);
+  }
+  socket_place(const socket_place&) = delete;
+  socket_place& operator=(const socket_place&) = delete;
+
+  bool good() const noexcept { return good_; }
+  const sockaddr* get() const noexcept { return reinterpret_cast<const sockaddr*>(&bytes_); }
+  static constexpr socklen_t size = sizeof(sockaddr_un);
+
+ private:
+  sockaddr_un bytes_{};
+  int folder_ = -1;
+  bool good_ = false;
+};
+
+constexpr int waiting_connections = 512;
+
+}  // namespace
+
+std::string socket_of(const std::string& file) { return file + "-socket"; }
+
+int dial(const std::string& path) noexcept {
+  const socket_place at{path};
+  if (!at.good()) return errno = ENOENT, -1;
+  const int socket = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  if (socket < 0) return -1;
+  if (::connect(socket, at.get(), socket_place::size) == 0) return socket;
+  const int why = errno;
+  ::close(socket);
+  return errno = why, -1;
+}
+
+result<int> listen_at(const std::string& path) {
+  const auto failed = [&](int why) {
+    return error{is_transient_errno(why) ? errc::later : errc::failed,
+                 path + ": no socket can be there: " + std::generic_category().message(why) +
+                     "; choose another folder by `file` in [store]"};
+  };
+  if (const int other = dial(path); other >= 0) {
+    ::close(other);
+    return error{errc::running, path + ": another process listens there"};
+  } else if (errno != ENOENT && errno != ECONNREFUSED) {
+    return failed(errno);
+  }
+  errno = 0;
+  const socket_place at{path};
+  if (!at.good()) return failed(errno ? errno : ENAMETOOLONG);
+  const int socket = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  if (socket < 0) return failed(errno);
+  ::unlink(path.c_str());
+  if (::bind(socket, at.get(), socket_place::size) != 0 ||
+      ::chmod(path.c_str(), S_IRUSR | S_IWUSR) != 0 || ::listen(socket, waiting_connections) != 0) {
+    const int why = errno;
+    ::close(socket);
+    return failed(why);
+  }
+  return socket;
+}
+
+message_line::message_line(message_line&& other) noexcept
+    : socket_(std::exchange(other.socket_, -1)),
+      out_(std::move(other.out_)),
+      in_(std::move(other.in_)),
+      written_(other.written_),
+      read_(other.read_) {}
+
+message_line& message_line::operator=(message_line&& other) noexcept {
+  std::swap(socket_, other.socket_);
+  std::swap(out_, other.out_);
+  std::swap(in_, other.in_);
+  std::swap(written_, other.written_);
+  std::swap(read_, other.read_);
+  return *this;
+}
+
+void message_line::close() noexcept {
+  if (socket_ >= 0) ::close(std::exchange(socket_, -1));
+}
+
+void message_line::finish(std::size_t at) noexcept {
+  const std::size_t size = out_.size() - at - 4;
+  for (std::size_t i = 0; i < 4; ++i) out_[at + i] = static_cast<std::byte>(size >> 8 * i);
+}
+
+void message_line::send() {
+  while (is_open() && has_more_to_write()) {
+    const ssize_t sent = ::send(socket_, out_.data() + written_, out_.size() - written_,
+                                MSG_NOSIGNAL | MSG_DONTWAIT);
+    if (sent > 0) written_ += static_cast<std::size_t>(sent);
+    else if (errno == EAGAIN || errno == EWOULDBLOCK) break;
+    else if (errno != EINTR) return close();
+  }
+  if (!has_more_to_write()) {
+    out_.clear();
+    written_ = 0;
+  }
+}
+
+void message_line::receive() {
+  std::array<std::byte, 65'536> some;
+  while (is_open()) {
+    const ssize_t got = ::recv(socket_, some.data(), some.size(), MSG_DONTWAIT);
+    if (got > 0) in_.insert(in_.end(), some.begin(), some.begin() + got);
+    else if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) break;
+    else if (got == 0 || errno != EINTR) return close();
+    if (got < static_cast<ssize_t>(some.size())) break;
+    if (in_.size() - read_ > 2 * most_bytes) return close();  // nobody of ours says so much
+  }
+}
+
+std::span<const std::byte> message_line::next() {
+  if (read_ == in_.size()) {
+    in_.clear();
+    read_ = 0;
+  }
+  const std::size_t left = in_.size() - read_;
+  if (left < 4) return {};
+  std::size_t size = 0;
+  for (std::size_t i = 0; i < 4; ++i) size |= std::to_integer<std::size_t>(in_[read_ + i]) << 8 * i;
+  if (size == 0 || size > most_bytes) {
+    close();
+    return {};
+  }
+  if (left < 4 + size) {
+    if (read_ > 0) {
+      in_.erase(in_.begin(), in_.begin() + static_cast<std::ptrdiff_t>(read_));
+      read_ = 0;
+    }
+    return {};
+  }
+  read_ += 4 + size;
+  return std::span{in_}.subspan(read_ - size, size);
+}
+
+}  // namespace coppice::store

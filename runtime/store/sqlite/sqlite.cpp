@@ -1,0 +1,330 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/store/sqlite/sqlite_private.hpp>
+
+#include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
+#include <coppice/runtime/store/sqlite/connection_private.hpp>
+#include <coppice/runtime/store/sqlite/socket_private.hpp>
+#include <coppice/runtime/store/sqlite/watch_private.hpp>
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+namespace coppice::store {
+
+namespace {
+
+/// SQLite's default for automatic checkpoints.
+constexpr int checkpoint_frames = 1'000;
+/// Requests start with a check of the files at most this often. Every write ends with one.
+constexpr std::chrono::milliseconds read_check_interval{10};
+
+/// The file's counter is so far ahead of the versions that are given out, so that most commits need
+/// not write it.
+constexpr std::uint64_t ahead = 1'000'000;
+
+constexpr const char* full_disk = "the disk is full: make room; what is there can still be read";
+constexpr const char* other_file =
+    "choose another file, by --data for a program or by `file` in [store] for a cluster";
+
+}  // namespace
+
+result<std::unique_ptr<sqlite_file>> sqlite_file::open(const std::string& path,
+                                                       std::chrono::milliseconds wait,
+                                                       const std::string& id) {
+  std::unique_ptr<sqlite_file> file{new sqlite_file{path}};
+  if (auto ready = file->prepare(wait, id.empty()); !ready) return ready.error();
+  if (!id.empty() && file->id_ != id)
+    return file->wrong(errc::invalid, "is another store than before");
+  return file;
+}
+
+sqlite_file::sqlite_file(std::string path) noexcept : path_(std::move(path)) {}
+
+sqlite_file::~sqlite_file() {
+  backups_.reset();
+  // Closing normally writes to the file and deletes the WAL, which may now be another store's.
+  if (watch_ && !verify_files())
+    sqlite3_db_config(db_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
+  else if (count_ && last_ != first_)
+    sqlite_query{count_}.with(std::max(last_, uptime_number())).step();
+  for (sqlite3_stmt* each : {put_, replace_, drop_, get_, count_, put_piece_, drop_piece_, rows_})
+    sqlite3_finalize(each);
+  sqlite3_close(db_);
+}
+
+int sqlite_file::run(const char* sql) noexcept {
+  return sqlite3_exec(db_, sql, nullptr, nullptr, nullptr);
+}
+
+error sqlite_file::wrong(errc code, const std::string& what) const {
+  return error{code, path_ + ": " + what};
+}
+
+result<void> sqlite_file::open_and_lock(std::chrono::milliseconds wait, bool may_make) {
+  if (auto allowed = check_store_permissions(path_); !allowed)
+    return wrong(errc::invalid, "cannot be opened as a store: " + allowed.error().why()->what);
+  if (auto complete = check_no_orphaned_wal(path_); !complete) return complete;
+  if (sqlite3_open_v2(
+          path_.c_str(), &db_,
+          SQLITE_OPEN_READWRITE | (may_make ? SQLITE_OPEN_CREATE : 0) | SQLITE_OPEN_NOMUTEX,
+          nullptr) != SQLITE_OK)
+    return wrong(errc::invalid, std::string{"cannot be opened as a store: "} + sqlite3_errmsg(db_) +
+                                    "; " + other_file);
+  sqlite3_busy_timeout(db_, static_cast<int>(wait.count()));
+  // Locked from the first transaction to the end of the process, whatever that dies of.
+  run("PRAGMA locking_mode = EXCLUSIVE");
+  const int locked = run("BEGIN EXCLUSIVE");
+  if (locked == SQLITE_BUSY)
+    return wrong(errc::running,
+                 "is in use by another process: stop that one, or " + std::string{other_file});
+  if (locked == SQLITE_NOTADB || locked == SQLITE_CORRUPT)
+    return wrong(errc::invalid, "is damaged, or no store: " + std::string{sqlite3_errmsg(db_)} +
+                                    ". It was not changed; use `coppice store restore`");
+  if (locked != SQLITE_OK)
+    return wrong(locked == SQLITE_FULL || locked == SQLITE_IOERR ? errc::failed : errc::invalid,
+                 "cannot be used as a store: " + std::string{sqlite3_errmsg(db_)});
+  int moved = 0;
+  sqlite3_file_control(db_, "main", SQLITE_FCNTL_HAS_MOVED, &moved);
+  if (moved) return wrong(errc::failed, "was replaced while this process waited for it; try again");
+  return {};
+}
+
+result<void> sqlite_file::prepare(std::chrono::milliseconds wait, bool may_make) {
+  const bool lost_wal = has_lost_wal(path_);
+  if (auto locked = open_and_lock(wait, may_make); !locked) return locked;
+  if (auto made = make_or_check(may_make); !made) {
+    run("ROLLBACK");
+    return made;
+  }
+  // Running nodes have seen the lost commits. A new identity makes them refuse this file.
+  if (lost_wal && run("UPDATE store SET id = randomblob(16)") != SQLITE_OK)
+    return wrong(errc::limit, "cannot be written: " + std::string{sqlite3_errmsg(db_)});
+  // A commit is on the disk before it is answered.
+  if (run("COMMIT") != SQLITE_OK || run("PRAGMA journal_mode = WAL") != SQLITE_OK ||
+      run("PRAGMA synchronous = FULL") != SQLITE_OK)
+    return wrong(errc::limit, "cannot be written: " + std::string{sqlite3_errmsg(db_)});
+  // After a clean close, the socket of an earlier crash would look like a lost WAL.
+  if (const std::string socket = backup_socket_of(path_); !unique_fd{dial(socket)})
+    ::unlink(socket.c_str());
+  const auto prepared = [this](const char* sql, sqlite3_stmt*& into) {
+    return sqlite3_prepare_v3(db_, sql, -1, SQLITE_PREPARE_PERSISTENT, &into, nullptr) == SQLITE_OK;
+  };
+  if (!prepared("INSERT OR IGNORE INTO records VALUES (?, ?, ?)", put_) ||
+      !prepared("UPDATE records SET version = ?, value = ? WHERE key = ? AND version = ?",
+                replace_) ||
+      !prepared("DELETE FROM records WHERE key = ? AND version = ?", drop_) ||
+      !prepared("SELECT version, value FROM records WHERE key = ?", get_) ||
+      !prepared("UPDATE store SET version = ?", count_) ||
+      !prepared("INSERT OR REPLACE INTO records VALUES (?, ?, ?)", put_piece_) ||
+      !prepared("DELETE FROM records WHERE key = ?", drop_piece_) ||
+      !prepared("SELECT key, iif(?, x'', value) FROM records WHERE key >= ? AND key < ?"
+                " ORDER BY key LIMIT ?",
+                rows_))
+    return wrong(errc::invalid, "is damaged: " + std::string{sqlite3_errmsg(db_)});
+  reserved_ = select_number(db_, "SELECT version FROM store");
+  first_ = last_ = std::max(reserved_, microseconds_now());
+  create_tombstone_index(db_);
+  id_ = select_bytes(db_, "SELECT id FROM store");
+  // This replaces automatic checkpoints, so the main file changes only in `checkpoint`.
+  sqlite3_wal_hook(
+      db_,
+      [](void* count, sqlite3*, const char*, int frames) {
+        *static_cast<int*>(count) = frames;
+        return SQLITE_OK;
+      },
+      &wal_frames_);
+  auto watch = std::make_unique<sqlite_watch>(db_, path_);
+  if (id_.empty() || !watch->is_ready())
+    return wrong(errc::failed, "could not be read; check the disk for I/O errors");
+  watch_ = std::move(watch);
+  return {};
+}
+
+result<void> sqlite_file::make_or_check(bool may_make) {
+  const auto known = check_store_schema(db_, path_);
+  if (known) return {};
+  if (known.error().code() != errc::not_found || !may_make)
+    return error{errc::invalid, known.error().why()->what};
+  if (create_store_schema(db_) != SQLITE_OK)
+    return wrong(errc::limit, "cannot be written: " + std::string{sqlite3_errmsg(db_)});
+  return {};
+}
+
+result<void> sqlite_file::check() {
+  const std::lock_guard lock{mutex_};
+  return verify_files_if_due();
+}
+
+result<void> sqlite_file::verify_files_if_due() {
+  if (std::chrono::steady_clock::now() < verified_until_) return {};
+  return verify_files();
+}
+
+result<void> sqlite_file::verify_files() {
+  auto in_place = watch_->check();
+  verified_until_ = {};
+  if (in_place) verified_until_ = std::chrono::steady_clock::now() + read_check_interval;
+  // A main file that was renamed, or has lost its WAL, then holds every commit.
+  else if (watch_->is_intact() && checkpoint() && watch_->is_intact()) watch_->replace_lost_wal();
+  return in_place;
+}
+
+/// Follows every write, whether it succeeded or not, and precedes its acknowledgement.
+result<void> sqlite_file::finish_write() {
+  watch_->wal_written(wal_frames_ > 0);
+  if (auto in_place = verify_files(); !in_place || wal_frames_ < checkpoint_frames) return in_place;
+  // A new counter distinguishes the main file from all earlier copies of it.
+  if (sqlite_query{count_}.with(reserved_ + 1).step() == SQLITE_DONE) ++reserved_;
+  watch_->wal_written(wal_frames_ > 0);
+  if (watch_->is_intact() && checkpoint()) watch_->expect_counter(reserved_);
+  return verify_files();
+}
+
+bool sqlite_file::checkpoint() {
+  const bool complete = sqlite3_wal_checkpoint(db_, "main") == SQLITE_OK;
+  if (complete) wal_frames_ = 0;
+  watch_->main_written();
+  return complete;
+}
+
+/// Nodes derive request ids from numbers and rely on their rising with time, also while the wall
+/// clock is behind the counter. At half speed, the wall clock eventually catches up.
+std::uint64_t sqlite_file::uptime_number() const {
+  const auto uptime = std::chrono::steady_clock::now() - opened_at_;
+  return first_ + static_cast<std::uint64_t>(uptime / std::chrono::microseconds{2});
+}
+
+std::uint64_t sqlite_file::write_one(const change& c, int& code) {
+  const std::uint64_t version = write_record(c, code);
+  if (version == 0 || c.confirms) return version;
+  for (const piece& p : c.pieces) {
+    const int got = p.value.empty()
+                        ? sqlite_query{drop_piece_}.with(p.key).step()
+                        : sqlite_query{put_piece_}.with(p.key).with(version).with(p.value).step();
+    if (got != SQLITE_DONE) return code = got, 0;
+  }
+  return version;
+}
+
+/// Each statement does nothing unless `seen` is so.
+std::uint64_t sqlite_file::write_record(const change& c, int& code) {
+  // `sweep` reads a tombstone's version as the time of its commit, but the counter falls behind the
+  // clock while the file is open.
+  const std::uint64_t version =
+      std::max(last_ + 1, is_tombstone(c.key, c.value) ? microseconds_now() : 0);
+  if (c.confirms || (c.value.empty() && c.seen == 0)) {
+    sqlite_query now{get_};
+    const int got = now.with(c.key).step();
+    if (got != SQLITE_ROW && got != SQLITE_DONE) return code = got, 0;
+    if ((got == SQLITE_ROW ? now.number(0) : 0) != c.seen) return 0;
+    return c.confirms ? 1 : last_ = version;
+  }
+  const int got =
+      c.value.empty() ? sqlite_query{drop_}.with(c.key).with(c.seen).step()
+      : c.seen == 0
+          ? sqlite_query{put_}.with(c.key).with(version).with(c.value).step()
+          : sqlite_query{replace_}.with(version).with(c.value).with(c.key).with(c.seen).step();
+  if (got != SQLITE_DONE) return code = got, 0;
+  return sqlite3_changes(db_) == 0 ? 0 : last_ = version;
+}
+
+result<std::vector<written>> sqlite_file::write(std::span<const change> all) {
+  const std::lock_guard lock{mutex_};
+  const bool writes =
+      std::any_of(all.begin(), all.end(), [](const change& c) { return !c.confirms; });
+  if (auto in_place = verify_files_if_due(); !in_place) return in_place.error();
+  // Each rollback would make SQLite restart the backup at its first page.
+  if (writes && disk_full_ && running_copies_ > 0) return wrong(errc::limit, full_disk);
+  auto done = commit(all, writes);
+  if (writes) disk_full_ = !done && done.error().code() == errc::limit;
+  if (writes)
+    if (auto in_place = finish_write(); !in_place) return in_place.error();
+  return done;
+}
+
+result<std::vector<written>> sqlite_file::commit(std::span<const change> all, bool writes) {
+  const std::uint64_t before = last_;
+  std::vector<written> done;
+  done.reserve(all.size());
+  int code = writes ? run("BEGIN") : SQLITE_OK;
+  for (const change& c : all) done.push_back({code == SQLITE_OK ? write_one(c, code) : 0});
+  const std::uint64_t reserved = writes && last_ > reserved_ ? last_ + ahead : reserved_;
+  if (code == SQLITE_OK && reserved != reserved_)
+    if (const int got = sqlite_query{count_}.with(reserved).step(); got != SQLITE_DONE) code = got;
+  if (code == SQLITE_OK && (!writes || (code = run("COMMIT")) == SQLITE_OK)) {
+    reserved_ = reserved;
+    return done;
+  }
+  const std::string why = sqlite3_errmsg(db_);
+  last_ = before;
+  const bool undone = sqlite3_get_autocommit(db_) || run("ROLLBACK") == SQLITE_OK;
+  if (code == SQLITE_FULL && undone) return wrong(errc::limit, full_disk);
+  return wrong(errc::failed, "could not be written: " + why);
+}
+
+result<std::uint64_t> sqlite_file::take_number() {
+  const std::lock_guard lock{mutex_};
+  if (auto in_place = verify_files(); !in_place) return in_place.error();
+  const std::uint64_t next = std::max({last_ + 1, microseconds_now(), uptime_number()});
+  if (next > reserved_) {
+    const int got = sqlite_query{count_}.with(next + ahead).step();
+    if (got == SQLITE_DONE) reserved_ = next + ahead;
+    if (auto in_place = finish_write(); !in_place) return in_place.error();
+    // On a full disk reads must keep working, and the clock keeps the number unique.
+    if (got != SQLITE_DONE && got != SQLITE_FULL)
+      return wrong(errc::failed, "could not be written: " + std::string{sqlite3_errstr(got)});
+  }
+  return last_ = next;
+}
+
+void sqlite_file::sweep() {
+  const std::lock_guard lock{mutex_};
+  if (!verify_files()) return;
+  constexpr std::uint64_t day = 86'400'000'000;
+  // With a key range instead of `substr`, SQLite would scan all actors and not the index `erased`.
+  static_assert(actor_record_prefix == "s/" && husk_format == 3);
+  const std::string sql =
+      "DELETE FROM records WHERE substr(key, 1, 2) = CAST('s/' AS BLOB)"
+      " AND substr(value, 1, 1) = x'03' AND version < " +
+      std::to_string(microseconds_now() - day);
+  run(sql.c_str());  // the next sweep makes up for a failure
+  static_cast<void>(finish_write());
+}
+
+void sqlite_file::serve_backups() {
+  if (!backups_) backups_ = backup_listener::start(*this);
+}
+
+result<record> sqlite_file::read(const look& l) {
+  const std::lock_guard lock{mutex_};
+  if (auto in_place = verify_files_if_due(); !in_place) return in_place.error();
+  record r;
+  int got = SQLITE_DONE;
+  {
+    sqlite_query one{get_};
+    got = one.with(l.key).step();
+    if (got == SQLITE_ROW) {
+      r = {one.number(0), one.bytes(1)};
+      got = SQLITE_DONE;
+    }
+  }
+  if (got == SQLITE_DONE && l.most > 0) {
+    sqlite_query each{rows_};
+    each.with(std::uint64_t{l.keys_only}).with(l.from).with(l.to).with(std::uint64_t{l.most});
+    std::size_t bytes = 0;
+    while ((got = each.step()) == SQLITE_ROW) {
+      piece p{each.bytes(0), each.bytes(1)};
+      bytes += p.key.size() + p.value.size();
+      if (bytes > most_row_bytes && !r.rows.empty()) {
+        got = SQLITE_DONE;
+        break;
+      }
+      r.rows.push_back(std::move(p));
+    }
+  }
+  if (got == SQLITE_DONE) return r;
+  return wrong(errc::failed, "could not be read: " + std::string{sqlite3_errmsg(db_)});
+}
+
+}  // namespace coppice::store

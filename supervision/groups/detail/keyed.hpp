@@ -1,0 +1,295 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/supervision/groups/detail/replicas.hpp>
+
+#include <array>
+#include <chrono>
+#include <concepts>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <type_traits>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+/// A keyed group: one actor per key behind one address, see `children::keyed`.
+///
+/// It is the supervisor of its actors, and hands them their events. One is made when its key is
+/// asked for, and put away when nobody has asked for it for a while.
+namespace coppice::detail {
+
+template <keyed_event E>
+using type_of_key = typename member<std::remove_cv_t<decltype(E::key)>>::type;
+
+template <keyed_event E>
+std::string key_of(const E& event) {
+  static_assert(std::is_same_v<type_of_key<E>, std::string> ||
+                    (std::integral<type_of_key<E>> && !std::is_same_v<type_of_key<E>, bool>),
+                "coppice: the key of an event is a std::string or an integer");
+  if constexpr (std::is_same_v<type_of_key<E>, std::string>) return event.*E::key;
+  else return std::to_string(event.*E::key);
+}
+
+class keyed_group;
+
+/// An event for one of the actors `T` of a group. Which one it is for its key says, or `T` itself.
+template <class T, class E>
+concept routed_by = requires(keyed_group& group, const E& event, const call_mark* mark) {
+  T::key_for(group, event, mark);
+};
+template <class T, class E>
+concept routed_event = keyed_event<E> || routed_by<T, E>;
+
+/// The ref of a keyed group whose actors list `Es`: its events that have a key.
+template <class Made, class... Es>
+struct keyed_ref_to;
+template <class... Made>
+struct keyed_ref_to<ref<Made...>> {
+  using type = ref<Made...>;
+};
+template <class... Made, class E, class... Es>
+struct keyed_ref_to<ref<Made...>, E, Es...>
+    : std::conditional_t<keyed_event<E>, keyed_ref_to<ref<Made..., E>, Es...>,
+                         keyed_ref_to<ref<Made...>, Es...>> {};
+template <class... Es>
+using keyed_ref_of = typename keyed_ref_to<ref<>, bare_t<Es>...>::type;
+
+/// The ref of a single whose class lists `Es`: its events that have a name, for they travel.
+template <class Made, class... Es>
+struct single_ref_to;
+template <class... Made>
+struct single_ref_to<ref<Made...>> {
+  using type = ref<Made...>;
+};
+template <class... Made, class E, class... Es>
+struct single_ref_to<ref<Made...>, E, Es...>
+    : std::conditional_t<wire_name<E>().empty(), single_ref_to<ref<Made...>, Es...>,
+                         single_ref_to<ref<Made..., E>, Es...>> {};
+template <class... Es>
+using single_ref_of = typename single_ref_to<ref<>, bare_t<Es>...>::type;
+
+/// An actor that was being put away has ended, and its key has been asked for meanwhile; or one
+/// that always runs has ended by itself. Without a key: the group has begun.
+struct reopen {
+  using runtime_only = void;
+  std::string key;
+};
+
+template <template <class...> class List>
+struct with_reopen {
+  template <class... Es>
+  using type = List<Es..., reopen, group_places, interleaved<look_at_group>>;
+};
+
+/// See `group_spec`.
+struct keyed_limits {
+  std::uint32_t most;  ///< actors at a time
+  std::chrono::milliseconds idle;  ///< one that was not asked for so long is put away
+  bool runs_here;  ///< else this node has the ref only
+  std::uint32_t always = 0;  ///< so many, whose keys are 0, 1, ..., run whether asked for or not
+  bool alone = false;  ///< it has one actor, whose node the group's id decides
+};
+
+/// Among several nodes each key is served by one of them, see route.hpp: its desk finds out whom to
+/// ask.
+class keyed_group : public supervisor {
+ public:
+  template <template <class...> class List>
+  using events = supervisor::events<with_reopen<List>::template type>;
+
+  /// Makes the actor of a key, by `start_keyed`.
+  using maker = void (*)(keyed_group& group, const std::string& key);
+  /// Has one that always runs look whether another node has served it meanwhile.
+  using waker = void (*)(cell& actor);
+
+  /// `durable`: the actors know what they have executed, over their node's end.
+  keyed_group(const supervisor_place& where, builder build, const keyed_limits& limits,
+              bool durable, maker make, waker wake);
+  ~keyed_group();
+
+  using supervisor::on;
+  void on(const reopen& r);
+  done on(group_places&& elsewhere);
+  group_state on(const look_at_group&);
+  void child_report(control_node& report);
+
+  /// Passes on an event. `sent_on`: by the group of another node.
+  dispatch_result take(std::string&& key, node* x, bool sent_on);
+  /// Whether the key's actor runs on this node, or would.
+  bool serves(const std::string& key);
+  /// For an event that any of the actors that always run may have: one of this node, if it has any.
+  /// A delivery from another queue always gets the same key, whose actor can then deduplicate it.
+  std::string any_key(const call_mark* mark);
+
+ protected:
+  void start_keyed(const std::string& key, const actor_type& type, factory_ref made_by);
+
+ private:
+  class desk;
+  friend class desk;
+  struct entry {
+    const std::string* key = nullptr;
+    cell_ptr actor;
+    child_index index = no_child;
+    tick asked_at = 0;
+    bool leaving = false;  ///< it is being put away
+    std::vector<node*> line;  ///< what has come meanwhile
+    std::list<entry*>::iterator place;  ///< in `by_age_`
+    /// The number of the last ask that each node has sent on.
+    std::vector<std::pair<std::string, std::uint64_t>> arrived;
+  };
+  struct alarm : waiting {
+    keyed_group* owner = nullptr;
+  };
+
+  void serve(std::string&& key, node* x);
+  entry* find_or_make(std::string&& key);
+  void give(entry& to, node* x) const;
+  void remake(entry& e);
+  bool supervises(const entry& e) const { return child_at(e.index) == e.actor.get(); }
+  void refuse(node* x, errc code, std::string why) const;
+  static bool comes_in_turn(entry& e, const call_mark& which);
+  bool is_idle(const entry& e) const;
+  static bool has_ended(const entry& e);
+  void forget(entry& e);
+  bool put_away_oldest();
+  void on_alarm();
+  void set_alarm();
+  bool is_at_work(const std::string& key) const;
+  void put_away_all_that(const std::function<bool(const std::string& key)>& leaves);
+  void keep_up();
+  void tell_itself(std::string key);
+  void leave(entry& e);
+
+  const keyed_limits limits_;
+  const maker make_;
+  const waker wake_;  ///< null: none always runs
+  std::unordered_map<std::string, entry> all_;
+  std::list<entry*> by_age_;  ///< the longest idle first
+  std::vector<entry*> by_index_;
+  entry* made_ = nullptr;  ///< whose actor is being made
+  std::vector<std::uint32_t> at_home_;  ///< of those that always run
+  std::uint32_t turn_ = 0;
+  alarm alarm_;
+  const std::unique_ptr<desk> desk_;  ///< null: there are no other nodes
+};
+
+/// Knows the class of its actors and what they are made of.
+template <class T, class... As>
+class keyed_group_of final : public keyed_group {
+ public:
+  using actor_class = T;
+
+  keyed_group_of(const supervisor_place& where, builder build, const keyed_limits& limits,
+                 std::tuple<As...> arguments)
+      : keyed_group(
+            where, std::move(build), limits, requires { typename T::durable_turns; }, &make,
+            wake()),
+        arguments_(std::move(arguments)) {}
+
+ private:
+  static constexpr waker wake() {
+    if constexpr (requires { T::always; })
+      return [](cell& actor) { actor.send(new event_node<typename T::look_around>({})); };
+    else return nullptr;
+  }
+  static void make(keyed_group& group, const std::string& key) {
+    auto& self = static_cast<keyed_group_of&>(group);
+    if constexpr (requires { typename T::durable_turns; }) {
+      using made_by = typename T::durable_turns::template factory<T, As...>;
+      made_by with_place{T::durable_turns::place_of(
+                             *self.cell_, key, !requires { T::always; }),
+                         {self.arguments_}};
+      self.start_keyed(key, actor_type_of<T>, {&made_by::record, &with_place});
+    } else {
+      factory<T, As...> plain{self.arguments_};
+      self.start_keyed(key, actor_type_of<T>, {&factory_type_of<T, As...>, &plain});
+    }
+  }
+
+  std::tuple<As...> arguments_;
+};
+
+/// The events of a `Group` of actors that list `Es`: theirs that have a key, and a supervisor's.
+template <class Group>
+struct keyed_events {
+  template <class E>
+  static constexpr bool is_routed = routed_event<typename Group::actor_class, E>;
+
+  template <class... Es>
+  struct of {
+    static dispatch_result dispatch(void* object, node* x, cell& here) {
+      auto outcome = dispatch_result::unknown;
+      if ((take_if<bare_t<Es>>(*static_cast<Group*>(object), x, outcome) || ...)) return outcome;
+      return actor_type_of<Group>.dispatch(object, x, here);
+    }
+    static constexpr std::size_t keyed = (std::size_t{is_routed<bare_t<Es>>} + ... + 0);
+    static constexpr auto table = [] {
+      const auto calls = actor_type_of<Group>.events;
+      std::array<const event_type*, keyed + actor_type_of<Group>.events.size()> all{};
+      std::size_t n = 0;
+      ((is_routed<bare_t<Es>> ? void(all[n++] = &event_type_of<bare_t<Es>>) : void()), ...);
+      for (const event_type* each : calls) all[n++] = each;
+      return all;
+    }();
+  };
+
+ private:
+  template <class E>
+  static std::string key_for(Group& group, const E& event, const call_mark* mark) {
+    using actor_class = typename Group::actor_class;
+    if constexpr (routed_by<actor_class, E>) return actor_class::key_for(group, event, mark);
+    else return key_of(event);
+  }
+  template <class E>
+  static bool take_if(Group& group, node* x, dispatch_result& outcome) {
+    if constexpr (is_routed<E>) {
+      const E* event = nullptr;
+      const call_mark* mark = nullptr;
+      bool sent_on = false;
+      std::string key;
+      if (x->type->event == &event_type_of<E> && x->type->kind == node_kind::event) {
+        event = &static_cast<event_node<E>*>(x)->value;
+        sent_on = x->type == &event_node<E>::as_sent_on;
+        x->type = &event_node<E>::type_record;
+      }
+      if constexpr (request_event<E>)
+        if (x->type == &request_node<E>::as_request) {
+          event = &static_cast<request_node<E>*>(x)->value;
+          mark = static_cast<request*>(x)->mark();
+          sent_on = mark && mark->is_sent_on();
+          if (sent_on) key = mark->key;
+        }
+      if (event) outcome = group.take(key.empty() ? key_for(group, *event, mark) : key, x, sent_on);
+      return event;
+    } else {
+      return false;
+    }
+  }
+};
+
+template <class T, class Group>
+constexpr actor_type describe_keyed() {
+  using table = typename T::template events<keyed_events<Group>::template of>;
+  static_assert(
+      table::keyed > 0 || requires { Group::actor_class::always; },
+      "coppice: none of this actor's events says which one it is for: give one a "
+      "`static constexpr auto key = &event::field;`");
+  actor_type t = actor_type_of<Group>;
+  t.name = actor_type_of<T>.name;
+  t.dispatch = &table::dispatch;
+  t.events = table::table;
+  t.forwards = true;
+  return t;
+}
+template <class T, class Group>
+inline constexpr actor_type keyed_type_of = describe_keyed<T, Group>();
+
+}  // namespace coppice::detail

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/supervision/groups/forwarded_ask_private.hpp>
+
+#include <coppice/actors/detail/attempt.hpp>
+#include <coppice/actors/detail/core.hpp>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+/// One that so many nodes were lost with is not given to another: it may be what they died of.
+constexpr std::uint32_t most_losses = 3;
+
+/// Whether another copy may do better. The other failures would be the same everywhere. A key has
+/// one actor: if that cannot take it now, those that come behind it must not overtake it.
+bool may_go_elsewhere(errc code, bool for_a_key) noexcept {
+  switch (code) {
+    case errc::restarting:
+    case errc::parked: return !for_a_key;
+    case errc::stopped:
+    case errc::gone:
+    case errc::unreachable:
+    case errc::moved: return true;
+    default: return false;
+  }
+}
+
+class errand final : public answer_sink {
+ public:
+  errand(const open_ask& x, std::shared_ptr<group_ledger> with, std::size_t place,
+         bool twice) noexcept
+      : ledger_(std::move(with)),
+        call_(x.call),
+        place_(place),
+        twice_(twice),
+        losses_(x.losses),
+        came_back_(x.came_back),
+        mark_(call_ ? &call_->mark() : x.what->mark()),
+        asker_(x.what->redirect(this)),
+        remote_(x.what->remote) {
+    ++ledger_->in_hand[place_];
+    if (remote_) ++ledger_->for_others;
+  }
+  static void* operator new(std::size_t n) { return allocate(n); }
+  static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
+
+  void answered(request* x) noexcept override {
+    x->restore(asker_);
+    keep_doubt(*x);
+    call_.reset();  // the caller may ask again at once
+    answer(x);
+    if (came_back_ != moment{}) ledger_->note_detour(came_back_);
+    leave();
+    if (ledger_->awaited && ledger_->awaited.exchange(false)) tell_group({});
+    delete this;
+  }
+
+  bool takes_back(request* x, errc code, const cause_ptr& because) noexcept override {
+    const bool lost = x->stage == request_stage::lost && sends_again(*x);
+    // Of one that may have been executed no refusal is the answer.
+    // A delivery that is told `later` goes back to its queue, which deduplicates the next one.
+    const bool open = may_go_elsewhere(code, call_ != nullptr) ||
+                      (call_ && call_->is_uncertain() && code != errc::later);
+    const bool unanswered =
+        x->stage == request_stage::waiting || (twice_ && x->stage == request_stage::replayed);
+    if (!lost && (!unanswered || !open)) return false;
+    if (attempt* const a = attempt_of(*x)) {
+      // A delivery may wait for minutes. Losses that far apart cost it one attempt, and do not
+      // make it a poison message.
+      const auto since_first = ledger_->group->home().time() - came_back_;
+      if (lost && losses_ > 0 && since_first > std::chrono::milliseconds{a->timeout}) return false;
+      a->enter(attempt::phase::waiting);
+    }
+    x->restore(asker_);
+    leave();
+    if (call_) call_->comes_back(x->stage, code);
+    keep_doubt(*x);
+    if (lost && ++losses_ == most_losses) {
+      call_.reset();
+      answer_failed(x, errc::crashed,
+                    make_cause(std::to_string(losses_) + " nodes were lost that had it in hand", {},
+                               0, because));
+    } else {
+      if (came_back_ == moment{} && (lost || code == errc::unreachable))
+        came_back_ = ledger_->group->home().time();
+      tell_group({x, losses_, came_back_, std::move(call_)});
+    }
+    delete this;
+    return true;
+  }
+  bool sends_again(const request& lost) const noexcept override {
+    return twice_ ||
+           (lost.type->event && (lost.type->event->idempotent || !rules.only_idempotent_twice));
+  }
+  const call_mark* mark() const noexcept override { return mark_; }
+
+ private:
+  /// A refusal says nothing about an earlier try whose outcome is unknown.
+  void keep_doubt(request& x) const noexcept {
+    if (!x.may_have_run() && (losses_ > 0 || (call_ && call_->is_uncertain())))
+      x.stage = request_stage::begun;
+  }
+  void leave() noexcept {
+    --ledger_->in_hand[place_];
+    if (remote_) --ledger_->for_others;
+  }
+  void tell_group(open_ask returned) const noexcept {
+    auto* news = new group_news{std::move(returned), place_};
+    if (!ledger_->group->push_system(news)) destroy(news);
+  }
+
+  const std::shared_ptr<group_ledger> ledger_;
+  std::shared_ptr<keyed_call> call_;
+  const std::size_t place_;
+  const bool twice_;
+  std::uint32_t losses_;
+  moment came_back_;
+  const call_mark* const mark_;
+  const std::uintptr_t asker_;
+  const bool remote_;
+};
+
+}  // namespace
+
+const node_type group_news::type_record{&discard, nullptr, node_kind::control};
+
+void give_up(open_ask x, errc code, cause_ptr because) noexcept {
+  const bool uncertain = x.losses > 0 || (x.call && x.call->is_uncertain());
+  x.what->stage = uncertain ? request_stage::begun : request_stage::waiting;
+  x.call.reset();
+  answer_failed(x.what, uncertain && code != errc::timeout ? errc::disconnected : code,
+                std::move(because));
+}
+
+group_news::~group_news() {
+  if (returned.what)
+    give_up(std::move(returned), errc::stopped,
+            make_cause("the group that was asked has ended or is being restarted"));
+}
+
+void group_ledger::note_detour(moment came_back) noexcept {
+  constexpr std::chrono::seconds one_loss{1};  // within that all is of the same
+  const moment now = group->home().time();
+  const auto took = std::chrono::duration_cast<std::chrono::microseconds>(now - came_back);
+  std::lock_guard lock{guard};
+  if (last.asks == 0 || came_back > last_began + one_loss) {
+    last = {};
+    last_began = came_back;
+  }
+  ++last.asks;
+  ++detours;
+  last.slowest = std::max(last.slowest, took);
+}
+
+void group_ledger::describe(group_state& to) {
+  std::lock_guard lock{guard};
+  to.last = last;
+  to.sent_again = detours;
+  if (last.asks > 0)
+    to.last.ago =
+        std::chrono::duration_cast<std::chrono::milliseconds>(group->home().time() - last_began);
+}
+
+void begin_errand(const open_ask& x, std::shared_ptr<group_ledger> with, std::size_t place,
+                  bool twice) {
+  x.what->stage = request_stage::waiting;
+  new errand{x, std::move(with), place, twice};  // deletes itself when it has passed the answer on
+}
+
+}  // namespace coppice::detail

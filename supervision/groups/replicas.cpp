@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/supervision/groups/replica_router_private.hpp>
+
+#include <utility>
+
+namespace coppice::detail {
+
+group::group(const supervisor_place& where, builder build, std::uint32_t copies,
+             std::uint32_t in_hand)
+    : supervisor(where, std::move(build)), desk_(new desk{*this, copies, in_hand}) {}
+
+group::~group() = default;
+
+void group::on(start_child_call call, reply_slot<child_address> slot) {
+  const start_child_call refused = std::move(call);
+  slot.answer(
+      error{errc::invalid,
+            "a group has as many copies as its spec says: add '" + refused.spec.id + "' beside it",
+            path()});
+}
+
+done group::on(group_places&& elsewhere) {
+  desk_->hear(std::move(elsewhere));
+  return {};
+}
+
+group_state group::on(const look_at_group&) { return desk_->state(); }
+
+/// The supervisor comes last: what it does may destroy this.
+void group::child_report(control_node& report) {
+  if (report.type == &group_news::type_record) {
+    auto& news = static_cast<group_news&>(report);
+    const open_ask x = std::exchange(news.returned, {});
+    if (x.what) desk_->came_back(x, news.from_place);
+    else desk_->answered(news.from_place);
+    return;
+  }
+  if (report.report == report_kind::started) desk_->serve();
+  else if (report.report != report_kind::go_on) report.from->tell(control::give_back);
+  supervisor::child_report(report);
+}
+
+dispatch_result group::take(node* x) {
+  if (x->type->kind == node_kind::event) {
+    desk_->give_out(x);
+    return dispatch_result::kept;
+  }
+  request* const r = cell_->detach_in_hand();
+  r->stage = request_stage::waiting;  // it has been given to no copy
+  desk_->give_out(r);
+  return dispatch_result::kept;
+}
+
+}  // namespace coppice::detail

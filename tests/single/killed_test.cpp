@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// A single on three real nodes: killed, and stopped in the middle of its work.
+#include <coppice/runtime/single/single.hpp>
+
+#include <doctest/doctest.h>
+
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include <chrono>
+#include <fstream>
+#include <optional>
+#include <sstream>
+#include <thread>
+#include <vector>
+
+#include "site.hpp"
+
+namespace {
+
+struct line {
+  std::string node;
+  std::uint64_t term = 0;
+  std::string what;
+};
+std::vector<line> lines_in(const std::string& file) {
+  std::vector<line> all;
+  std::ifstream in{file};
+  for (std::string text; std::getline(in, text) && !in.eof();) {
+    std::istringstream parts{text};
+    line& l = all.emplace_back();
+    parts >> l.node >> l.term >> l.what;
+  }
+  return all;
+}
+
+struct tick {};
+/// Writes when it begins and ends a turn. What it keeps in another file takes nothing of a term
+/// before its last one's: so nobody writes there whose claim is over.
+class worker : public coppice::single_actor<tick> {
+ public:
+  worker(std::string to, std::string node) : to_(std::move(to)), node_(std::move(node)) {}
+  void started() { send_every(1ms, tick{}); }
+  void on(const tick&) {
+    tell("begins");
+    if (std::filesystem::remove(to_ + ".hold")) {
+      tell("holds");
+      // In steps, so that the time in which its process is paused does not end the handler.
+      for (int i = 0; i < 3'000; ++i) std::this_thread::sleep_for(10ms);
+    }
+    std::this_thread::sleep_for(20ms);
+    tell("ends");
+  }
+
+ private:
+  void tell(const char* what) {
+    const std::string text = node_ + ' ' + std::to_string(term()) + ' ' + what + '\n';
+    const std::string kept = to_ + ".kept";
+    const int guard = ::open(kept.c_str(), O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+    ::flock(guard, LOCK_EX);
+    const auto all = lines_in(kept);
+    if (all.empty() || all.back().term <= term()) std::ofstream{kept, std::ios::app} << text;
+    ::close(guard);
+    std::ofstream{to_, std::ios::app} << text;
+  }
+  const std::string to_, node_;
+};
+
+struct works : site {
+  std::string told = folder / "told";
+  std::unique_ptr<tools::process> store = start_store();
+  std::vector<std::unique_ptr<tools::process>> running;
+
+  works() {
+    for (const std::string& each : nodes) running.push_back(start(each));
+  }
+  std::unique_ptr<tools::process> start(const std::string& node) const {
+    return std::make_unique<tools::process>([this, node] {
+      coppice::node here{options(node),
+                         [&](coppice::children& all) { all.single<worker>("worker", told, node); }};
+      if (!here.start()) return 1;
+      std::this_thread::sleep_for(600s);
+      return 0;
+    });
+  }
+  std::vector<line> lines() const { return lines_in(told); }
+  /// Waits until another node than that one works.
+  line next_after(const std::string& node) const {
+    const auto until = std::chrono::steady_clock::now() + 60s;
+    while (std::chrono::steady_clock::now() < until) {
+      const auto all = lines();
+      if (!all.empty() && all.back().node != node) return all.back();
+      std::this_thread::sleep_for(5ms);
+    }
+    return {};
+  }
+  std::size_t place_of(const std::string& node) const {
+    return static_cast<std::size_t>(std::find(std::begin(nodes), std::end(nodes), node) - nodes);
+  }
+};
+
+}  // namespace
+
+TEST_CASE("a single that stood still in a handler ends with its process when it wakes") {
+  works w;
+  line first = w.next_after("");
+  REQUIRE(first.term > 0);
+  REQUIRE(std::ofstream{w.told + ".hold"}.is_open());
+  const auto deadline = std::chrono::steady_clock::now() + 60s;
+  while (first.what != "holds" && std::chrono::steady_clock::now() < deadline)
+    first = w.lines().back();
+  REQUIRE(first.what == "holds");
+  tools::process& old = *w.running[w.place_of(first.node)];
+  old.signal(SIGSTOP);
+  const line second = w.next_after(first.node);
+  REQUIRE(second.term > first.term);
+  old.signal(SIGCONT);
+  const auto woken = std::chrono::steady_clock::now();
+  CHECK(old.exit_code() == 70);
+  MESSAGE("gone after " << (std::chrono::steady_clock::now() - woken) / 1ms << " ms");
+  CHECK(old.output().find("/site/worker/0 is still in a handler") != std::string::npos);
+  bool is_over = false;
+  for (const line& l : w.lines()) {
+    is_over = is_over || l.term == second.term;
+    CHECK_FALSE((is_over && l.term == first.term && l.what == "begins"));
+  }
+  const auto kept = lines_in(w.told + ".kept");
+  CHECK(std::is_sorted(kept.begin(), kept.end(),
+                       [](const line& a, const line& b) { return a.term < b.term; }));
+}
+
+TEST_CASE("a single whose node was killed begins on another one") {
+  works w;
+  const line first = w.next_after("");
+  tools::process& old = *w.running[w.place_of(first.node)];
+  old.signal(SIGKILL);
+  const line second = w.next_after(first.node);
+  CHECK(second.term > first.term);
+  CHECK(old.exit_code() == -2);
+}

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// Of all processes that want to run a single one may at a time, whatever their clocks show.
+#include <coppice/runtime/single/detail/lease.hpp>
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <cmath>
+#include <deque>
+#include <random>
+#include <string>
+#include <vector>
+
+using namespace coppice::detail;
+
+namespace {
+
+constexpr claim_time lasts = 5'000;
+
+/// A process, whose clock has a beginning and a speed of its own.
+struct process {
+  int number;
+  double speed;
+  claim_time shows;
+  claim held;
+  claim_time stands_still_until = 0;  ///< of the true time, as those below
+  struct asked {
+    claim::question what;
+    claim_time arrives, returns;
+    int tries;
+    std::uint64_t version = 0;
+    claim_record found{};
+  };
+  std::deque<asked> under_way{};
+
+  claim_time clock(claim_time now) const {
+    return shows + static_cast<claim_time>(std::floor(static_cast<double>(now) * speed));
+  }
+  bool may_run(claim_time now) const { return clock(now) < held.until(); }
+};
+
+struct world {
+  explicit world(unsigned seed) : chance{seed} {
+    for (int i = 0; i < 3; ++i) all.push_back(begun(i));
+  }
+  process begun(int number) {
+    return {number, 0.95 + 0.05 * any(3), any(1'000'000),
+            claim{"n" + std::to_string(number) + '#' + std::to_string(++lives), lasts}};
+  }
+  int any(int n) { return static_cast<int>(chance() % static_cast<unsigned>(n)); }
+
+  void go_on(process& p) {
+    for (process::asked& a : p.under_way) {
+      if (a.arrives != now) continue;
+      if (!a.what.writes) {
+        a.version = version;
+        a.found = record;
+      } else if (a.what.seen == version) {
+        a.version = version = ++last_version;
+        record = a.what.record;
+        terms.push_back(record.term);
+      } else {
+        a.version = 0;
+      }
+      if (a.tries > 0) {  // the answer is lost: the same is asked again
+        --a.tries;
+        a.arrives = now + 1 + any(800);
+        a.returns = a.arrives + 1 + any(50);
+      }
+    }
+    if (now < p.stands_still_until) return;
+    while (!p.under_way.empty() && p.under_way.front().returns <= now) {
+      const process::asked a = p.under_way.front();
+      p.under_way.pop_front();
+      if (a.what.writes) p.held.has_written(a.version, p.clock(now));
+      else p.held.has_seen(a.version, a.found, p.clock(now));
+    }
+    if (!p.under_way.empty()) return;
+    if (const auto next = p.held.next(p.clock(now))) {
+      const claim_time arrives = now + 1 + any(20);
+      p.under_way.push_back({*next, arrives, arrives + 1 + any(20), any(10) == 0 ? 1 + any(2) : 0});
+    }
+  }
+
+  std::minstd_rand chance;
+  claim_time now = 0;
+  std::uint64_t version = 0, last_version = 0;
+  claim_record record{};
+  std::vector<std::uint64_t> terms;
+  int lives = 0;
+  std::vector<process> all;
+};
+
+}  // namespace
+
+TEST_CASE("two processes never may run a single at the same time, with clocks that drift apart") {
+  int changes = 0;
+  for (unsigned seed = 1; seed <= 40; ++seed) {
+    CAPTURE(seed);
+    world w{seed};
+    int runs = -1;
+    claim_time since = 0;
+    for (; w.now < 120'000; ++w.now) {
+      for (process& p : w.all) {
+        if (w.any(20'000) == 0) p.stands_still_until = w.now + w.any(12'000);
+        if (w.any(40'000) == 0) p = w.begun(p.number);  // killed, and started again
+        w.go_on(p);
+      }
+      int may = 0;
+      for (const process& p : w.all) {
+        if (!p.may_run(w.now)) continue;
+        ++may;
+        changes += runs != p.number;
+        runs = p.number;
+        since = w.now;
+      }
+      if (may > 1 || w.now - since > 40'000) break;  // it is idle for long only if all stand still
+    }
+    REQUIRE(w.now == 120'000);
+    CHECK(std::is_sorted(w.terms.begin(), w.terms.end()));
+  }
+  CHECK(changes > 100);
+}
+
+TEST_CASE("a single that is given back is taken at once") {
+  claim first{"a", lasts}, second{"b", lasts};
+  claim_time now = 1'000;
+  first.next(now);
+  first.has_seen(0, {}, now);
+  REQUIRE(first.next(now)->writes);
+  first.has_written(7, now);
+  CHECK(first.until() > now);
+  CHECK(first.term() == 1);
+  second.next(now);
+  second.has_seen(7, {"a", 1}, now);
+  CHECK(second.until() == 0);
+  CHECK_FALSE(second.next(now + 50));
+  const claim::question back = first.give_back();
+  CHECK(back.seen == 7);
+  REQUIRE(second.next(now += 100));
+  second.has_seen(8, back.record, now);
+  const auto takes = second.next(now);
+  REQUIRE(takes);
+  CHECK(takes->record.holder == "b");
+  CHECK(takes->record.term == 2);
+}

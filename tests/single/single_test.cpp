@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// One actor in the whole cluster: here alone, and as several nodes see it.
+#include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/single/single.hpp>
+
+#include "durable_stage.hpp"
+
+#include <coppice/actors/time.hpp>
+
+using namespace groups_tools;
+
+namespace {
+
+struct books {
+  std::uint64_t term = 0;  // the newest that has asked
+  std::int64_t day = 0;
+  int rounds = 0;
+};
+struct charge_all {
+  static constexpr std::string_view name = "single.charge_all";
+  std::int64_t day = 0;
+  std::uint64_t term = 0;
+  using reply = books;
+};
+/// Charges once a day, and refuses who has been replaced.
+class bills : public coppice::durable<books, charge_all> {
+ public:
+  coppice::result<books> on(const charge_all& c) {
+    if (c.term < state().term) return coppice::error{coppice::errc::failed, "another has begun"};
+    change().term = c.term;
+    if (c.day > state().day) {
+      change().day = c.day;
+      ++change().rounds;
+    }
+    return state();
+  }
+};
+
+struct tick {};
+class nightly : public coppice::single_actor<tick> {
+ public:
+  explicit nightly(coppice::ref<charge_all> to) : bills_(std::move(to)) {}
+  void started() { send_every(1min, tick{}); }
+  void on(const tick&) {
+    const auto today = std::chrono::floor<std::chrono::days>(coppice::wall_time(*this));
+    ask(bills_, charge_all{today.time_since_epoch().count(), term()}, 30s)
+        .then([](const coppice::result<books>&) {});
+  }
+
+ private:
+  coppice::ref<charge_all> bills_;
+};
+
+struct progress {
+  int starts = 0, asked = 0;
+};
+struct how_far {
+  static constexpr std::string_view name = "single.how_far";
+  using reply = progress;
+};
+class reader : public coppice::durable<progress, how_far, tick> {
+ public:
+  void started() { ++change().starts; }
+  progress on(const how_far&) {
+    ++change().asked;
+    return state();
+  }
+  void on(const tick&) {}
+};
+
+}  // namespace
+
+TEST_CASE("a single runs unasked, and what it asks knows its term") {
+  stage here;
+  here.store.write_always();
+  coppice::ref<charge_all> to;
+  here.plant([&](coppice::children& top) {
+    to = top.single<bills>("bills");
+    top.single<nightly>("nightly", to);
+  });
+  here.run.advance(49h);
+  const auto now = here.run.ask(to, charge_all{0, UINT64_MAX}, 1s);
+  REQUIRE(now);
+  CHECK((now->rounds == 3 || now->rounds == 4));  // by when the first day began
+  CHECK_FALSE(here.run.ask(to, charge_all{1'000'000, 1}, 1s));
+}
+
+TEST_CASE("a durable single starts unasked, and goes on with its state") {
+  static_assert(std::is_same_v<coppice::single_ref<reader>, coppice::ref<how_far>>);
+  stage here;
+  here.store.write_always();
+  coppice::ref<how_far> one;
+  here.plant([&](coppice::children& top) { one = top.single<reader>("reader"); });
+  here.run.advance(1s);
+  CHECK(here.store.all.all().contains("s/reader/0"));
+  for (int i = 1; i <= 2; ++i) {
+    const auto far = here.run.ask(one, how_far{}, 1s);
+    REQUIRE(far);
+    CHECK(far->starts == 1);
+    CHECK(far->asked == i);
+  }
+}
+
+TEST_CASE("nodes on several machines need a store that all of them reach") {
+  coppice::cluster_config c;
+  for (const char* address : {"10.0.0.1:7101", "10.0.0.2:7101", "10.0.0.2:7102"})
+    c.nodes.push_back({.address = address});
+  CHECK(coppice::store_objection(c).find("are on 2 machines") != std::string::npos);
+  c.store.url = "etcd://10.0.0.1:2379";
+  CHECK(coppice::store_objection(c).empty());
+  c.store.url.clear();
+  for (coppice::node_config& n : c.nodes) n.address = "127.0.0.1:7101";
+  CHECK(coppice::store_objection(c).empty());
+}
