@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/url_private.hpp>
 
-#include <coppice/runtime/config/text_private.hpp>
+#include <coppice/runtime/base/quoting_private.hpp>
 
 #include <algorithm>
 #include <charconv>

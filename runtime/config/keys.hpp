@@ -119,15 +119,15 @@ struct is_vector : std::false_type {};
 template <class T>
 struct is_vector<std::vector<T>> : std::true_type {};
 template <class T>
-struct is_duration : std::false_type {};
+struct is_duration_field : std::false_type {};
 template <class Rep, class Period>
-struct is_duration<std::chrono::duration<Rep, Period>> : std::true_type {};
+struct is_duration_field<std::chrono::duration<Rep, Period>> : std::true_type {};
 
 template <class T>
 constexpr key_type type_of() {
   if constexpr (std::is_same_v<T, bool>) return key_type::boolean;
   else if constexpr (std::is_enum_v<T>) return key_type::choice;
-  else if constexpr (std::is_integral_v<T> || is_duration<T>::value) return key_type::whole;
+  else if constexpr (std::is_integral_v<T> || is_duration_field<T>::value) return key_type::whole;
   else if constexpr (std::is_floating_point_v<T>) return key_type::real;
   else if constexpr (std::is_same_v<T, std::string>) return key_type::text;
   else if constexpr (std::is_same_v<T, secret>) return key_type::secret;
@@ -152,7 +152,7 @@ struct bound {
   static void set(cluster_config& config, std::size_t at, const value& from) {
     type& to = member(config, at);
     if constexpr (std::is_same_v<type, secret>) to = secret_of(std::get<std::string>(from));
-    else if constexpr (is_duration<type>::value) to = type{std::get<std::int64_t>(from)};
+    else if constexpr (is_duration_field<type>::value) to = type{std::get<std::int64_t>(from)};
     else if constexpr (type_of<type>() == key_type::whole || std::is_enum_v<type>)
       to = static_cast<type>(std::get<std::int64_t>(from));
     else to = std::get<type>(from);
@@ -161,7 +161,7 @@ struct bound {
   static value get(const cluster_config& config, std::size_t at) {
     const type& of = member(config, at);
     if constexpr (std::is_same_v<type, secret>) return reference_to(of);
-    else if constexpr (is_duration<type>::value) return std::int64_t{of.count()};
+    else if constexpr (is_duration_field<type>::value) return std::int64_t{of.count()};
     else if constexpr (type_of<type>() == key_type::whole || std::is_enum_v<type>)
       return static_cast<std::int64_t>(of);
     else return of;
@@ -171,7 +171,7 @@ struct bound {
 template <auto Section, auto Field>
 constexpr binding bind() {
   using way = bound<Section, Field>;
-  return {type_of<typename way::type>(), is_duration<typename way::type>::value, &way::set,
+  return {type_of<typename way::type>(), is_duration_field<typename way::type>::value, &way::set,
           &way::get};
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/config/keys.hpp>
 
 #include <cstddef>
@@ -13,20 +14,10 @@
 /// How things are spelled in error texts, canonical texts and reference files.
 namespace coppice::detail {
 
-/// As a TOML text in quotes: control characters, quotes and backslashes escaped, so that it stays
-/// one line and reaches no terminal as a command.
-std::string in_quotes(std::string_view text);
-/// The same, cut after so many characters: what comes from outside may be long. A URL is
-/// redacted, because it may have been given for the wrong key.
-std::string shortened(std::string_view text, std::size_t most = 60);
-
 /// As the value stands in a file. Of a choice the word.
 std::string to_toml(const key& of, const value& v);
 /// `8.0`, the shortest that reads back the same.
 std::string to_toml(double number);
-
-/// Letters of ASCII; all else stays.
-std::string in_small_letters(std::string_view text);
 
 /// `a`, `a or b`, `a, b or c`.
 std::string listed(const std::vector<std::string>& words, std::string_view last = "or");

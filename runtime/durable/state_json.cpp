@@ -2,7 +2,7 @@
 #include <coppice/runtime/durable/stored_record_private.hpp>
 
 #include <coppice/runtime/durable/schema_tree_private.hpp>
-#include <coppice/runtime/queue/detail/requests.hpp>
+#include <coppice/runtime/durable/value_json_private.hpp>
 
 #include <array>
 #include <charconv>

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/queue/partition_private.hpp>
 
 #include <utility>

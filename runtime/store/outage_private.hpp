@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/store/availability_private.hpp>
+#include <coppice/runtime/base/availability_private.hpp>
 
 #include <chrono>
 #include <optional>

@@ -2,7 +2,6 @@
 #include <coppice/supervision/groups/key_router_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
-#include <coppice/supervision/children.hpp>
 
 #include <algorithm>
 #include <utility>

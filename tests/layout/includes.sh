@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # includes.sh ROOT: what our sources may include. Prints each offending line with the rule.
 set -u
+here=$(dirname "$(realpath "$0")")
 cd "$1" || exit 1
 failed=0
 
@@ -32,4 +33,7 @@ refuse "Of CAF we use the core alone, never its network or its TLS." \
   '[<"]caf/(io|openssl)/' "${all[@]}"
 refuse "An installed header includes neither a private one nor CAF's seam." \
   '[<"]coppice/([^>"]*_private\.hpp|actors/caf/)' "${installed[@]}"
+
+# The modules and their dependencies are those of the table in docs/architecture.md.
+awk -v table=docs/architecture.md -f "$here/modules.awk" "${floors[@]}" || failed=1
 exit $failed

@@ -5,7 +5,9 @@ set -u
 check=$(dirname "$(realpath "$0")")/includes.sh
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
-mkdir -p "$root"/actors/{caf,detail} "$root"/supervision "$root"/runtime/node "$root"/tests
+mkdir -p "$root"/actors/{caf,detail} "$root"/supervision/guard "$root"/{docs,tests} \
+  "$root"/runtime/{node,durable,http,unlisted}
+cp "$(dirname "$check")/../../docs/architecture.md" "$root/docs"
 failed=0
 
 plant() {  # plant FILE LINE: into a tree that is clean otherwise
@@ -36,4 +38,12 @@ refused tests/a.cpp '#include <caf/openssl/all.hpp>'
 refused actors/detail/lane.hpp '#include <coppice/actors/detail/word_private.hpp>'
 refused actors/ref.hpp '#include <coppice/actors/caf/interop.hpp>'
 refused actors/caf/interop.hpp '#include <coppice/actors/caf/cell.hpp>'
+refused runtime/durable/a.cpp '#include <coppice/runtime/queue/queue.hpp>'
+refused runtime/node/a.cpp '#include <coppice/runtime/engines/etcd/engine.hpp>'
+refused runtime/http/a.cpp '#include <coppice/runtime/wire/session.hpp>'
+refused runtime/unlisted/a.cpp '// any source'
+refused supervision/plan.cpp '#include <coppice/supervision/groups/detail/keyed.hpp>'
+refused supervision/guard/a.cpp '#include <coppice/supervision/children.hpp>'
+plant runtime/durable/a.cpp '#include <coppice/runtime/store/detail/store.hpp>' ||
+  { echo "a listed dependency is refused: $output"; failed=1; }
 exit $failed

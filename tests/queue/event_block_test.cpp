@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/durable/detail/number_set.hpp>
 #include <coppice/runtime/queue/detail/event_block.hpp>
 
 #include <doctest/doctest.h>

@@ -3,6 +3,7 @@
 #include "durable_stage.hpp"
 
 #include <coppice/actors/metrics.hpp>
+#include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 
 #include <map>

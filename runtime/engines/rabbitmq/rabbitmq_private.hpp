@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/availability_private.hpp>
 #include <coppice/runtime/config/config.hpp>
 #include <coppice/runtime/queue/detail/broker.hpp>
-#include <coppice/runtime/store/availability_private.hpp>
 
 #include <memory>
 #include <string>

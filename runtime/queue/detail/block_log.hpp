@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/durable/detail/number_set.hpp>
 #include <coppice/runtime/queue/detail/event_block.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 

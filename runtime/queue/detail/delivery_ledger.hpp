@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/detail/attempt.hpp>
+#include <coppice/runtime/durable/detail/number_set.hpp>
 #include <coppice/runtime/queue/detail/event_block.hpp>
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
 

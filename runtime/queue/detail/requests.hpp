@@ -68,7 +68,4 @@ struct queue_stray {
   using reply = done;
 };
 
-/// A MessagePack value as JSON, for people; bytes as hexadecimal digits.
-std::string as_json(std::string_view value);
-
 }  // namespace coppice::detail

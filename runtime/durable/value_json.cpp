@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/queue/detail/requests.hpp>
+#include <coppice/runtime/durable/value_json_private.hpp>
 
 #include <coppice/actors/codec/reader.hpp>
 

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/quoting_private.hpp>
+
+#include <coppice/runtime/base/url_private.hpp>
+
+namespace coppice::detail {
+
+namespace {
+
+bool continues(char c) { return (static_cast<unsigned char>(c) & 0xc0) == 0x80; }
+
+}  // namespace
+
+std::string in_quotes(std::string_view text) {
+  static constexpr char hex[] = "0123456789ABCDEF";
+  std::string out = "\"";
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const auto byte = static_cast<unsigned char>(text[i]);
+    if (byte == '"' || byte == '\\') {
+      out += '\\';
+      out += text[i];
+    } else if (byte == '\n') {
+      out += "\\n";
+    } else if (byte == '\t') {
+      out += "\\t";
+    } else if (byte < 0x20 || byte == 0x7f) {
+      out += "\\u00";
+      out += hex[byte >> 4];
+      out += hex[byte & 15];
+    } else if (byte == 0xc2 && i + 1 < text.size() &&
+               static_cast<unsigned char>(text[i + 1]) < 0xa0) {
+      // U+0080 to U+009F are control characters too, to some terminals.
+      const auto next = static_cast<unsigned char>(text[++i]);
+      out += "\\u00";
+      out += hex[next >> 4];
+      out += hex[next & 15];
+    } else {
+      out += text[i];
+    }
+  }
+  return out += '"';
+}
+
+std::string shortened(std::string_view text, std::size_t most) {
+  const bool is_url = text.find("://") != std::string_view::npos || has_password(text);
+  const std::string safe = is_url ? redacted(text) : std::string{text};
+  text = safe;
+  std::size_t end = 0;
+  for (std::size_t seen = 0; end < text.size(); ++end)
+    if (!continues(text[end]) && ++seen > most) break;
+  if (end == text.size()) return in_quotes(text);
+  std::string out = in_quotes(text.substr(0, end));
+  out.insert(out.size() - 1, "...");
+  return out;
+}
+
+std::string in_small_letters(std::string_view text) {
+  std::string out{text};
+  for (char& c : out)
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  return out;
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <string>
+#include <string_view>
+
+namespace coppice::detail {
+
+/// A MessagePack value as JSON, for people; bytes as hexadecimal digits.
+std::string as_json(std::string_view value);
+
+}  // namespace coppice::detail
