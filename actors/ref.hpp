@@ -24,7 +24,8 @@ class ref {
     requires(!std::is_same_v<ref<Fs...>, ref>)
   ref(const ref<Fs...>& wider) noexcept : cell_(wider.cell_) {
     static_assert((detail::one_of<Es, Fs...> && ...),
-                  "coppice: this ref accepts an event that the other one does not");
+                  "coppice: this ref accepts an event that the other one does not. If that is a "
+                  "keyed group, the event needs a `static constexpr auto key = &event::field;`");
   }
 
   template <class E>
@@ -110,7 +111,8 @@ consteval void check_accepts() {
   static_assert(checked_event<E>());
   static_assert(Ref::template accepts<E>,
                 "coppice: the actor behind this ref does not accept this event: see the events "
-                "in its ref<...>");
+                "in its ref<...>. If it is a keyed group, the event needs a `static constexpr auto "
+                "key = &event::field;`");
 }
 
 }  // namespace detail

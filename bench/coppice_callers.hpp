@@ -4,6 +4,7 @@
 #include "coppice_house.hpp"
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
@@ -71,7 +72,9 @@ auto while_they_ask(Engine engine, Build build, Watch watch) {
   std::atomic<std::uint64_t> answers{0};
   coppice::system home;
   const auto store = engine(home);
-  detail::core_of(home).open_store = [store] { return detail::cell_ptr{detail_ref::get(store)}; };
+  detail::durable_registry::of(detail::core_of(home)).open_store = [store] {
+    return coppice::store::address{store};
+  };
   supervised_tree tree{home, "bench", [&](children& all) { build(all, &answers); }};
   tree.wait_until_up(30s).value();
   std::this_thread::sleep_for(300ms);

@@ -7,6 +7,7 @@
 #include "coppice_callers.hpp"
 #include "coppice_house.hpp"
 
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/store/batcher_private.hpp>
 #include <coppice/runtime/store/table_private.hpp>
@@ -75,7 +76,7 @@ struct scratch {
 
 auto file_engine(const std::string& file) {
   return [file](coppice::system& home) {
-    return home.spawn<store::engine>(
+    return home.spawn<store::batcher>(
         {.id = "store", .capacity = 60'000, .own_thread = true},
         std::shared_ptr<store::sqlite_file>{std::move(store::sqlite_file::open(file, 0ms).value())},
         std::make_shared<store::health>());
@@ -145,7 +146,9 @@ void queue_backlog(std::chrono::seconds sending) {
   std::atomic<std::uint64_t> puts{0}, handled{0};
   coppice::system home;
   const auto store = file_engine(folder.file())(home);
-  detail::core_of(home).open_store = [store] { return detail::cell_ptr{detail_ref::get(store)}; };
+  detail::durable_registry::of(detail::core_of(home)).open_store = [store] {
+    return coppice::store::address{store};
+  };
   supervised_tree tree{home, "bench", [&](children& all) {
                          const auto orders = all.queue(
                              "orders", ref<order>{all.add<slow_clerk>("clerk", &handled)});

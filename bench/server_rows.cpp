@@ -6,9 +6,11 @@
 
 #include "coppice_callers.hpp"
 
+#include <coppice/runtime/base/engine_private.hpp>
 #include <coppice/runtime/engines/etcd/etcd_private.hpp>
 #include <coppice/runtime/engines/etcd/protocol_private.hpp>
 #include <coppice/runtime/engines/rabbitmq/rabbitmq_private.hpp>
+#include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/store/batcher_private.hpp>
 #include <coppice/runtime/store/servers_private.hpp>
@@ -36,9 +38,11 @@ auto engine_at(const std::string& url) {
     const auto to = std::make_shared<store::server_options>();
     to->url = url;
     to->cluster = "bench";
-    return home.spawn<store::engine>(
+    return home.spawn<store::batcher>(
         {.id = "store", .capacity = 60'000, .own_thread = true},
-        store::engine::opener{[to](const std::stop_token&) { return store::open_servers(*to); }},
+        store::batcher::opener{[to](const std::stop_token&) {
+          return detail::find_engine(to->url).value()->open_store(*to);
+        }},
         std::make_shared<store::health>(
             [](bool, const std::string& what) { std::fprintf(stderr, "%s\n", what.c_str()); }));
   };
@@ -56,7 +60,7 @@ double loop(int each, F f) {
 double bare_etcd(const std::string& url) {
   store::server_options to;
   to.url = url;
-  store::etcd_line line{to, store::servers_in(url).all.front()};
+  store::etcd_connection line{to, store::servers_in(url).all.front()};
   return loop(callers, [&] {
     store::transaction all;
     for (int i = 0; i < callers; ++i) all.put("bare/" + std::to_string(i), value);
@@ -87,14 +91,15 @@ struct order {
 
 auto broker_at(const std::string& url) {
   return [url](coppice::system& home) {
-    detail::core_of(home).open_broker = [url](const std::string& queue) {
-      return detail::make_rabbitmq({.name = queue, .url = url}, "bench." + queue);
-    };
+    detail::queue_registry::of(detail::core_of(home)).open_broker =
+        [url](const std::string& queue) {
+          return detail::make_rabbitmq({.name = queue, .url = url}, "bench." + queue);
+        };
     const std::string file = "bench-" + std::to_string(::getpid()) + ".db";
     auto opened = store::sqlite_file::open(file, 0ms).value();
-    return home.spawn<store::engine>({.id = "store", .capacity = 60'000, .own_thread = true},
-                                     std::shared_ptr<store::sqlite_file>{std::move(opened)},
-                                     std::make_shared<store::health>());
+    return home.spawn<store::batcher>({.id = "store", .capacity = 60'000, .own_thread = true},
+                                      std::shared_ptr<store::sqlite_file>{std::move(opened)},
+                                      std::make_shared<store::health>());
   };
 }
 void callers_of_orders(children& all, std::atomic<std::uint64_t>* count,

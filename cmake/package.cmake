@@ -4,6 +4,20 @@
 
 include(CMakePackageConfigHelpers)
 
+set(built_engines "")
+set(pc_engines "")
+if(COPPICE_ETCD)
+  list(APPEND built_engines etcd)
+endif()
+if(COPPICE_POSTGRESQL)
+  list(APPEND built_engines postgresql)
+  string(APPEND pc_engines " libpq")
+endif()
+if(COPPICE_RABBITMQ)
+  list(APPEND built_engines rabbitmq)
+  string(APPEND pc_engines " librabbitmq")
+endif()
+
 set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/coppice)
 configure_package_config_file(
   ${PROJECT_SOURCE_DIR}/cmake/coppice-config.cmake.in ${PROJECT_BINARY_DIR}/coppice-config.cmake

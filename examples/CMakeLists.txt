@@ -14,7 +14,7 @@ coppice_instrument(orders)
 
 # first: the program of the README.
 add_executable(first first/first.cpp)
-target_link_libraries(first PRIVATE coppice_runtime)
+target_link_libraries(first PRIVATE coppice_runtime_core)
 set_target_properties(first PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/first)
 

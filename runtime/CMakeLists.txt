@@ -1,21 +1,24 @@
 # SPDX-License-Identifier: BSD-3-Clause
 add_compile_options(${COPPICE_FEWER_CHECKS})
 
-# Each module is a target of its own, so that what it links is its own affair; the component
-# `runtime` bundles their objects.
+# Each module and each engine is compiled once, with its own dependencies. Two libraries bundle the
+# objects: `runtime_core` has the modules, and `runtime` also has the engines. Each is complete by
+# itself, because they differ in the definition of `bundled_engines`.
 coppice_library(runtime LAYER runtime
-                SOURCES *.cpp
-                HEADERS config/*.hpp wire/*.hpp cluster/*.hpp http/*.hpp store/detail/*.hpp groups/*.hpp
-                        durable/*.hpp durable/detail/*.hpp queue/*.hpp queue/detail/*.hpp single/*.hpp
-                        single/detail/*.hpp base/detail/*.hpp node/*.hpp
+                SOURCES engines/bundled.cpp
+                HEADERS base/detail/*.hpp config/*.hpp wire/*.hpp cluster/*.hpp http/*.hpp
+                        store/detail/*.hpp durable/*.hpp durable/detail/*.hpp queue/*.hpp
+                        queue/detail/*.hpp single/*.hpp single/detail/*.hpp engines/*/*.hpp
+                        groups/*.hpp node/*.hpp
                 LINKS coppice_supervision)
+coppice_library(runtime_core LAYER runtime SOURCES engines/bundled.cpp LINKS coppice_supervision)
+# Only a program that uses the HTTP client then loads libcurl.
+target_link_options(coppice_runtime_core INTERFACE LINKER:--as-needed)
 
-function(coppice_module module)
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${module}/*.cpp)
-  if(NOT sources)
-    return()
-  endif()
-  add_library(coppice_${module} OBJECT ${sources})
+# coppice_objects(NAME FOLDER LIBRARY...): the target coppice_NAME, from all sources below FOLDER.
+function(coppice_objects name folder)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folder}/*.cpp)
+  add_library(coppice_${name} OBJECT ${sources})
   if(CMAKE_UNITY_BUILD)
     set(number 0)
     foreach(source IN LISTS sources)
@@ -24,9 +27,30 @@ function(coppice_module module)
       set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${batch})
     endforeach()
   endif()
-  target_include_directories(coppice_${module} PUBLIC ${PROJECT_BINARY_DIR}/include/runtime)
-  target_link_libraries(coppice_${module} PUBLIC coppice_supervision PRIVATE ${ARGN})
-  target_sources(coppice_runtime PRIVATE $<TARGET_OBJECTS:coppice_${module}>)
+  target_include_directories(coppice_${name} PUBLIC ${PROJECT_BINARY_DIR}/include/runtime)
+  target_link_libraries(coppice_${name} PUBLIC coppice_supervision PRIVATE ${ARGN})
+endfunction()
+
+function(coppice_module module)
+  coppice_objects(${module} ${module} ${ARGN})
+  foreach(library coppice_runtime coppice_runtime_core)
+    target_sources(${library} PRIVATE $<TARGET_OBJECTS:coppice_${module}>)
+  endforeach()
+endfunction()
+
+# coppice_engine(NAME LIBRARY...): coppice::NAME, if the option COPPICE_<NAME> is on.
+function(coppice_engine name)
+  string(TOUPPER ${name} upper)
+  if(NOT COPPICE_${upper})
+    return()
+  endif()
+  coppice_objects(${name}_objects engines/${name} Boost::headers ${ARGN})
+  coppice_library(${name} LAYER runtime LINKS coppice_runtime_core)
+  foreach(library coppice_runtime coppice_${name})
+    target_sources(${library} PRIVATE $<TARGET_OBJECTS:coppice_${name}_objects>)
+    target_link_libraries(${library} PRIVATE ${ARGN})
+  endforeach()
+  target_compile_definitions(coppice_runtime PRIVATE COPPICE_WITH_${upper})
 endfunction()
 
 coppice_module(base Boost::headers)
@@ -35,33 +59,40 @@ coppice_module(wire Boost::headers OpenSSL::SSL OpenSSL::Crypto)
 coppice_module(cluster)
 coppice_module(http Boost::headers OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core CURL::libcurl)
 target_compile_definitions(coppice_http PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
+coppice_module(store SQLite::SQLite3)
+coppice_module(durable Boost::headers)
+coppice_module(queue)
+coppice_module(single)
+coppice_module(node spdlog::spdlog CLI11::CLI11)
+
+coppice_engine(etcd OpenSSL::Crypto CURL::libcurl SQLite::SQLite3)
+coppice_engine(postgresql PostgreSQL::PostgreSQL)
+coppice_engine(rabbitmq rabbitmq::rabbitmq)
+
 # Asio takes longer to compile than all that is done with it: once for those who need it.
 set_source_files_properties(wire/dialler.cpp wire/listener.cpp wire/poller.cpp wire/socket_link.cpp
                             wire/sockets.cpp
                             http/channel.cpp http/client.cpp http/connection.cpp http/server.cpp
                             PROPERTIES UNITY_GROUP asio)
-# Of a file that is included g++ wants no base with a type of its own.
-set_source_files_properties(cluster/group_hosts.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# An object of their own, which the linker leaves out unless a program uses the HTTP client.
+set_source_files_properties(http/fetch.cpp http/redirect.cpp http/transfer.cpp
+                            PROPERTIES UNITY_GROUP curl)
+# Of a file that is included g++ wants no base with a type of its own. For json.cpp see there.
+set_source_files_properties(cluster/group_hosts.cpp base/json.cpp
+                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(NOT "$CACHE{CMAKE_UNITY_BUILD}" STREQUAL "OFF")  # clang-tidy needs each file's own options
   set_target_properties(coppice_wire coppice_http PROPERTIES
                         UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
 endif()
-coppice_module(store SQLite::SQLite3)
-coppice_module(durable)
-coppice_module(queue Boost::headers)
-coppice_module(single)
-coppice_module(engines Boost::headers OpenSSL::Crypto CURL::libcurl SQLite::SQLite3
-               PostgreSQL::PostgreSQL rabbitmq::rabbitmq)
-set_target_properties(coppice_engines PROPERTIES UNITY_BUILD OFF)
-coppice_module(node spdlog::spdlog CLI11::CLI11)
 
 # CLI11 and toml++ are headers only: users of the package need the others at link time.
-target_link_libraries(coppice_runtime PRIVATE
-                      spdlog::spdlog OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core
-                      SQLite::SQLite3 CURL::libcurl PostgreSQL::PostgreSQL
-                      rabbitmq::rabbitmq
-                      $<BUILD_INTERFACE:CLI11::CLI11>
-                      $<BUILD_INTERFACE:tomlplusplus::tomlplusplus>)
+foreach(library coppice_runtime coppice_runtime_core)
+  target_link_libraries(${library} PRIVATE
+                        spdlog::spdlog OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core
+                        SQLite::SQLite3 CURL::libcurl
+                        $<BUILD_INTERFACE:CLI11::CLI11>
+                        $<BUILD_INTERFACE:tomlplusplus::tomlplusplus>)
+endforeach()
 
 coppice_library(runtime_testing LAYER runtime
                 SOURCES testing/*.cpp
@@ -84,6 +115,6 @@ install(TARGETS coppice_command)
 
 # What reads files, command lines and HTTP is nowhere fast or slow, but an optimiser works longest on
 # the libraries that it is made of; where all is tested, with sanitizers, it is left alone.
-foreach(target coppice_config coppice_http coppice_node coppice_command_parts coppice_command)
+foreach(target coppice_base coppice_config coppice_http coppice_node coppice_command_parts coppice_command)
   target_compile_options(${target} PRIVATE $<$<CONFIG:Debug>:-O0>)
 endforeach()

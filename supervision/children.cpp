@@ -2,6 +2,7 @@
 #include <coppice/supervision/children.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 #include <charconv>
@@ -237,48 +238,7 @@ detail::cell* children::add_supervisor(child_spec spec, builder build) {
 
 /// None if this node has not the group's role.
 std::uint32_t children::copies_here(const group_spec& spec) const {
-  const auto& roles = parent_.home().roles;
-  const bool runs = spec.role.empty() || !roles ||
-                    std::find(roles->begin(), roles->end(), spec.role) != roles->end();
-  return runs ? spec.copies : 0;
-}
-
-/// The group whose actors are the queue's lanes.
-group_spec children::lanes_of(const queue_spec& spec, bool has_consumer) const {
-  if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
-  group_spec group{.id = spec.id, .role = spec.role};
-  group.child.start_deadline = std::chrono::hours{1};  // it reads what waits
-  const bool runs = copies_here(group) > 0;
-  if (runs && !has_consumer && !spec.role.empty())
-    throw bad_result{error{errc::invalid,
-                           "queue \"" + spec.id + "\": this node has the role " + spec.role +
-                               ", which hands out its events, and there is nobody to give them "
-                               "to: pass a consumer's ref",
-                           parent_.path()}};
-  if (!has_consumer) group.role = "(of no node)";
-  return group;
-}
-
-/// For `coppice queue`.
-void children::note_queue(const std::string& id, detail::cell* queue) const {
-  detail::core& home = parent_.home();
-  std::lock_guard lock{home.store_guard};
-  home.queues[id] = detail::cell_ptr{queue};
-}
-
-std::shared_ptr<detail::event_broker> children::broker_of(const std::string& queue) const {
-  const detail::core& home = parent_.home();
-  return home.open_broker ? home.open_broker(queue) : nullptr;
-}
-
-void children::refuse_order(const std::string& queue) const {
-  throw bad_result{
-      error{errc::invalid,
-            "queue \"" + queue +
-                "\": its events have a `key`, and so an order, which RabbitMQ does not "
-                "keep when it delivers one again: take its [[queue]] out of the "
-                "cluster's file, and it is kept in the store",
-            parent_.path()}};
+  return detail::context_of(parent_).has_role(spec.role) ? spec.copies : 0;
 }
 
 /// The copies' mailboxes are the bound: what is in the group's own is passed on at once.
@@ -352,7 +312,7 @@ dynamic_spec children::keyed_spec(const group_spec& spec) const {
 
 void children::check_names(const group_spec& spec,
                            std::span<const event_type* const> events) const {
-  if (parent_.home().nodes <= 1) return;
+  if (detail::context_of(parent_).nodes <= 1) return;
   for (const event_type* event : events)
     if (!event->wire)
       throw bad_result{error{errc::invalid, "group \"" + spec.id +

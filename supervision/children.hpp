@@ -37,12 +37,8 @@
 namespace coppice {
 
 namespace detail {
-class queue_post;
-template <request_event E>
-class queue_lane;
-template <request_event E>
-class queue_front;
-class event_broker;
+template <class E>
+struct queue_builder;
 template <class T, class... As>
 class single_group;
 }  // namespace detail
@@ -318,42 +314,35 @@ class children {
   /// puts.
   ///
   /// Needs `#include <coppice/runtime/queue/queue.hpp>`.
-  template <detail::request_event E>
+  template <class E>
   ref<E> queue(const queue_spec& spec, const ref<E>& consumer) {
-    using lane = detail::queue_lane<E>;
     static_assert(
-        requires { sizeof(lane); },
+        requires { sizeof(detail::queue_builder<E>); },
         "coppice: include <coppice/runtime/queue/queue.hpp> to use a queue");
-    const group_spec group = lanes_of(spec, detail_ref::get(consumer) != nullptr);
-    auto post = std::make_shared<detail::queue_post>(parent_, spec,
-                                                     detail::cell_ptr{detail_ref::get(consumer)},
-                                                     detail::event_type_of<E>, lane::own_schema());
-    const auto made = keyed<lane>(group, post);
-    note_queue(spec.id, detail_ref::get(made));
-    ref<E> lanes = detail_ref::make<ref<E>>(detail_ref::get(made));
-    auto broker = broker_of(spec.id);
-    if (!broker) return lanes;
-    if constexpr (detail::keyed_event<E>) refuse_order(spec.id);
-    return add<detail::queue_front<E>>(
-        {.id = spec.id + "-broker", .capacity = detail::lane::max_capacity, .own_thread = true},
-        std::move(post), std::move(broker), lanes, copies_here(group) > 0);
+    return detail::queue_builder<E>::add(*this, spec, consumer);
   }
-  template <detail::request_event E>
+  template <class E>
   ref<E> queue(std::string_view id, const ref<E>& consumer) {
     queue_spec spec;
     spec.id = id;
     return queue<E>(spec, consumer);
   }
   /// For a consumer that takes several events: `queue<paid>("payments", accounts)`.
-  template <detail::request_event E, class... Es>
+  template <class E = void, class... Es>
     requires(sizeof...(Es) > 1)
-  ref<E> queue(const queue_spec& spec, const ref<Es...>& consumer) {
-    return queue<E>(spec, ref<E>{consumer});
+  auto queue(const queue_spec& spec, const ref<Es...>& consumer) {
+    static_assert(!std::is_void_v<E>,
+                  "coppice: this consumer accepts several events, and a queue holds one: name it, "
+                  "as in `queue<event>(id, consumer)`");
+    if constexpr (std::is_void_v<E>) return consumer;
+    else return queue<E>(spec, ref<E>{consumer});
   }
-  template <detail::request_event E, class... Es>
+  template <class E = void, class... Es>
     requires(sizeof...(Es) > 1)
-  ref<E> queue(std::string_view id, const ref<Es...>& consumer) {
-    return queue<E>(id, ref<E>{consumer});
+  auto queue(std::string_view id, const ref<Es...>& consumer) {
+    queue_spec spec;
+    spec.id = id;
+    return queue<E>(spec, consumer);
   }
 
   /// Adds a guard before an actor that fails now and then: the holder of its ref asks as if it were
@@ -396,10 +385,6 @@ class children {
                                                    const detail::factory_type& made_by) const;
   detail::cell* add_supervisor(child_spec spec, builder build);
   std::uint32_t copies_here(const group_spec& spec) const;
-  group_spec lanes_of(const queue_spec& spec, bool has_consumer) const;
-  void note_queue(const std::string& id, detail::cell* queue) const;
-  std::shared_ptr<detail::event_broker> broker_of(const std::string& queue) const;
-  [[noreturn]] void refuse_order(const std::string& queue) const;
   detail::cell* add_group(const detail::actor_type& type, const group_spec& spec, builder build);
   detail::cell* add_guard(const detail::actor_type& type, const guard_spec& spec, const ref<>& to);
   children begin_subtree(child_spec spec);
@@ -466,11 +451,13 @@ detail::cell* children::add_keyed(const detail::actor_type& type, const group_sp
   std::uint32_t always = 0;
   if constexpr (requires { Made::actor_class::always; }) always = Made::actor_class::always;
   constexpr bool alone = requires { Made::is_alone; };
+  constexpr bool is_queue = detail::is_queue_partition<typename Made::actor_class>;
   detail::supervisor_place place = dynamic_place(of, type, made_by);
   place.named = true;
-  made_of factory{{place, dynamic_builder(of),
-                   detail::keyed_limits{spec.most, spec.idle, copies_here(spec) > 0, always, alone},
-                   std::move(arguments)}};
+  made_of factory{
+      {place, dynamic_builder(of),
+       detail::keyed_limits{spec.most, spec.idle, copies_here(spec) > 0, always, alone, is_queue},
+       std::move(arguments)}};
   return add_cell(type, {&made_by, &factory}, detail::as_supervisor(of.own), place.book);
 }
 

@@ -78,10 +78,10 @@ endfunction()
 coppice_tests(actors LINKS coppice_actors_testing LABELS concurrency)
 coppice_tests(supervision LINKS coppice_supervision coppice_actors_testing rapidcheck)
 coppice_tests(config LINKS coppice_runtime)
-coppice_tests(wire LINKS coppice_runtime coppice_actors_testing)
-coppice_tests(cluster LINKS coppice_runtime coppice_actors_testing)
-coppice_tests(http LINKS coppice_runtime OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core)
-coppice_tests(store LINKS coppice_runtime coppice_actors_testing SQLite::SQLite3)
+coppice_tests(wire LINKS coppice_runtime_core coppice_actors_testing)
+coppice_tests(cluster LINKS coppice_runtime_core coppice_actors_testing)
+coppice_tests(http LINKS coppice_runtime_core OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core)
+coppice_tests(store LINKS coppice_runtime_core coppice_actors_testing SQLite::SQLite3)
 foreach(layer durable queue single)
   coppice_tests(${layer} LINKS coppice_runtime coppice_actors_testing SQLite::SQLite3
                 PRECOMPILE <coppice/actors/testing/executor.hpp>
@@ -93,7 +93,7 @@ coppice_tests(command LINKS coppice_runtime coppice_command_parts)
 coppice_tests(runtime LINKS coppice_runtime coppice_actors_testing)
 coppice_tests(simulation LINKS coppice_runtime_testing
               PRECOMPILE <coppice/runtime/testing/simulation.hpp> <random>)
-coppice_tests(examples LINKS coppice_runtime)
+coppice_tests(examples LINKS coppice_runtime_testing)
 
 # g++ warns about types from anonymous namespaces in included files, so only clang builds batches.
 if("$CACHE{CMAKE_UNITY_BUILD}" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
@@ -203,7 +203,7 @@ endif()
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/run.sh)
   add_test(NAME compile_fail
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/run.sh ${CMAKE_CXX_COMPILER}
-                   "$<TARGET_PROPERTY:coppice_supervision,INCLUDE_DIRECTORIES>"
+                   "$<TARGET_PROPERTY:coppice_runtime,INCLUDE_DIRECTORIES>"
            COMMAND_EXPAND_LISTS)
   set_tests_properties(compile_fail PROPERTIES TIMEOUT 600 LABELS compile_fail)
 endif()

@@ -506,16 +506,14 @@ struct wire<ref<Es...>, wire_kind::address>;
 /// nested too deeply say, leaves the writer with a `failure`.
 template <class T>
 void encode(writer& to, const T& x) {
-  static_assert(checked_to_travel<T>());
-  if constexpr (encodable<T>) to.close(put_nested<T>(to, to.open(), x, 0));
+  if constexpr (checked_to_travel<T>()) to.close(put_nested<T>(to, to.open(), x, 0));
 }
 
 /// Takes one value and fills `x`, which was just built: what the sender does not know keeps its
 /// initial value. False: `from.failure()` says why, and `x` is valid but half filled.
 template <class T>
 bool decode(reader& from, T& x) noexcept {
-  static_assert(checked_to_travel<T>());
-  if constexpr (encodable<T>) try {
+  if constexpr (checked_to_travel<T>()) try {
       return wire<T>::get(from, x);
     } catch (...) {
       // A type of the user's own, or memory that could not be had although the budget allows it.
@@ -527,9 +525,8 @@ bool decode(reader& from, T& x) noexcept {
 /// The shape of T on the wire, see shape.hpp.
 template <class T>
 std::string shape_of() {
-  static_assert(checked_to_travel<T>());
   std::string out;
-  if constexpr (encodable<T>) wire<T>::shape(out, nullptr);
+  if constexpr (checked_to_travel<T>()) wire<T>::shape(out, nullptr);
   return out;
 }
 

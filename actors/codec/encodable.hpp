@@ -175,6 +175,7 @@ enum class obstacle {
   base,
   c_array,
   too_many_fields,
+  repeated_keys,
 };
 
 template <class T>
@@ -217,6 +218,8 @@ consteval obstacle obstacle_of_unknown() {
         x.subspan(0);
       })
     return obstacle::view;
+  else if constexpr (requires(T x) { x.equal_range(std::declval<typename T::key_type>()); })
+    return obstacle::repeated_keys;
   else if constexpr (std::is_same_v<T, long double>) return obstacle::long_double;
   else if constexpr (is_other_time<T>) return obstacle::other_clock;
   else return obstacle::unknown;
@@ -299,6 +302,9 @@ consteval bool checked_itself() {
   static_assert(Why != obstacle::too_many_fields,
                 "coppice: what leaves the process has at most 100 fields: group some of them in "
                 "a struct");
+  static_assert(Why != obstacle::repeated_keys,
+                "coppice: a multimap or multiset cannot be stored or sent to another node: use a "
+                "std::map of std::vector, or a std::vector of pairs");
   static_assert(Why != obstacle::unknown,
                 "coppice: this type cannot leave the process. What can: numbers, enums, "
                 "std::string, std::byte, the containers of the standard library, optional, "

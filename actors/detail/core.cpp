@@ -127,12 +127,6 @@ void dead_letter_office::note(dead_letter_reason why, const event_type* event, c
                                     cannot_leave ? unnamed(*event) : std::string{}});
 }
 
-field_name_check core::names_of(const event_type& event) {
-  std::lock_guard lock{store_guard};
-  const auto found = queued_names.find(&event);
-  return found == queued_names.end() ? field_name_check{} : found->second;
-}
-
 dead_letter_counts dead_letter_office::counts() const noexcept {
   dead_letter_counts all{};
   for (std::size_t i = 0; i < all.size(); ++i) all[i] = counts_[i].load(std::memory_order_relaxed);
@@ -163,6 +157,8 @@ void overdue_work::run() {
 
 core::core(tick (*reader)() noexcept, std::uint64_t bytes, std::uint32_t asks) noexcept
     : clock(reader), mailbox_bytes(bytes), pending_asks(asks), process(::getpid()) {}
+
+core::~core() { delete upper_layers.load(); }
 
 bool core::forked() const noexcept { return ::getpid() != process; }
 

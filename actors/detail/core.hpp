@@ -173,20 +173,10 @@ class overdue_work {
   std::vector<std::pair<const void*, action>> all_;
 };
 
-class event_broker;
-struct schema;
-
-/// Lets two nodes find out that their builds have the fields of an event in different places.
-struct field_name_check {
-  std::string names;  ///< their hashes in this build
-  /// Why this build would misread the other one's event; empty if it would not.
-  std::function<std::string(std::string_view shape, std::string_view names)> conflict;
-};
-
 /// What all cells of a system share and CAF has no part in.
 struct core {
   core(tick (*reader)() noexcept, std::uint64_t bytes, std::uint32_t asks) noexcept;
-  virtual ~core() = default;
+  virtual ~core();
   core(const core&) = delete;
   core& operator=(const core&) = delete;
 
@@ -216,26 +206,11 @@ struct core {
   std::uint32_t pending_asks;
   const int process;  ///< that made the system
   std::uint64_t seed = 0;  ///< of a run that can be repeated
-  /// Of the node, by its cluster's file. None: there is no file, and what is for a role runs here.
-  std::optional<std::vector<std::string>> roles;
-  std::size_t nodes = 1;  ///< of the cluster
-  std::string node;  ///< this one's name there
-  /// The number of the last call that a group here has sent to another node. They begin beyond all
-  /// that this node has used in an earlier life, which the store knows; zero: it has not said yet.
-  std::atomic<std::uint64_t> last_call{0};
-  /// Where durable actors keep their state: opened by the first call. Throws `bad_result`; null:
-  /// this system has none.
-  std::function<cell_ptr()> open_store;
-  /// Of a queue that the cluster's file keeps elsewhere than in the store; null: it does not.
-  std::function<std::shared_ptr<event_broker>(const std::string& queue)> open_broker;
-  std::mutex store_guard;
-  std::unordered_map<std::string, std::string> durable_groups;  ///< by id, their paths
-  std::map<std::string, const schema*> durable_schemas;  ///< of their states, by id
-  std::map<std::string, cell_ptr> queues;  ///< by id
-  /// Of the events that this node has queues for.
-  std::unordered_map<const event_type*, field_name_check> queued_names;
-  /// A copy of that entry; empty if there is none. Locks `store_guard`.
-  field_name_check names_of(const event_type& event);
+  /// State of the layers above, which create it at first use. Owned.
+  struct extension {
+    virtual ~extension() = default;
+  };
+  std::atomic<extension*> upper_layers{nullptr};
   std::mutex stop_guard;
   std::unordered_map<const cell*, std::stop_source> stop_sources;
 };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/url_private.hpp>
 
+#include <coppice/runtime/base/engine_private.hpp>
 #include <coppice/runtime/base/quoting_private.hpp>
 
 #include <algorithm>
@@ -137,15 +138,19 @@ std::string url_host::text() const {
          (port == 0 ? "" : ':' + std::to_string(port));
 }
 
+std::string_view scheme_of(std::string_view url) {
+  const std::size_t begin = after_scheme(url);
+  return url.substr(0, begin == 0 ? 0 : begin - 3);
+}
+
 result<server_url> parse_url(std::string_view text) {
-  const std::size_t begin = after_scheme(text);
-  if (begin == 0) return bad_url("is not a URL");
-  const std::string_view scheme = text.substr(0, begin - 3);
-  if (scheme == "postgresql" || scheme == "postgres") return parse_postgresql_url(text);
+  const std::string_view scheme = scheme_of(text);
   if (scheme == "etcd") return parse_etcd_or_amqp(text, url_scheme::etcd);
   if (scheme == "amqp") return parse_etcd_or_amqp(text, url_scheme::amqp);
   if (scheme == "amqps") return parse_etcd_or_amqp(text, url_scheme::amqps);
-  return bad_url("has the unknown scheme " + shortened(scheme));
+  const auto other = find_engine(text);
+  if (!other) return other.error();
+  return (*other)->check_url(text);
 }
 
 bool has_password(std::string_view url) {

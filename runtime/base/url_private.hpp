@@ -36,12 +36,12 @@ struct server_url {
 
 /// Fails with `invalid`. The reason continues a sentence, as in "store.url " + reason, and never
 /// contains a password. Options and passwords are refused, except in PostgreSQL URLs, where libpq
-/// interprets them. Host names are not checked against the rules of DNS.
+/// interprets them. Host names are not checked against the rules of DNS. A scheme other than etcd
+/// and AMQP is left to its bundled engine, and fails like `find_engine` if there is none.
 result<server_url> parse_url(std::string_view text);
 
-/// The part of `parse_url` that calls libpq. Also accepts a connection string of keywords and
-/// values. Call it before connecting: libpq's own errors quote a malformed URL with its password.
-result<server_url> parse_postgresql_url(std::string_view text);
+/// Without "://"; empty if the text is not a URL.
+std::string_view scheme_of(std::string_view url);
 
 /// Whether the URL has a password after the user name or in an option.
 bool has_password(std::string_view url);

@@ -4,7 +4,7 @@
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/runtime/cluster/cluster_peer_private.hpp>
 #include <coppice/runtime/config/config.hpp>
-#include <coppice/supervision/groups/forwarded_ask_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <utility>
 
@@ -49,7 +49,8 @@ void cluster_shell::carry_out(detail::liveness_actions& todo) {
       // The peer hangs, or the network swallows what is sent: no end of the connection would ever
       // be read. From now on it counts as lost, the session's limit runs, and another is tried.
       if (silent) silent->close("node " + change.peer + " has been silent for too long");
-      if (change.to == opinion::unreachable && detail::rules.back_from_the_silent)
+      if (change.to == opinion::unreachable &&
+          detail::context_of(detail::core_of(home_)).rules.fail_over_from_silent)
         actors_->give_back(*p.actors, change.reason);
     } else if (auto* d = std::get_if<detail::tell_doubt>(&each)) {
       // Who has no peers judges none. On a busy machine a moment without a processor is nothing

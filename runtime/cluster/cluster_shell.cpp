@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/cluster/cluster_peer_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 #include <ctime>
@@ -101,9 +102,10 @@ cluster_shell::cluster_shell(system& home, cluster_options options,
   reception_.emplace(me, names, options_.limits);
   names.pop_back();
   liveness_.emplace(options_.liveness, options_.node, incarnation_, names, now());
-  if (carrier_) detail::core_of(home).roles = own_->roles;
-  detail::core_of(home).nodes = options_.nodes.size();
-  detail::core_of(home).node = options_.node;
+  detail::node_context& context = detail::context_of(detail::core_of(home));
+  if (carrier_) context.roles = own_->roles;
+  context.nodes = options_.nodes.size();
+  context.node = options_.node;
   hosts_.emplace(home, options_, *actors_);
   if (options_.nodes.size() > 1) follow(hosts_->follower());
 }

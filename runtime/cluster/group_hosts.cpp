@@ -84,7 +84,7 @@ class group_hosts::teller final
   void on(const detail::group_opened& g) {
     ready_ = is_ready();
     if (g.copies > 0) others_->runs_any = true;
-    groups_[g.who.path()] = {g.who, g.copies, g.durable, g.singleton, is_queue(g.who.path())};
+    groups_[g.who.path()] = {g.who, g.copies, g.durable, g.singleton, g.queue};
     publish_served();
     watch(g.who);
     if (groups_.size() == 1) send_every("again", glance, glance_due{});
@@ -233,10 +233,6 @@ class group_hosts::teller final
   std::size_t index_of(const peer& p) const { return static_cast<std::size_t>(&p - peers_.data()); }
 
   static std::string id_in(const std::string& path) { return path.substr(path.rfind('/') + 1); }
-  bool is_queue(const std::string& path) const {
-    const std::lock_guard lock{cell_->home().store_guard};
-    return cell_->home().queues.contains(id_in(path));
-  }
   void publish_served() const {
     std::set<std::string> ids;
     for (const auto& [path, g] : groups_)

@@ -5,6 +5,7 @@
 #include <coppice/runtime/command/restored_leases.hpp>
 #include <coppice/runtime/command/running_nodes.hpp>
 #include <coppice/runtime/command/store_access_private.hpp>
+#include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
 #include <coppice/runtime/store/sqlite/replacement_private.hpp>
 #include <coppice/runtime/store/sqlite/snapshot_private.hpp>
@@ -56,8 +57,8 @@ class progress_line {
 /// Does not include the URL, which may hold credentials.
 std::string describe_store(const store_location& at) {
   if (!at.file.empty()) return at.file;
-  const std::string engine = at.cluster->store.url.starts_with("etcd://") ? "etcd" : "PostgreSQL";
-  return "the " + engine + " store of cluster '" + at.cluster->cluster.name + "'";
+  return "the " + std::string{store_engine(at.cluster->store.url).value()->name} +
+         " store of cluster '" + at.cluster->cluster.name + "'";
 }
 
 /// With `leases`, lease records go there and not to the writer.
@@ -222,21 +223,21 @@ class restore_job {
     auto servers = local_store_servers(*target_.cluster);
     if (!servers) return servers.error();
     servers->warn = [this](const std::string& text) { progress_.warn(text); };
-    // On etcd there is no old store: the writer requires an empty prefix.
-    if (!is_etcd(*servers))
-      if (auto read = read_old_store(*servers); !read) return read;
-    const auto to = is_etcd(*servers) ? store::write_etcd_snapshot(*servers)
-                                      : store::write_postgresql_snapshot(*servers);
+    const auto engine = store_engine(servers->url);
+    if (!engine) return engine.error();
+    if ((*engine)->restore_replaces_records)
+      if (auto read = read_old_store(**engine, *servers); !read) return read;
+    const auto to = (*engine)->write_snapshot(*servers);
     if (!to) return to.error();
     return write(**to);
   }
 
   /// Takes a copy of the options, because opening a store binds them to its identity.
-  result<void> read_old_store(store::server_options servers) {
+  result<void> read_old_store(const detail::engine& engine, store::server_options servers) {
     if (const auto snapshot = read_snapshot(servers)) old_number_ = (*snapshot)->last_number();
     else if (snapshot.error().code() == errc::not_found) return {};
     else return snapshot.error();
-    const auto old = store::open_servers(servers);
+    const auto old = engine.open_store(servers);
     if (!old) return old.error();
     store::look page{restored_leases::first_key, 1'000, restored_leases::first_key,
                      restored_leases::end_key};

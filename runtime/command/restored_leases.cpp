@@ -12,7 +12,7 @@ namespace coppice::command {
 void restored_leases::extract(std::vector<store::piece>& rows) {
   std::erase_if(rows, [this](const store::piece& row) {
     if (!row.key.starts_with(first_key)) return false;
-    detail::claim_record lease;
+    detail::lease_record lease;
     detail::reader from{std::as_bytes(std::span{row.value}), 65'536};
     std::uint64_t& term = terms_[row.key];
     if (decode(from, lease)) term = std::max(term, lease.term);
@@ -26,7 +26,7 @@ std::vector<store::piece> restored_leases::released(std::uint64_t minimum_term) 
   for (const auto& [key, term] : terms_) {
     std::vector<std::byte> bytes;
     detail::writer to{bytes};
-    encode(to, detail::claim_record{.term = std::max(term, minimum_term)});
+    encode(to, detail::lease_record{.term = std::max(term, minimum_term)});
     rows.push_back({key, {reinterpret_cast<const char*>(bytes.data()), bytes.size()}});
   }
   return rows;

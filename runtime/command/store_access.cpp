@@ -31,11 +31,10 @@ result<store::server_options> local_store_servers(const cluster_config& config) 
           first_problem->why()->what};
 }
 
-bool is_etcd(const store::server_options& servers) { return servers.url.starts_with("etcd://"); }
-
 result<std::unique_ptr<store::snapshot_reader>> read_snapshot(store::server_options& servers) {
-  return is_etcd(servers) ? store::read_etcd_snapshot(servers)
-                          : store::read_postgresql_snapshot(servers);
+  const auto engine = store_engine(servers.url);
+  if (!engine) return engine.error();
+  return (*engine)->read_snapshot(servers);
 }
 
 result<std::string> store_identity(const cluster_config& config, const std::string& config_path) {

@@ -13,7 +13,6 @@ namespace coppice::command {
 /// The options of the first node whose store certificates this user can read on this machine.
 result<store::server_options> local_store_servers(const cluster_config& config);
 
-bool is_etcd(const store::server_options& servers);
 /// Opens a snapshot of the engine that the URL names. `servers` must outlive the result.
 result<std::unique_ptr<store::snapshot_reader>> read_snapshot(store::server_options& servers);
 

@@ -236,6 +236,9 @@ std::string check_url(std::string_view text, bool of_broker) {
     return "has a blank or a control character";
   if (has_password(text)) return password_in_url;
   const auto url = parse_url(text);
+  // The program may list the engine itself, or use no store. Its node checks the URL.
+  if (!url && url.error().code() == errc::not_found)
+    return of_broker ? "is the URL of a store" : "";
   if (!url) return url.error().why()->what;
   if (of_broker != (url->scheme == url_scheme::amqp || url->scheme == url_scheme::amqps))
     return of_broker ? "is the URL of a store" : "is the URL of a broker";

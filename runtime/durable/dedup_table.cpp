@@ -24,13 +24,13 @@ const delivery_progress& progress_in(const call_mark& mark) {
 
 }  // namespace
 
-calls::caller& calls::of(std::string_view node) {
+dedup_table::caller& dedup_table::of(std::string_view node) {
   for (caller& c : all_)
     if (c.node == node) return c;
   return all_.emplace_back(caller{{std::string{node}}});
 }
 
-bool calls::is_in_sequence(const call_mark& which) {
+bool dedup_table::is_in_sequence(const call_mark& which) {
   caller& c = of(which.from);
   // Storing a reply also stores those of the reads before it.
   const auto is_predecessor = [&which](const outcome& o) { return o.number == which.after; };
@@ -39,7 +39,7 @@ bool calls::is_in_sequence(const call_mark& which) {
   return c.in_sequence;
 }
 
-calls::known calls::look_up(const call_mark& which) {
+dedup_table::known dedup_table::look_up(const call_mark& which) {
   caller& c = of(which.from);
   if (which.oldest > c.oldest) {
     c.oldest = which.oldest;
@@ -62,7 +62,7 @@ calls::known calls::look_up(const call_mark& which) {
   return which.number < c.oldest ? known::over : overtaken ? known::overtaken : known::no_change;
 }
 
-bool calls::admits(const call_mark& which) {
+bool dedup_table::admits(const call_mark& which) {
   caller& c = of(which.from);
   if (c.refused != 0 && which.number > c.refused && c.refused >= c.oldest) return false;
   const bool room = bytes_ <= shared_cache_bytes || c.bytes <= reserved_cache_bytes;
@@ -70,7 +70,7 @@ bool calls::admits(const call_mark& which) {
   return room;
 }
 
-void calls::keep(caller& c, outcome reply) {
+void dedup_table::keep(caller& c, outcome reply) {
   const std::size_t size = reply.bytes.size();
   if (size > most_answer_bytes || (size > short_answer_bytes && bytes_ + size > most_cache_bytes))
     reply.bytes = failed_outcome(error{errc::unanswered,
@@ -81,7 +81,7 @@ void calls::keep(caller& c, outcome reply) {
   c.answers.push_back(std::move(reply));
 }
 
-void calls::executed(const call_mark& which, std::vector<std::byte> answer, bool changed) {
+void dedup_table::executed(const call_mark& which, std::vector<std::byte> answer, bool changed) {
   caller& c = of(which.from);
   c.last = std::max(c.last, which.number);
   std::erase_if(c.reads, [&](const outcome& o) { return o.number == which.number; });
@@ -99,7 +99,7 @@ void calls::executed(const call_mark& which, std::vector<std::byte> answer, bool
     if (!read.bytes.empty()) keep(c, std::move(read));
 }
 
-delivery_verdict calls::judge(const call_mark& delivery, consumer_scope scope) {
+delivery_verdict dedup_table::judge(const call_mark& delivery, consumer_scope scope) {
   caller& c = of(delivery.lane);
   if (!c.log) {
     c.log.emplace();
@@ -110,7 +110,7 @@ delivery_verdict calls::judge(const call_mark& delivery, consumer_scope scope) {
              : c.log->judge(delivery.event, progress_in(delivery));
 }
 
-void calls::delivered(const call_mark& delivery, bool overran) {
+void dedup_table::delivered(const call_mark& delivery, bool overran) {
   caller& c = of(delivery.lane);
   c.last = std::max(c.last, delivery.event);
   if (!c.log) return;
@@ -118,20 +118,20 @@ void calls::delivered(const call_mark& delivery, bool overran) {
   c.log->overran = overran;
 }
 
-bool calls::has_unacknowledged() const noexcept {
+bool dedup_table::has_unacknowledged() const noexcept {
   return std::any_of(all_.begin(), all_.end(), [](const caller& c) {
     return c.log && !c.log->applied.ranges.empty() && !c.log->is_only(c.last);
   });
 }
 
-bool calls::has_deliveries() const noexcept {
+bool dedup_table::has_deliveries() const noexcept {
   return std::any_of(all_.begin(), all_.end(), [](const caller& c) {
     return c.last != 0 && c.node.find('/') != std::string::npos;
   });
 }
 
 // By hand, so that an entry has no more fields than it needs.
-void calls::write(writer& to, std::string_view names) const {
+void dedup_table::write(writer& to, std::string_view names) const {
   const auto write_entry = [&to](const entry& e, std::string_view with_names) {
     const bool with_log = e.log && !e.log->is_only(e.last);
     const std::size_t appended = with_log ? 2 : with_names.empty() ? 0 : 1;
@@ -146,7 +146,7 @@ void calls::write(writer& to, std::string_view names) const {
   if (!names.empty()) write_entry({}, names);
 }
 
-bool calls::read(reader& from, std::string& names) {
+bool dedup_table::read(reader& from, std::string& names) {
   std::vector<entry> stored;
   if (!decode(from, stored)) return false;
   all_.clear();
@@ -163,13 +163,13 @@ bool calls::read(reader& from, std::string& names) {
   return true;
 }
 
-std::uint64_t calls::last_commit_of(std::string_view node) const {
+std::uint64_t dedup_table::last_commit_of(std::string_view node) const {
   for (const caller& c : all_)
     if (c.node == node) return c.commit;
   return 0;
 }
 
-void calls::forget_answers() {
+void dedup_table::forget_answers() {
   for (caller& c : all_) {
     c.answers.clear();
     c.bytes = 0;

@@ -59,10 +59,10 @@ class [[nodiscard]] durable_ask {
  private:
   template <class State, class... Es>
   friend class durable;
-  durable_ask(detail::keeper& by, detail::cell* to, E&& event, std::int64_t ms)
+  durable_ask(detail::persister& by, detail::cell* to, E&& event, std::int64_t ms)
       : by_(&by), asked_(detail_asked::make<E>(by, to, std::move(event), ms)) {}
 
-  detail::keeper* by_;
+  detail::persister* by_;
   asked<E> asked_;
 };
 
@@ -70,7 +70,7 @@ namespace detail {
 
 struct durable_turns;
 template <request_event E>
-class queue_lane;
+class partition_actor;
 
 template <class E>
 inline constexpr bool is_interleaved_event = bare<E>::interleaved;
@@ -87,11 +87,11 @@ consteval bool may_be_old() {
 }
 
 template <class State>
-state_codec codec_for(State& state, bool keeps_confirmed) {
+state_codec codec_for(State& state, bool allows_stale_reads) {
   return {&state,
           [](const void* x, writer& to) { detail::encode(to, *static_cast<const State*>(x)); },
           [](void* x, reader& from) { return detail::decode(from, *static_cast<State*>(x)); },
-          schema_of<State>(), keeps_confirmed};
+          schema_of<State>(), allows_stale_reads};
 }
 
 }  // namespace detail
@@ -140,8 +140,8 @@ class durable : public actor<Es...> {
     detail::check_accepts<ref<Rs...>, E>();
     if (!keeper_.in_turn()) return actor_base::send(to, std::move(event));
     if (detail::cell* x = detail_ref::get(to))
-      keeper_.hold(
-          new detail::held_send{detail::cell_ptr{x}, new detail::event_node<E>(std::move(event))});
+      keeper_.defer(new detail::deferred_send{detail::cell_ptr{x},
+                                              new detail::event_node<E>(std::move(event))});
     else actor_base::send(to, std::move(event));
   }
   /// Whether there is room is not known before the turn is over.
@@ -161,7 +161,7 @@ class durable : public actor<Es...> {
  private:
   friend struct detail::durable_turns;
   template <detail::request_event E>
-  friend class detail::queue_lane;
+  friend class detail::partition_actor;
 
   /// Runs `f` on the state that the store has.
   template <class F>
@@ -174,14 +174,14 @@ class durable : public actor<Es...> {
       durable& of;
       State newer;
     };
-    if (keeper_.is_confirmed()) return f();
+    if (keeper_.is_committed()) return f();
     const exchanged meanwhile{*this};
-    keeper_.read_confirmed();
+    keeper_.load_committed();
     f();
   }
 
   State state_{};
-  detail::keeper keeper_;
+  detail::persister keeper_;
 };
 
 namespace detail {
@@ -191,7 +191,8 @@ struct durable_turns {
   /// Registers a group of `T`. Throws unless there is a store.
   template <class T>
   static void check(const cell& parent, const group_spec& spec) {
-    check(parent, spec, state_schema(static_cast<const T*>(nullptr)));
+    check(parent, spec,
+          is_queue_partition<T> ? nullptr : &state_schema(static_cast<const T*>(nullptr)));
   }
   /// `keyed`: the actor gets the events of one key only.
   static std::shared_ptr<durable_place> place_of(const cell& group, const std::string& key,
@@ -231,7 +232,7 @@ struct durable_turns {
         "coppice: a durable actor has a public `on(const E&)` for each of its events, and "
         "answers with what that returns: the event may have to be handled again");
     using returned = decltype(object.on(event));
-    keeper& k = object.keeper_;
+    persister& k = object.keeper_;
     if (!k.is_readable()) [[unlikely]]
       return k.refuse_unreadable(x);
     if constexpr (may_be_old<E>()) {
@@ -246,7 +247,7 @@ struct durable_turns {
       });
       return asked_for ? dispatch_result::kept : dispatch_result::done;
     }
-    if (asked_for && k.knows(static_cast<request*>(x))) return dispatch_result::kept;
+    if (asked_for && k.intercept(static_cast<request*>(x))) return dispatch_result::kept;
     k.begin(is_task<returned>);
     if constexpr (is_task<returned>) {
       auto t = object.on(event);
@@ -260,38 +261,39 @@ struct durable_turns {
         if (!asked_for && !outcome) k.count_refused_send(*x, outcome.error());
       if (!asked_for) return end(k, x, here);
       here.detach_in_hand();
-      k.end(new held_answer<E>{static_cast<request_node<E>*>(x), std::move(outcome)});
+      k.end(new deferred_reply<E>{static_cast<request_node<E>*>(x), std::move(outcome)});
       return dispatch_result::kept;
     }
   }
 
  private:
-  static void check(const cell& parent, const group_spec& spec, const schema& of_state);
+  static void check(const cell& parent, const group_spec& spec, const schema* of_state);
   template <class State, class... Es>
   static const schema& state_schema(const durable<State, Es...>*) {
     return schema_of<State>();
   }
 
   /// Of an event that nobody wants an answer to. A notice comes for one incarnation only.
-  static dispatch_result end(keeper& k, node* x, cell& here) {
-    if (!k.is_worth_keeping() || !x->type->counted()) {
+  static dispatch_result end(persister& k, node* x, cell& here) {
+    if (!k.has_effects() || !x->type->counted()) {
       k.end(nullptr);
       return dispatch_result::done;
     }
     here.detach_in_hand();
-    k.end(new held_event{here.home(), x});
+    k.end(new deferred_event{here.home(), x});
     return dispatch_result::kept;
   }
 
   template <class T, class E, class R>
   static void finish(turn& t) {
-    keeper& k = static_cast<T*>(t.here->object())->keeper_;
+    persister& k = static_cast<T*>(t.here->object())->keeper_;
     node* const x = std::exchange(t.envelope, nullptr);
     if constexpr (!std::is_void_v<R>) {
       if (x && x->type->kind == node_kind::request)
-        return k.end(new held_answer<E>{static_cast<request_node<E>*>(x), task<R>::take(*t.root)});
+        return k.end(
+            new deferred_reply<E>{static_cast<request_node<E>*>(x), task<R>::take(*t.root)});
     }
-    if (x && x->type->counted()) return k.end(new held_event{t.here->home(), x});
+    if (x && x->type->counted()) return k.end(new deferred_event{t.here->home(), x});
     if (x) destroy(x);
     k.end(nullptr);
   }
@@ -310,9 +312,9 @@ struct durable_turns {
   }
   template <class T>
   task<> start(T& object) const {
-    keeper& k = object.keeper_;
-    auto asked =
-        object.actor_base::ask(k.at(), k.question(), longest_wait);  // as the store is away
+    persister& k = object.keeper_;
+    auto asked = object.actor_base::ask(k.store_address(), k.load_request(),
+                                        longest_wait);  // as the store is away
     auto found = co_await asked;
     if (!k.load(found.value())) co_return;
     k.begin(true);
@@ -335,7 +337,7 @@ struct durable_turns {
   }
   template <class T>
   task<> stop(T& object, const exit_reason& why) const {
-    keeper& k = object.keeper_;
+    persister& k = object.keeper_;
     if (!k.is_readable()) co_return;
     if constexpr (requires { object.stopping(why); }) {
       k.begin(true);
@@ -347,7 +349,7 @@ struct durable_turns {
       }
       k.end(nullptr);
     }
-    auto settled = k.settled();
+    auto settled = k.flush();
     co_await settled;
   }
 };

@@ -3,11 +3,11 @@
 #include <coppice/runtime/durable/durable.hpp>
 
 #include <coppice/actors/detail/cell_private.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
-#include <coppice/supervision/groups/forwarded_ask_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <memory>
-#include <mutex>
 #include <utility>
 
 namespace coppice::detail {
@@ -24,9 +24,9 @@ const std::shared_ptr<durable_place>& place_of_new::current() noexcept { return 
 
 void durable_place::replay(cell& here) noexcept {
   node_queue events;
-  const auto take_events = [&events](held_list& from) {
-    held_list sends;
-    while (held* const x = from.pop()) {
+  const auto take_events = [&events](output_list& from) {
+    output_list sends;
+    while (deferred_output* const x = from.pop()) {
       if (node* const event = x->take_back()) {
         event->next = nullptr;
         events.append(event);
@@ -45,32 +45,26 @@ void durable_place::replay(cell& here) noexcept {
 }
 
 void durable_place::return_events(cell& here, bool final) noexcept {
-  if (!rules.release_orphaned_requests) return;
+  if (!context_of(here).rules.release_orphaned_requests) return;
   replay(here);
   if (!final) return;
-  while (held* const x = sent.pop()) {
+  while (deferred_output* const x = sent.pop()) {
     x->abandon();
     delete x;
   }
 }
 
-void durable_turns::check(const cell& parent, const group_spec& spec, const schema& of_state) {
-  if (!parent.home().open_store)
+void durable_turns::check(const cell& parent, const group_spec& spec, const schema* of_state) {
+  durable_registry& registry = durable_registry::of(parent.home());
+  if (!registry.open_store)
     throw bad_result{error{errc::invalid,
                            "the actors of \"" + spec.id +
                                "\" are durable, and there is no store here: a node has one, see "
                                "coppice::run and coppice::node",
                            parent.path()}};
-  parent.home().open_store();
-  const std::string path = parent.path() + '/' + spec.id;
-  std::lock_guard lock{parent.home().store_guard};
-  const auto [known, added] = parent.home().durable_groups.emplace(spec.id, path);
-  if (!added && known->second != path)
-    throw bad_result{error{errc::invalid,
-                           "the durable group at " + known->second + " has the id \"" + spec.id +
-                               "\" already, by which its state is found: choose another one",
-                           parent.path()}};
-  parent.home().durable_schemas[spec.id] = &of_state;
+  registry.open_store();
+  if (const auto added = registry.add(spec.id, parent.path() + '/' + spec.id, of_state); !added)
+    throw bad_result{error{errc::invalid, added.error().why()->what, parent.path()}};
 }
 
 std::shared_ptr<durable_place> durable_turns::place_of(const cell& group, const std::string& key,
@@ -79,7 +73,7 @@ std::shared_ptr<durable_place> durable_turns::place_of(const cell& group, const 
   place->key = key;
   place->scope = keyed ? consumer_scope::one_key : consumer_scope::many_keys;
   place->record = actor_record_key(group.id(), key);
-  place->at = detail_ref::make<store::address>(group.home().open_store().get());
+  place->at = durable_registry::of(group.home()).open_store();
   return place;
 }
 

@@ -2,27 +2,16 @@
 #include <coppice/runtime/durable/key_scan_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/durable/detail/record_format.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
-#include <coppice/runtime/durable/stored_record_private.hpp>
 
 #include <algorithm>
-#include <mutex>
 #include <utility>
 
 namespace coppice {
 
 namespace detail {
-
-result<const schema*> state_schema_of(core& home, const std::string& group) {
-  const std::lock_guard lock{home.store_guard};
-  std::string known;
-  for (const auto& [id, of_state] : home.durable_schemas) {
-    if (home.queues.contains(id)) continue;
-    if (id == group) return of_state;
-    known += (known.empty() ? "; its durable groups are: " : ", ") + id;
-  }
-  return error{errc::not_found, "this node has no durable group '" + group + "'" + known};
-}
 
 result<key_scan> key_scan::begin(const std::string& group, const list_keys& request) {
   if (request.limit == 0 || request.limit > list_keys::max_limit)
@@ -50,7 +39,7 @@ std::optional<store::look> key_scan::question() const {
 void key_scan::take(const store::record& answer) {
   reads_left_ = answer.rows.empty() ? 0 : reads_left_ - 1;
   if (answer.rows.empty()) page_.next.clear();
-  calls table;
+  dedup_table table;
   for (const store::piece& row : answer.rows) {
     const auto record = parse_record(row.value, table);
     const bool live = !record || !record->erased;
@@ -67,9 +56,9 @@ void key_scan::take(const store::record& answer) {
 }  // namespace detail
 
 key_listing::key_listing(std::string group) : group_(std::move(group)) {
-  if (const auto known = detail::state_schema_of(cell_->home(), group_); !known)
-    throw bad_result{known.error()};
-  store_ = detail_ref::make<store::address>(cell_->home().open_store().get());
+  const auto& registry = detail::durable_registry::of(cell_->home());
+  if (const auto known = registry.state_schema_of(group_); !known) throw bad_result{known.error()};
+  store_ = registry.open_store();
 }
 
 task<result<key_page>> key_listing::on(const list_keys& request) {

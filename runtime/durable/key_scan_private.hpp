@@ -9,11 +9,6 @@
 
 namespace coppice::detail {
 
-struct core;
-
-/// The schema of a durable group's state. `not_found` names the groups that there are.
-result<const schema*> state_schema_of(core& home, const std::string& group);
-
 /// Fills one page of a group's keys from reads of the store. Pure.
 class key_scan {
  public:

@@ -8,7 +8,7 @@
 
 namespace coppice::detail {
 
-held_event::~held_event() {
+deferred_event::~deferred_event() {
   if (!event_) return;
   if (event_->type->kind == node_kind::request) {
     answer_failed(static_cast<request*>(event_), errc::crashed,
@@ -18,7 +18,7 @@ held_event::~held_event() {
   home_.dead(dead_letter_reason::crashed, event_->type->event, nullptr);
   destroy(event_);
 }
-held_send::~held_send() {
+deferred_send::~deferred_send() {
   if (!x_) return;
   // The turn that said it is given up, and nobody waits; but what goes with a request wants its
   // end.
@@ -27,11 +27,11 @@ held_send::~held_send() {
   else destroy(x_);
 }
 
-void held_send::abandon() noexcept {
+void deferred_send::abandon() noexcept {
   to_->home().dead(dead_letter_reason::unconfirmed, x_->type->event, to_.get());
 }
 
-std::vector<std::byte> well_outcome() {
+std::vector<std::byte> success_outcome() {
   std::vector<std::byte> bytes;
   writer to{bytes};
   to.unsigned_integer(0);
@@ -47,12 +47,12 @@ std::vector<std::byte> failed_outcome(const error& why) {
   return bytes;
 }
 
-held_bytes::~held_bytes() {
+deferred_stored_reply::~deferred_stored_reply() {
   if (x_)
     answer_failed(x_, errc::crashed,
                   make_cause("the actor has ended before its record was confirmed"));
 }
-void held_bytes::release() noexcept {
+void deferred_stored_reply::release() noexcept {
   request* const x = std::exchange(x_, nullptr);
   reader from{bytes_, bytes_.size() * 64 + 65'536};
   std::uint64_t code = 0;

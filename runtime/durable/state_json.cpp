@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/durable/stored_record_private.hpp>
+#include <coppice/runtime/durable/detail/record_format.hpp>
 
 #include <coppice/runtime/durable/schema_tree_private.hpp>
 #include <coppice/runtime/durable/value_json_private.hpp>
@@ -147,7 +147,7 @@ class state_printer {
 }  // namespace
 
 result<std::string> state_as_json(std::string_view value, const schema& own) {
-  calls table;
+  dedup_table table;
   const auto record = parse_record(value, table);
   if (!record) return record.error();
   if (record->erased) return error{errc::not_found, "it holds no state"};

@@ -2,9 +2,11 @@
 #include <coppice/actors/detail/apart.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
+#include <coppice/runtime/queue/detail/registry.hpp>
 
 #include <cstdlib>
 #include <thread>
@@ -69,8 +71,8 @@ node::implementation::implementation(node_options given, children::builder to_bu
   const auto remark = [this](bool warning, const std::string& text) {
     log.remark(warning ? cluster_options::weight::warning : cluster_options::weight::info, text);
   };
-  store.emplace(*home, store_file(options), std::move(servers), remark);
-  detail::core_of(*home).open_store = [this] {
+  store.emplace(*home, store_file(options), std::move(servers), options.engines, remark);
+  detail::durable_registry::of(detail::core_of(*home)).open_store = [this] {
     audit.start();
     return store->engine();
   };
@@ -83,10 +85,14 @@ node::implementation::implementation(node_options given, children::builder to_bu
     auto links = std::make_unique<wire::socket_carrier>(std::move(sockets));
     store->watch = links->beside();
     store->objection = store_objection(*options.config);
-    detail::core_of(*home).open_broker = [this, remark](const std::string& queue) {
-      return brokers.open(*options.config, options.node, queue, remark);
+    auto& queues = detail::queue_registry::of(detail::core_of(*home));
+    queues.open_broker = [this, remark](const std::string& queue) {
+      return brokers.open(options, queue, remark);
     };
-    store->claims_last = std::max(store->claims_last, part.liveness.unreachable_after);
+    queues.keeps_key_order = [this](const std::string& queue) {
+      return node_brokers::keeps_key_order(options, queue);
+    };
+    store->lease_duration = std::max(store->lease_duration, part.liveness.unreachable_after);
     carrier = std::move(links);
   } else {
     part.node = options.node.empty() ? options.name : options.node;

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/log_level.hpp>
 #include <coppice/actors/outside.hpp>
+#include <coppice/runtime/base/detail/engine.hpp>
 #include <coppice/runtime/cluster/cluster.hpp>
 #include <coppice/runtime/config/config.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
@@ -79,6 +80,9 @@ struct node_options {
   /// The file in which durable actors keep their state (runtime/durable/durable.hpp). Empty:
   /// `<name>.db` beside the program; with a config, `<cluster>.db`.
   std::string data{};
+  /// Stores and brokers besides those that the library includes, such as
+  /// `coppice::engines::postgresql()`. `coppice::runtime` includes all, and `runtime_core` none.
+  std::vector<const detail::engine*> engines{};
 };
 
 /// Counted since the node's start.

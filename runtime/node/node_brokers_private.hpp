@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/config/config.hpp>
+#include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/detail/broker.hpp>
 #include <coppice/runtime/store/health_private.hpp>
 
@@ -17,10 +17,11 @@ namespace coppice {
 /// Opens the broker connections of a node's queues, and keeps track of their health. Thread-safe.
 class node_brokers {
  public:
-  /// Null if the file has no `[[queue]]` entry of that name.
-  std::shared_ptr<detail::event_broker> open(const cluster_config& config, const std::string& node,
-                                             const std::string& queue,
+  /// Null if the cluster file has no `[[queue]]` entry of that name. Throws `bad_result` if the
+  /// program lacks the engine.
+  std::shared_ptr<detail::event_broker> open(const node_options& node, const std::string& queue,
                                              const store::health::logger& log);
+  static bool keeps_key_order(const node_options& node, const std::string& queue);
   /// By queue: the state of its worst connection.
   std::map<std::string, store::outage::view> states() const;
 

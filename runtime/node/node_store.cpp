@@ -10,6 +10,7 @@
 #include <coppice/runtime/store/batcher_private.hpp>
 #include <coppice/runtime/store/sqlite/client_private.hpp>
 #include <coppice/runtime/store/sqlite/watch_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <unistd.h>
 
@@ -38,11 +39,12 @@ void leave_to_successor(const std::string& path) {
 }  // namespace
 
 node_store::node_store(coppice::system& home, std::string file,
-                       std::optional<store::server_options> servers,
+                       std::optional<store::server_options> servers, detail::engine_list engines,
                        std::function<void(bool, const std::string&)> log)
     : home_(home),
       file_(std::move(file)),
       servers_(std::move(servers)),
+      engines_(engines),
       log_(std::move(log)),
       health_(std::make_shared<store::health>(log_, [this] {
         if (peers) peers->propose_store(health_->identity());
@@ -94,33 +96,32 @@ void node_store::when_ready(std::function<void()> then) {
   else when_ready_ = std::move(then);
 }
 
-detail::cell_ptr node_store::engine() {
+store::address node_store::engine() {
   std::lock_guard lock{guard_};
   if (engine_) return engine_;
   engine_ = open();
   open_ = true;
-  if (detail::core_of(home_).nodes > 1)
-    home_.spawn<detail::claims>({.id = detail::claims::id},
-                                detail_ref::make<store::address>(engine_.get()),
-                                claims_last.count(), &detail::claim_clock,
-                                std::make_shared<detail::last_resort>(&leave_to_successor));
+  if (detail::context_of(detail::core_of(home_)).nodes > 1)
+    home_.spawn<detail::lease_manager>(
+        {.id = detail::lease_manager::id}, engine_, lease_duration.count(), &detail::boot_time,
+        std::make_shared<detail::lease_watchdog>(&leave_to_successor));
   return engine_;
 }
 
-detail::cell_ptr node_store::open() {
+store::address node_store::open() {
   const spawn_options alone{
       .id = "coppice.store", .capacity = detail::lane::max_capacity, .own_thread = true};
-  const auto cell_of = [](const auto& made) { return detail::cell_ptr{detail_ref::get(made)}; };
   if (servers_) {
+    const auto open_store = store_engine(servers_->url, engines_).value()->open_store;
     log_(false, "durable actors keep their state at " + location());
     const auto to = std::make_shared<store::server_options>(*servers_);
     to->warn = [log = log_](const std::string& text) { log(true, text); };
-    return cell_of(home_.spawn<store::engine>(alone,
-                                              store::engine::opener{[to](std::stop_token stop) {
-                                                to->stop = std::move(stop);
-                                                return store::open_servers(*to);
-                                              }},
-                                              health_));
+    return home_.spawn<store::batcher>(
+        alone, store::batcher::opener{[to, open_store](std::stop_token stop) {
+          to->stop = std::move(stop);
+          return open_store(*to);
+        }},
+        health_);
   }
   if (!objection.empty()) {
     const int there = store::dial(store::socket_of(file_));
@@ -128,18 +129,30 @@ detail::cell_ptr node_store::open() {
     ::close(there);  // one machine with several addresses, or so many stores
     log_(true, objection);
   }
-  if (detail::core_of(home_).nodes > 1)
-    return cell_of(home_.spawn<store::store_client>(
+  if (detail::context_of(detail::core_of(home_)).nodes > 1)
+    return home_.spawn<store::store_client>(
         {.id = "coppice.store", .capacity = detail::lane::max_capacity}, store::socket_of(file_),
-        health_, watch));
+        health_, watch);
   const std::string warning = store::lost_wal_warning(file_);
   auto opened = store::sqlite_file::open(file_, lock_wait);
   if (!opened) throw bad_result{opened.error()};
   if (!warning.empty()) log_(true, warning);
   (*opened)->serve_backups();
   log_(false, "durable actors keep their state in " + file_);
-  return cell_of(home_.spawn<store::engine>(
-      alone, std::shared_ptr<store::sqlite_file>{std::move(*opened)}, health_));
+  return home_.spawn<store::batcher>(alone, std::shared_ptr<store::sqlite_file>{std::move(*opened)},
+                                     health_);
+}
+
+result<const detail::engine*> store_engine(const std::string& url, detail::engine_list listed) {
+  const auto invalid = [](const std::string& why) {
+    return error{errc::invalid, "store.url " + why};
+  };
+  auto engine = detail::find_engine(url, listed);
+  if (!engine) return invalid(engine.error().why()->what);
+  if (!(*engine)->open_store) return invalid("is the URL of a broker");
+  if (const auto checked = (*engine)->check_url(url); !checked)
+    return invalid(checked.error().why()->what);
+  return engine;
 }
 
 std::optional<store::server_options> store_servers(const cluster_config& config,

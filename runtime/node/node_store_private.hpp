@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/engine_private.hpp>
 #include <coppice/runtime/cluster/group_hosts_private.hpp>
 #include <coppice/runtime/node/node.hpp>
+#include <coppice/runtime/store/detail/store.hpp>
 #include <coppice/runtime/store/health_private.hpp>
 #include <coppice/runtime/store/servers_private.hpp>
 
@@ -24,13 +26,14 @@ class socket_watch;
 /// of them is added, so that a node without any has none.
 class node_store final : public local_store {
  public:
-  /// `servers`: in place of the file.
+  /// `servers`: in place of the file. `engines` must outlive this object.
   node_store(coppice::system& home, std::string file, std::optional<store::server_options> servers,
+             detail::engine_list engines,
              std::function<void(bool warning, const std::string&)> log);
 
   /// The engine: this process's own, or for a file that a cluster of several nodes shares that of
   /// the process which has it. Throws `bad_result` when the file cannot be used.
-  detail::cell_ptr engine();
+  store::address engine();
 
   // None of these waits.
   bool is_open() const noexcept { return open_; }
@@ -52,17 +55,18 @@ class node_store final : public local_store {
   /// Why nodes that share no file and name no servers cannot agree; empty: they can.
   std::string objection{};
   /// How long a single stays where it is while nothing is heard of its node.
-  std::chrono::milliseconds claims_last{5'000};
+  std::chrono::milliseconds lease_duration{5'000};
 
  private:
-  detail::cell_ptr open();
+  store::address open();
 
   coppice::system& home_;
   const std::string file_;
   const std::optional<store::server_options> servers_;
+  const detail::engine_list engines_;
   const std::function<void(bool, const std::string&)> log_;
   std::mutex guard_;
-  detail::cell_ptr engine_;
+  store::address engine_;
   const std::shared_ptr<store::health> health_;
   std::atomic<bool> open_{false};
   mutable std::mutex verdict_mutex_;  ///< of the following
@@ -76,6 +80,8 @@ inline constexpr const char* how_to_migrate =
     "change [store], run `coppice store restore FILE`, and start the nodes "
     "(docs/operating/migration.md)";
 
+/// The engine for `url` in [store], with the URL checked. The error is a whole sentence.
+result<const detail::engine*> store_engine(const std::string& url, detail::engine_list listed = {});
 /// Of a cluster whose file names some.
 std::optional<store::server_options> store_servers(const cluster_config& config,
                                                    const std::string& node);

@@ -38,7 +38,7 @@ class queue_audit::scanner final : public actor<queue_audit_due> {
   /// Rows are `q/<queue>/<partition>/<kind>/...`; see docs/internals/queues.md.
   void scan_from(std::string from) {
     constexpr std::uint32_t rows_per_read = 100;
-    const auto engine = detail_ref::make<store::address>(of_.store->engine().get());
+    const auto engine = of_.store->engine();
     ask(engine, store::look{{}, rows_per_read, std::move(from), "q0", true}, std::chrono::hours{1})
         .then([this](const result<store::record>& page) {
           if (page && !page->rows.empty()) return scan_from(examine(page->rows));

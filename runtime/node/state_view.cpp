@@ -2,9 +2,10 @@
 // Reads the keys and the state of durable actors from the store, for the admin API.
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/outside.hpp>
+#include <coppice/runtime/durable/detail/record_format.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/key_scan_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
-#include <coppice/runtime/durable/stored_record_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 
@@ -15,14 +16,16 @@ namespace coppice {
 result<store::record> api_view::read_store(store::look question) {
   constexpr std::chrono::seconds read_timeout{4};  // other API requests wait meanwhile
   if (const auto usable = check_store_answers(); !usable) return usable.error();
-  const auto engine = detail_ref::make<store::address>(of_.store->engine().get());
+  const auto engine = of_.store->engine();
   return outside{*of_.home}.ask(engine, std::move(question), read_timeout);
 }
 
 result<http::state_keys_page> api_view::state_keys(const std::string& group,
                                                    const std::string& prefix,
                                                    const std::string& after, std::uint32_t limit) {
-  if (const auto known = detail::state_schema_of(detail::core_of(*of_.home), group); !known)
+  if (const auto known =
+          detail::durable_registry::of(detail::core_of(*of_.home)).state_schema_of(group);
+      !known)
     return known.error();
   auto scan = detail::key_scan::begin(group, {prefix, after, limit});
   if (!scan) return scan.error();
@@ -36,7 +39,8 @@ result<http::state_keys_page> api_view::state_keys(const std::string& group,
 }
 
 result<std::string> api_view::state_json(const std::string& group, const std::string& key) {
-  const auto schema = detail::state_schema_of(detail::core_of(*of_.home), group);
+  const auto schema =
+      detail::durable_registry::of(detail::core_of(*of_.home)).state_schema_of(group);
   if (!schema) return schema.error();
   const auto record = read_store({detail::actor_record_key(group, key)});
   if (!record) return record.error();

@@ -3,11 +3,10 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/system.hpp>
+#include <coppice/runtime/queue/detail/registry.hpp>
 
 #include <algorithm>
-#include <iterator>
 #include <memory>
-#include <mutex>
 #include <utility>
 
 namespace coppice {
@@ -51,13 +50,7 @@ struct collected {
 }  // namespace
 
 void queue_office::on(const queue_question& q, reply_slot<detail::queue_report> slot) {
-  detail::cell_ptr queue;
-  {
-    detail::core& home = cell_->home();
-    std::lock_guard lock{home.store_guard};
-    const auto found = home.queues.find(q.queue);
-    if (found != home.queues.end()) queue = found->second;
-  }
+  const detail::cell_ptr queue = detail::queue_registry::of(cell_->home()).find(q.queue);
   if (!queue)
     return slot.answer(error{errc::not_found, "there is no queue '" + q.queue + "' on this node"});
   if (q.number != 0 && q.number < queue_lanes) return slot.answer(detail::queue_report{.lanes = 1});
@@ -73,12 +66,7 @@ void queue_office::on(const queue_question& q, reply_slot<detail::queue_report> 
 }
 
 std::vector<std::string> queues_of(coppice::system& home) {
-  detail::core& core = detail::core_of(home);
-  std::lock_guard lock{core.store_guard};
-  std::vector<std::string> ids;
-  std::transform(core.queues.begin(), core.queues.end(), std::back_inserter(ids),
-                 [](const auto& q) { return q.first; });
-  return ids;
+  return detail::queue_registry::of(detail::core_of(home)).ids();
 }
 
 }  // namespace coppice

@@ -22,7 +22,7 @@ void append_hex(std::string& to, std::uint64_t x, int digits) {
   for (int shift = 4 * (digits - 1); shift >= 0; shift -= 4) to += all[x >> shift & 15];
 }
 
-std::string queue_engine::key_of(char kind, std::uint64_t first) const {
+std::string block_log::key_of(char kind, std::uint64_t first) const {
   std::string key;
   key.reserve(folder_.size() + 18);
   (key += folder_) += kind;
@@ -31,8 +31,8 @@ std::string queue_engine::key_of(char kind, std::uint64_t first) const {
   return key;
 }
 
-void queue_engine::open(std::uint64_t first, const std::string& index,
-                        const std::function<void(const event_row&)>& tell) {
+void block_log::open(std::uint64_t first, const std::string& index,
+                     const std::function<void(const event_row&)>& tell) {
   block b{first};
   event_row e;
   for (block_reader rows{std::make_shared<const std::string>(index)}; rows.next(e);) {
@@ -46,7 +46,7 @@ void queue_engine::open(std::uint64_t first, const std::string& index,
 
 // ---- put, take, confirm -------------------------------------------------------------------------
 
-void queue_engine::put(const event_row& e) {
+void block_log::put(const event_row& e) {
   if (next_first_ == 0) next_first_ = e.number;
   if (next_.count() == 0) block_first_ = e.number;
   block_last_ = e.number;
@@ -56,7 +56,7 @@ void queue_engine::put(const event_row& e) {
   if (next_.size() > most_block_bytes) end_block();
 }
 
-bool queue_engine::take(std::uint64_t number, taken& into) {
+bool block_log::take(std::uint64_t number, taken& into) {
   block_reader& from = block_of(number)->second.value;
   if (!from) return false;
   into.bytes = from.value();
@@ -64,7 +64,7 @@ bool queue_engine::take(std::uint64_t number, taken& into) {
   return true;
 }
 
-void queue_engine::confirm(std::uint64_t number, pieces& to) {
+void block_log::confirm(std::uint64_t number, pieces& to) {
   const auto at = block_of(number);
   if (--at->second.left > 0) return gone_.add(number);
   gone_.remove(at->first, at->second.last);
@@ -76,12 +76,12 @@ void queue_engine::confirm(std::uint64_t number, pieces& to) {
 
 // ---- writing and reading ------------------------------------------------------------------------
 
-void queue_engine::write(std::uint64_t first, block_writer& rows, block_writer& index, pieces& to) {
+void block_log::write(std::uint64_t first, block_writer& rows, block_writer& index, pieces& to) {
   to.push_back({key_of('e', first), rows.take()});
   to.push_back({key_of('i', first), index.take()});
 }
 
-void queue_engine::commit(pieces& to) {
+void block_log::commit(pieces& to) {
   end_block();
   std::move(ended_.begin(), ended_.end(), std::back_inserter(to));
   ended_.clear();
@@ -89,15 +89,15 @@ void queue_engine::commit(pieces& to) {
   next_first_ = 0;
 }
 
-std::string queue_engine::where(std::uint64_t number) {
+std::string block_log::where(std::uint64_t number) {
   return key_of('e', reads_ = block_of(number)->first);
 }
 
-std::string queue_engine::with_gaps() {
+std::string block_log::with_gaps() {
   return gone_.ranges.size() > most_gaps ? where(gone_.ranges.front().from) : std::string{};
 }
 
-void queue_engine::has_read(std::string value, pieces& to) {
+void block_log::has_read(std::string value, pieces& to) {
   const auto at = blocks_.find(reads_);
   if (at == blocks_.end()) return;  // its last event was confirmed meanwhile
   remember(at->first, at->second, std::move(value));
@@ -120,7 +120,7 @@ void queue_engine::has_read(std::string value, pieces& to) {
 }
 
 /// In the place of those that have been there for longest.
-void queue_engine::remember(std::uint64_t first, block& b, std::string value) {
+void block_log::remember(std::uint64_t first, block& b, std::string value) {
   forget(b);
   in_memory_ += value.size();
   b.value = block_reader{std::make_shared<const std::string>(std::move(value))};
@@ -132,12 +132,12 @@ void queue_engine::remember(std::uint64_t first, block& b, std::string value) {
   }
 }
 
-void queue_engine::forget(block& b) {
+void block_log::forget(block& b) {
   if (b.value) in_memory_ -= b.value.value()->size();
   b.value = {};
 }
 
-void queue_engine::end_block() {
+void block_log::end_block() {
   const std::uint32_t count = next_.count();
   if (count == 0) return;
   write(block_first_, next_, next_index_, ended_);

@@ -1,25 +1,28 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/queue/detail/broker_bridge.hpp>
 
-#include <coppice/actors/codec/reader.hpp>
-#include <coppice/actors/codec/writer.hpp>
+#include <coppice/actors/codec/codec.hpp>
+#include <coppice/actors/detail/cell_of.hpp>
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/log.hpp>
+#include <coppice/runtime/durable/detail/schema.hpp>
+#include <coppice/runtime/queue/admission_private.hpp>
+#include <coppice/runtime/queue/detail/registry.hpp>
+#include <coppice/runtime/queue/detail/retry_policy.hpp>
 
 #include <algorithm>
 #include <span>
-#include <string_view>
+#include <utility>
 
 namespace coppice::detail {
 
-using namespace std::chrono_literals;
-
 namespace {
 
-/// Enough for a broker that takes 5 ms and keeps 100,000 a second.
-constexpr std::size_t most_in_flight = 1'000;
-/// Without a word about what was put: its leader may be lost, or a majority.
-constexpr std::chrono::milliseconds broker_timeout = 1'500ms;
-/// Between two tries, after the first, which comes at once; each is twice as long.
-constexpr std::chrono::milliseconds first_broker_rest = 100ms, longest_broker_rest = 5s;
+constexpr std::int64_t enqueue_timeout_ms = 60'000;
+/// RabbitMQ takes back a message that has not been acknowledged for 30 minutes.
+constexpr std::chrono::milliseconds max_attempt_timeout = std::chrono::minutes{25};
+constexpr std::size_t max_unpublished_bytes = std::size_t{64} << 20;
 /// How long a delivery may wait for the consumer. With the longest attempt that is less than the 30
 /// minutes after which RabbitMQ takes a message back.
 constexpr tick broker_start_wait = 240'000;
@@ -47,23 +50,10 @@ struct broker_delivery : waiting {
   const std::function<void(const result<void>&)> then;
 };
 
-}  // namespace
-
-result<void> check_size(std::size_t bytes, const char* wrong) {
-  constexpr std::size_t most_event_bytes = std::size_t{512} << 10;
-  if (wrong)
-    return error_access::declined(
-        error{errc::invalid, std::string{"the event cannot be kept: "} + wrong});
-  if (bytes <= most_event_bytes) return {};
-  return error_access::declined(
-      error{errc::limit, "the event has " + std::to_string(bytes) + " bytes, and a queue takes " +
-                             std::to_string(most_event_bytes) +
-                             ": keep what is large elsewhere, and send where it is"});
-}
-
+/// A message that this build cannot decode, as the store keeps it.
 queue_stray stray_in(const event_broker::taken& message) {
   const std::string& body = message.body;
-  constexpr std::size_t longest_shape = 4'096;  // many are kept, see `queue_desk::put`
+  constexpr std::size_t longest_shape = 4'096;  // many are kept, see `partition::put`
   reader from{std::as_bytes(std::span{body}), body.size()};
   if (std::string_view shape;
       from.text(shape) && shape.starts_with('{') && shape.size() <= longest_shape)
@@ -74,12 +64,9 @@ queue_stray stray_in(const event_broker::taken& message) {
   return {{}, {reinterpret_cast<const char*>(bytes.data()), bytes.size()}};
 }
 
-std::string_view names_of(const original_message& message) noexcept {
-  return message.names.empty() ? std::string_view{"?"} : message.names;
-}
-
-void deliver_from_broker(cell& sender, const queue_post& queue, request* message, tick timeout,
-                         std::function<void(const result<void>&)> then) {
+/// `timeout` runs from the start of the consumer's handler.
+void deliver_from_broker(cell& sender, const delivery_limiter& queue, request* message,
+                         tick timeout, std::function<void(const result<void>&)> then) {
   auto* const pending = new broker_delivery{std::move(then)};  // the sender's cell owns it
   call_mark mark;
   mark.delivery =
@@ -89,94 +76,207 @@ void deliver_from_broker(cell& sender, const queue_post& queue, request* message
     queue.consumer->ask(ready);
 }
 
-void broker_window::add(std::string body, reply_slot<done> slot) {
-  bytes_ += body.size();
-  all_.push_back({++last_, std::move(body), std::move(slot)});
+}  // namespace
+
+broker_bridge::broker_bridge(const actor_base& owner, const broker_codec& codec,
+                             std::shared_ptr<delivery_limiter> queue,
+                             std::shared_ptr<event_broker> publisher, cell_ptr partitions,
+                             bool consumes)
+    : owner_(owner),
+      here_(cell_of::get(owner)),
+      codec_(codec),
+      queue_(std::move(queue)),
+      partitions_(std::move(partitions)),
+      consumes_(consumes && queue_->consumer),
+      publisher_(std::move(publisher), [this] { return here_.home().time(); }) {}
+
+void broker_bridge::start() {
+  if (!codec_.bare) publisher_.attach_names(queue_->own.names);
+  if (consumes_)
+    consumer_.emplace(queue_registry::of(here_.home()).open_broker(queue_->spec.id),
+                      [this] { return here_.home().time(); });
 }
 
-void broker_window::lose(const std::string& why, actions& to) {
-  open_ = proven_ = false;
-  to.lost = true;
-  to.trouble = why;
-  next_try_ = clock_() + rest_;
-  rest_ = std::clamp(2 * rest_, first_broker_rest, longest_broker_rest);
+bool broker_bridge::is_busy() const {
+  return (consumed_in_flight_ > 0 && !here_.home().attempts.has_expired()) ||
+         enqueued_in_flight_ > 0 || publisher_.size() > 0;
 }
 
-std::optional<broker_window::put> broker_window::taken_out(std::uint64_t number) {
-  // What becomes of them is told in about the order in which they were sent.
-  const auto at =
-      std::find_if(all_.begin(), all_.end(), [number](const put& p) { return p.number == number; });
-  if (at == all_.end()) return std::nullopt;
-  put found = std::move(*at);
-  all_.erase(at);
-  bytes_ -= found.body.size();
-  --in_flight_;
-  heard_ = clock_();
-  return found;
+void broker_bridge::poll() {
+  const auto begun = here_.home().time();
+  publish();
+  const auto wake = [to = cell_ptr{&here_}] { to->send(new event_node<poll_broker>({})); };
+  publisher_.wait(wake);
+  // Opening a connection may take two seconds, during which no producer is answered.
+  if (!consumer_ || here_.home().time() - begun > poll_interval) return;
+  consume();
+  consumer_->wait(wake);
 }
 
-void broker_window::hear(actions& to) {
-  auto heard = to_->hear();
-  if (!heard) return lose(heard.error().why()->what, to);
-  for (const std::uint64_t number : heard->kept)
-    if (auto p = taken_out(number)) to.kept.push_back(std::move(p->slot));
-  for (const std::uint64_t number : heard->refused)
-    if (auto p = taken_out(number)) {
-      to.to_store.push_back(std::move(*p));
-      refuses_ = true;
-    }
-  to.events = std::move(heard->events);
-  to.warning = std::move(heard->warning);
-  if (!refuses_ && (!to.kept.empty() || !to.events.empty())) {
-    proven_ = true;
-    rest_ = 0ms;
+// ---- publishing ---------------------------------------------------------------------------------
+
+void broker_bridge::enqueue(std::string body, const char* encoding_failure, reply_slot<done> slot) {
+  const request* const asked = detail_slot::peek(slot);
+  if (const call_mark* const mark = asked ? asked->mark() : nullptr; mark && mark->original) {
+    const original_message& m = *mark->original;
+    queue_stray newer{m.shape, m.fields, std::string{names_of(m)}};
+    return store_undecoded(std::move(newer), enqueue_timeout_ms, relay_to(std::move(slot)));
   }
-  // Full, or a lost leader's, which refuses for ever.
-  if (refuses_ && in_flight_ == 0) lose("it refuses what is put", to);
-  else if (in_flight_ > 0 && clock_() - heard_ > broker_timeout)
-    lose("it has not kept anything for 1.5 s", to);
+  if (const auto fits = check_size(body.size(), encoding_failure); !fits)
+    return refuse(slot, fits.error());
+  if (publisher_.size() >= queue_->spec.most || publisher_.bytes() > max_unpublished_bytes)
+    return refuse(
+        slot, error_access::refusal(error{errc::overloaded, "the broker is slow, and " +
+                                                                std::to_string(publisher_.size()) +
+                                                                " events wait for it"}));
+  publisher_.add(std::move(body), std::move(slot));
+  poll();
 }
 
-void broker_window::send(actions& to) {
-  const std::size_t most = std::min(refuses_ ? 0 : proven_ ? most_in_flight : 1, all_.size());
-  while (in_flight_ < most) {
-    if (in_flight_ == 0) heard_ = clock_();
-    const put& next = all_[in_flight_++];
-    if (const auto sent = to_->put(next.number, next.body); !sent)
-      return lose(sent.error().why()->what, to);
-  }
+void broker_bridge::refuse(reply_slot<done>& slot, const error& why) {
+  queue_->refused.add(1);
+  fail(slot, why);
 }
 
-broker_window::actions broker_window::go_on(std::uint32_t in_hand) {
-  actions next;
-  if (!failed_.empty()) lose(std::exchange(failed_, {}), next);
-  if (open_ && in_hand != in_hand_) {  // in order: nobody is to blame
-    open_ = false;
-    next.lost = true;
-  }
-  if (open_) hear(next);
-  // Not in the same turn in which it was lost: to open it may take a while, and the store is there.
-  if (!open_ && !next.lost && clock_() >= next_try_) {
-    const auto opened = to_->open(in_hand_ = in_hand);
-    open_ = opened.has_value();
-    refuses_ = false;
-    if (!open_) lose(opened.error().why()->what, next);
-  }
-  if (open_) send(next);
-  if (!open_) in_flight_ = 0;  // nobody can tell what has become of it
-  if (!open_ || !proven_ || refuses_)
-    while (all_.size() > in_flight_) {
-      bytes_ -= all_.back().body.size();
-      next.to_store.push_back(std::move(all_.back()));
-      all_.pop_back();
-    }
-  if (next.lost) next.events.clear();
-  return next;
+void broker_bridge::fail(reply_slot<done>& slot, const error& why) {
+  if (slot) return slot.answer(why);
+  here_.home().dead(dead_letter_reason::overflow, &queue_->event, &here_);
 }
 
-void broker_window::confirm(std::uint64_t tag) {
-  if (!open_) return;  // it comes again
-  if (const auto said = to_->confirm(tag); !said) failed_ = said.error().why()->what;
+broker_codec::on_stored broker_bridge::relay_to(reply_slot<done> slot) {
+  ++enqueued_in_flight_;
+  return
+      [this, to = std::make_shared<reply_slot<done>>(std::move(slot))](const result<done>& stored) {
+        --enqueued_in_flight_;
+        if (stored) to->answer(stored);
+        else fail(*to, stored.error());  // not a refusal: the broker may have the message as well
+      };
+}
+
+void broker_bridge::store_undecoded(queue_stray message, std::int64_t timeout_ms,
+                                    broker_codec::on_stored then) {
+  detail_asked::make(here_, partitions_.get(), std::move(message), timeout_ms)
+      .then(std::move(then));
+}
+
+void broker_bridge::publish() {
+  broker_window::actions next = publisher_.go_on(0);
+  for (reply_slot<done>& slot : next.kept) slot.answer(done{});
+  queue_->puts.add(static_cast<double>(next.kept.size()));
+  for (broker_window::put& p : next.to_store)
+    codec_.store(here_, partitions_.get(), p.body, enqueue_timeout_ms, relay_to(std::move(p.slot)));
+  if (!next.trouble.empty() && !std::exchange(publishing_fails_, true))
+    log(owner_, log_level::warning, "the broker is away; meanwhile events go into the store",
+        {{"queue", queue_->spec.id}, {"why", next.trouble}});
+  if (!next.kept.empty() && std::exchange(publishing_fails_, false))
+    log(owner_, log_level::info, "the broker is back", {{"queue", queue_->spec.id}});
+}
+
+// ---- consuming ----------------------------------------------------------------------------------
+
+bool broker_bridge::delivers() const {
+  return consumes_ && queue_->open_lanes.load(std::memory_order_relaxed) > 0 &&
+         !here_.home().attempts.is_closed(queue_->gate_slot);
+}
+
+/// 0: no subscription. Changing the count closes the connection, so an open one is kept while
+/// messages are in flight.
+std::uint32_t broker_bridge::prefetch() {
+  if (delivers() && intake_.may_subscribe()) prefetch_ = queue_->spec.in_hand;
+  else if (consumed_in_flight_ == 0 || !consumer_->is_open()) prefetch_ = 0;
+  return prefetch_;
+}
+
+void broker_bridge::consume() {
+  broker_window::actions next = consumer_->go_on(prefetch());
+  if (!next.trouble.empty() && !std::exchange(consuming_fails_, true))
+    log(owner_, log_level::warning, "the broker hands out nothing",
+        {{"queue", queue_->spec.id}, {"why", next.trouble}});
+  if (consumer_->is_open()) consuming_fails_ = false;
+  if (!next.warning.empty())
+    log(owner_, log_level::warning, next.warning, {{"queue", queue_->spec.id}});
+  if (next.lost) intake_.connection_lost();
+  log_suspension();
+  for (event_broker::taken& t : next.events)
+    if (const std::uint64_t tag = t.tag; !intake_.receive(std::move(t))) consumer_->confirm(tag);
+  if (delivers())
+    for (broker_intake::message& m : intake_.take_ready()) deliver(std::move(m));
+}
+
+void broker_bridge::log_suspension() {
+  const bool suspended = !intake_.may_subscribe();
+  if (std::exchange(suspended_, suspended) == suspended) return;
+  log(owner_, suspended ? log_level::warning : log_level::info,
+      suspended ? "consuming from the broker is suspended until the store accepts the messages "
+                  "already received"
+                : "consuming from the broker is resumed",
+      {{"queue", queue_->spec.id}});
+}
+
+void broker_bridge::deliver(broker_intake::message&& m) {
+  request* const event = codec_.decode(m.body, m.names);
+  if (!event) return move_undecodable_to_store(std::move(m));
+  // It may have killed its last consumer, and the partitions detect poison messages.
+  if (m.again) {
+    destroy(event);
+    return move_to_store(std::move(m));
+  }
+  ++consumed_in_flight_;
+  deliver_from_broker(here_, *queue_, event,
+                      std::min(queue_->spec.each, max_attempt_timeout).count(),
+                      [this, m = std::move(m)](const result<void>& handled) mutable {
+                        --consumed_in_flight_;
+                        if (handled) {
+                          queue_->handled.add(1);
+                          return acknowledge(m);
+                        }
+                        const error& why = handled.error();
+                        // One that has waited too long goes to the store too, before the broker
+                        // takes it back.
+                        if (!why.not_executed() || !is_consumer_unavailable(why.code()) ||
+                            why.code() == errc::expired)
+                          return move_to_store(std::move(m));
+                        intake_.retry(std::move(m));  // at the next poll
+                      });
+}
+
+void broker_bridge::acknowledge(broker_intake::message& m) {
+  if (intake_.finish(m)) consumer_->confirm(m.tag);
+}
+
+/// The request has no timeout: a write that timed out would still be committed later, and each
+/// repeat would add a copy.
+void broker_bridge::move_to_store(broker_intake::message&& m) {
+  if (!intake_.begin_write(m)) return;
+  ++consumed_in_flight_;
+  const std::string body = m.body;
+  codec_.store(here_, partitions_.get(), body, longest_wait.count(),
+               [this, m = std::move(m)](const result<done>& stored) mutable {
+                 --consumed_in_flight_;
+                 if (stored) return acknowledge(m);
+                 // If the queue is full or the message too large, the consumer gets it again.
+                 m.again = stored.error().code() != errc::limit;
+                 const char* failure = nullptr;
+                 const std::size_t size = codec_.stored_size(m.body, failure);
+                 if (!check_size(size, failure)) intake_.release(m);
+                 intake_.retry(std::move(m));
+               });
+}
+
+void broker_bridge::move_undecodable_to_store(broker_intake::message&& m) {
+  if (!intake_.begin_write(m)) return;
+  ++consumed_in_flight_;
+  queue_stray message = stray_in(m);
+  store_undecoded(std::move(message), longest_wait.count(),
+                  [this, m = std::move(m)](const result<done>& stored) mutable {
+                    --consumed_in_flight_;
+                    if (stored) return acknowledge(m);
+                    if (stored.error().code() != errc::invalid) return intake_.retry(std::move(m));
+                    intake_.release(m);
+                    log(owner_, log_level::warning,
+                        "a message that cannot be read stays with the broker",
+                        {{"queue", queue_->spec.id}, {"why", stored.error().message()}});
+                  });
 }
 
 }  // namespace coppice::detail

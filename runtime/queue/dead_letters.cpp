@@ -14,9 +14,9 @@ constexpr std::size_t deletions_per_commit = 10'000;
 
 }  // namespace
 
-void queue_desk::bury(parcel& p, errc code, bool begun, std::string why) {
+void partition::bury(parcel& p, errc code, bool begun, std::string why) {
   const std::int64_t now = wall_now();
-  add_cause(p.past, code, begun, std::move(why));
+  add_cause(p.past, {now, 1, static_cast<std::uint8_t>(code), begun, std::move(why)});
   block_writer own;
   own.add(p.what.event);
   const std::uint32_t tries = p.past.tries + (begun || code == errc::failed);
@@ -41,12 +41,12 @@ void queue_desk::bury(parcel& p, errc code, bool begun, std::string why) {
 }
 
 /// The message will not be delivered under this number again.
-void queue_desk::settle_for_good(std::uint64_t number) {
+void partition::settle_for_good(std::uint64_t number) {
   if (ledger_.origin_of(number)) erase(key_of('o', number));
   ledger_.settle(number);
 }
 
-void queue_desk::remove_letter(letter_map::iterator at) {
+void partition::remove_letter(letter_map::iterator at) {
   touch();
   erase(letter_key(at->first, at->second));
   settle_for_good(at->first);
@@ -54,7 +54,7 @@ void queue_desk::remove_letter(letter_map::iterator at) {
   --post_->letters;
 }
 
-void queue_desk::delete_letter(letter_map::iterator at, const char* why) {
+void partition::delete_letter(letter_map::iterator at, const char* why) {
   log(who_, log_level::warning, "a dead letter is deleted",
       {{"queue", post_->spec.id}, {"number", letter_number(at->first, lane_)}, {"why", why}});
   post_->deleted.add(1);
@@ -62,7 +62,7 @@ void queue_desk::delete_letter(letter_map::iterator at, const char* why) {
 }
 
 /// A full queue takes it too: it has been acknowledged, and needs no more room than before.
-bool queue_desk::put_in_again(dead_event& letter) {
+bool partition::put_in_again(dead_event& letter) {
   const auto at = letters_.find(letter.what.number);
   event_row e;
   block_reader from{std::make_shared<const std::string>(std::move(letter.event))};
@@ -79,7 +79,7 @@ bool queue_desk::put_in_again(dead_event& letter) {
   return true;
 }
 
-bool queue_desk::drop_some(const queue_call& c, queue_report& to) {
+bool partition::drop_some(const queue_call& c, queue_report& to) {
   if (c.what != queue_call::verb::drop) return false;
   for (std::size_t n = 0; n < deletions_per_commit; ++n, ++to.changed) {
     const auto at = c.number == 0 ? letters_.begin() : letters_.find(c.number);
@@ -89,7 +89,7 @@ bool queue_desk::drop_some(const queue_call& c, queue_report& to) {
   return true;
 }
 
-void queue_desk::tidy() {
+void partition::tidy() {
   if (here_.now() < tidy_at_) return;
   const std::int64_t oldest = wall_now() - post_->spec.life.count();
   std::size_t deleted = 0;

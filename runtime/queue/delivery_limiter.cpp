@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/base/detail/process_id.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/guard/guard_rules_private.hpp>
 
 #include <algorithm>
@@ -29,8 +30,8 @@ metric_series& series(cell& group, const queue_spec& q, metric_kind kind, const 
 
 }  // namespace
 
-queue_post::queue_post(cell& group, const queue_spec& how, cell_ptr to, const event_type& what,
-                       const schema& fields)
+delivery_limiter::delivery_limiter(cell& group, const queue_spec& how, cell_ptr to,
+                                   const event_type& what, const schema& fields)
     : spec(how),
       gate_slot(group.home().attempts.slot_of(how.id)),
       path(group.path() + '/' + how.id),
@@ -60,16 +61,15 @@ queue_post::queue_post(cell& group, const queue_spec& how, cell_ptr to, const ev
       refused(series(group, how, metric_kind::counter, "coppice_queue_refused_total",
                      "Messages that a queue has refused: it was full, or they were too large.")),
       breaker_(new guard_rules{breaker_of(how)}) {
-  std::lock_guard lock{group.home().store_guard};
-  group.home().queued_names[&what] = {own.names,
-                                      [&fields](std::string_view shape, std::string_view names) {
-                                        return schema_conflict({shape, names}, fields);
-                                      }};
+  context_of(group).check_names_of(
+      what, {own.names, [&fields](std::string_view shape, std::string_view names) {
+               return schema_conflict({shape, names}, fields);
+             }});
 }
 
-queue_post::~queue_post() = default;
+delivery_limiter::~delivery_limiter() = default;
 
-queue_post::entry queue_post::enter(seat& s, tick now) {
+delivery_limiter::entry delivery_limiter::enter(seat& s, tick now) {
   cell_ptr next;
   {
     std::lock_guard lock{guard_};
@@ -92,7 +92,7 @@ queue_post::entry queue_post::enter(seat& s, tick now) {
   return entry::shut;
 }
 
-cell_ptr queue_post::free_place() {
+cell_ptr delivery_limiter::free_place() {
   if (line_.empty()) {
     --used_;
     return {};
@@ -104,13 +104,13 @@ cell_ptr queue_post::free_place() {
   return next.who;
 }
 
-void queue_post::tell(const cell_ptr& who) {
+void delivery_limiter::tell(const cell_ptr& who) {
   if (!who) return;
-  auto* const go = new event_node<lane_go>({});
+  auto* const go = new event_node<resume_partition>({});
   if (who->push(go) != lane::outcome::put) destroy(go);  // it has ended, and needs no place
 }
 
-void queue_post::leave(tick now, bool well, bool probe, std::uint64_t chance) {
+void delivery_limiter::leave(tick now, bool well, bool probe, std::uint64_t chance) {
   std::vector<cell_ptr> go_on;
   {
     std::lock_guard lock{guard_};
@@ -127,7 +127,7 @@ void queue_post::leave(tick now, bool well, bool probe, std::uint64_t chance) {
   for (const cell_ptr& who : go_on) tell(who);
 }
 
-void queue_post::give_back() {
+void delivery_limiter::give_back() {
   cell_ptr next;
   {
     std::lock_guard lock{guard_};
@@ -136,12 +136,12 @@ void queue_post::give_back() {
   tell(next);
 }
 
-tick queue_post::next_probe() {
+tick delivery_limiter::next_probe() {
   std::lock_guard lock{guard_};
   return breaker_->next_probe();
 }
 
-void queue_post::forget(seat& s) {
+void delivery_limiter::forget(seat& s) {
   cell_ptr next;
   {
     std::lock_guard lock{guard_};

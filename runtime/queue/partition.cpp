@@ -2,13 +2,12 @@
 // A queue's lane and its consumer: who gets what, and what becomes of it.
 #include <coppice/runtime/queue/partition_private.hpp>
 
-#include <coppice/actors/backoff.hpp>
 #include <coppice/actors/detail/cell_of.hpp>
-#include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/actors/time.hpp>
-#include <coppice/supervision/groups/forwarded_ask_private.hpp>
+#include <coppice/runtime/queue/partition_loader_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 
@@ -18,7 +17,6 @@ namespace {
 
 /// An event that was in hand by itself so often when its process died is given up.
 constexpr std::size_t most_deaths = 3;
-constexpr std::size_t most_causes = 20, longest_why = 500;
 /// A delivery that has not started by then gives up its permit for a moment.
 constexpr tick longest_start_wait = 600'000;
 /// A lane that waits for a place is told; should that be lost it looks by itself.
@@ -27,12 +25,13 @@ constexpr tick glance = 1'000;
 constexpr tick gate_poll_ms = 100;
 
 /// Makes a node that stops wait until the outcome of a delivery is committed.
-class held_outcome final : public held {
+class deferred_outcome final : public deferred_output {
  public:
-  held_outcome(attempt_gate& gate, attempt_gate::slot queue) noexcept : gate_(gate), queue_(queue) {
+  deferred_outcome(attempt_gate& gate, attempt_gate::slot queue) noexcept
+      : gate_(gate), queue_(queue) {
     gate_.count(queue_, 1);
   }
-  ~held_outcome() override { gate_.count(queue_, -1); }
+  ~deferred_outcome() override { gate_.count(queue_, -1); }
   void release() noexcept override {}
   bool outlives() const noexcept override { return false; }
 
@@ -43,23 +42,8 @@ class held_outcome final : public held {
 
 }  // namespace
 
-bool is_nobody_there(errc code) {
-  switch (code) {
-    case errc::overloaded:
-    case errc::restarting:
-    case errc::parked:
-    case errc::stopped:
-    case errc::gone:
-    case errc::expired:
-    case errc::unreachable:
-    case errc::moved:
-    case errc::limit: return true;
-    default: return false;
-  }
-}
-
-queue_desk::queue_desk(const actor_base& who, keeper& record, lane_state& state,
-                       std::shared_ptr<queue_post> post)
+partition::partition(const actor_base& who, persister& record, partition_state& state,
+                     std::shared_ptr<delivery_limiter> post)
     : who_(who),
       here_(cell_of::get(who)),
       record_(record),
@@ -70,11 +54,12 @@ queue_desk::queue_desk(const actor_base& who, keeper& record, lane_state& state,
       lane_(static_cast<std::uint32_t>(std::stoul(record.key()))),
       seat_{cell_ptr{&here_}},
       engine_(base_, state.gone),
+      loader_(std::make_unique<partition_loader>(base_, post_->spec, engine_)),
       chance_(here_.home().clock.rouse ? std::random_device{}()
                                        : static_cast<std::minstd_rand::result_type>(
                                              here_.home().seed ^ here_.number())) {
-  record_.keep_company(this);
-  if (here_.home().nodes > 1) quota_.emplace(post_->spec.most);
+  record_.set_commit_hook(this);
+  if (context_of(here_).nodes > 1) quota_.emplace(post_->spec.most);
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<wait&>(w).owner->on_alarm(); };
   metric_series* const all[] = {&post_->waiting, &post_->aside, &post_->in_hand, &post_->dead,
@@ -82,7 +67,7 @@ queue_desk::queue_desk(const actor_base& who, keeper& record, lane_state& state,
   for (std::size_t i = 0; i < shown_.size(); ++i) all[i]->put_in(shown_[i]);
 }
 
-queue_desk::~queue_desk() {
+partition::~partition() {
   release();
   post_->messages -= book_.size();
   post_->letters -= letters_.size();
@@ -97,7 +82,7 @@ queue_desk::~queue_desk() {
   for (std::size_t left = book_.in_hand(); left > 0; --left) post_->give_back();
 }
 
-std::int64_t queue_desk::wall_now() const {
+std::int64_t partition::wall_now() const {
   using std::chrono::milliseconds;
   return std::chrono::duration_cast<milliseconds>(wall_time(who_).time_since_epoch()).count();
 }
@@ -105,7 +90,7 @@ std::int64_t queue_desk::wall_now() const {
 // ---- handing out --------------------------------------------------------------------------------
 
 /// Takes back what is being read and what no handler has started.
-void queue_desk::close() {
+void partition::close() {
   closed_ = true;
   count(false);
   release();
@@ -115,20 +100,20 @@ void queue_desk::close() {
     if (p->timer.withdraw()) give_back(*land(*p));
 }
 
-bool queue_desk::is_busy() const noexcept {
+bool partition::is_busy() const noexcept {
   return !in_flight_.empty() && !here_.home().attempts.has_expired();
 }
 
-bool queue_desk::is_gate_closed() const noexcept {
+bool partition::is_gate_closed() const noexcept {
   return here_.home().attempts.is_closed(post_->gate_slot);
 }
 
-void queue_desk::give_back(const parcel& p) {
+void partition::give_back(const parcel& p) {
   book_.give_back(p.number);
   post_->give_back();
 }
 
-void queue_desk::hand_out() {
+void partition::hand_out() {
   const tick now = here_.now();
   if (!letters_.empty()) wake_at(std::max(tidy_at_, now + 1));
   watch_quota();
@@ -144,31 +129,31 @@ void queue_desk::hand_out() {
     if (next != 0 && book_.first_ready() >= next) break;  // with the next commit
     if (careful_ > 0 && book_.in_hand() > 0) break;
     const auto how = post_->enter(seat_, now);
-    if (how == queue_post::entry::wait) {
+    if (how == delivery_limiter::entry::wait) {
       wake_at(now + glance);
       break;
     }
-    if (how == queue_post::entry::shut) {
+    if (how == delivery_limiter::entry::shut) {
       wake_at(std::max(post_->next_probe(), now + 1));
       break;
     }
-    start(*book_.take(now), how == queue_post::entry::probe);
+    start(*book_.take(now), how == delivery_limiter::entry::probe);
   }
   if (const tick due = book_.next_due()) wake_at(std::max(due, now + 1));
   read_next();
   note();
 }
 
-void queue_desk::start(std::uint64_t number, bool probe) {
+void partition::start(std::uint64_t number, bool probe) {
   auto p = std::make_unique<parcel>(*this, number, probe);
   if (book_.find(number)->due == 0 && engine_.take(number, p->what)) return deliver(std::move(p));
   wanted_.emplace(number, std::move(p));
 }
 
-void queue_desk::deliver(std::unique_ptr<parcel> owned) {
+void partition::deliver(std::unique_ptr<parcel> owned) {
   parcel& p = *owned;
   event_row& e = p.what.event;
-  const lane_book::event& known = *book_.find(p.number);
+  const partition_schedule::event& known = *book_.find(p.number);
   e.key = known.key;  // also of one that is damaged
   e.born = known.born;
   if (ms_of(e.born) + post_->spec.life.count() < wall_now())
@@ -184,9 +169,8 @@ void queue_desk::deliver(std::unique_ptr<parcel> owned) {
     return bury(p, errc::invalid, false, "it cannot be read: " + verdict.conflict);
   // Without names an inserted field looks like an appended one.
   if (verdict.newer && schema_at(e.shape).names.empty())
-    return put_aside(p, errc::later, false,
-                     "it has fields that this build does not know, and waits for a newer build",
-                     false);
+    return retry_later(p, {retry_decision::kind::postpone, errc::later}, false,
+                       "it has fields that this build does not know, and waits for a newer build");
   reader from{std::as_bytes(std::span{e.body}), e.body.size() * 64 + 65'536};
   request* const what = post_->event.wire->decode_request(from);
   if (!what) return bury(p, errc::invalid, false, std::string{"it is damaged: "} + from.failure());
@@ -197,7 +181,7 @@ void queue_desk::deliver(std::unique_ptr<parcel> owned) {
   send(std::move(owned), what);
 }
 
-void queue_desk::send(std::unique_ptr<parcel> owned, request* what) {
+void partition::send(std::unique_ptr<parcel> owned, request* what) {
   parcel& p = *owned.release();
   p.slot = in_flight_.size();
   in_flight_.push_back(&p);
@@ -212,24 +196,25 @@ void queue_desk::send(std::unique_ptr<parcel> owned, request* what) {
         original_message{std::string{of.shape}, std::string{of.names}, std::string{e.body}});
   }
   const tick longest = std::min<tick>(longest_start_wait, post_->spec.life.count());
-  const tick may_wait = rules.waiting_is_no_attempt ? std::max(longest, timeout) : timeout;
+  const tick may_wait =
+      context_of(here_).rules.waiting_is_no_attempt ? std::max(longest, timeout) : timeout;
   request* const ready =
       p.timer.prepare(here_, post_->consumer.get(), what, p, mark, here_.deadline_in(may_wait));
   if (!ready) return;  // its answer is on the way
-  if (rules.settle_first) hold(new held_send{post_->consumer, ready});
+  if (context_of(here_).rules.settle_first) hold(new deferred_send{post_->consumer, ready});
   else post_->consumer->ask(ready);
 }
 
 /// The delivery is no longer in flight.
-std::unique_ptr<queue_desk::parcel> queue_desk::land(parcel& p) noexcept {
+std::unique_ptr<partition::parcel> partition::land(parcel& p) noexcept {
   in_flight_[p.slot] = in_flight_.back();
   in_flight_[p.slot]->slot = p.slot;
   in_flight_.pop_back();
   return std::unique_ptr<parcel>{&p};
 }
 
-void queue_desk::answered(parcel& p) {
-  if (rules.waiting_is_no_attempt && p.timer.extend(p)) return;
+void partition::answered(parcel& p) {
+  if (context_of(here_).rules.waiting_is_no_attempt && p.timer.extend(p)) return;
   const std::unique_ptr<parcel> owned = land(p);
   errc code = errc::timeout;
   bool begun = true;
@@ -247,13 +232,13 @@ void queue_desk::answered(parcel& p) {
   }
   if (code != errc{}) ledger_.report_again(p.timer.get()->progress);
   in_turn([&] {
-    if (is_gate_closed()) hold(new held_outcome{here_.home().attempts, post_->gate_slot});
+    if (is_gate_closed()) hold(new deferred_outcome{here_.home().attempts, post_->gate_slot});
     settle(p, code, begun, why);
     hand_out();
   });
 }
 
-void queue_desk::settle(parcel& p, errc code, bool begun, const cause_ptr& why) {
+void partition::settle(parcel& p, errc code, bool begun, const cause_ptr& why) {
   if (state_.alone == p.number) {
     touch();
     state_.alone = 0;
@@ -266,30 +251,28 @@ void queue_desk::settle(parcel& p, errc code, bool begun, const cause_ptr& why) 
     return settle_for_good(p.number);
   }
   if (code == errc::later && !begun && is_gate_closed()) return give_back(p);
+  const retry_decision next =
+      decide_retry(post_->spec, p.past,
+                   {.code = code,
+                    .executed = begun,
+                    .started = p.timer.get()->has_started(),
+                    .killed_nodes = code == errc::crashed && p.answer &&
+                                    p.answer->stage == request_stage::lost});
+  using kind = retry_decision::kind;
+  if (next.what == kind::retry || next.what == kind::dead_letter) post_->failures.add(1);
   std::string text = why ? to_string(why) : std::string{};
-  // A node that stops has refused it, which must not lengthen its retry delay.
-  if (code == errc::later && !begun && !p.timer.get()->has_started()) code = errc::expired;
-  if (code == errc::later || (code == errc::expired && !begun))
-    return put_aside(p, code, false, std::move(text), false);
-  // It steps aside, so that the next try is with another one: its key alone may be the trouble.
-  if (!begun && is_nobody_there(code))
-    return put_aside(p, code, false, std::move(text), false, false);
-  post_->failures.add(1);
-  // Nodes that were lost one after another with it in hand have died of it.
-  const bool deadly = code == errc::crashed && p.answer && p.answer->stage == request_stage::lost;
-  if (deadly || p.past.tries + 1 >= post_->spec.retry.tries)
-    return bury(p, code, begun, std::move(text));
-  put_aside(p, code, begun, std::move(text), true);
+  if (next.what == kind::dead_letter) return bury(p, next.code, begun, std::move(text));
+  retry_later(p, next, begun && next.what == kind::retry, std::move(text));
 }
 
-void queue_desk::confirm(std::uint64_t number) {
-  queue_engine::pieces gone;
+void partition::confirm(std::uint64_t number) {
+  block_log::pieces gone;
   engine_.confirm(number, gone);
   add(std::move(gone));
 }
 
 /// It is over: it has been handled, or is a letter.
-void queue_desk::finish(const parcel& p) {
+void partition::finish(const parcel& p) {
   touch();
   if (book_.find(p.number)->due != 0) erase(key_of('t', p.number));
   else confirm(p.number);
@@ -300,33 +283,12 @@ void queue_desk::finish(const parcel& p) {
   post_->leave(here_.now(), true, p.probe, chance_());
 }
 
-void queue_desk::add_cause(trouble& t, errc code, bool begun, std::string why) const {
-  why = clipped(why, longest_why);
-  const auto number = static_cast<std::uint8_t>(code);
-  if (!t.causes.empty() && t.causes.back().code == number && t.causes.back().why == why) {
-    ++t.causes.back().times;
-    t.causes.back().at = wall_now();
-    t.causes.back().begun |= begun;
-    return;
-  }
-  if (t.causes.size() == most_causes) t.causes.erase(t.causes.begin() + 1);  // the first tells most
-  t.causes.push_back({wall_now(), 1, number, begun, std::move(why)});
-}
-
-void queue_desk::put_aside(parcel& p, errc code, bool begun, std::string why, bool counts,
-                           bool well) {
-  trouble& t = p.past;
-  const bool only_waited = code == errc::expired && !begun;
-  t.row += !only_waited;
-  t.tries += counts;
-  add_cause(t, code, begun, std::move(why));
-  const std::int64_t now = wall_now();
-  const std::int64_t end = ms_of(p.what.event.born) + post_->spec.life.count() + 1'000;
-  const std::int64_t delay = only_waited ? std::min<tick>(glance, post_->spec.retry.most.count())
-                                         : pause_after(post_->spec.retry, t.row, chance_()).count();
+void partition::retry_later(parcel& p, retry_decision how, bool begun, std::string why) {
+  retry_record& t = p.past;
   const std::int64_t pause =
-      std::clamp<std::int64_t>(delay, 1, std::max<std::int64_t>(end - now, 1));
-  t.due = now + pause;
+      schedule_retry(post_->spec, t, how.what,
+                     {wall_now(), 1, static_cast<std::uint8_t>(how.code), begun, std::move(why)},
+                     ms_of(p.what.event.born), chance_());
   block_writer own;
   own.add(p.what.event);
   t.event = own.take();
@@ -334,30 +296,31 @@ void queue_desk::put_aside(parcel& p, errc code, bool begun, std::string why, bo
   if (book_.find(p.number)->due == 0) confirm(p.number);
   write(key_of('t', p.number), t);
   book_.put_aside(p.number, here_.now() + pause);
-  post_->leave(here_.now(), well, p.probe, chance_());
+  post_->leave(here_.now(), how.what != retry_decision::kind::consumer_unavailable, p.probe,
+               chance_());
 }
 
 // ---- time ---------------------------------------------------------------------------------------
 
-void queue_desk::wake_at(tick then) {
+void partition::wake_at(tick then) {
   if (alarm_.previous && alarm_.until <= then) return;
   alarm_.forget();
   alarm_.complete = false;
   here_.expect(alarm_, then);
 }
 
-void queue_desk::on_alarm() {
+void partition::on_alarm() {
   in_turn([this] {
     tidy();
     hand_out();
   });
 }
 
-void queue_desk::count(bool open) {
+void partition::count(bool open) {
   if (std::exchange(counted_, open) != open) post_->open_lanes += open ? 1 : -1;
 }
 
-void queue_desk::note() {
+void partition::note() {
   count(!closed_ && !state_.paused);
   const std::size_t numbers[] = {book_.size() - book_.in_hand(), book_.aside(), book_.in_hand(),
                                  letters_.size(), state_.paused};

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // How a partition enforces `queue_spec::most`. The rule for several nodes is `queue_quota`.
+#include <coppice/runtime/queue/partition_loader_private.hpp>
 #include <coppice/runtime/queue/partition_private.hpp>
 
 namespace coppice::detail {
@@ -17,34 +18,34 @@ struct partition_size {
 }  // namespace
 
 /// Counts one more message, unless the queue is full.
-bool queue_desk::take_room() {
+bool partition::take_room() {
   const std::uint64_t here = post_->messages++;
   if (quota_ ? quota_->admits(book_.size()) : here < post_->spec.most) return true;
   --post_->messages;
   return false;
 }
 
-store::look queue_desk::sizes_question() const {
+store::look partition::sizes_question() const {
   const std::string folder = base_.substr(0, base_.size() - record_.key().size() - 1) + 'z';
   return {{}, queue_lanes, folder + '/', folder + '0'};
 }
 
-void queue_desk::refresh_quota(const store::record& sizes) {
+void partition::refresh_quota(const store::record& sizes) {
   const std::string own = sizes_question().from + record_.key();
   std::uint64_t others = 0;
   for (const store::piece& row : sizes.rows) {
     partition_size size;
     read_value(row.value, size);
     if (row.key != own) others += size.messages;
-    else if (reads_ == part::sizes) published_ = size.messages;
+    else if (loader_) published_ = size.messages;
   }
-  const std::size_t size = book_.size() + found_.size();
+  const std::size_t size = book_.size() + (loader_ ? loader_->message_count() : 0);
   quota_->refresh(size, others);
   full_until_ = quota_->admits(size) ? 0 : here_.now() + full_poll_ms;
 }
 
 /// Renews the quota when it is used up. Messages wait for that, unless the queue is full.
-void queue_desk::watch_quota() {
+void partition::watch_quota() {
   if (!quota_ || reading_sizes_ || closed_) return;
   if (full_until_ > here_.now()) return wake_at(full_until_);
   if (full_until_ == 0 && quota_->admits(book_.size())) return;
@@ -57,11 +58,11 @@ void queue_desk::watch_quota() {
   });
 }
 
-void queue_desk::publish_size() {
+void partition::publish_size() {
   const std::uint64_t size = quota_ ? quota_->published(book_.size()) : 0;
   if (std::exchange(published_, size) == size) return;
-  record_.add_beside({sizes_question().from + record_.key(),
-                      size == 0 ? std::string{} : row_value(partition_size{size})});
+  record_.add_row_to_commit({sizes_question().from + record_.key(),
+                             size == 0 ? std::string{} : row_value(partition_size{size})});
 }
 
 }  // namespace coppice::detail

@@ -1,278 +1,58 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// A queue's lane and its store: opening, putting, and reading what is not in memory.
-#include <coppice/runtime/queue/partition_private.hpp>
+#include <coppice/runtime/queue/partition_loader_private.hpp>
 
 #include <coppice/actors/backoff.hpp>
-#include <coppice/actors/codec/shape.hpp>
-#include <coppice/actors/detail/core.hpp>
-#include <coppice/actors/detail/event_codec.hpp>
-#include <coppice/runtime/queue/detail/broker_bridge.hpp>
+#include <coppice/runtime/queue/detail/retry_policy.hpp>
+#include <coppice/runtime/queue/row_codec_private.hpp>
 
 #include <algorithm>
-#include <limits>
+#include <memory>
+#include <string_view>
 
 namespace coppice::detail {
 
-namespace {
-
-/// That wait for the next commit. While the store is away no more is taken: a commit is one
-/// message.
-constexpr std::size_t most_uncommitted = std::size_t{8} << 20;
-constexpr std::uint32_t rows_at_once = 10'000;
-/// More than builds of an event; who sends something else may have any number.
-constexpr std::size_t most_shapes = 300, most_shape_bytes = std::size_t{128} << 10;
-
-}  // namespace
-
-// ---- keys ---------------------------------------------------------------------------------------
-
-std::string queue_desk::key_of(char kind, std::uint64_t number) const {
-  std::string key;
-  key.reserve(base_.size() + 30);
-  (key += base_) += kind;
-  key += '/';
-  append_hex(key, number, 16);
-  return key;
-}
-
-std::string queue_desk::letter_key(std::uint64_t number, std::uint32_t died) const {
-  std::string key = key_of('d', number) + '/';
-  append_hex(key, died, 8);
-  return key;
-}
-
-// ---- opening ------------------------------------------------------------------------------------
-
-std::optional<store::look> queue_desk::next_question() {
-  if (reads_ == part::sizes && quota_) return sizes_question();
-  if (reads_ >= part::sizes) return std::nullopt;
-  constexpr std::string_view first = "tido", last = "tidr";  // kinds of rows, by part
-  const auto at = static_cast<std::size_t>(reads_);
+std::optional<store::look> partition_loader::next_request() const {
+  if (is_complete()) return std::nullopt;
+  constexpr std::uint32_t rows_per_page = 10'000;
+  constexpr std::string_view first = "tido", last = "tidr";  // kinds of rows, by stage
+  const auto at = static_cast<std::size_t>(stage_);
   return store::look{{},
-                     rows_at_once,
-                     from_.empty() ? base_ + first[at] + '/' : from_,
-                     base_ + last[at] + '0',
-                     reads_ == part::letters};
+                     rows_per_page,
+                     next_key_.empty() ? prefix_ + first[at] + '/' : next_key_,
+                     prefix_ + last[at] + '0',
+                     stage_ == stage::dead_letters};
 }
 
-void queue_desk::take_rows(const store::record& found) {
-  if (reads_ == part::sizes) {
-    refresh_quota(found);
-    reads_ = part::all;
-    return;
-  }
-  const std::size_t head = base_.size() + 2;  // what stands before the number
-  for (const store::piece& row : found.rows) {
-    const std::string_view key = std::string_view{row.key}.substr(head);
+void partition_loader::take(const store::record& page, tick now, std::int64_t wall_now) {
+  for (const store::piece& row : page.rows) {
+    const std::string_view key = std::string_view{row.key}.substr(prefix_.size() + 2);
     const auto number = hex_in<std::uint64_t>(key.substr(0, 16));
-    event_row e;
-    if (reads_ == part::troubles) {
-      trouble t;
-      read_value(row.value, t);
-      block_reader event{std::make_shared<const std::string>(std::move(t.event))};
-      // The wall clock may have been set back since the due time was stored.
-      const tick delay =
-          std::min<tick>(t.due - wall_now(), longest_pause_after(post_->spec.retry, t.row).count());
-      if (event.next(e)) found_[number] = {e.key, e.born, std::max<tick>(here_.now() + delay, 1)};
-    } else if (reads_ == part::blocks) {
-      engine_.open(number, row.value, [this](const event_row& one) {
-        found_[one.number] = {one.key, one.born};
+    if (stage_ == stage::retries) {
+      take_retry(number, row.value, now, wall_now);
+    } else if (stage_ == stage::blocks) {
+      blocks_.open(number, row.value, [this](const event_row& one) {
+        found_.messages[one.number] = {one.key, one.born};
       });
-    } else if (reads_ == part::letters) {
-      post_->letters += letters_.emplace(number, hex_in<std::uint32_t>(key.substr(17, 8))).second;
+    } else if (stage_ == stage::dead_letters) {
+      found_.dead_letters.emplace(number, hex_in<std::uint32_t>(key.substr(17, 8)));
     } else {
-      notes_.push_back(row);
+      found_.notes.push_back(row);
     }
   }
-  from_ = found.rows.empty() ? std::string{} : found.rows.back().key + '\0';
-  if (found.rows.empty()) reads_ = static_cast<part>(static_cast<int>(reads_) + 1);
+  next_key_ = page.rows.empty() ? std::string{} : page.rows.back().key + '\0';
+  if (page.rows.empty()) stage_ = static_cast<stage>(static_cast<int>(stage_) + 1);
 }
 
-stored_schema queue_desk::schema_at(std::size_t number) const {
-  const std::vector<std::string>& all = state_.shapes;
-  const bool named = number + 1 < all.size() && all[number + 1].starts_with('#');
-  return {all[number], named ? std::string_view{all[number + 1]}.substr(1) : std::string_view{}};
-}
-
-std::uint32_t queue_desk::shape_number(stored_schema of) {
-  std::vector<std::string>& all = state_.shapes;
-  const bool own = of.shape == post_->own.shape && of.names == post_->own.names;
-  std::size_t at = 0;
-  while (at < all.size() && (all[at] != of.shape || schema_at(at).names != of.names)) ++at;
-  if (at == all.size()) {
-    std::size_t bytes = 2 * of.shape.size() + of.names.size();
-    for (const std::string& entry : all) bytes += entry.size();
-    const bool fits = of.shape.starts_with('{') && at < most_shapes && bytes <= most_shape_bytes;
-    if (!own && !fits && !(of.shape.empty() && of.names.empty())) return shape_number({});
-    // An older release uses the first entry with its shape, which must not have our names.
-    if (!of.names.empty() && std::find(all.begin(), all.end(), of.shape) == all.end())
-      all.emplace_back(of.shape);
-    at = all.size();
-    all.emplace_back(of.shape);
-    if (!of.names.empty()) all.push_back('#' + std::string{of.names});
-  }
-  while (verdicts_.size() < all.size()) {
-    const stored_schema theirs = schema_at(verdicts_.size());
-    verdicts_.push_back({theirs.shape.empty() ? "it is no event of this queue"
-                                              : schema_conflict(theirs, post_->own),
-                         has_more_fields(theirs.shape, post_->own.shape)});
-  }
-  return static_cast<std::uint32_t>(at);
-}
-
-void queue_desk::open() {
-  for (const auto& [number, e] : std::exchange(found_, {})) book_.add(number, e.key, e.due, e.born);
-  post_->messages += book_.size();
-  record_.touch();
-  shape_ = shape_number({post_->own.shape, post_->own.names});
-  take_over();
-  for (store::piece& row : std::exchange(notes_, {})) {
-    const char kind = row.key[base_.size()];
-    const auto number = hex_in<std::uint64_t>(std::string_view{row.key}.substr(base_.size() + 2));
-    if (kind == 'r') acquit(number);
-    if (kind != 'o') continue;
-    // An older release leaves the origin behind when it retries or deletes a dead letter.
-    const bool needed = book_.find(number) || letters_.contains(number);
-    if (letter_origin origin; needed && read_value(row.value, origin))
-      ledger_.track(number, origin);
-    else erase(std::move(row.key));
-  }
-  tidy();
-  note();
-  here_.push(new event_node<lane_go>({}));  // as soon as this is on the disk
-}
-
-// ---- putting ------------------------------------------------------------------------------------
-
-result<done> queue_desk::put(std::uint32_t key, const char* wrong) {
-  std::string_view body{reinterpret_cast<const char*>(blank_.data()), blank_.size()};
-  std::optional<stored_schema> other;
-  if (const call_mark* const mark = record_.mark(); mark && mark->original) {
-    body = mark->original->fields;
-    other = stored_schema{mark->original->shape, names_of(*mark->original)};
-  }
-  if (const auto fits = check_size(body.size(), wrong); !fits) return refuse(fits.error());
-  return admit(key, other, body);
-}
-
-/// When its turn comes it is delivered if it only has more fields, or becomes a dead letter that a
-/// build which can read it may retry.
-result<done> queue_desk::put(const queue_stray& e) {
-  if (e.fields.size() > most_uncommitted)
-    return refuse(error{errc::invalid, "it has " + std::to_string(e.fields.size()) + " bytes"});
-  return admit(lane_book::no_key, stored_schema{e.shape, e.names}, e.fields);
-}
-
-error queue_desk::refuse(error why) {
-  post_->refused.add(1);
-  return error_access::of(why) == execution::declined ? why : error_access::refusal(std::move(why));
-}
-
-/// `other`: the message's schema, if it is not this build's.
-result<done> queue_desk::admit(std::uint32_t key, std::optional<stored_schema> other,
-                               std::string_view body) {
-  if (engine_.uncommitted() > most_uncommitted)
-    return refuse(error{errc::overloaded, "the store is unavailable or slow, and " +
-                                              std::to_string(engine_.uncommitted()) +
-                                              " bytes wait for it"});
-  if (!take_room())
-    return refuse(error{errc::limit, "the queue is full: '" + post_->spec.id +
-                                         "' has reached its `most` of " +
-                                         std::to_string(post_->spec.most) + " messages"});
-  append(key, other ? shape_number(*other) : shape_, body);
-  watch_quota();
-  return done{};
-}
-
-std::uint64_t queue_desk::append(std::uint32_t key, std::uint32_t shape, std::string_view body) {
-  record_.touch();
-  const event_row e{++state_.last, key, seconds_of(wall_now()), shape, body};
-  book_.add(e.number, key, 0, e.born);
-  engine_.put(e);
-  post_->puts.add(1);
-  return e.number;
-}
-
-/// What has been put since the last commit is handed out with this one.
-void queue_desk::before_commit() {
-  queue_engine::pieces put;
-  engine_.commit(put);
-  for (store::piece& p : put) record_.add_beside(std::move(p));
-  if (!record_.in_turn()) hand_out();  // else a turn waits, and does so when it ends
-  publish_size();
-}
-
-// ---- reading ------------------------------------------------------------------------------------
-
-void queue_desk::add(queue_engine::pieces&& all) {
-  if (!all.empty()) touch();
-  for (store::piece& p : all) record_.add(std::move(p));
-}
-
-/// An event that is aside is read by itself, others with those around them.
-void queue_desk::read_next() {
-  if (reading_) return;
-  std::string key;
-  reads_event_ = 0;
-  if (!wanted_.empty()) {
-    const std::uint64_t first = wanted_.begin()->first;
-    if (book_.find(first)->due != 0) reads_event_ = first;
-    key = reads_event_ ? key_of('t', first) : engine_.where(first);
-  } else {
-    key = engine_.with_gaps();
-  }
-  if (key.empty()) return;
-  reading_ = true;
-  look({std::move(key)}, [this](const store::record& found) { have_read(found); });
-}
-
-void queue_desk::look(store::look what, std::function<void(const store::record&)> then) {
-  struct after_commit {
-    queue_desk& desk;
-    void ask(cell* to, request* x, waiting& w, std::int64_t ms) {
-      if (request* const ready = desk.here_.prepare_ask(to, x, w, ms))
-        desk.hold(new held_send{cell_ptr{to}, ready});
-    }
-  } asker{*this};
-  detail_asked::make(asker, detail_ref::get(record_.at()), std::move(what),
-                     std::numeric_limits<std::int64_t>::max())
-      .then([this, then = std::move(then)](const result<store::record>& found) {
-        in_turn([&] {
-          then(found.value());
-          hand_out();
-        });
-      });
-}
-
-/// Leaves when what was written before is on the disk.
-void queue_desk::hold(held* x) {
-  if (record_.in_turn()) record_.hold(x);
-  else record_.hold_beside(x);
-}
-
-void queue_desk::have_read(const store::record& found) {
-  reading_ = false;
-  if (reads_event_ == 0) {
-    queue_engine::pieces anew;
-    engine_.has_read(found.value, anew);
-    add(std::move(anew));
-    for (auto at = wanted_.begin(); at != wanted_.end();) {
-      const auto next = std::next(at);
-      if (book_.find(at->first)->due == 0 && engine_.take(at->first, at->second->what)) {
-        std::unique_ptr<parcel> p = std::move(at->second);
-        wanted_.erase(at);
-        deliver(std::move(p));
-      }
-      at = next;
-    }
-  } else if (const auto wanted = wanted_.find(reads_event_); wanted != wanted_.end()) {
-    std::unique_ptr<parcel> p = std::move(wanted->second);
-    wanted_.erase(wanted);
-    read_value(found.value, p->past);
-    p->what.bytes = std::make_shared<const std::string>(std::exchange(p->past.event, {}));
-    if (!block_reader{p->what.bytes}.next(p->what.event)) p->what.event = {p->number};
-    deliver(std::move(p));
-  }
+void partition_loader::take_retry(std::uint64_t number, const std::string& value, tick now,
+                                  std::int64_t wall_now) {
+  retry_record record;
+  read_value(value, record);
+  block_reader block{std::make_shared<const std::string>(std::move(record.event))};
+  // The wall clock may have been set back since the due time was stored.
+  const tick delay = std::min<tick>(record.due - wall_now,
+                                    longest_pause_after(spec_.retry, record.failures).count());
+  if (event_row e; block.next(e))
+    found_.messages[number] = {e.key, e.born, std::max<tick>(now + delay, 1)};
 }
 
 }  // namespace coppice::detail

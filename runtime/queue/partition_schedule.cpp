@@ -6,13 +6,14 @@
 namespace coppice::detail {
 
 /// It is the first of its key.
-void lane_book::comes_up(std::uint64_t number, event& e) {
+void partition_schedule::comes_up(std::uint64_t number, event& e) {
   e.waits = false;
   if (e.due != 0) later_.emplace(e.due, number);
   else if (fresh_ == all_.end() || number < fresh_->first) ready_.insert(number);
 }
 
-void lane_book::add(std::uint64_t number, std::uint32_t key, tick due, std::uint32_t born) {
+void partition_schedule::add(std::uint64_t number, std::uint32_t key, tick due,
+                             std::uint32_t born) {
   const auto added = all_.emplace_hint(all_.end(), number, event{key, born, due});
   if (fresh_ == all_.end()) fresh_ = added;
   if (key != no_key) {
@@ -27,22 +28,22 @@ void lane_book::add(std::uint64_t number, std::uint32_t key, tick due, std::uint
   if (due != 0) comes_up(number, added->second);
 }
 
-const lane_book::event* lane_book::find(std::uint64_t number) const noexcept {
+const partition_schedule::event* partition_schedule::find(std::uint64_t number) const noexcept {
   const auto found = all_.find(number);
   return found == all_.end() ? nullptr : &found->second;
 }
 
-std::uint64_t lane_book::before(std::uint64_t number) const noexcept {
+std::uint64_t partition_schedule::before(std::uint64_t number) const noexcept {
   if (all_.empty() || number <= all_.begin()->first) return 0;
   return std::prev(all_.lower_bound(number))->first;
 }
 
-std::optional<std::uint64_t> lane_book::from(std::uint64_t number) const noexcept {
+std::optional<std::uint64_t> partition_schedule::from(std::uint64_t number) const noexcept {
   if (all_.empty() || number > all_.rbegin()->first) return std::nullopt;
   return number <= all_.begin()->first ? all_.begin()->first : all_.lower_bound(number)->first;
 }
 
-bool lane_book::has_ready(tick now) {
+bool partition_schedule::has_ready(tick now) {
   while (!later_.empty() && later_.begin()->first <= now) {
     ready_.insert(later_.begin()->second);
     later_.erase(later_.begin());
@@ -51,12 +52,12 @@ bool lane_book::has_ready(tick now) {
   return !ready_.empty() || fresh_ != all_.end();
 }
 
-std::uint64_t lane_book::first_ready() const noexcept {
+std::uint64_t partition_schedule::first_ready() const noexcept {
   if (fresh_ == all_.end()) return *ready_.begin();
   return ready_.empty() ? fresh_->first : std::min(*ready_.begin(), fresh_->first);
 }
 
-std::optional<std::uint64_t> lane_book::take(tick now) {
+std::optional<std::uint64_t> partition_schedule::take(tick now) {
   if (!has_ready(now)) return std::nullopt;
   const std::uint64_t number = first_ready();
   if (fresh_ != all_.end() && fresh_->first == number) ++fresh_;
@@ -65,7 +66,7 @@ std::optional<std::uint64_t> lane_book::take(tick now) {
   return number;
 }
 
-void lane_book::end(std::uint64_t number) {
+void partition_schedule::end(std::uint64_t number) {
   --in_hand_;
   const auto at = all_.find(number);
   const event e = at->second;
@@ -74,12 +75,12 @@ void lane_book::end(std::uint64_t number) {
   else if (e.key != no_key) last_.erase(e.key);
 }
 
-void lane_book::give_back(std::uint64_t number) {
+void partition_schedule::give_back(std::uint64_t number) {
   --in_hand_;
   ready_.insert(number);
 }
 
-void lane_book::put_aside(std::uint64_t number, tick due) {
+void partition_schedule::put_aside(std::uint64_t number, tick due) {
   --in_hand_;
   event& e = all_.find(number)->second;
   e.due = due;

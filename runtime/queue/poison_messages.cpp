@@ -5,7 +5,7 @@
 // no longer write the record. It writes a release note beside the record instead.
 #include <coppice/runtime/queue/partition_private.hpp>
 
-#include <coppice/supervision/groups/forwarded_ask_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 
@@ -18,12 +18,12 @@ constexpr tick note_poll_ms = 500, note_wait_ms = 15'000;
 
 }  // namespace
 
-void queue_desk::take_over() {
+void partition::take_over() {
   owns_ = true;
   opened_at_ = here_.now();
   const std::uint64_t before = std::exchange(state_.owner, post_->life);
   const std::uint64_t alone = std::exchange(state_.alone, 0);
-  if (before == 0 || before == post_->life || !rules.suspect_after_death) return;
+  if (before == 0 || before == post_->life || !context_of(here_).rules.suspect_after_death) return;
   predecessor_ = before;
   careful_ = static_cast<std::uint32_t>(std::min<std::size_t>(post_->spec.in_hand, book_.size()));
   if (alone == 0) return;
@@ -35,7 +35,7 @@ void queue_desk::take_over() {
 }
 
 /// The process `life` has left a release note, so it did not die of a message.
-void queue_desk::acquit(std::uint64_t life) {
+void partition::acquit(std::uint64_t life) {
   touch();
   erase(key_of('r', life));
   for (queue_suspect& s : state_.suspects) std::erase(s.deaths, life);
@@ -47,7 +47,7 @@ void queue_desk::acquit(std::uint64_t life) {
   state_.alone = 0;
 }
 
-void queue_desk::watch_predecessor() {
+void partition::watch_predecessor() {
   if (predecessor_ == 0 || careful_ == 0 || closed_) return;
   const tick now = here_.now();
   if (now > opened_at_ + note_wait_ms) return;
@@ -61,16 +61,16 @@ void queue_desk::watch_predecessor() {
 }
 
 /// Best effort: without the note the next owner only starts more slowly, and counts one death.
-void queue_desk::release() noexcept {
+void partition::release() noexcept {
   if (!std::exchange(owns_, false) || book_.size() == 0) return;
   auto* const change =
       new request_node<store::change>({key_of('r', post_->life), 0, row_value(done{})});
   change->until = here_.deadline_in(note_wait_ms);
-  detail_ref::get(record_.at())->ask(change);
+  detail_ref::get(record_.store_address())->ask(change);
 }
 
-void queue_desk::say_goodbye() {
-  record_.touch();
+void partition::say_goodbye() {
+  record_.will_change();
   erase(key_of('r', post_->life));
   state_.owner = 0;
   state_.alone = 0;

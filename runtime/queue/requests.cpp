@@ -12,7 +12,7 @@ constexpr std::uint32_t letters_at_once = 100;
 
 }  // namespace
 
-std::optional<store::look> queue_desk::question(const queue_call& c) {
+std::optional<store::look> partition::question(const queue_call& c) {
   using enum queue_call::verb;
   if (c.what == letter || (c.what == retry && c.number != 0)) {
     const std::string first = key_of('d', c.number);
@@ -24,8 +24,8 @@ std::optional<store::look> queue_desk::question(const queue_call& c) {
   return std::nullopt;
 }
 
-std::optional<store::look> queue_desk::read(const queue_call& c, const store::record& found,
-                                            store::look last, queue_report& to) {
+std::optional<store::look> partition::read(const queue_call& c, const store::record& found,
+                                           store::look last, queue_report& to) {
   using enum queue_call::verb;
   for (const store::piece& row : found.rows) {
     dead_event l;
@@ -47,10 +47,10 @@ std::optional<store::look> queue_desk::read(const queue_call& c, const store::re
   return last;
 }
 
-void queue_desk::answer(const queue_call& c, queue_report& to) {
+void partition::answer(const queue_call& c, queue_report& to) {
   using enum queue_call::verb;
   if ((c.what == pause || c.what == resume) && state_.paused != (c.what == pause)) {
-    record_.touch();
+    record_.will_change();
     state_.paused = c.what == pause;
     ++to.changed;
   }
@@ -59,7 +59,8 @@ void queue_desk::answer(const queue_call& c, queue_report& to) {
   to.aside = book_.aside();
   to.in_hand = book_.in_hand();
   to.dead = letters_.size();
-  if (const lane_book::event* const e = book_.oldest()) to.oldest = std::int64_t{e->born} * 1'000;
+  if (const partition_schedule::event* const e = book_.oldest())
+    to.oldest = std::int64_t{e->born} * 1'000;
   to.paused = state_.paused;
   to.handled = handled_;
   to.lately = lately_;

@@ -9,21 +9,21 @@ namespace {
 
 /// Between two looks at a single that another process runs: as long as it may take to be noticed
 /// that this one was given back.
-constexpr claim_time between_looks = 100;
+constexpr lease_time between_looks = 100;
 /// A claim that lasts 10 s is renewed every 2.5 s, and may be used for 9 s: another node's clock
 /// may be 5 % faster, and this one's as much slower.
-constexpr claim_time renewals = 4, tenths = 9;
+constexpr lease_time renewals = 4, tenths = 9;
 
 }  // namespace
 
-std::optional<claim::question> claim::next(claim_time now) {
+std::optional<lease::question> lease::next(lease_time now) {
   if (now < next_at_) return std::nullopt;
   asked_at_ = now;
   if (part_ == part::looks) return question{};
   return question{true, version_, record_};
 }
 
-void claim::has_seen(std::uint64_t version, const claim_record& found, claim_time now) {
+void lease::has_seen(std::uint64_t version, const lease_record& found, lease_time now) {
   const bool is_mine = version != 0 && found.holder == me_;
   if (!is_mine) until_ = 0;
   if (version != version_ || unchanged_since_ == 0) unchanged_since_ = now;
@@ -41,7 +41,7 @@ void claim::has_seen(std::uint64_t version, const claim_record& found, claim_tim
   }
 }
 
-void claim::has_written(std::uint64_t version, claim_time now) {
+void lease::has_written(std::uint64_t version, lease_time now) {
   unchanged_since_ = 0;
   if (version == 0) {  // by somebody else; or by an earlier try of this one, whose answer was lost
     part_ = part::looks;
@@ -54,6 +54,6 @@ void claim::has_written(std::uint64_t version, claim_time now) {
   next_at_ = asked_at_ + lasts_ / renewals;
 }
 
-claim::question claim::give_back() { return {true, version_, {{}, record_.term, lasts_}}; }
+lease::question lease::give_back() { return {true, version_, {{}, record_.term, lasts_}}; }
 
 }  // namespace coppice::detail

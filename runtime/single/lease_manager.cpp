@@ -3,9 +3,10 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/system.hpp>
 #include <coppice/runtime/base/detail/process_id.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/single/single.hpp>
 #include <coppice/runtime/store/database_private.hpp>
-#include <coppice/supervision/groups/forwarded_ask_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <time.h>
 
@@ -23,18 +24,18 @@ constexpr auto between_steps = 50ms;
 /// The store's own engine waits for it as long as it is away.
 constexpr auto store_time = 1h;
 /// Of what a claim lasts: so long before its end its actor is killed if it has not been renewed.
-constexpr claim_time last_part = 10;
+constexpr lease_time last_part = 10;
 
 std::string record_of(const std::string& path) { return "c" + path; }
 
-std::string as_bytes_of(const claim_record& r) {
+std::string as_bytes_of(const lease_record& r) {
   std::vector<std::byte> bytes;
   writer to{bytes};
   encode(to, r);
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
-claim_record claim_record_in(const std::string& value) {
-  claim_record r;
+lease_record claim_record_in(const std::string& value) {
+  lease_record r;
   reader from{std::as_bytes(std::span{value}), 65'536};
   decode(from, r);
   return r;
@@ -42,57 +43,57 @@ claim_record claim_record_in(const std::string& value) {
 
 }  // namespace
 
-claim_time claim_clock() {
+lease_time boot_time() {
   timespec t{};
   ::clock_gettime(CLOCK_BOOTTIME, &t);
-  return claim_time{t.tv_sec} * 1'000 + t.tv_nsec / 1'000'000;
+  return lease_time{t.tv_sec} * 1'000 + t.tv_nsec / 1'000'000;
 }
 
-bool held_claim::is_valid() const noexcept {
-  return now() < until.load(std::memory_order_acquire) || !rules.end_with_claim;
+bool held_lease::is_valid() const noexcept {
+  return now() < until.load(std::memory_order_acquire) || !enforced;
 }
 
-claims::claims(store::address at, claim_time lasts, claim_time (*now)(),
-               std::shared_ptr<last_resort> watch)
+lease_manager::lease_manager(store::address at, lease_time lasts, lease_clock now,
+                             std::shared_ptr<lease_watchdog> watch)
     : store_(std::move(at)),
-      me_(cell_->home().node + '#' + std::to_string(new_life(cell_->home()))),
+      me_(context_of(*cell_).node + '#' + std::to_string(new_life(cell_->home()))),
       lasts_(lasts),
-      now_(now),
+      now_(std::move(now)),
       watch_(std::move(watch)) {}
 
-void claims::on(want_claim w, reply_slot<claim_ptr> slot) {
+void lease_manager::on(acquire_lease w, reply_slot<lease_ptr> slot) {
   const std::string name = w.path;
   if (const auto before = all_.find(name); before != all_.end()) give_back(name, before->second);
-  all_.emplace(name, single{claim{me_, lasts_}, std::move(w), std::move(slot), ++number_});
-  on(look_at_claims{});
+  all_.emplace(name, single{lease{me_, lasts_}, std::move(w), std::move(slot), ++number_});
+  on(poll_leases{});
 }
 
-void claims::on(const leave_claim& l) {
+void lease_manager::on(const release_lease& l) {
   if (const auto found = all_.find(l.path); found != all_.end()) give_back(l.path, found->second);
 }
 
 /// Who comes next need not wait. If that is not written he waits for the claim's end.
-void claims::give_back(const std::string& name, single& s) {
+void lease_manager::give_back(const std::string& name, single& s) {
   if (s.held) {
     s.held->over = true;
-    const claim::question q = s.state.give_back();
+    const lease::question q = s.state.give_back();
     ask(store_, store::change{record_of(name), q.seen, as_bytes_of(q.record)}, store_time)
         .then([](const result<store::written>&) {});
   }
   all_.erase(name);
 }
 
-void claims::on(const look_at_claims&) {
+void lease_manager::on(const poll_leases&) {
   for (auto at = all_.begin(); at != all_.end();) {
     const auto next = std::next(at);
     note(at->second);
     if (!at->second.asks) ask_next(at->first, at->second);
     at = next;
   }
-  if (!all_.empty()) send_after("look", between_steps, look_at_claims{});
+  if (!all_.empty()) send_after("look", between_steps, poll_leases{});
 }
 
-void claims::ask_next(const std::string& name, single& s) {
+void lease_manager::ask_next(const std::string& name, single& s) {
   const auto q = s.state.next(now_());
   if (!q) return;
   s.asks = true;
@@ -125,14 +126,14 @@ void claims::ask_next(const std::string& name, single& s) {
           if (!one) return;
           if (found) one->state.has_seen(found->version, claim_record_in(found->value), now_());
           note(*one);
-          on(look_at_claims{});  // it may be free
+          on(poll_leases{});  // it may be free
         });
   }
 }
 
 /// What the state says becomes true.
-void claims::note(single& s) {
-  const claim_time until = s.state.until();
+void lease_manager::note(single& s) {
+  const lease_time until = s.state.until();
   if (s.held) {
     s.held->until.store(until, std::memory_order_release);
     if (now_() >= until - lasts_ / last_part && !std::exchange(s.ends, true))
@@ -142,7 +143,8 @@ void claims::note(single& s) {
                                      " ms that it may run here, and another node may begin",
                                  s.wanted.path)});
   } else if (s.slot && now_() < until - lasts_ / last_part) {
-    s.held = claim_ptr{new held_claim{s.wanted.path, s.state.term(), now_, until}};
+    s.held = lease_ptr{new held_lease{s.wanted.path, s.state.term(), now_,
+                                      context_of(*cell_).rules.end_with_lease, until}};
     if (watch_) watch_->add(s.held);
     std::exchange(s.slot, std::nullopt)->answer(s.held);
   }
@@ -155,11 +157,12 @@ std::uint64_t& term_under_construction() noexcept {
   return term;
 }
 
-cell_ptr claims_of(const cell& here) {
+cell_ptr lease_manager_of(const cell& here) {
   core& home = here.home();
-  if (home.nodes <= 1) return {};
-  if (home.open_store) home.open_store();  // and the office with it
-  cell_ptr office = spawned(home, claims::id);
+  if (context_of(home).nodes <= 1) return {};
+  // Opening the store starts the lease manager.
+  if (const auto& open_store = durable_registry::of(home).open_store) open_store();
+  cell_ptr office = spawned(home, lease_manager::id);
   if (!office)
     throw bad_result{error{errc::invalid,
                            "of a single one runs in the whole cluster, and there is no store in "

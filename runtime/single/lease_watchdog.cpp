@@ -10,7 +10,7 @@
 
 namespace coppice::detail {
 
-last_resort::~last_resort() {
+lease_watchdog::~lease_watchdog() {
   if (!thread_.joinable()) return;
   over_ = true;
   ::eventfd_write(changed_, 1);
@@ -18,9 +18,9 @@ last_resort::~last_resort() {
   ::close(changed_);
 }
 
-void last_resort::add(claim_ptr x) {
+void lease_watchdog::add(lease_ptr x) {
   const std::lock_guard lock{guard_};
-  std::erase_if(all_, [](const claim_ptr& c) { return c->over.load(); });
+  std::erase_if(all_, [](const lease_ptr& c) { return c->over.load(); });
   all_.push_back(std::move(x));
   if (!thread_.joinable()) {
     changed_ = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -30,16 +30,16 @@ void last_resort::add(claim_ptr x) {
 }
 
 /// By a clock that goes on while the machine sleeps: a process that wakes too late ends at once.
-void last_resort::run() {
+void lease_watchdog::run() {
   const int alarm = ::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
   while (!over_) {
-    claim_time next = 0;
+    lease_time next = 0;
     {
       const std::lock_guard lock{guard_};
-      for (const claim_ptr& c : all_) {
-        const claim_time until = c->until.load(std::memory_order_acquire);
+      for (const lease_ptr& c : all_) {
+        const lease_time until = c->until.load(std::memory_order_acquire);
         if (c->over) continue;
-        if (claim_clock() >= until) end_(c->path);
+        if (boot_time() >= until) end_(c->path);
         else if (next == 0 || until < next) next = until;
       }
     }

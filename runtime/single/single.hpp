@@ -55,7 +55,7 @@ namespace detail {
 
 /// Of a cluster of several nodes, which holds the claims of this one. Null: there are no others.
 /// Throws `bad_result` if they have no store to agree in.
-cell_ptr claims_of(const cell& here);
+cell_ptr lease_manager_of(const cell& here);
 /// Where there are no other nodes: greater than that of the process before.
 std::uint64_t lone_term();
 /// Of an event that has come after the claim's end: its asker asks again elsewhere.
@@ -69,7 +69,7 @@ class claimed final : public actor<> {
   ~claimed() {
     if (made_) actor_type_of<T>.destroy(&place_);
     if (held_) held_->over = true;
-    if (detail_ref::get(office_)) this->send(office_, leave_claim{path()});
+    if (detail_ref::get(office_)) this->send(office_, release_lease{path()});
   }
 
   static constexpr actor_type describe() {
@@ -96,9 +96,9 @@ class claimed final : public actor<> {
  private:
   task<> start() {
     std::uint64_t term = 0;
-    if (const cell_ptr office = claims_of(*cell_)) {
-      office_ = detail_ref::make<ref<want_claim, leave_claim>>(office.get());
-      auto asked = this->ask(office_, want_claim{path(), cell_ptr{cell_}}, longest_wait);
+    if (const cell_ptr office = lease_manager_of(*cell_)) {
+      office_ = detail_ref::make<ref<acquire_lease, release_lease>>(office.get());
+      auto asked = this->ask(office_, acquire_lease{path(), cell_ptr{cell_}}, longest_wait);
       auto held = co_await asked;
       held_ = held.value();
       if (!held_->is_valid()) throw std::runtime_error{"the claim was over before it began"};
@@ -125,8 +125,8 @@ class claimed final : public actor<> {
   }
 
   std::tuple<As...> arguments_;
-  ref<want_claim, leave_claim> office_;
-  claim_ptr held_;  ///< null: there is no other node
+  ref<acquire_lease, release_lease> office_;
+  lease_ptr held_;  ///< null: there is no other node
   bool made_ = false;
   alignas(T) std::byte place_[sizeof(T)];
 };
@@ -155,7 +155,7 @@ class single_group final : public keyed_group {
   static group_spec fitted(const cell& parent, group_spec spec) {
     spec.most = 1;
     if constexpr (is_durable) T::durable_turns::template check<T>(parent, spec);
-    else claims_of(parent);
+    else lease_manager_of(parent);
     spec.child.start_deadline = std::chrono::hours{24};  // it waits for the store, or the claim
     return spec;
   }

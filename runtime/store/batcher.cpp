@@ -2,6 +2,7 @@
 #include <coppice/runtime/store/batcher_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <sched.h>
 
@@ -35,8 +36,8 @@ class together {
 
 }  // namespace
 
-engine::engine(std::shared_ptr<sqlite_file> file, std::shared_ptr<health> state)
-    : engine(
+batcher::batcher(std::shared_ptr<sqlite_file> file, std::shared_ptr<health> state)
+    : batcher(
           [path = file->path(),
            id = file->id()](const std::stop_token&) -> result<std::unique_ptr<database>> {
             auto again = sqlite_file::open(path, reopen_wait, id);
@@ -49,30 +50,30 @@ engine::engine(std::shared_ptr<sqlite_file> file, std::shared_ptr<health> state)
   all_ = std::move(file);
 }
 
-void engine::started() {
+void batcher::started() {
   answers_.emplace(cell_->home());
   send_every(probe_interval, probe_due{});
   work();  // at once, to learn how its calls are numbered
 }
 
-void engine::gather() {
+void batcher::gather() {
   if (changes_.size() + looks_.size() == 1) send(self(), work_now{});
 }
 
-void engine::on(change c, reply_slot<written> slot) {
+void batcher::on(change c, reply_slot<written> slot) {
   changes_.push_back(std::move(c));
   written_.push_back(std::move(slot));
   if (changes_.size() == most_at_once) work();
   else gather();
 }
 
-void engine::on(look l, reply_slot<record> slot) {
+void batcher::on(look l, reply_slot<record> slot) {
   looks_.push_back(std::move(l));
   read_.push_back(std::move(slot));
   gather();
 }
 
-void engine::on(const work_now&) {
+void batcher::on(const work_now&) {
   if (looks_.empty() && changes_.size() < expected_ && clock::now() < not_before_) {
     ::sched_yield();
     return send(self(), work_now{});
@@ -80,12 +81,12 @@ void engine::on(const work_now&) {
   work();
 }
 
-void engine::on(const probe_due&) {
+void batcher::on(const probe_due&) {
   if (changes_.empty() && looks_.empty()) send(self(), look{probe_key});
 }
 
 /// What was asked for is seen by who looks later.
-void engine::work() {
+void batcher::work() {
   const auto ready = open();
   if (!ready && has_gone(ready.error())) return send_later();
   if (!health_->is_admitted()) {
@@ -93,7 +94,8 @@ void engine::work() {
     return;
   }
   std::uint64_t none = 0;  // numbers go on over this node's lives
-  cell_->home().last_call.compare_exchange_strong(none, first_number_ << calls_per_number);
+  detail::context_of(*cell_).last_request_id.compare_exchange_strong(
+      none, first_number_ << calls_per_number);
   if (!write() || !read()) return send_later();
   if (all_ && clock::now() >= sweep_at_) {
     sweep_at_ = clock::now() + between_sweeps;
@@ -101,13 +103,13 @@ void engine::work() {
   }
 }
 
-void engine::send_later() {
+void batcher::send_later() {
   send_after("again", pause_, work_now{});
   pause_ = std::min(2 * pause_, longest_pause);
 }
 
 /// An error leaves it unknown what has been written: it is opened anew, which finds out.
-result<void> engine::open() {
+result<void> batcher::open() {
   if (!all_) {
     health_->await();
     auto again = open_(stop_token());
@@ -116,7 +118,7 @@ result<void> engine::open() {
   }
   all_->stop = stop_token();
   if (health_->has_connected()) return {};
-  if (cell_->home().nodes > 1) {
+  if (detail::context_of(*cell_).nodes > 1) {
     const auto number = all_->take_number();
     if (!number) return number.error();
     first_number_ = *number;
@@ -127,13 +129,13 @@ result<void> engine::open() {
 }
 
 /// Not when it is connected, but when it has answered.
-void engine::is_there() {
+void batcher::is_there() {
   health_->report(availability::available);
   pause_ = first_pause;
 }
 
 /// True: the same is to be asked again.
-bool engine::has_gone(const error& why) {
+bool batcher::has_gone(const error& why) {
   if (why.code() == errc::invalid && all_) return is_there(), false;
   const bool full = why.code() == errc::limit, transient = why.code() == errc::unreachable;
   if (!full && !(transient && is_file_)) all_.reset();
@@ -141,7 +143,7 @@ bool engine::has_gone(const error& why) {
   return full || transient || !health_->has_connected();
 }
 
-bool engine::write() {
+bool batcher::write() {
   std::size_t begun = 0, alone = 0;
   bool well = true;
   while (begun < changes_.size()) {
@@ -185,7 +187,7 @@ bool engine::write() {
   return well;
 }
 
-bool engine::read() {
+bool batcher::read() {
   std::size_t begun = 0;
   bool well = true;
   while (begun < looks_.size()) {

@@ -23,15 +23,15 @@ struct probe_due {};
 ///
 /// While the database is away all waits, and is then asked again: a change that had been written is
 /// refused the second time, and by what its record says the client that has made it knows its own.
-class engine : public actor<change, look, work_now, probe_due> {
+class batcher : public actor<change, look, work_now, probe_due> {
  public:
   using opener = std::function<result<std::unique_ptr<database>>(std::stop_token)>;
 
   /// `open` is called at the start, and again after an error.
-  engine(opener open, std::shared_ptr<health> state)
+  batcher(opener open, std::shared_ptr<health> state)
       : open_(std::move(open)), health_(std::move(state)) {}
   /// A file that has been opened already, so that what is wrong with it is known before.
-  engine(std::shared_ptr<sqlite_file> file, std::shared_ptr<health> state);
+  batcher(std::shared_ptr<sqlite_file> file, std::shared_ptr<health> state);
 
   void started();
   void on(change c, reply_slot<written> slot);

@@ -15,9 +15,10 @@ namespace coppice::store {
 /// Keys with this prefix are reserved for the records of durable actors.
 inline constexpr std::string_view actor_record_prefix = "s/";
 
-/// Whether the value expires, see `husk_format`. The SQL engines repeat this test in `sweep`.
+/// Whether the value expires, see `tombstone_format`. The SQL engines repeat this test in `sweep`.
 constexpr bool is_tombstone(std::string_view key, std::string_view value) noexcept {
-  return key.starts_with(actor_record_prefix) && value.starts_with(static_cast<char>(husk_format));
+  return key.starts_with(actor_record_prefix) &&
+         value.starts_with(static_cast<char>(tombstone_format));
 }
 
 /// What keeps the records: a file, or servers on other machines. Its functions block. Not

@@ -28,10 +28,6 @@ server_list servers_in(std::string_view url) {
   return list;
 }
 
-result<std::unique_ptr<database>> open_servers(server_options& to) {
-  return to.url.starts_with("etcd://") ? open_etcd(to) : open_postgresql(to);
-}
-
 std::vector<const piece*> last_of_each(const std::vector<piece>& all) {
   std::vector<const piece*> last;
   std::unordered_set<std::string_view> keys;

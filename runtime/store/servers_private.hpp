@@ -72,21 +72,6 @@ struct server_list {
 /// The user and the servers that `detail::parse_url` finds. Empty for a malformed URL.
 server_list servers_in(std::string_view url);
 
-/// Connects. Errors: `unreachable`, no server answers or accepts the connection; `limit`, etcd is
-/// too full to create the store. A later attempt may succeed in both cases.
-result<std::unique_ptr<database>> open_postgresql(server_options& to);
-result<std::unique_ptr<database>> open_etcd(server_options& to);
-/// The one that the URL names.
-result<std::unique_ptr<database>> open_servers(server_options& to);
-
-/// For a backup. Creates no store; `not_found` if the cluster has none on these servers. `to` must
-/// outlive the result.
-result<std::unique_ptr<snapshot_reader>> read_postgresql_snapshot(server_options& to);
-result<std::unique_ptr<snapshot_reader>> read_etcd_snapshot(server_options& to);
-/// For a restore. `to` must outlive the result.
-result<std::unique_ptr<snapshot_writer>> write_postgresql_snapshot(server_options& to);
-result<std::unique_ptr<snapshot_writer>> write_etcd_snapshot(server_options& to);
-
 /// How many of these changes, from the first on, no key comes twice in, and which together have so
 /// many bytes at most. One at least.
 std::size_t without_repeats(std::span<const change> all, std::size_t most_bytes);

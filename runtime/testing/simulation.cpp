@@ -199,6 +199,7 @@ std::uint64_t simulated_node::sessions_ended_with(std::size_t other) const noexc
   return impl_->sessions_ended[other];
 }
 
+span simulated_node::now() const noexcept { return impl_->time.since_origin(); }
 span simulated_node::stalled_for() const noexcept {
   return impl_->stalled +
          (impl_->stalled_since

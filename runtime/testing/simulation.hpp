@@ -116,6 +116,8 @@ class simulated_node {
   span ran_within(span time, span unnoticed) const;
   /// For how long this process has been stalled, altogether.
   span stalled_for() const noexcept;
+  /// `simulation::now`, which also passes while the process is stalled.
+  span now() const noexcept;
 
  private:
   friend class simulation;

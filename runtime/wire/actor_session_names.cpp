@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/wire/exchange_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <utility>
 
@@ -262,7 +263,7 @@ void actor_session::announce(lane on, std::uint32_t correlation, const cell_ptr&
   to.array(table.size());
   for (std::size_t i = 0; i < table.size(); ++i) {
     const event_type& event = *table[i];
-    const std::string names = with_.home.names_of(event).names;
+    const std::string names = detail::context_of(with_.home).names_of(event).names;
     to.array(names.empty() ? 4 : 5);
     to.text(event.wire_name);
     to.text(event.wire ? event.wire->shape() : std::string{});

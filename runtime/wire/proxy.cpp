@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/codec/shape.hpp>
 #include <coppice/runtime/wire/proxy_base_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -201,7 +202,7 @@ proxy::way_for& proxy::way(const event_type& event) {
 /// For an event whose shapes agree: refuses it if a field has moved, and notes appended ones.
 void proxy::note_schema(way_for& w) const {
   const table_entry& theirs = table_[w.index];
-  detail::field_name_check own = cell_->home().names_of(*w.event);
+  detail::field_name_check own = detail::context_of(*cell_).names_of(*w.event);
   if (const std::string moved = own.conflict ? own.conflict(theirs.shape, theirs.names) : "";
       !moved.empty()) {
     w.refused = errc::unknown_event;

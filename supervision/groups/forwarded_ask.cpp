@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 #include <string>
@@ -94,7 +95,8 @@ class errand final : public answer_sink {
   }
   bool sends_again(const request& lost) const noexcept override {
     return twice_ ||
-           (lost.type->event && (lost.type->event->idempotent || !rules.only_idempotent_twice));
+           (lost.type->event && (lost.type->event->idempotent ||
+                                 !context_of(*ledger_->group).rules.retry_only_idempotent));
   }
   const call_mark* mark() const noexcept override { return mark_; }
 
@@ -114,7 +116,7 @@ class errand final : public answer_sink {
   }
 
   const std::shared_ptr<group_ledger> ledger_;
-  std::shared_ptr<keyed_call> call_;
+  std::shared_ptr<pending_ask> call_;
   const std::size_t place_;
   const bool twice_;
   std::uint32_t losses_;
@@ -165,8 +167,8 @@ void group_ledger::describe(group_state& to) {
         std::chrono::duration_cast<std::chrono::milliseconds>(group->home().time() - last_began);
 }
 
-void begin_errand(const open_ask& x, std::shared_ptr<group_ledger> with, std::size_t place,
-                  bool twice) {
+void begin_forwarding(const open_ask& x, std::shared_ptr<group_ledger> with, std::size_t place,
+                      bool twice) {
   x.what->stage = request_stage::waiting;
   new errand{x, std::move(with), place, twice};  // deletes itself when it has passed the answer on
 }

@@ -17,28 +17,6 @@ namespace coppice::detail {
 
 using moment = std::chrono::steady_clock::time_point;
 
-/// The rules that keep promises when nodes are lost. All hold; a test leaves one out at a time, and
-/// sees that a promise is broken then.
-struct group_rules {
-  bool only_idempotent_twice = true;  ///< what may have been handled is not sent again
-  bool back_from_the_silent = true;  ///< a silent node's asks are sent elsewhere at once
-  bool leave_in_order = true;  ///< a node that leaves refuses, so that others are asked
-  // Of durable actors whose keys several nodes may serve:
-  bool one_place_at_a_time = true;  ///< a key's asks are all at one node, so that they keep order
-  bool know_repeated = true;  ///< an ask that has been executed is answered, and not executed
-  bool confirm_reads = true;  ///< what a turn says that has changed nothing is confirmed first
-  bool release_orphaned_requests = true;  ///< an actor that ends returns its uncommitted requests
-  // Of queues:
-  bool track_delivery_ranges = true;  ///< a consumer of many keys keeps more than the last number
-  bool waiting_is_no_attempt = true;  ///< the attempt timeout starts with the handler
-  bool know_delivered = true;  ///< an event that a durable actor has handled is not handled again
-  bool settle_first = true;  ///< what became of an event is on the disk before the next of its key
-  bool suspect_after_death = true;  ///< after a death events are handed out one by one at first
-  // Of singles:
-  bool end_with_claim = true;  ///< no turn begins after the claim's end
-};
-inline constinit group_rules rules{};
-
 /// What a group and the asks that it has passed on know of each other.
 struct group_ledger {
   group_ledger(cell* x, std::uint32_t copies) : group(x), in_hand(copies + most_places) {}
@@ -64,7 +42,7 @@ struct open_ask {
   request* what = nullptr;
   std::uint32_t losses = 0;  ///< nodes that were lost with it in hand
   moment came_back{};  ///< from the first of them; never: that is zero
-  std::shared_ptr<keyed_call> call{};  ///< of an ask for a key
+  std::shared_ptr<pending_ask> call{};  ///< of an ask for a key
 };
 
 /// Nobody is asked any more. One that may have been executed is answered `disconnected` instead.
@@ -89,7 +67,7 @@ struct group_news final : control_node {
 
 /// Goes with an ask in its asker's place, to a copy or to the group of another node. `place`: in
 /// `group_ledger::in_hand`. `twice`: the receiver can tell if it has executed it already.
-void begin_errand(const open_ask& x, std::shared_ptr<group_ledger> with, std::size_t place,
-                  bool twice = false);
+void begin_forwarding(const open_ask& x, std::shared_ptr<group_ledger> with, std::size_t place,
+                      bool twice = false);
 
 }  // namespace coppice::detail

@@ -29,20 +29,22 @@ constexpr tick leaving_glance = 10;
 
 keyed_group::desk::desk(keyed_group& of, bool runs_here, bool durable)
     : group_(of),
+      context_(context_of(*of.cell_)),
       runs_here_(runs_here),
       durable_(durable),
       register_(spawned(of.cell_->home(), "coppice.groups")),
       ledger_(std::make_shared<group_ledger>(of.cell_, 1)),
-      book_(std::make_shared<call_book>()),
+      book_(std::make_shared<pending_asks_by_key>()),
       chance_(static_cast<std::minstd_rand::result_type>(of.chance() ^ of.cell_->home().seed)) {
   // What comes back to a group that has been restarted meanwhile has an order, too.
   order_ = std::uint64_t{of.incarnation()} << 32;
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };
-  if (runs_here) all_.push_back({route_hash(of.cell_->home().node)});
+  if (runs_here) all_.push_back({route_hash(context_.node)});
   if (register_)
-    register_->send(new event_node<group_opened>(
-        {detail_ref::make<group_ref>(of.cell_), runs_here ? 1u : 0u, durable, of.limits_.alone}));
+    register_->send(
+        new event_node<group_opened>({detail_ref::make<group_ref>(of.cell_), runs_here ? 1u : 0u,
+                                      durable, of.limits_.alone, of.limits_.queue}));
 }
 
 keyed_group::desk::~desk() {
@@ -73,7 +75,7 @@ void keyed_group::desk::hear(group_places&& elsewhere) {
   all_.clear();
   // With no other node, events wait here instead of becoming dead letters.
   if (runs_here_ && (!withdrawn_ || elsewhere_.empty()))
-    all_.push_back({route_hash(group_.cell_->home().node)});
+    all_.push_back({route_hash(context_.node)});
   for (const remote_group& r : elsewhere_) all_.push_back({r.hash});
   if (group_.limits_.always > 0) put_away_others();  // they do not wait to be asked
   put_away_at_ = group_.cell_->now() + (leaving_ ? 0 : put_away_after);
@@ -101,7 +103,7 @@ void keyed_group::desk::take(std::string&& key, node* x, bool sent_on) {
     return refuse(static_cast<request*>(x), errc::unreachable,
                   "this node's store is not the one that the cluster uses: see `coppice status`");
   if (sent_on) {
-    if (asks && leaving_ && rules.leave_in_order)
+    if (asks && leaving_ && context_.rules.refuse_while_draining)
       return refuse(static_cast<request*>(x), errc::moved, "the node is being drained");
     group_.serve(std::move(key), x);
     if (leaving_ && !put_away_at_) {
@@ -132,8 +134,8 @@ void keyed_group::desk::take(std::string&& key, node* x, bool sent_on) {
     chain_link::release(std::exchange(r->chain, chain));
   }
   open_ask ask{r};
-  ask.call = std::make_shared<keyed_call>(book_, std::move(key), ++order_,
-                                          group_.cell_->home().node, r->mark());
+  ask.call =
+      std::make_shared<pending_ask>(book_, std::move(key), ++order_, context_.node, r->mark());
   if (group_.limits_.always > 0) ask.call->tells_key();
   if (ask.call->waiting() > 0 || !send(ask)) wait(std::move(ask));
 }
@@ -146,14 +148,15 @@ bool keyed_group::desk::send(open_ask& x) {
     return false;
   const std::size_t to = owner ? place_of(*owner) : here;
   // One sender's asks keep their order: what others have been given is answered first.
-  if (rules.one_place_at_a_time && (!x.call->may_go_to(to) || (owner && group_.is_at_work(key))))
+  if (context_.rules.one_place_at_a_time &&
+      (!x.call->may_go_to(to) || (owner && group_.is_at_work(key))))
     return false;
-  std::atomic<std::uint64_t>& last = group_.cell_->home().last_call;
+  std::atomic<std::uint64_t>& last = context_.last_request_id;
   const bool is_new = !x.call->has_number();
   if (is_new && durable_ && last.load(std::memory_order_relaxed) == 0) return false;
   // Only durable actors remember numbers, beyond this node's life.
   x.call->goes_to(to, !is_new ? 0 : durable_ ? ++last : x.call->order());
-  begin_errand(x, ledger_, to, durable_);
+  begin_forwarding(x, ledger_, to, durable_);
   request* const what = x.what;
   if (owner) detail_ref::get(owner->at.group)->ask(what);
   else group_.serve(std::string{key}, what);
@@ -278,7 +281,7 @@ bool keyed_group::desk::serves(const std::string& key) {
 std::string keyed_group::desk::why_none() const {
   std::string text = "nodes that run the group: " + std::to_string(all_.size());
   if (drained_ > 0) text += ", and drained: " + std::to_string(drained_);
-  if (durable_ && group_.cell_->home().last_call == 0)
+  if (durable_ && context_.last_request_id == 0)
     text += "; the store has not answered yet, or is not the cluster's: see `coppice status`";
   return text;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/supervision/groups/detail/keyed.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 #include <coppice/supervision/groups/forwarded_ask_private.hpp>
 
@@ -60,10 +61,11 @@ class keyed_group::desk {
   std::string why_none() const;
 
   keyed_group& group_;
+  node_context& context_;
   const bool runs_here_, durable_;
   const cell_ptr register_;  ///< `/coppice.groups`; null: the node has no others
   const std::shared_ptr<group_ledger> ledger_;
-  const std::shared_ptr<call_book> book_;
+  const std::shared_ptr<pending_asks_by_key> book_;
   std::vector<remote_group> elsewhere_;
   std::vector<serving_node> all_;  ///< this node, if it can serve, then `elsewhere_`
   std::uint32_t drained_ = 0;  ///< other nodes that run it

@@ -36,7 +36,7 @@ keyed_group::keyed_group(const supervisor_place& where, builder build, const key
       limits_(limits),
       make_(make),
       wake_(wake),
-      desk_(cell_->home().nodes > 1 ? new desk{*this, limits.runs_here, durable} : nullptr) {
+      desk_(context_of(*cell_).nodes > 1 ? new desk{*this, limits.runs_here, durable} : nullptr) {
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };
   if (limits_.always > 0 && !desk_) tell_itself({});  // a desk hears first who else is there
@@ -101,7 +101,8 @@ void keyed_group::give(entry& to, node* x) const {
   if (x->type->kind != node_kind::request) return to.actor->send(x);
   auto* const r = static_cast<request*>(x);
   const call_mark* const which = r->mark();
-  if (which && which->is_sent_on() && rules.one_place_at_a_time && !comes_in_turn(to, *which))
+  if (which && which->is_sent_on() && context_of(*cell_).rules.one_place_at_a_time &&
+      !comes_in_turn(to, *which))
     return refuse(x, errc::moved, "an ask that comes before it is still on its way");
   // Only the actor knows whether its handler really waits.
   const bool may_be_cycle = waits_for(*to.actor, *r);

@@ -6,13 +6,13 @@
 
 namespace coppice::detail {
 
-bool call_book::has(const std::string& key) const {
+bool pending_asks_by_key::has(const std::string& key) const {
   std::lock_guard lock{guard_};
   return !lines_.empty() && lines_.contains(key);
 }
 
-keyed_call::keyed_call(std::shared_ptr<call_book> book, std::string key, std::uint64_t order,
-                       std::string_view from, const call_mark* delivery)
+pending_ask::pending_ask(std::shared_ptr<pending_asks_by_key> book, std::string key,
+                         std::uint64_t order, std::string_view from, const call_mark* delivery)
     : book_(std::move(book)), order_(order), lane_(delivery ? delivery->lane : "") {
   if (delivery) mark_ = delivery->passed_on();
   mark_.from = from;
@@ -22,7 +22,7 @@ keyed_call::keyed_call(std::shared_ptr<call_book> book, std::string key, std::ui
   ++at_->second.users;
 }
 
-keyed_call::~keyed_call() {
+pending_ask::~pending_ask() {
   std::lock_guard lock{book_->guard_};
   std::vector<std::uint64_t>& open = at_->second.open;
   const auto found = std::lower_bound(open.begin(), open.end(), mark_.number);
@@ -31,15 +31,15 @@ keyed_call::~keyed_call() {
   if (--at_->second.users == 0) book_->lines_.erase(book_->lines_.find(at_->first));
 }
 
-bool keyed_call::may_go_to(std::size_t place) const {
+bool pending_ask::may_go_to(std::size_t place) const {
   std::lock_guard lock{book_->guard_};
-  const call_book::line& line = at_->second;
+  const pending_asks_by_key::line& line = at_->second;
   return line.away == 0 || (line.at == place && !line.broken);
 }
 
-void keyed_call::goes_to(std::size_t place, std::uint64_t number) {
+void pending_ask::goes_to(std::size_t place, std::uint64_t number) {
   std::lock_guard lock{book_->guard_};
-  call_book::line& line = at_->second;
+  pending_asks_by_key::line& line = at_->second;
   if (!has_number()) {
     mark_.number = number;
     line.open.push_back(number);
@@ -53,7 +53,7 @@ void keyed_call::goes_to(std::size_t place, std::uint64_t number) {
   away_ = true;
 }
 
-void keyed_call::comes_back(request_stage stage, errc code) {
+void pending_ask::comes_back(request_stage stage, errc code) {
   std::lock_guard lock{book_->guard_};
   lost_ = stage == request_stage::lost;
   refused_ = code;

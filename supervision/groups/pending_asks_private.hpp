@@ -17,7 +17,7 @@
 /// which that node knows one that arrives twice.
 namespace coppice::detail {
 
-class call_book {
+class pending_asks_by_key {
  public:
   /// What is open for one key.
   struct line {
@@ -34,20 +34,20 @@ class call_book {
   bool has(const std::string& key) const;
 
  private:
-  friend class keyed_call;
+  friend class pending_ask;
   mutable std::mutex guard_;
   std::unordered_map<std::string, line> lines_;
 };
 
 /// One ask, from when it is taken until it is answered. One thread at a time.
-class keyed_call {
+class pending_ask {
  public:
   /// `order`: rises from ask to ask. `delivery`: the mark that it comes with, if any.
-  keyed_call(std::shared_ptr<call_book> book, std::string key, std::uint64_t order,
-             std::string_view from, const call_mark* delivery = nullptr);
-  ~keyed_call();
-  keyed_call(const keyed_call&) = delete;
-  keyed_call& operator=(const keyed_call&) = delete;
+  pending_ask(std::shared_ptr<pending_asks_by_key> book, std::string key, std::uint64_t order,
+              std::string_view from, const call_mark* delivery = nullptr);
+  ~pending_ask();
+  pending_ask(const pending_ask&) = delete;
+  pending_ask& operator=(const pending_ask&) = delete;
 
   const std::string& key() const noexcept { return at_->first; }
   std::uint64_t order() const noexcept { return order_; }
@@ -71,8 +71,8 @@ class keyed_call {
   void comes_back(request_stage stage, errc code);
 
  private:
-  const std::shared_ptr<call_book> book_;
-  call_book::entry* at_;
+  const std::shared_ptr<pending_asks_by_key> book_;
+  pending_asks_by_key::entry* at_;
   const std::uint64_t order_;
   const std::string lane_;
   call_mark mark_;

@@ -4,6 +4,7 @@
 #include <coppice/actors/backoff.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/system.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 
@@ -165,7 +166,7 @@ bool group::desk::all_wait(const request& x, const group_place& there) const {
 
 /// False: it has to wait. Otherwise it has been given to somebody, or answered.
 bool group::desk::give_to_one(const open_ask& x) {
-  if (x.what->remote && leaving_ && rules.leave_in_order) {
+  if (x.what->remote && leaving_ && context_of(*group_.cell_).rules.refuse_while_draining) {
     refuse(x.what, errc::moved, "the node is being drained");
     return true;
   }
@@ -186,7 +187,7 @@ bool group::desk::give_to_one(const open_ask& x) {
   }
   if (const std::size_t to = choose_for(may_leave(*x.what)); to != no_candidate) {
     const bool here = to < copies_;
-    begin_errand(x, ledger_, here ? to : place_of(elsewhere_[to - copies_]));
+    begin_forwarding(x, ledger_, here ? to : place_of(elsewhere_[to - copies_]));
     (here ? copy_at(to) : detail_ref::get(elsewhere_[to - copies_].at.group))->ask(x.what);
     return true;
   }

@@ -22,7 +22,7 @@
 
 using namespace std::chrono_literals;
 using namespace coppice::store;
-using coppice::detail::claim_record;
+using coppice::detail::lease_record;
 using tools::contains;
 namespace fs = std::filesystem;
 
@@ -59,13 +59,13 @@ void set_counter(const std::string& path, std::uint64_t counter) {
 void set_lease(const std::string& path, const std::string& key, std::uint64_t term) {
   std::vector<std::byte> bytes;
   coppice::detail::writer to{bytes};
-  encode(to, claim_record{"alpha#1", term, 5'000});
+  encode(to, lease_record{"alpha#1", term, 5'000});
   set(*open_store(path), key, {reinterpret_cast<const char*>(bytes.data()), bytes.size()});
 }
-claim_record lease_of(const std::string& path, const std::string& key) {
+lease_record lease_of(const std::string& path, const std::string& key) {
   const std::string bytes = value_of(path, key);
   coppice::detail::reader from{std::as_bytes(std::span{bytes}), 1'000};
-  claim_record lease;
+  lease_record lease;
   REQUIRE(decode(from, lease));
   return lease;
 }

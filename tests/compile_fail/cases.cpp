@@ -475,4 +475,65 @@ struct wrong : actor<move_in> {
 };
 void build(children& all) { all.keyed<wrong>("houses"); }
 
+#elif CASE == 53
+// expect only: the event needs a `static constexpr auto key
+struct count_all {
+  using reply = done;
+};
+struct visit_page {
+  std::string page;
+  static constexpr auto key = &visit_page::page;
+};
+struct page : actor<visit_page, count_all> {
+  void on(const visit_page&) {}
+  done on(const count_all&) { return {}; }
+};
+void ask_group(children& all, outside& from) {
+  static_cast<void>(from.ask(all.keyed<page>("pages"), count_all{}, std::chrono::seconds{1}));
+}
+
+#elif CASE == 54
+// expect only: give the event `using reply = coppice::done;`
+struct shipped {
+  static constexpr std::string_view name = "shop.shipped";
+};
+ref<shipped> build(children& all, const ref<shipped>& mailer) { return all.queue("mails", mailer); }
+
+#elif CASE == 55
+// expect only: a multimap or multiset cannot be stored
+struct index_state {
+  std::multimap<int, int> entries;
+};
+struct add_entry {
+  std::string index;
+  static constexpr auto key = &add_entry::index;
+};
+struct wrong : durable<index_state, add_entry> {
+  void on(const add_entry&) { change().entries.emplace(1, 2); }
+};
+void build(children& all) { all.keyed<wrong>("indexes"); }
+
+#elif CASE == 56
+// expect only: name it, as in `queue<event>(id, consumer)`
+struct shipped {
+  static constexpr std::string_view name = "shop.shipped";
+  using reply = done;
+};
+ref<shipped> build(children& all, const ref<shipped, closed>& mailer) {
+  return all.queue("mails", mailer);
+}
+
+#elif CASE == 57
+// expect only: none of this actor's events says which one it is for
+struct count_state {
+  int count = 0;
+};
+struct count_up {
+  using reply = count_state;
+};
+struct wrong : durable<count_state, count_up> {
+  count_state on(const count_up&) { return state(); }
+};
+ref<count_up> build(children& all) { return all.keyed<wrong>("counters"); }
+
 #endif

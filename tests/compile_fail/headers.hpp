@@ -6,6 +6,7 @@
 #include <any>
 #include <chrono>
 #include <functional>
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
@@ -16,4 +17,5 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/outside.hpp>
 #include <coppice/actors/system.hpp>
+#include <coppice/runtime/queue/queue.hpp>
 #include <coppice/supervision/children.hpp>

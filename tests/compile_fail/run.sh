@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
 # run.sh COMPILER INCLUDE-DIRECTORY...: each mistake of cases.cpp is refused, and our sentence is
-# the first error; case 0 compiles. Each preset asks its own compiler.
+# the first error, or with "expect only" the only one; case 0 compiles. Each preset asks its own compiler.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 cases=$here/cases.cpp
@@ -45,7 +45,8 @@ if ! said=$(compile "$compiler" 0) || [ -n "$said" ]; then
   complain "$compiler: the positive control does not compile without a word" "$said"
 fi
 for ((i = 1; i <= last; ++i)); do
-  expected=$(grep -A1 -E "^#(if|elif) CASE == $i\$" "$cases" | sed -n 's,^// expect: ,,p')
+  heading=$(grep -A1 -E "^#(if|elif) CASE == $i\$" "$cases")
+  expected=$(sed -nE 's,^// expect( only)?: ,,p' <<<"$heading")
   if [ -z "$expected" ]; then
     complain "case $i expects no sentence" ""
   elif said=$(compile "$compiler" "$i"); then
@@ -53,6 +54,8 @@ for ((i = 1; i <= last; ++i)); do
   elif first=$(grep -m1 'error: ' <<<"$said") && [[ $first != *"coppice: "*"$expected"* ]]; then
     complain "$compiler: case $i: the first error is not ours; expected: $expected" \
       "$(grep 'error: ' <<<"$said")"
+  elif [[ $heading == *"// expect only: "* && $(grep -c 'error: ' <<<"$said") != 1 ]]; then
+    complain "$compiler: case $i: further errors follow ours" "$(grep 'error: ' <<<"$said")"
   fi
 done
 [ $failed = 0 ] && echo "$last mistakes explained by $compiler"

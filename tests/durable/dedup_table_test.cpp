@@ -28,8 +28,8 @@ std::string serving(const std::string& key, const std::vector<std::string>& node
 }  // namespace
 
 TEST_CASE("an ask that was executed is known, also from the record's bytes") {
-  calls here;
-  CHECK(here.look_up(mark("beta", 7, 7)) == calls::known::nothing);
+  dedup_table here;
+  CHECK(here.look_up(mark("beta", 7, 7)) == dedup_table::known::nothing);
   here.executed(mark("beta", 7, 7), outcome(1), true);
   here.executed(mark("beta", 8, 7), std::vector<std::byte>(1'000), false);
   here.executed(mark("beta", 9, 7), outcome(3), true);
@@ -38,7 +38,7 @@ TEST_CASE("an ask that was executed is known, also from the record's bytes") {
   std::vector<std::byte> bytes;
   writer to{bytes};
   here.write(to, "ab");
-  calls there;
+  dedup_table there;
   reader from{bytes, 10'000};
   std::string names;
   REQUIRE(there.read(from, names));
@@ -46,36 +46,36 @@ TEST_CASE("an ask that was executed is known, also from the record's bytes") {
   CHECK(from.at_end());
   CHECK(there.last_commit_of("alpha") == 99);
   CHECK(there.last_commit_of("beta") == 0);
-  REQUIRE(there.look_up(mark("beta", 7, 7)) == calls::known::answered);
+  REQUIRE(there.look_up(mark("beta", 7, 7)) == dedup_table::known::answered);
   CHECK(there.answer() == outcome(1));
-  CHECK(there.look_up(mark("beta", 8, 7)) == calls::known::answered);
-  CHECK(there.look_up(mark("beta", 9, 7)) == calls::known::answered);
-  CHECK(there.look_up(mark("beta", 10, 7)) == calls::known::no_change);
-  CHECK(there.look_up(mark("beta", 11, 7)) == calls::known::nothing);
-  CHECK(there.look_up(mark("gamma", 7, 7)) == calls::known::nothing);
+  CHECK(there.look_up(mark("beta", 8, 7)) == dedup_table::known::answered);
+  CHECK(there.look_up(mark("beta", 9, 7)) == dedup_table::known::answered);
+  CHECK(there.look_up(mark("beta", 10, 7)) == dedup_table::known::no_change);
+  CHECK(there.look_up(mark("beta", 11, 7)) == dedup_table::known::nothing);
+  CHECK(there.look_up(mark("gamma", 7, 7)) == dedup_table::known::nothing);
 }
 
 TEST_CASE("an answer is kept until its node waits for later ones only") {
-  calls c;
+  dedup_table c;
   c.look_up(mark("beta", 1, 1));
   c.executed(mark("beta", 1, 1), outcome(1), true);
   c.look_up(mark("beta", 2, 1));
   c.executed(mark("beta", 2, 1), outcome(2), true);
-  CHECK(c.look_up(mark("beta", 3, 2)) == calls::known::nothing);
-  CHECK(c.look_up(mark("beta", 1, 1)) == calls::known::over);
-  CHECK(c.look_up(mark("beta", 2, 1)) == calls::known::answered);
+  CHECK(c.look_up(mark("beta", 3, 2)) == dedup_table::known::nothing);
+  CHECK(c.look_up(mark("beta", 1, 1)) == dedup_table::known::over);
+  CHECK(c.look_up(mark("beta", 2, 1)) == dedup_table::known::answered);
   CHECK(c.has_answers());
   c.forget_answers();
   CHECK_FALSE(c.has_answers());
-  CHECK(c.look_up(mark("beta", 2, 2)) == calls::known::no_change);
+  CHECK(c.look_up(mark("beta", 2, 2)) == dedup_table::known::no_change);
 }
 
 TEST_CASE("answers that have not arrived are bounded, and block no other node") {
-  calls c;
+  dedup_table c;
   std::uint64_t n = 0;
   while (c.admits(mark("beta", n + 1, 1))) {
     ++n;
-    CHECK(c.look_up(mark("beta", n, 1)) == calls::known::nothing);
+    CHECK(c.look_up(mark("beta", n, 1)) == dedup_table::known::nothing);
     c.executed(mark("beta", n, 1), std::vector<std::byte>(1'000), true);
   }
   CHECK(n > 200);
@@ -93,26 +93,26 @@ TEST_CASE("answers that have not arrived are bounded, and block no other node") 
 }
 
 TEST_CASE("a read whose reply was too long to keep is not replayed after a later change") {
-  calls c;
+  dedup_table c;
   c.executed(mark("beta", 1, 1), std::vector<std::byte>(300'000), false);
   c.executed(mark("beta", 2, 1), outcome(2), false);
-  CHECK(c.look_up(mark("beta", 1, 1)) == calls::known::no_change);
-  CHECK(c.look_up(mark("beta", 2, 1)) == calls::known::no_change);
+  CHECK(c.look_up(mark("beta", 1, 1)) == dedup_table::known::no_change);
+  CHECK(c.look_up(mark("beta", 2, 1)) == dedup_table::known::no_change);
   c.executed(mark("beta", 3, 1), outcome(3), true);
-  CHECK(c.look_up(mark("beta", 1, 1)) == calls::known::overtaken);
+  CHECK(c.look_up(mark("beta", 1, 1)) == dedup_table::known::overtaken);
 }
 
 TEST_CASE("a new incarnation accepts a request only if it knows the replies in flight before it") {
   const auto after = [](std::uint64_t number) {
     return call_mark{.from = "beta", .number = number + 1, .oldest = 1, .after = number};
   };
-  calls before;
+  dedup_table before;
   before.executed(mark("beta", 1, 1), outcome(1), true);
   before.executed(mark("beta", 2, 1), std::vector<std::byte>(1'000), false);
   std::vector<std::byte> bytes;
   writer to{bytes};
   before.write(to, "");
-  calls c;
+  dedup_table c;
   reader from{bytes, 10'000};
   std::string names;
   REQUIRE(c.read(from, names));
@@ -125,9 +125,9 @@ TEST_CASE("a new incarnation accepts a request only if it knows the replies in f
 }
 
 TEST_CASE("a change whose reply was too long to keep is reported as executed") {
-  calls c;
+  dedup_table c;
   c.executed(mark("beta", 1, 1), std::vector<std::byte>(140'000), true);
-  REQUIRE(c.look_up(mark("beta", 1, 1)) == calls::known::answered);
+  REQUIRE(c.look_up(mark("beta", 1, 1)) == dedup_table::known::answered);
   CHECK(static_cast<coppice::errc>(c.answer().front()) == coppice::errc::unanswered);
 }
 

@@ -89,7 +89,7 @@ class delivery_model {
   const consumer_scope scope_;
   tick now_ = 0;
   std::uint64_t last_ = 0;
-  lane_book book_;
+  partition_schedule book_;
   delivery_ledger ledger_{book_, last_};
   std::map<std::uint64_t, std::size_t> message_of_;
   std::vector<std::uint64_t> letters_;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/outside.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
@@ -34,8 +35,8 @@ struct house {
   coppice::system home;
   coppice::store::address store = home.spawn<coppice::store::memory_engine>({.id = "store"});
   house() {
-    coppice::detail::core_of(home).open_store = [this] {
-      return coppice::detail::cell_ptr{coppice::detail_ref::get(store)};
+    coppice::detail::durable_registry::of(coppice::detail::core_of(home)).open_store = [this] {
+      return coppice::store::address{store};
     };
   }
 };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Listing a group's keys, and printing a stored state.
+#include <coppice/runtime/durable/detail/record_format.hpp>
 #include <coppice/runtime/durable/key_listing.hpp>
-#include <coppice/runtime/durable/stored_record_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
 
 #include <limits>

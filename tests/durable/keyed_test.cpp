@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // One actor for each key.
+#include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
+
 #include "durable_stage.hpp"
 
 #include <map>
@@ -152,8 +155,10 @@ TEST_CASE("a keyed group that cannot be is refused") {
   const auto refusal = [](const coppice::group_spec& spec, std::size_t nodes = 1,
                           bool with_store = true) {
     stage s;
-    coppice::detail::core_of(s.run.system()).nodes = nodes;
-    if (!with_store) coppice::detail::core_of(s.run.system()).open_store = nullptr;
+    coppice::detail::context_of(coppice::detail::core_of(s.run.system())).nodes = nodes;
+    if (!with_store)
+      coppice::detail::durable_registry::of(coppice::detail::core_of(s.run.system())).open_store =
+          nullptr;
     s.tree.emplace(s.run.system(), "site", [&](coppice::children& all) { all.keyed<one>(spec); });
     s.run.run_until_idle();
     REQUIRE(s.tree->ended());

@@ -3,6 +3,7 @@
 #include "durable_stage.hpp"
 
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <stdlib.h>
 
@@ -162,10 +163,11 @@ struct member : stage {
   coppice::ref<types::add, types::drop> accounts;
   /// `life`: beyond all numbers that its node's asks have had.
   explicit member(std::uint64_t life) {
-    coppice::detail::core& core = coppice::detail::core_of(run.system());
-    core.nodes = 3;
-    core.node = "alpha";
-    core.last_call = life;
+    coppice::detail::node_context& context =
+        coppice::detail::context_of(coppice::detail::core_of(run.system()));
+    context.nodes = 3;
+    context.node = "alpha";
+    context.last_request_id = life;
     store.holds = false;
   }
   void begin() {

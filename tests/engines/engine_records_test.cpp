@@ -100,7 +100,7 @@ TEST_CASE("while PostgreSQL's standby is away, who drops the old index holds up 
   both.sql("CREATE INDEX coppice_erased ON coppice_records (version)");
   both.add_standby();
   both.standby().kill();
-  CHECK_MESSAGE(!coppice::store::open_servers(to), "it waits for the standby");
+  CHECK_MESSAGE(!open_servers(to), "it waits for the standby");
   CHECK(both.sql("SET lock_timeout = '1s'; SELECT count(*) FROM coppice_records") == "0");
   CHECK(both.sql("SELECT count(*) FROM pg_indexes WHERE indexname = 'coppice_erased'") == "0");
 }

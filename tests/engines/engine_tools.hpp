@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/engine_private.hpp>
+#include <coppice/runtime/engines/etcd/store_private.hpp>
+#include <coppice/runtime/engines/postgresql/store_private.hpp>
 #include <coppice/runtime/store/servers_private.hpp>
 
 #include <doctest/doctest.h>
@@ -16,6 +19,10 @@
 
 using namespace std::chrono_literals;
 using namespace coppice::store;
+
+inline coppice::result<std::unique_ptr<database>> open_servers(server_options& to) {
+  return coppice::detail::find_engine(to.url).value()->open_store(to);
+}
 
 inline server_options options_of(const servers::etcd& all) {
   return {.url = all.url(), .cluster = "shop"};

@@ -53,7 +53,7 @@ TEST_CASE("a large change whose answer was lost is finished by the next try") {
   const std::string whole{reinterpret_cast<const char*>(bytes.data()), bytes.size()};
   const std::string parts =
       std::string{"shop/p/q/1"} + '\0' + "me-" + std::to_string(std::hash<std::string>{}(whole));
-  etcd_line line{to, servers_in(to.url).all.front()};
+  etcd_connection line{to, servers_in(to.url).all.front()};
   for (std::size_t i = 0; i < 2; ++i) {
     transaction part;
     part.put(parts + '/' + std::to_string(i), whole.substr(i * 1'250'000, 1'250'000));

@@ -31,13 +31,17 @@ add_test(NAME install.cmake_package
                                  -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER}
                                  -DCMAKE_CXX_FLAGS=${flags}
                                  "-DCMAKE_EXE_LINKER_FLAGS=${link_flags}"
-                 --test-command consumer)
+                 --test-command ${CMAKE_CTEST_COMMAND} --output-on-failure --no-tests=error)
 
 add_test(NAME install.pkg_config
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/pkg_config.sh ${CMAKE_CXX_COMPILER}
                  "${flags} ${link_flags}"
                  ${prefix}/${CMAKE_INSTALL_LIBDIR}/pkgconfig
                  ${CMAKE_CURRENT_BINARY_DIR}/pkg_config_consumer)
+
+add_test(NAME install.headers
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/headers.sh ${CMAKE_CXX_COMPILER}
+                 ${prefix}/${CMAKE_INSTALL_INCLUDEDIR} ${PROJECT_SOURCE_DIR}/docs/compatibility.md)
 
 add_test(NAME install.readme
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/readme.sh ${CMAKE_CXX_COMPILER} "${flags} ${link_flags}"
@@ -68,7 +72,7 @@ add_test(NAME install.refuses_another_caf
 string(REPLACE " " "[ \n]+" sentence "Coppice needs CAF 0.17 and found CAF 0.18.6 in ")
 set_tests_properties(install.refuses_another_caf PROPERTIES PASS_REGULAR_EXPRESSION "${sentence}")
 
-set(tests install.cmake_package install.pkg_config install.readme install.check_coroutines
+set(tests install.headers install.cmake_package install.pkg_config install.readme install.check_coroutines
           install.refuses_another_caf)
 set_tests_properties(install.start ${tests} PROPERTIES FIXTURES_REQUIRED installed)
 set_tests_properties(install.prefix install.part_of_a_project ${tests} PROPERTIES

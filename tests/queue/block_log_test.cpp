@@ -17,14 +17,14 @@ struct disk {
   std::map<std::string, std::string> records;
   number_set gone;
 
-  void write(const queue_engine::pieces& all) {
+  void write(const block_log::pieces& all) {
     for (const auto& p : all) {
       if (p.value.empty()) records.erase(p.key);
       else records[p.key] = p.value;
     }
   }
   /// As a lane does that is opened anew.
-  std::map<std::uint64_t, event_row> open(queue_engine& engine) const {
+  std::map<std::uint64_t, event_row> open(block_log& engine) const {
     std::map<std::uint64_t, event_row> found;
     for (const auto& [key, value] : records)
       if (key.starts_with("q/i/"))
@@ -44,13 +44,13 @@ TEST_CASE("what is put can be taken until it is confirmed, over all restarts") {
   for (unsigned seed = 1; seed <= 30; ++seed) {
     std::mt19937 random{seed};
     disk d;
-    std::optional<queue_engine> engine;
+    std::optional<block_log> engine;
     engine.emplace("q/", d.gone);
     std::map<std::uint64_t, std::uint32_t> open;  // and their keys
     std::uint64_t last = 0;
     const auto taken = [&](std::uint64_t n) {
-      queue_engine::taken t;
-      queue_engine::pieces anew;
+      block_log::taken t;
+      block_log::pieces anew;
       if (!engine->take(n, t)) {
         const std::string key = engine->where(n);
         REQUIRE(d.records.contains(key));
@@ -62,7 +62,7 @@ TEST_CASE("what is put can be taken until it is confirmed, over all restarts") {
       REQUIRE(t.event.body == body_of(n));
     };
     for (int step = 0; step < 600; ++step) {
-      queue_engine::pieces written;
+      block_log::pieces written;
       for (auto n = random() % 20; n > 0; --n) {
         const std::string body = body_of(++last);
         const auto key = static_cast<std::uint32_t>(random() % 5);
@@ -101,7 +101,7 @@ TEST_CASE("what is put can be taken until it is confirmed, over all restarts") {
       }
     }
     for (const auto& [n, key] : std::exchange(open, {})) {
-      queue_engine::pieces written;
+      block_log::pieces written;
       engine->confirm(n, written);
       d.write(written);
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A queue in front of a broker that does what the test says.
 #include <coppice/actors/metrics.hpp>
+#include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 
 #include <deque>
@@ -86,10 +87,11 @@ struct queue_stage : stage {
 
   queue_stage() {
     store.write_always();
-    coppice::detail::core_of(run.system()).open_broker = [this](const std::string& queue) {
-      if (queue != "jobs") return std::shared_ptr<played_broker>{};
-      return std::exchange(next, source);
-    };
+    coppice::detail::queue_registry::of(coppice::detail::core_of(run.system())).open_broker =
+        [this](const std::string& queue) {
+          if (queue != "jobs") return std::shared_ptr<played_broker>{};
+          return std::exchange(next, source);
+        };
   }
   void begin() {
     plant([this](coppice::children& site) {

@@ -162,9 +162,8 @@ TEST_CASE("an event that kills its process again and again is a dead letter, and
 
 TEST_CASE("an account handles each of its events once, though its lane hands them out again") {
   CHECK(after_a_lost_answer() == std::vector{7});
-  detail::rules.know_delivered = false;  // and here is what the rule is for
+  const planted_fault without{&detail::fault_switches::deduplicate_deliveries};
   CHECK(after_a_lost_answer() == std::vector{7, 7});
-  detail::rules.know_delivered = true;
 }
 
 TEST_CASE("an account's events keep their order over failures and deaths") {

@@ -7,6 +7,7 @@
 
 #include <coppice/runtime/single/single.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <map>
 
@@ -135,11 +136,12 @@ TEST_CASE("a dead letter that was applied after its timeout is not applied again
       p.put(1);
       p.run.advance(3s);
       REQUIRE(p.metric("dead") == 1);
-      CHECK(p.store.all.all().at("s/to/0").value[0] != store::husk_format);
+      CHECK(p.store.all.all().at("s/to/0").value[0] != store::tombstone_format);
       p.takes = 0s;
       for (int id = 1; id <= 3; ++id) REQUIRE(p.run.ask(p.queue, payment{0, id}));
       p.run.advance(30min);  // a keyed actor is passivated
-      CHECK(p.store.all.all().at("s/to/0").value[0] != store::husk_format);  // which would expire
+      CHECK(p.store.all.all().at("s/to/0").value[0] !=
+            store::tombstone_format);  // which would expire
       p.stop();
       p.start(kind, spec);
       p.command(service::verb::retry);
@@ -160,7 +162,7 @@ TEST_CASE("what the first build with delivery logs has stored is understood") {
   pipeline p;
   for (const store::piece& row : all.rows) p.store.all.write({row.key, 0, row.value});
   p.join_cluster();
-  detail::core_of(p.run.system()).last_call = 1'000'000;
+  detail::context_of(detail::core_of(p.run.system())).last_request_id = 1'000'000;
   p.start(target::singleton, spec);
   CHECK(p.command(service::verb::letters).size() == 1);
   p.command(service::verb::retry);
@@ -188,7 +190,7 @@ TEST_CASE("a key that an acknowledged message has erased leaves only a tombstone
   p.erases = true;
   p.start(target::keyed);
   p.put(3, 3);
-  CHECK(p.store.all.all().at("s/to/0").value[0] == store::husk_format);
+  CHECK(p.store.all.all().at("s/to/0").value[0] == store::tombstone_format);
 }
 
 TEST_CASE("a backlog of slow jobs runs each job once with default options") {

@@ -14,7 +14,7 @@ using namespace coppice::detail;
 namespace {
 
 /// All that may be handed out now, which are in hand then.
-std::string taken(lane_book& book, tick now = 0) {
+std::string taken(partition_schedule& book, tick now = 0) {
   std::string all;
   while (const auto n = book.take(now)) all += (all.empty() ? "" : " ") + std::to_string(*n);
   return all;
@@ -23,12 +23,12 @@ std::string taken(lane_book& book, tick now = 0) {
 }  // namespace
 
 TEST_CASE("events of one key are handed out one after another, and hold up no others") {
-  lane_book book;
+  partition_schedule book;
   book.add(1, 7);
   book.add(2, 7);
   book.add(3, 8);
-  book.add(4, lane_book::no_key);
-  book.add(5, lane_book::no_key);
+  book.add(4, partition_schedule::no_key);
+  book.add(5, partition_schedule::no_key);
   CHECK(taken(book) == "1 3 4 5");
   book.end(3);
   CHECK(taken(book).empty());
@@ -38,7 +38,7 @@ TEST_CASE("events of one key are handed out one after another, and hold up no ot
 }
 
 TEST_CASE("one that has failed waits, and the next of its key behind it") {
-  lane_book book;
+  partition_schedule book;
   book.add(1, 7);
   book.add(2, 7);
   book.add(3, 8);
@@ -55,7 +55,7 @@ TEST_CASE("one that has failed waits, and the next of its key behind it") {
 TEST_CASE("a lane hands out each event in the order of its key until it is over") {
   std::mt19937_64 random{5};
   for (int run = 0; run < 300; ++run) {
-    lane_book book;
+    partition_schedule book;
     std::map<std::uint64_t, std::uint32_t> open;  // and their keys
     std::vector<std::uint64_t> in_hand;
     std::map<std::uint64_t, tick> due;
@@ -74,7 +74,7 @@ TEST_CASE("a lane hands out each event in the order of its key until it is over"
           const bool is_out = std::find(in_hand.begin(), in_hand.end(), n) != in_hand.end();
           bool waits = is_out || due[n] > now;
           for (const auto& [before, of] : open)
-            waits = waits || (key != lane_book::no_key && before < n && of == key);
+            waits = waits || (key != partition_schedule::no_key && before < n && of == key);
           if (!waits) {
             expected = n;
             break;

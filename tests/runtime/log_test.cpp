@@ -4,6 +4,7 @@
 
 #include <coppice/runtime/http/client.hpp>
 #include <coppice/runtime/node/node_private.hpp>
+#include <coppice/runtime/queue/detail/registry.hpp>
 
 #include <doctest/doctest.h>
 
@@ -312,12 +313,12 @@ TEST_CASE("a broker's certificate that is of no use is told in the log") {
     node shop{options, one_fragile_child(at)};
     REQUIRE(shop.start());
     for (const char* queue : {"plain", "wrong"})  // which connects with nobody yet
-      CHECK(detail::core_of(shop.system()).open_broker(queue));
+      CHECK(detail::queue_registry::of(detail::core_of(shop.system())).open_broker(queue));
     CHECK(shop.stop(30s));
   }
   std::ifstream log{scratch.path / "log"};
   const std::string all{std::istreambuf_iterator<char>{log}, {}};
-  CHECK(all.find("queue.wrong: its certificate is shown to nobody") != std::string::npos);
+  CHECK(all.find("queue.wrong: `certificate` is ignored") != std::string::npos);
   CHECK(all.find("queue.plain") == std::string::npos);
 }
 

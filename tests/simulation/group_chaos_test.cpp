@@ -106,7 +106,7 @@ totals play(std::uint64_t seed, troubles which = troubles::all) {
 }
 
 /// With this rule left out a promise is broken in one of some runs.
-bool is_needed(bool detail::group_rules::*rule, int totals::*broken,
+bool is_needed(bool detail::fault_switches::*rule, int totals::*broken,
                troubles which = troubles::all) {
   return some_seed_fails_without(rule,
                                  [&](std::uint64_t seed) { return play(seed, which).*broken > 0; });
@@ -127,11 +127,11 @@ TEST_CASE("whatever befalls one node at a time, groups keep what they promise") 
 }
 
 TEST_CASE("without the rule that only what is harmless is sent again, orders are booked twice") {
-  CHECK(is_needed(&detail::group_rules::only_idempotent_twice, &totals::doubled));
+  CHECK(is_needed(&detail::fault_switches::retry_only_idempotent, &totals::doubled));
 }
 
 TEST_CASE("without taking back what a silent node has, asks fail that need not") {
-  CHECK(is_needed(&detail::group_rules::back_from_the_silent, &totals::failed));
+  CHECK(is_needed(&detail::fault_switches::fail_over_from_silent, &totals::failed));
 }
 
 TEST_CASE("a node that is restarted in order costs nobody an answer, whatever was asked") {
@@ -145,5 +145,6 @@ TEST_CASE("a node that is restarted in order costs nobody an answer, whatever wa
 }
 
 TEST_CASE("without leaving in order it does") {
-  CHECK(is_needed(&detail::group_rules::leave_in_order, &totals::lost, troubles::restarts));
+  CHECK(
+      is_needed(&detail::fault_switches::refuse_while_draining, &totals::lost, troubles::restarts));
 }

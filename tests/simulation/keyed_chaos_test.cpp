@@ -110,7 +110,7 @@ totals play(std::uint64_t seed) {
     if (l.run.any(3)) l.run.advance_until([&] { return l.run.all_up(); }, 10s);
   }
   l.run.mend();
-  l.store.away = false;
+  l.store.outage(false);
   l.run.start();
   l.run.advance_until([&] { return l.run.all_up(); }, 20s);
   l.run.advance(21s);
@@ -140,7 +140,7 @@ totals play(std::uint64_t seed) {
 }
 
 /// With this rule left out a promise is broken in one of some runs.
-bool is_needed(bool detail::group_rules::*rule, int totals::*broken) {
+bool is_needed(bool detail::fault_switches::*rule, int totals::*broken) {
   return some_seed_fails_without(rule, [&](std::uint64_t seed) { return play(seed).*broken > 0; });
 }
 
@@ -162,13 +162,13 @@ TEST_CASE("whatever befalls nodes and store, each confirmed change is there once
 }
 
 TEST_CASE("without knowing what was executed, asks that are sent again change things twice") {
-  CHECK(is_needed(&detail::group_rules::know_repeated, &totals::doubled));
+  CHECK(is_needed(&detail::fault_switches::deduplicate_requests, &totals::doubled));
 }
 
 TEST_CASE("without confirming what a read says, some say what is no longer so") {
-  CHECK(is_needed(&detail::group_rules::confirm_reads, &totals::old_reads));
+  CHECK(is_needed(&detail::fault_switches::confirm_reads, &totals::old_reads));
 }
 
 TEST_CASE("without asking one node at a time for a key, asks overtake each other, and fail") {
-  CHECK(is_needed(&detail::group_rules::one_place_at_a_time, &totals::failed));
+  CHECK(is_needed(&detail::fault_switches::one_place_at_a_time, &totals::failed));
 }

@@ -115,12 +115,12 @@ TEST_CASE("a backup that is put back under running nodes is what they all go on 
     for (; number < 30; ++number)
       REQUIRE(
           l.ask(static_cast<std::size_t>(number % 3), note{std::to_string(number % 5), number}));
-    store::table backup = l.store.all;
+    store::table backup = l.store.records();
     for (; number < 60; ++number)
       REQUIRE(
           l.ask(static_cast<std::size_t>(number % 3), note{std::to_string(number % 5), number}));
-    backup.opened_after(l.store.all);
-    l.store.all = backup;
+    backup.opened_after(l.store.records());
+    l.store.records() = backup;
     for (; number < 90; ++number)
       REQUIRE(
           l.ask(static_cast<std::size_t>(number % 3), note{std::to_string(number % 5), number}));

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include "shared_store.hpp"
+#include "planted_fault.hpp"
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/store/table_private.hpp>
+#include <coppice/runtime/testing/memory_store.hpp>
 #include <coppice/runtime/testing/simulation.hpp>
 #include <coppice/supervision/groups/forwarded_ask_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
@@ -78,13 +80,15 @@ struct ledger {
 
   explicit ledger(std::uint64_t seed, std::vector<std::string> nodes = {"alpha", "beta", "gamma"},
                   more besides = {}, std::map<std::string, std::vector<std::string>> roles = {})
-      : run{{.seed = seed,
+      : store{{.seed = seed, .max_latency = 2ms, .lose_one_reply_in = 50}},
+        run{{.seed = seed,
              .nodes = std::move(nodes),
              .liveness = loopback_liveness,
              .on_start =
-                 [this, seed, besides = std::move(besides)](testing::simulated_node& n) {
+                 [this, besides = std::move(besides)](testing::simulated_node& n) {
                    world = &run;
-                   connect_store(n, store, seed);
+                   planted_fault::apply_to(n.system());
+                   store.connect(n);
                    trees[n.index()].emplace(n.system(), "bank", [&](children& bank) {
                      accounts[n.index()] = bank.keyed<account>(
                          {.id = "accounts", .child = {.backoff = {.first = 1ms, .most = 50ms}}});
@@ -127,7 +131,7 @@ struct ledger {
     return *now.take();
   }
 
-  simulated_store::shared_store store;
+  testing::memory_store store;
   std::optional<supervised_tree> trees[8];
   ref<note, read_all> accounts[8];
   testing::simulation run;
@@ -163,8 +167,8 @@ inline void make_trouble(ledger& l) {
       if (other != node) run.reset(other, node);
       break;
     case 6: {
-      l.store.away = true;
-      run.after(std::chrono::milliseconds{run.any(1'500)}, [&l] { l.store.away = false; });
+      l.store.outage(true);
+      run.after(std::chrono::milliseconds{run.any(1'500)}, [&l] { l.store.outage(false); });
       break;
     }
     default: {

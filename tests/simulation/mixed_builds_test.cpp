@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Two nodes whose builds disagree about the fields of a queued message. The partitions run on
 // "old", and the producer and the consumer on "new".
-#include "shared_store.hpp"
 
 #include <coppice/runtime/queue/queue.hpp>
+#include <coppice/runtime/testing/memory_store.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <doctest/doctest.h>
 
-using namespace simulated_store;
+using namespace coppice;
+using namespace std::chrono_literals;
 
 namespace {
 
@@ -72,8 +74,8 @@ class mixed_cluster {
   testing::simulation_options options() {
     testing::simulation_options o{.seed = 1, .nodes = {"old", "new"}};
     o.on_start = [this](testing::simulated_node& n) {
-      connect_store(n, store_, 1);
-      detail::core_of(n.system()).roles = std::vector{n.name()};
+      store_.connect(n);
+      detail::context_of(detail::core_of(n.system())).roles = std::vector{n.name()};
       auto& tree = trees_.at(n.index()).emplace(n.system(), "inn",
                                                 [this, old = n.index() == 0](children& top) {
                                                   if (old) add_queue<plain_bill>(top);
@@ -89,7 +91,7 @@ class mixed_cluster {
     return o;
   }
 
-  shared_store store_{.all = {}, .loses_replies = false};
+  testing::memory_store store_{{.max_latency = 2ms}};
   ref<Bill> queue_;
   std::array<std::optional<supervised_tree>, 2> trees_;
   testing::simulation run_;

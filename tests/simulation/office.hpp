@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include "planted_fault.hpp"
+
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/testing/simulation.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
@@ -88,6 +90,7 @@ struct office {
              .liveness = loopback_liveness,
              .on_start =
                  [this](testing::simulated_node& n) {
+                   planted_fault::apply_to(n.system());
                    trees[n.index()].emplace(n.system(), "shop", [this, &n](children& shop) {
                      clerks[n.index()] = shop.replicas<clerk>(
                          {.id = "clerks", .role = "back", .copies = 2}, n.name(), &booked,

@@ -159,7 +159,7 @@ totals play(std::uint64_t seed) {
     if (run->any(3)) run->advance_until([&] { return run->all_up(); }, 10s);
   }
   run->mend();
-  l.store.away = false;
+  l.store.outage(false);
   run->start();
   run->advance_until([&] { return run->all_up(); }, 20s);
   run->advance(25s);
@@ -181,7 +181,7 @@ totals play(std::uint64_t seed) {
   t.jobs = static_cast<int>(put.back().size());
   for (const int n : put.back()) t.lost += handled[n] == 0;
   // A release note that comes late stays until its partition is opened again.
-  for (const auto& [key, value] : l.store.all.all())
+  for (const auto& [key, value] : l.store.records().all())
     t.left_over += key.starts_with("q/") && key.find("/r/") == std::string::npos;
   for (auto& j : jobs) j = {};
   for (auto& p : payments) p = {};
@@ -190,7 +190,8 @@ totals play(std::uint64_t seed) {
 }
 
 /// With this rule left out a promise is broken in one of some runs.
-bool is_needed(bool detail::group_rules::*rule, const std::function<bool(const totals&)>& broken) {
+bool is_needed(bool detail::fault_switches::*rule,
+               const std::function<bool(const totals&)>& broken) {
   return some_seed_fails_without(rule, [&](std::uint64_t seed) { return broken(play(seed)); });
 }
 
@@ -212,11 +213,11 @@ int lost_after_uncommitted_enqueue() {
         n.run().begin_ask(payments[from], paid{std::to_string(k), number, true});
     });
   };
-  l.store.loses_replies = false;
+  l.store.lose_one_reply_in(0);
   l.run.advance(2s);
   pay_all(0, 1);
   l.run.advance(500ms);
-  l.store.away_from = "beta";
+  l.store.outage("beta", true);
   pay_all(1, 2);
   l.run.advance(3s);
   payments[1] = {};
@@ -266,7 +267,7 @@ poison_outcome play_poison() {
   ledger l{1, {"alpha"}, [&](testing::simulated_node&, children& bank) {
              jobs = bank.queue("jobs", ref<job>{bank.add<fragile_worker>("worker", &outcome)});
            }};
-  l.store.loses_replies = false;
+  l.store.lose_one_reply_in(0);
   l.run.run_on(0, [&](testing::simulated_node& n) {
     for (int number = poison_job; number <= healthy_jobs; ++number) n.run().send(jobs, job{number});
   });
@@ -278,7 +279,7 @@ poison_outcome play_poison() {
     ++outcome.deaths;
     l.run.start(0);
   }
-  for (const auto& [key, value] : l.store.all.all())
+  for (const auto& [key, value] : l.store.records().all())
     outcome.dead_letters += key.starts_with("q/") && key.find("/d/") != std::string::npos;
   jobs = {};
   return outcome;
@@ -302,19 +303,19 @@ TEST_CASE("whatever befalls nodes and store, each event is handled once, in its 
 }
 
 TEST_CASE("without knowing what was delivered, events are handled twice") {
-  CHECK(is_needed(&detail::group_rules::know_delivered,
+  CHECK(is_needed(&detail::fault_switches::deduplicate_deliveries,
                   [](const totals& t) { return t.doubled > 0; }));
 }
 
 TEST_CASE(
     "a delivery that does not wait for the partition's commit makes a later message get lost") {
   CHECK(lost_after_uncommitted_enqueue() == 0);
-  const planted_fault planted{&detail::group_rules::settle_first};
+  const planted_fault planted{&detail::fault_switches::settle_first};
   CHECK(lost_after_uncommitted_enqueue() > 0);
 }
 
 TEST_CASE("without knowing what was put, events are there twice") {
-  CHECK(is_needed(&detail::group_rules::know_repeated,
+  CHECK(is_needed(&detail::fault_switches::deduplicate_requests,
                   [](const totals& t) { return t.doubled > 0; }));
 }
 
@@ -326,7 +327,7 @@ TEST_CASE("a message that kills its process becomes a dead letter, and the other
 }
 
 TEST_CASE("without suspecting messages after a death, a poison message causes a crash loop") {
-  const planted_fault planted{&detail::group_rules::suspect_after_death};
+  const planted_fault planted{&detail::fault_switches::suspect_after_death};
   const poison_outcome outcome = play_poison();
   CHECK(outcome.deaths == most_deaths);
   CHECK(outcome.dead_letters == 0);

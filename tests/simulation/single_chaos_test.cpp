@@ -12,7 +12,6 @@ using namespace simulated_ledger;
 namespace {
 
 /// Of all machines: claims are compared with it, and not with each other.
-detail::claim_time world_clock() { return world->now() / 1ms; }
 
 struct turn_begins {
   std::chrono::microseconds at;
@@ -80,15 +79,11 @@ void make_long_trouble(ledger& l) {
 outcome play(std::uint64_t seed) {
   std::vector<turn_begins> all[singles];
   ref<job> refs[3];
-  ledger l{
-      seed, {"alpha", "beta", "gamma"}, [&](testing::simulated_node& n, children& top) {
-        detail::core& core = detail::core_of(n.system());
-        n.system().spawn<detail::claims>({.id = detail::claims::id},
-                                         detail_ref::make<store::address>(core.open_store().get()),
-                                         5'000, &world_clock, nullptr);
-        for (int i = 0; i < singles; ++i)
-          refs[n.index()] = top.single<lonely>("lonely-" + std::to_string(i), &all[i], n.name());
-      }};
+  ledger l{seed, {"alpha", "beta", "gamma"}, [&](testing::simulated_node& n, children& top) {
+             for (int i = 0; i < singles; ++i)
+               refs[n.index()] =
+                   top.single<lonely>("lonely-" + std::to_string(i), &all[i], n.name());
+           }};
   outcome o;
   for (int i = 0; i < 25; ++i) {
     if (l.run.any(2)) make_trouble(l);
@@ -97,7 +92,7 @@ outcome play(std::uint64_t seed) {
     if (l.run.any(3)) l.run.advance_until([&] { return l.run.all_up(); }, 10s);
   }
   l.run.mend();
-  l.store.away = false;
+  l.store.outage(false);
   l.run.start();
   l.run.advance_until([&] { return l.run.all_up(); }, 20s);
   l.run.advance(12s);
@@ -131,6 +126,6 @@ TEST_CASE("whatever happens, the turns of a single are never those of two") {
 }
 
 TEST_CASE("a single that begins turns after its claim has ended does so beside another one") {
-  CHECK(some_seed_fails_without(&detail::group_rules::end_with_claim,
+  CHECK(some_seed_fails_without(&detail::fault_switches::end_with_lease,
                                 [](std::uint64_t seed) { return play(seed).disorder > 0; }));
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A singleton that cannot start on one node is tried on the others.
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/single/single.hpp>
 
 #include <stdexcept>
@@ -43,10 +44,6 @@ struct workshop {
         l{1,
           {"alpha", "beta", "gamma"},
           [this, with_state](testing::simulated_node& n, children& top) {
-            const auto engine = detail::core_of(n.system()).open_store();
-            n.system().spawn<detail::claims>(
-                {.id = detail::claims::id}, detail_ref::make<store::address>(engine.get()), 5'000,
-                +[]() -> detail::claim_time { return world->now() / 1ms; }, nullptr);
             refs[n.index()] =
                 with_state
                     ? top.single<driver<durable<location, locate>>>("driver", &all, n.index())

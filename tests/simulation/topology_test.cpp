@@ -52,10 +52,8 @@ bool finds(planted_fault::rule off, violation_kind expected) {
   return some_seed_fails_without(off, [&](std::uint64_t seed) {
     const plan p = generator::generate(seed);
     if (!play(p).has(expected)) return false;
-    detail::rules.*off = true;
-    const bool fails_anyway = play(p).has(expected);
-    detail::rules.*off = false;
-    return !fails_anyway;
+    const planted_fault none{nullptr};
+    return !play(p).has(expected);
   });
 }
 
@@ -82,11 +80,11 @@ TEST_CASE("a topology's seed replays the same run" * doctest::skip(seeds::replay
 
 TEST_CASE("without one of the runtime's rules, a generated topology breaks a guarantee" *
           doctest::skip(seeds::replaying())) {
-  using detail::group_rules;
-  CHECK(finds(&group_rules::know_delivered, violation_kind::duplicate));
-  CHECK(finds(&group_rules::track_delivery_ranges, violation_kind::lost));
-  CHECK(finds(&group_rules::release_orphaned_requests, violation_kind::unreachable));
-  CHECK(finds(&group_rules::waiting_is_no_attempt, violation_kind::needless_execution));
+  using detail::fault_switches;
+  CHECK(finds(&fault_switches::deduplicate_deliveries, violation_kind::duplicate));
+  CHECK(finds(&fault_switches::track_delivery_ranges, violation_kind::lost));
+  CHECK(finds(&fault_switches::release_orphaned_requests, violation_kind::unreachable));
+  CHECK(finds(&fault_switches::waiting_is_no_attempt, violation_kind::needless_execution));
 }
 
 }  // namespace topology

@@ -15,28 +15,28 @@ using namespace coppice::detail;
 
 namespace {
 
-constexpr claim_time lasts = 5'000;
+constexpr lease_time lasts = 5'000;
 
 /// A process, whose clock has a beginning and a speed of its own.
 struct process {
   int number;
   double speed;
-  claim_time shows;
-  claim held;
-  claim_time stands_still_until = 0;  ///< of the true time, as those below
+  lease_time shows;
+  lease held;
+  lease_time stands_still_until = 0;  ///< of the true time, as those below
   struct asked {
-    claim::question what;
-    claim_time arrives, returns;
+    lease::question what;
+    lease_time arrives, returns;
     int tries;
     std::uint64_t version = 0;
-    claim_record found{};
+    lease_record found{};
   };
   std::deque<asked> under_way{};
 
-  claim_time clock(claim_time now) const {
-    return shows + static_cast<claim_time>(std::floor(static_cast<double>(now) * speed));
+  lease_time clock(lease_time now) const {
+    return shows + static_cast<lease_time>(std::floor(static_cast<double>(now) * speed));
   }
-  bool may_run(claim_time now) const { return clock(now) < held.until(); }
+  bool may_run(lease_time now) const { return clock(now) < held.until(); }
 };
 
 struct world {
@@ -45,7 +45,7 @@ struct world {
   }
   process begun(int number) {
     return {number, 0.95 + 0.05 * any(3), any(1'000'000),
-            claim{"n" + std::to_string(number) + '#' + std::to_string(++lives), lasts}};
+            lease{"n" + std::to_string(number) + '#' + std::to_string(++lives), lasts}};
   }
   int any(int n) { return static_cast<int>(chance() % static_cast<unsigned>(n)); }
 
@@ -77,15 +77,15 @@ struct world {
     }
     if (!p.under_way.empty()) return;
     if (const auto next = p.held.next(p.clock(now))) {
-      const claim_time arrives = now + 1 + any(20);
+      const lease_time arrives = now + 1 + any(20);
       p.under_way.push_back({*next, arrives, arrives + 1 + any(20), any(10) == 0 ? 1 + any(2) : 0});
     }
   }
 
   std::minstd_rand chance;
-  claim_time now = 0;
+  lease_time now = 0;
   std::uint64_t version = 0, last_version = 0;
-  claim_record record{};
+  lease_record record{};
   std::vector<std::uint64_t> terms;
   int lives = 0;
   std::vector<process> all;
@@ -99,7 +99,7 @@ TEST_CASE("two processes never may run a single at the same time, with clocks th
     CAPTURE(seed);
     world w{seed};
     int runs = -1;
-    claim_time since = 0;
+    lease_time since = 0;
     for (; w.now < 120'000; ++w.now) {
       for (process& p : w.all) {
         if (w.any(20'000) == 0) p.stands_still_until = w.now + w.any(12'000);
@@ -123,8 +123,8 @@ TEST_CASE("two processes never may run a single at the same time, with clocks th
 }
 
 TEST_CASE("a single that is given back is taken at once") {
-  claim first{"a", lasts}, second{"b", lasts};
-  claim_time now = 1'000;
+  lease first{"a", lasts}, second{"b", lasts};
+  lease_time now = 1'000;
   first.next(now);
   first.has_seen(0, {}, now);
   REQUIRE(first.next(now)->writes);
@@ -135,7 +135,7 @@ TEST_CASE("a single that is given back is taken at once") {
   second.has_seen(7, {"a", 1}, now);
   CHECK(second.until() == 0);
   CHECK_FALSE(second.next(now + 50));
-  const claim::question back = first.give_back();
+  const lease::question back = first.give_back();
   CHECK(back.seen == 7);
   REQUIRE(second.next(now += 100));
   second.has_seen(8, back.record, now);

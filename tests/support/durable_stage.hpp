@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/testing/executor.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
@@ -15,6 +16,8 @@
 #include <string>
 #include <utility>
 #include <vector>
+
+#include "planted_fault.hpp"
 
 namespace groups_tools {
 
@@ -82,10 +85,10 @@ struct stage {
   std::optional<coppice::supervised_tree> tree;
 
   stage() {
+    planted_fault::apply_to(run.system());
     const auto engine = run.system().spawn<held_engine>({.id = "store"}, &store);
-    coppice::detail::core_of(run.system()).open_store = [engine] {
-      return coppice::detail::cell_ptr{coppice::detail_ref::get(engine)};
-    };
+    coppice::detail::durable_registry::of(coppice::detail::core_of(run.system())).open_store =
+        [engine] { return coppice::store::address{engine}; };
   }
   ~stage() {
     store.write_always();

@@ -5,6 +5,7 @@
 
 #include <coppice/actors/metrics.hpp>
 #include <coppice/runtime/queue/queue.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 namespace groups_tools {
 
@@ -16,10 +17,11 @@ struct service : stage {
 
   /// Makes this the only running node of a cluster of three.
   void join_cluster() {
-    coppice::detail::core& core = coppice::detail::core_of(run.system());
-    core.nodes = 3;
-    core.node = "alpha";
-    core.last_call = 1'000;
+    coppice::detail::node_context& context =
+        coppice::detail::context_of(coppice::detail::core_of(run.system()));
+    context.nodes = 3;
+    context.node = "alpha";
+    context.last_request_id = 1'000;
   }
   /// Stops the tree in order. The next `plant` finds the same store.
   void stop() {
@@ -35,7 +37,9 @@ struct service : stage {
   std::vector<coppice::detail::queue_letter> command(verb what) {
     using coppice::detail::queue_call;
     const auto queue = coppice::detail_ref::make<coppice::ref<queue_call>>(
-        coppice::detail::core_of(run.system()).queues.at("jobs").get());
+        coppice::detail::queue_registry::of(coppice::detail::core_of(run.system()))
+            .find("jobs")
+            .get());
     std::vector<coppice::detail::queue_letter> letters;
     for (std::uint32_t lane = 0; lane < coppice::detail::queue_lanes; ++lane) {
       const auto report = run.ask(queue, queue_call{lane, what}, 5s).value();

@@ -17,7 +17,7 @@ namespace coppice::detail {
 /// What a record knows of those who use it from several nodes: of each node which of its asks was
 /// executed last, with the answers that may have been lost in flight, and its last commit. It is
 /// written together with the state, so that a reader of the record can tell what it holds.
-class calls {
+class dedup_table {
  public:
   enum class known : std::uint8_t {
     nothing,  ///< it has not been executed

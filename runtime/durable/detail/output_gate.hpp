@@ -12,12 +12,12 @@
 /// disk.
 namespace coppice::detail {
 
-class held {
+class deferred_output {
  public:
-  held() noexcept = default;
-  held(const held&) = delete;
-  held& operator=(const held&) = delete;
-  virtual ~held() = default;
+  deferred_output() noexcept = default;
+  deferred_output(const deferred_output&) = delete;
+  deferred_output& operator=(const deferred_output&) = delete;
+  virtual ~deferred_output() = default;
   static void* operator new(std::size_t n) { return allocate(n); }
   static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
 
@@ -34,73 +34,73 @@ class held {
   /// It is dropped although its commit may have succeeded.
   virtual void abandon() noexcept {}
 
-  held* next = nullptr;
+  deferred_output* next = nullptr;
 };
 
 /// Says nothing; but the record is confirmed for it.
-class held_nothing final : public held {
+class deferred_check final : public deferred_output {
  public:
   void release() noexcept override {}
 };
 
 /// Owns what it holds, oldest first.
-class held_list {
+class output_list {
  public:
-  held_list() noexcept = default;
-  held_list(held_list&& other) noexcept
+  output_list() noexcept = default;
+  output_list(output_list&& other) noexcept
       : first_(std::exchange(other.first_, nullptr)), last_(std::exchange(other.last_, nullptr)) {}
-  held_list& operator=(held_list&& other) noexcept {
+  output_list& operator=(output_list&& other) noexcept {
     std::swap(first_, other.first_);
     std::swap(last_, other.last_);
     return *this;
   }
-  ~held_list() {
-    while (held* x = pop()) delete x;
+  ~output_list() {
+    while (deferred_output* x = pop()) delete x;
   }
 
   bool empty() const noexcept { return !first_; }
-  void add(held* x) noexcept {
+  void add(deferred_output* x) noexcept {
     x->next = nullptr;
     (last_ ? last_->next : first_) = x;
     last_ = x;
   }
-  void add(held_list&& later) noexcept {
+  void add(output_list&& later) noexcept {
     if (later.empty()) return;
     (last_ ? last_->next : first_) = later.first_;
     last_ = later.last_;
     later.first_ = later.last_ = nullptr;
   }
-  held* pop() noexcept {
-    held* const x = first_;
+  deferred_output* pop() noexcept {
+    deferred_output* const x = first_;
     if (x && !(first_ = x->next)) last_ = nullptr;
     return x;
   }
   /// Without what does not outlive its incarnation.
-  held_list left_behind() noexcept {
-    held_list kept;
-    while (held* x = pop()) {
+  output_list left_behind() noexcept {
+    output_list kept;
+    while (deferred_output* x = pop()) {
       if (x->outlives()) kept.add(x);
       else delete x;
     }
     return kept;
   }
   void release_all() noexcept {
-    while (held* x = pop()) {
+    while (deferred_output* x = pop()) {
       x->release();
       delete x;
     }
   }
 
  private:
-  held* first_ = nullptr;
-  held* last_ = nullptr;
+  deferred_output* first_ = nullptr;
+  deferred_output* last_ = nullptr;
 };
 
 /// An event without an answer that has changed the state, or one whose turn was given up.
-class held_event final : public held {
+class deferred_event final : public deferred_output {
  public:
-  held_event(core& home, node* event) noexcept : home_(home), event_(event) {}
-  ~held_event() override;
+  deferred_event(core& home, node* event) noexcept : home_(home), event_(event) {}
+  ~deferred_event() override;
   void release() noexcept override { destroy(std::exchange(event_, nullptr)); }
   node* take_back() noexcept override { return std::exchange(event_, nullptr); }
 
@@ -110,10 +110,10 @@ class held_event final : public held {
 };
 
 /// An event or a request for another actor.
-class held_send final : public held {
+class deferred_send final : public deferred_output {
  public:
-  held_send(cell_ptr to, node* x) noexcept : to_(std::move(to)), x_(x) {}
-  ~held_send() override;
+  deferred_send(cell_ptr to, node* x) noexcept : to_(std::move(to)), x_(x) {}
+  ~deferred_send() override;
   void release() noexcept override {
     node* const x = std::exchange(x_, nullptr);
     if (x->type->kind == node_kind::request) to_->ask(static_cast<request*>(x));
@@ -128,18 +128,18 @@ class held_send final : public held {
   node* x_;
 };
 
-/// `held::outcome` of an ask whose reply is `done`.
-std::vector<std::byte> well_outcome();
-/// `held::outcome` of an ask that has failed.
+/// `deferred_output::outcome` of an ask whose reply is `done`.
+std::vector<std::byte> success_outcome();
+/// `deferred_output::outcome` of an ask that has failed.
 std::vector<std::byte> failed_outcome(const error& why);
 
 /// An answer, beside the request that it will become.
 template <class E>
-class held_answer final : public held {
+class deferred_reply final : public deferred_output {
  public:
-  held_answer(request_node<E>* x, result<typename E::reply> outcome) noexcept
+  deferred_reply(request_node<E>* x, result<typename E::reply> outcome) noexcept
       : x_(x), outcome_(std::move(outcome)) {}
-  ~held_answer() override {
+  ~deferred_reply() override {
     if (x_)
       answer_failed(x_, errc::crashed,
                     make_cause("the actor has ended before its state was on the disk"));
@@ -170,10 +170,11 @@ class held_answer final : public held {
 };
 
 /// The answer to an ask that had been executed before: its bytes, as a record has kept them.
-class held_bytes final : public held {
+class deferred_stored_reply final : public deferred_output {
  public:
-  held_bytes(request* x, std::vector<std::byte> bytes) noexcept : x_(x), bytes_(std::move(bytes)) {}
-  ~held_bytes() override;
+  deferred_stored_reply(request* x, std::vector<std::byte> bytes) noexcept
+      : x_(x), bytes_(std::move(bytes)) {}
+  ~deferred_stored_reply() override;
   void release() noexcept override;
   node* take_back() noexcept override { return std::exchange(x_, nullptr); }
 

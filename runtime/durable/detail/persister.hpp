@@ -1,25 +1,24 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/actors/codec/writer.hpp>
+#include <coppice/runtime/durable/detail/commit_state.hpp>
 #include <coppice/runtime/durable/detail/dedup_table.hpp>
 #include <coppice/runtime/durable/detail/output_gate.hpp>
-#include <coppice/runtime/durable/detail/schema.hpp>
+#include <coppice/runtime/durable/detail/record_format.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <span>
 #include <string>
 #include <vector>
 
 namespace coppice::detail {
 
-class unknown_fields;
+class node_context;
 
-/// What the incarnations of one durable actor hand on to each other.
+/// What one incarnation of a durable actor leaves to the next.
 struct durable_place {
   /// Puts the events of `sent` and `unsent` back at the head of the mailbox. Only the sends of
   /// `sent` stay.
@@ -33,122 +32,131 @@ struct durable_place {
   consumer_scope scope = consumer_scope::one_key;
 
   // Of the last incarnation, if that has crashed.
-  held_list sent;  ///< with a commit in flight: whether it was written, the record's version says
-  std::uint64_t sent_on = 0;  ///< the version that this commit was made from
-  std::uint64_t commit = 0;  ///< its number, in a record that several nodes write
-  held_list unsent;
-  bool careful = false;  ///< a record was too large: each turn is measured
+  output_list sent;  ///< waited for a commit in flight; the record shows whether that succeeded
+  std::uint64_t sent_on = 0;  ///< the version that this commit expected
+  std::uint64_t commit = 0;  ///< its id, in a record that several nodes write
+  output_list unsent;
+  bool measures_turns = false;  ///< a record was too large, so each turn is checked by itself
   bool reported = false;  ///< the log says that the record is unreadable
   std::uint64_t replayed_up_to = 0;  ///< in `cell::handled`: earlier events may be replays
 };
 
-/// The state as bytes and back.
-struct state_codec {
-  void* state;
-  void (*encode)(const void* state, writer& to);
-  bool (*decode)(void* state, reader& from);
-  const schema& own;
-  bool keeps_confirmed;  ///< somebody asks for the state that the store has
-};
-
-/// Lets nothing out that an actor says before the state that it said it on is on the disk. One
-/// commit is in flight at a time; the actor goes on meanwhile, and what it has changed by then is
-/// in the next one. A turn is written whole or not at all.
+/// Commits a durable actor's state, and holds its replies and sends until the state that they
+/// depend on is committed. It carries out the decisions of `commit_state`. A turn is committed
+/// whole or not at all.
 ///
-/// After a crash, whatever its reason, nothing that was not written has happened: those events are
-/// handled again. So a commit that fails is a crash, too, and needs no rule of its own.
-///
-/// Where the group runs on several nodes another one may have written the record meanwhile. A
-/// commit from an old version is refused, and the actor begins anew on what is there. What a turn
-/// says that has changed nothing is confirmed by the store in the same way, so that nobody is told
-/// what is no longer so.
-class keeper {
+/// After a crash, the events of uncommitted turns are handled again. A commit that fails, or that
+/// finds the record written by another node, therefore just ends the incarnation.
+class persister {
  public:
-  /// Somebody who writes more than the record.
-  class company {
+  /// Adds rows to commits.
+  class commit_hook {
    public:
-    /// A commit is made. What is added and held now goes with it.
+    /// Rows and output that are added now go with the commit that is about to start.
     virtual void before_commit() = 0;
 
    protected:
-    ~company() = default;
+    ~commit_hook() = default;
   };
 
-  /// Throws `bad_result` if the actor is none of a keyed group.
-  keeper(cell& here, state_codec state);
-  ~keeper();
-  keeper(const keeper&) = delete;
-  keeper& operator=(const keeper&) = delete;
+  /// Throws `bad_result` if the actor is not in a keyed group.
+  persister(cell& here, state_codec state);
+  ~persister();
+  persister(const persister&) = delete;
+  persister& operator=(const persister&) = delete;
 
   const std::string& key() const noexcept { return place_->key; }
   const std::string& record() const noexcept { return place_->record; }
+  const store::address& store_address() const noexcept { return place_->at; }
 
-  const store::address& at() const noexcept { return place_->at; }
-  /// What the store is asked when the actor starts.
-  store::look question() const { return {place_->record}; }
-  /// Its answer: fills the state, and replays what the last incarnation had not committed. False:
-  /// the record is unreadable, and each event has to go to `refuse_unreadable`.
+  // ---- loading ----------------------------------------------------------------------------------
+  store::look load_request() const { return {place_->record}; }
+  /// Fills the state, and replays what the last incarnation had not committed. False: the record is
+  /// unreadable, and each event has to go to `refuse_unreadable`.
   bool load(const store::record& found);
   bool is_readable() const noexcept { return !unreadable_; }
   dispatch_result refuse_unreadable(node* x);
 
-  /// True: the ask has been executed before, and this has seen to its answer.
-  bool knows(request* x);
+  // ---- turns ------------------------------------------------------------------------------------
+  /// True if the request must not reach its handler: it is a duplicate, or has to be sent again.
+  /// The persister then owns it.
+  bool intercept(request* x);
   /// The mark of the current turn's request; null: it has none.
   const call_mark* mark() const noexcept { return mark_; }
   /// A handler of the runtime may refuse a one-way event, whose sender cannot be told.
   void count_refused_send(const node& x, const error& why) noexcept;
   /// Leaves further events in the mailbox.
   void pause_input(bool on) noexcept;
-  /// A turn begins. `waits`: it may wait for others half-way.
-  void begin(bool waits) noexcept;
-  bool in_turn() const noexcept { return open_; }
-  /// The turn has done something that waits for the disk.
-  bool is_worth_keeping() const noexcept { return changed_ || lent_ || asked_ || !turn_.empty(); }
+  /// `may_suspend`: the handler is a coroutine, so a commit may start in the middle of the turn.
+  void begin(bool may_suspend) noexcept {
+    turn_ = {may_suspend ? turn_state::phase::suspendable : turn_state::phase::synchronous};
+  }
+  bool in_turn() const noexcept { return turn_.now != turn_state::phase::closed; }
+  /// Whether the turn has effects that wait for a commit.
+  bool has_effects() const noexcept {
+    return turn_.changed || turn_.lent || turn_.asks == turn_state::requests::deferred ||
+           !turn_output_.empty();
+  }
   /// Before the turn changes the state.
-  void touch();
+  void will_change();
   /// The same, and the handler gets a reference that it may use until the turn ends.
   void lend() {
-    touch();
-    lent_ = true;
+    will_change();
+    turn_.lent = true;
   }
-  /// The same as `touch`, and the record is to be deleted with it.
+  /// The same as `will_change`, and the record is to be deleted.
   void erase();
   /// After a save or an erase: changes through a lent reference are found by comparison.
   void watch_state();
-  /// Of the turn in hand.
-  void hold(held* x) noexcept { turn_.add(x); }
-  void keep_company(company* x) noexcept { company_ = x; }
-  /// Written with the turn in hand, which has to change the state; without one with the next
+  /// Output of the current turn.
+  void defer(deferred_output* x) noexcept { turn_output_.add(x); }
+  /// Written with the current turn, which has to change the state; outside a turn, with the next
   /// commit.
-  void add(store::piece x) { (open_ ? turn_pieces_ : pieces_).push_back(std::move(x)); }
-  /// Written with the next commit, whatever the turn in hand does.
-  void add_beside(store::piece x) { pieces_.push_back(std::move(x)); }
-  /// Leaves with that commit, or when all is on the disk.
-  void hold_beside(held* x) noexcept { unsent_.add(x); }
-  /// The turn is over; `x` may be null.
-  void end(held* x);
-  /// As `cell::ask`; what is asked leaves when all turns before this one are on the disk.
+  void add_row(store::piece x) { (in_turn() ? turn_rows_ : rows_).push_back(std::move(x)); }
+  /// Ends the turn; `x` is its reply or its event, and may be null.
+  void end(deferred_output* x);
+  /// As `cell::ask`; the request leaves when all earlier turns are committed.
   void ask(cell* to, request* x, waiting& w, std::int64_t ms);
 
+  // ---- commits ----------------------------------------------------------------------------------
+  void set_commit_hook(commit_hook* x) noexcept { hook_ = x; }
+  // These two go with the next commit, whatever becomes of the current turn.
+  void add_row_to_commit(store::piece x) { rows_.push_back(std::move(x)); }
+  void defer_to_commit(deferred_output* x) noexcept { unsent_.add(x); }
   /// See `durable::save_so_far`.
   task<> save();
-  /// Until all is on the disk.
-  task<> settled();
-
-  /// What is in memory is what the store has.
-  bool is_confirmed() const noexcept { return !dirty_ && !writes_ && !(open_ && changed_); }
-  /// Fills the state, which was just reset, with what the store has.
-  void read_confirmed();
+  /// Waits until everything is committed, before the actor stops.
+  task<> flush();
+  /// Whether the state in memory equals the committed one.
+  bool is_committed() const noexcept {
+    return commits_.is_committed() && !(in_turn() && turn_.changed);
+  }
+  /// Fills the state, which was just reset, with the committed one.
+  void load_committed();
 
  private:
-  struct wait : waiting {
-    keeper* owner = nullptr;
+  struct turn_state {
+    enum class phase : std::uint8_t { closed, synchronous, suspendable };
+    enum class requests : std::uint8_t {
+      none,
+      sent,
+      deferred  ///< one has waited for a commit or a version check
+    };
+    phase now = phase::closed;
+    requests asks = requests::none;
+    bool changed = false;  ///< since the turn began or was last saved
+    bool lent = false;  ///< the handler has called `change`
+    bool saved = false;  ///< the handler has called `save_so_far`
   };
-  struct pause : waiting {
+  /// Which state a commit writes. Half a turn is never written.
+  enum class source : std::uint8_t { current, before_turn };
+  struct commit_wait : waiting {
+    persister* owner = nullptr;
+  };
+  struct idle_wait : waiting {
     auto make_awaiter() noexcept { return awaiter{this}; }
     struct awaiter {
-      pause* awaited;
+      idle_wait* awaited;
       bool await_ready() const noexcept { return awaited->complete; }
       template <class P>
       void await_suspend(std::coroutine_handle<P> h) const noexcept {
@@ -158,73 +166,69 @@ class keeper {
     };
   };
 
-  bool return_to_sender(request* x, std::string why);
-  bool knows_delivery(request* x, const call_mark& which);
-  bool knows_call(request* x, const call_mark& which);
-  void answer_from_record(request* x, std::vector<std::byte> outcome);
-  bool may_be_replay() const noexcept { return here_.handled() <= place_->replayed_up_to; }
-  void detect_changes();
-  void block_input(bool on) noexcept;
-  std::string decode_record(std::string_view value);
-  bool encode_known(std::vector<std::byte>& into) const;
+  // persister_load.cpp
+  result<void> decode_record(std::string_view value);
+  /// Empty text: the record is to be deleted. Nothing: it would be too large.
   std::optional<std::string> encoded();
-  /// Writes what waits, if no commit is in flight.
-  void go_on();
-  /// The store has answered the commit in flight.
-  void answered();
+
+  // persister_turns.cpp
+  bool intercept_delivery(request* x, const call_mark& which);
+  bool intercept_request(request* x, const call_mark& which);
+  bool return_to_sender(request* x, std::string why);
+  void answer_from_record(request* x, std::vector<std::byte> outcome);
+  void remember_outcome(const deferred_output* reply);
+  void detect_changes();
+  /// Hands the turn's changes, output and rows to the next commit.
+  void stage_turn();
+  void refuse_too_large(deferred_output* x);
+
+  // persister.cpp
+  /// Starts a commit or releases output, if either is due.
+  void advance();
+  void start_commit(bool writes);
+  void on_store_reply();
+  void retry_later();
+  void update_input() noexcept;
   void fail(exit_reason::kind how, const error& why);
-  /// The state has outgrown its record: its last events are handled again, one by one.
-  void too_large();
-  void refuse(held* x);
-  bool idle() const noexcept;
+  bool is_idle() const noexcept { return commits_.is_idle(!unsent_.empty()); }
   task<> until_idle();
 
   cell& here_;
+  node_context& context_;
   const state_codec state_;
   const std::shared_ptr<durable_place> place_;
   const bool shared_;  ///< other nodes may write the record
-  std::uint64_t version_ = 0;  ///< of the record as this incarnation knows it
-  calls calls_;
-  tick called_at_ = 0;  ///< when somebody last asked with a number
-  bool keeps_answers_ = false;  ///< the record does
+  commit_state commits_;
   cause_ptr unreadable_;  ///< why the record is; null: it is readable
-  /// Of the state, and of `before_`. Null: this build knows all fields.
-  std::shared_ptr<const unknown_fields> unknown_, unknown_before_;
-  bool input_paused_ = false;  ///< by `pause_input`
-  bool input_blocked_ = false;  ///< too many turns wait for the store, or the disk is full
+  bool input_paused_ = false;
 
+  // The record.
+  dedup_table dedup_;
+  tick last_request_at_ = 0;  ///< of a request with an id
+  bool record_has_replies_ = false;
+  bool erased_ = true;  ///< there is no state
+  preserved_fields preserved_;
+  std::string committed_, in_flight_value_;  ///< the record's value, if stale reads are allowed
+  std::vector<std::byte> buffer_;
+
+  // The current turn.
+  turn_state turn_;
   const call_mark* mark_ = nullptr;
+  bool replays_read_ = false;  ///< its request was executed before, and changed nothing
+  output_list turn_output_;
+  std::vector<store::piece> turn_rows_;
   std::vector<std::byte> watched_;  ///< the state at `watch_state`; empty: it is not watched
-  bool lent_ = false;  ///< the handler has called `change`
-  bool has_asked_ = false;  ///< the handler has asked another actor
-  held_list turn_;  ///< of the turn in hand
-  bool open_ = false, waits_ = false, changed_ = false;
-  bool asked_ = false;  ///< something that is held
-  bool again_ = false;  ///< it had been handled before, without a change
-  bool saved_ = false;  ///< something of it is in the record already
-  bool confirmed_ = false;  ///< it has asked somebody, and for that the record was confirmed
-  bool gone_ = true;  ///< there is no state
-  held_list unsent_;  ///< of turns that are over
-  bool dirty_ = false;  ///< they have changed the state
-  company* company_ = nullptr;
-  std::vector<store::piece> turn_pieces_, pieces_, sent_pieces_;  ///< beside the record
-  void keep_pieces();
-  std::vector<std::byte> bytes_;  ///< for `encoded`
-  std::vector<std::byte> before_;  ///< the state before the turn that is changing it, if that waits
-  bool half_ = false;  ///< `before_` is what can be written
-  held_list sent_;  ///< with the commit that is in flight
-  std::uint64_t commit_number_ = 0;  ///< of that; 0: it writes nothing, or nobody else does
-  bool on_its_way_ = false;
-  bool loaded_ = false;
-  bool broken_ = false;  ///< it is about to end
-  bool pausing_ = false;  ///< the disk is full: `commit_` waits for time to pass
-  std::uint32_t turns_ = 0;  ///< in `unsent_`
-  bool writes_ = false;  ///< that one changes the record
-  bool drops_ = false;  ///< it deletes it
-  std::string on_disk_, next_on_disk_;  ///< the record's value, if `keeps_confirmed`
-  bool tidies_ = false;  ///< nobody has asked for long: no answer is kept any more
-  wait commit_;
-  pause* until_settled_ = nullptr;
+  source source_ = source::current;
+  std::vector<std::byte> state_before_turn_;  ///< empty: erased
+  preserved_fields preserved_before_turn_;
+
+  // The next commit, and the one in flight.
+  commit_hook* hook_ = nullptr;
+  output_list unsent_, sent_;
+  std::vector<store::piece> rows_, sent_rows_;
+  std::uint64_t commit_id_ = 0;  ///< 0: it writes nothing, or no other node writes
+  commit_wait commit_;
+  idle_wait* until_idle_ = nullptr;
 };
 
 /// The place of the actor that is being constructed.

@@ -2,6 +2,7 @@
 #include <coppice/runtime/engines/etcd/client_private.hpp>
 #include <coppice/runtime/engines/etcd/layout_private.hpp>
 #include <coppice/runtime/engines/etcd/spool_private.hpp>
+#include <coppice/runtime/engines/etcd/store_private.hpp>
 #include <coppice/runtime/engines/etcd/watch_private.hpp>
 
 #include <algorithm>

@@ -37,7 +37,7 @@ result<boost::json::value> etcd_client::post_once(const char* path, std::string_
   if (!line_) {
     const auto server = next_etcd_server(options_);
     if (!server) return server.error();
-    line_ = std::make_unique<etcd_line>(options_, *server);
+    line_ = std::make_unique<etcd_connection>(options_, *server);
     line_->max_response_bytes = max_page_response_bytes;
   }
   const auto timeout = servers_id_.empty() ? first_contact_timeout : bulk_request_timeout;

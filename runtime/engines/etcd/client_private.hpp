@@ -18,7 +18,7 @@ class etcd_client {
   /// `options` must outlive the client.
   explicit etcd_client(server_options& options) : options_(options) {}
 
-  /// Errors are those of `etcd_line::post`.
+  /// Errors are those of `etcd_connection::post`.
   result<boost::json::value> post(const char* path, std::string_view body);
   /// Works on a full etcd too, as do `count` and `next_page`.
   result<etcd_entry> get(const std::string& key);
@@ -40,7 +40,7 @@ class etcd_client {
   result<boost::json::value> post_once(const char* path, std::string_view body);
 
   server_options& options_;
-  std::unique_ptr<etcd_line> line_;
+  std::unique_ptr<etcd_connection> line_;
   std::string servers_id_;  ///< empty until a server has answered
   std::size_t page_keys_ = min_page_keys;
 };

@@ -24,7 +24,7 @@ constexpr const char* etcd_login_path = "auth/authenticate";
 constexpr int etcd_logins_per_request = 3;
 
 std::size_t pass_to_receiver(char* data, std::size_t, std::size_t size, void* to) {
-  return (*static_cast<etcd_line::receiver*>(to))({data, size}) ? size : 0;
+  return (*static_cast<etcd_connection::receiver*>(to))({data, size}) ? size : 0;
 }
 
 curl_socket_t open_socket(void* may_connect, curlsocktype, curl_sockaddr* at) {
@@ -80,7 +80,7 @@ bool mentions(const error& failure, std::string_view words) {
   return failure.why() && failure.why()->what.find(words) != std::string::npos;
 }
 
-etcd_line::etcd_line(const server_options& to, const std::string& server)
+etcd_connection::etcd_connection(const server_options& to, const std::string& server)
     : origin_((to.ca.empty() ? "http://" : "https://") + server),
       user_(servers_in(to.url).user),
       password_(to.password),
@@ -110,13 +110,13 @@ etcd_line::etcd_line(const server_options& to, const std::string& server)
   if (!to.key.empty()) curl_easy_setopt(curl_, CURLOPT_SSLKEY, to.key.c_str());
 }
 
-etcd_line::~etcd_line() {
+etcd_connection::~etcd_connection() {
   curl_easy_cleanup(curl_);
   curl_slist_free_all(headers_);
 }
 
-result<boost::json::value> etcd_line::post(const char* path, std::string_view body,
-                                           std::chrono::milliseconds timeout) {
+result<boost::json::value> etcd_connection::post(const char* path, std::string_view body,
+                                                 std::chrono::milliseconds timeout) {
   for (int attempt = 1;; ++attempt) {
     if (auto ready = log_in(timeout); !ready) return ready.error();
     auto response = post_once(path, body, timeout);
@@ -129,14 +129,14 @@ result<boost::json::value> etcd_line::post(const char* path, std::string_view bo
   }
 }
 
-error etcd_line::stream(const char* path, std::string_view body, receiver to) {
+error etcd_connection::stream(const char* path, std::string_view body, receiver to) {
   if (auto ready = log_in(etcd_login_time); !ready) return ready.error();
   const auto status = transfer(path, body, 0ms, std::move(to));
   if (!status) return status.error();
   return failure(errc::unreachable, "the stream ended, HTTP status " + std::to_string(*status));
 }
 
-result<void> etcd_line::log_in(std::chrono::milliseconds timeout) {
+result<void> etcd_connection::log_in(std::chrono::milliseconds timeout) {
   if (logged_in_ || user_.empty()) return {};
   const auto password = resolve(password_);
   if (!password) return error{errc::unreachable, password.error().why()->what};
@@ -152,7 +152,7 @@ result<void> etcd_line::log_in(std::chrono::milliseconds timeout) {
   return {};
 }
 
-void etcd_line::set_token(std::string_view token) {
+void etcd_connection::set_token(std::string_view token) {
   curl_slist_free_all(headers_);
   headers_ = curl_slist_append(nullptr, "Content-Type: application/json");
   headers_ = curl_slist_append(headers_, "Expect:");  // saves a round trip for large requests
@@ -160,8 +160,8 @@ void etcd_line::set_token(std::string_view token) {
     headers_ = curl_slist_append(headers_, ("Authorization: " + std::string{token}).c_str());
 }
 
-result<boost::json::value> etcd_line::post_once(const char* path, std::string_view body,
-                                                std::chrono::milliseconds timeout) {
+result<boost::json::value> etcd_connection::post_once(const char* path, std::string_view body,
+                                                      std::chrono::milliseconds timeout) {
   std::string text;
   bool too_large = false;
   const auto status = transfer(path, body, timeout, [&](std::string_view more) {
@@ -187,8 +187,8 @@ result<boost::json::value> etcd_line::post_once(const char* path, std::string_vi
 }
 
 /// Returns the HTTP status.
-result<long> etcd_line::transfer(const char* path, std::string_view body,
-                                 std::chrono::milliseconds timeout, receiver to) {
+result<long> etcd_connection::transfer(const char* path, std::string_view body,
+                                       std::chrono::milliseconds timeout, receiver to) {
   curl_error_.front() = '\0';
   curl_easy_setopt(curl_, CURLOPT_URL, (origin_ + "/v3/" + path).c_str());
   curl_easy_setopt(curl_, CURLOPT_HTTPHEADER, headers_);
@@ -204,7 +204,7 @@ result<long> etcd_line::transfer(const char* path, std::string_view body,
   return status;
 }
 
-error etcd_line::failure(errc code, const std::string& reason) const {
+error etcd_connection::failure(errc code, const std::string& reason) const {
   return error{code, "etcd at " + origin_ + (code == errc::limit ? " is full: " : ": ") + reason};
 }
 

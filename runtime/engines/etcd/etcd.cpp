@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/engines/etcd/large_change_private.hpp>
 #include <coppice/runtime/engines/etcd/session_private.hpp>
+#include <coppice/runtime/engines/etcd/store_private.hpp>
 
 #include <algorithm>
 #include <memory>

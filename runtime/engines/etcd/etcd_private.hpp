@@ -17,16 +17,16 @@ namespace coppice::store {
 
 /// A connection to the JSON gateway of one etcd server. If the URL names a user, the connection
 /// logs in before its first request and whenever etcd rejects its token. Not thread-safe.
-class etcd_line {
+class etcd_connection {
  public:
   /// Receives the next bytes of a response. Returns false to abort the request.
   using receiver = std::function<bool(std::string_view)>;
 
   /// `server`: host and port.
-  etcd_line(const server_options& to, const std::string& server);
-  ~etcd_line();
-  etcd_line(const etcd_line&) = delete;
-  etcd_line& operator=(const etcd_line&) = delete;
+  etcd_connection(const server_options& to, const std::string& server);
+  ~etcd_connection();
+  etcd_connection(const etcd_connection&) = delete;
+  etcd_connection& operator=(const etcd_connection&) = delete;
 
   /// Errors: `limit`, etcd is full; `invalid`, the request can never succeed; `overloaded`, the
   /// response exceeds `max_response_bytes`; `unreachable`, the outcome is unknown and a later

@@ -33,7 +33,7 @@ void warn_of_failure(server_options& options, const std::string& action, const e
 }
 
 /// `physical`: waits until the space is free.
-void compact_history(etcd_line& line, server_options& options, bool physical) {
+void compact_history(etcd_connection& line, server_options& options, bool physical) {
   options.written = 0;
   auto done = line.post("kv/range", etcd_range{etcd_keys{options.cluster}.mark()}.text(),
                         maintenance_timeout);
@@ -46,7 +46,7 @@ void compact_history(etcd_line& line, server_options& options, bool physical) {
     warn_of_failure(options, "compact etcd", done.error());
 }
 
-result<void> defragment(etcd_line& server) {
+result<void> defragment(etcd_connection& server) {
   const auto status = server.post("maintenance/status", "{}", maintenance_timeout);
   if (!status) return status.error();
   // A server answers no request while it defragments, so a gain below 5% is not worth it.
@@ -57,7 +57,7 @@ result<void> defragment(etcd_line& server) {
 }
 
 /// etcd raises the alarm again if it is still full.
-result<void> clear_space_alarms(etcd_line& line) {
+result<void> clear_space_alarms(etcd_connection& line) {
   const auto alarms = line.post("maintenance/alarm", R"({"action":"GET"})", maintenance_timeout);
   if (!alarms) return alarms.error();
   for (const boost::json::value& alarm : list_of(*alarms, "alarms")) {
@@ -71,11 +71,11 @@ result<void> clear_space_alarms(etcd_line& line) {
 
 }  // namespace
 
-void compact_etcd(etcd_line& line, server_options& options) {
+void compact_etcd(etcd_connection& line, server_options& options) {
   if (options.maintenance) compact_history(line, options, false);
 }
 
-bool make_room_in_etcd(etcd_line& line, server_options& options) {
+bool make_room_in_etcd(etcd_connection& line, server_options& options) {
   if (std::chrono::steady_clock::now() < options.full_until) return false;
   warn_seldom(options, "etcd is full (database space exceeded)",
               options.maintenance
@@ -85,7 +85,7 @@ bool make_room_in_etcd(etcd_line& line, server_options& options) {
   if (!options.maintenance) return false;
   compact_history(line, options, true);
   for (const std::string& endpoint : servers_in(options.url).all) {
-    etcd_line server{options, endpoint};
+    etcd_connection server{options, endpoint};
     server.stop = line.stop;
     if (auto done = defragment(server); !done)
       warn_of_failure(options, "defragment etcd", done.error());

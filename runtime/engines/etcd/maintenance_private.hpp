@@ -8,10 +8,10 @@
 namespace coppice::store {
 
 /// Discards the history of all keys up to the current revision.
-void compact_etcd(etcd_line& line, server_options& options);
+void compact_etcd(etcd_connection& line, server_options& options);
 
 /// To be called when etcd reports that it is full: compacts, defragments each server and clears the
 /// alarm, at most every ten seconds. Returns whether a request is worth repeating now.
-bool make_room_in_etcd(etcd_line& line, server_options& options);
+bool make_room_in_etcd(etcd_connection& line, server_options& options);
 
 }  // namespace coppice::store

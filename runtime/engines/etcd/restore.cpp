@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/engines/etcd/client_private.hpp>
 #include <coppice/runtime/engines/etcd/layout_private.hpp>
+#include <coppice/runtime/engines/etcd/store_private.hpp>
 
 #include <algorithm>
 #include <memory>

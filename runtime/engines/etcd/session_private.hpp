@@ -47,7 +47,7 @@ class etcd_session {
   server_options& options_;
   const std::stop_token& stop_;
   const etcd_keys keys_;
-  etcd_line line_;
+  etcd_connection line_;
   std::string mark_;  ///< as stored; empty until the session is open
   std::uint64_t lease_ = 0;
   std::chrono::steady_clock::time_point lease_until_{};

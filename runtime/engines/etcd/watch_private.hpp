@@ -41,7 +41,7 @@ class etcd_watch {
   bool fail(const std::string& reason);
 
   // Used only by the thread.
-  etcd_line line_;
+  etcd_connection line_;
   std::string message_;
 
   std::mutex mutex_;

@@ -2,6 +2,7 @@
 #include <coppice/runtime/engines/postgresql/connection_private.hpp>
 
 #include <coppice/runtime/base/url_private.hpp>
+#include <coppice/runtime/engines/postgresql/store_private.hpp>
 
 #include <poll.h>
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/engines/postgresql/schema_private.hpp>
+#include <coppice/runtime/engines/postgresql/store_private.hpp>
 
 #include <algorithm>
 #include <string_view>

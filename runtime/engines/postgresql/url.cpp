@@ -2,6 +2,7 @@
 #include <coppice/runtime/base/url_private.hpp>
 
 #include <coppice/runtime/config/text_private.hpp>
+#include <coppice/runtime/engines/postgresql/store_private.hpp>
 
 #include <libpq-fe.h>
 

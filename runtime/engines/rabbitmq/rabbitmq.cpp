@@ -2,7 +2,7 @@
 #include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/engines/rabbitmq/health_private.hpp>
 #include <coppice/runtime/engines/rabbitmq/rabbitmq_private.hpp>
-#include <coppice/runtime/engines/rabbitmq/socket_bell_private.hpp>
+#include <coppice/runtime/engines/rabbitmq/watch_thread_private.hpp>
 
 #include <amqp.h>
 #include <amqp_ssl_socket.h>
@@ -128,13 +128,13 @@ class rabbitmq final : public event_broker {
   result<void> put(std::uint64_t number, const std::string& body) override;
   result<void> confirm(std::uint64_t tag) override;
   result<incoming> hear() override;
-  void wait(std::function<void()> then) override { bell_.wait(std::move(then)); }
-  void forget() override { bell_.forget(); }
+  void wait(std::function<void()> then) override { watch_.wait(std::move(then)); }
+  void forget() override { watch_.stop(); }
 
  private:
   void close() {
     if (!to_) return;
-    ::shutdown(amqp_get_sockfd(to_), SHUT_RDWR);  // the bell has a copy
+    ::shutdown(amqp_get_sockfd(to_), SHUT_RDWR);  // the watch has a copy
     amqp_destroy_connection(std::exchange(to_, nullptr));
   }
   error wrong(const std::string& what) const {
@@ -176,7 +176,7 @@ class rabbitmq final : public event_broker {
   bool rejected_ = false;  ///< a publish on this connection
   bool may_drop_ = false, warned_ = false;  ///< about the default delivery limit
   std::optional<clock::time_point> next_probe_;  ///< empty: one is pending, or none is sent
-  socket_bell bell_;
+  watch_thread watch_;
 };
 
 result<void> rabbitmq::answered(const amqp_rpc_reply_t& r) const {
@@ -317,7 +317,7 @@ result<void> rabbitmq::open(std::uint32_t in_hand) {
   auto opened = connect_to_next(in_hand);
   if (opened) {
     health_.connected();
-    bell_.watch(amqp_get_sockfd(to_));
+    watch_.watch(amqp_get_sockfd(to_));
   } else {
     health_.connect_failed(opened.error().why()->what);
     close();

@@ -23,7 +23,7 @@ namespace coppice::detail {
 ///
 /// This one keeps events in blocks beside the lane's record. Pure: the lane writes the pieces with
 /// its next commit, and reads what is asked for.
-class queue_engine {
+class block_log {
  public:
   using pieces = std::vector<store::piece>;
   struct taken {
@@ -33,7 +33,7 @@ class queue_engine {
 
   /// `folder`: what its keys begin with. `gone`: events that are confirmed and whose block is still
   /// there; to be kept with the lane's record.
-  queue_engine(std::string folder, number_set& gone) : folder_(std::move(folder)), gone_(gone) {}
+  block_log(std::string folder, number_set& gone) : folder_(std::move(folder)), gone_(gone) {}
 
   /// An index that was found in the store: tells the events that wait.
   void open(std::uint64_t first, const std::string& index,

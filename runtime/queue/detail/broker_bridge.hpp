@@ -1,103 +1,95 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/actors/ask.hpp>
-#include <coppice/actors/detail/attempt.hpp>
-#include <coppice/runtime/queue/detail/broker.hpp>
+#include <coppice/actors/actor.hpp>
+#include <coppice/runtime/queue/detail/broker_intake.hpp>
+#include <coppice/runtime/queue/detail/broker_window.hpp>
 #include <coppice/runtime/queue/detail/delivery_limiter.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
-#include <coppice/supervision/calls.hpp>
 
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
-#include <utility>
-#include <vector>
+#include <string_view>
 
 namespace coppice::detail {
 
-/// What is in flight to a broker. One that is lost, refuses, or says nothing costs no time: what is
-/// in flight, and what comes until the broker is well again, goes into the store. Pure but for the
-/// broker and the clock.
-class broker_window {
- public:
-  using time_point = std::chrono::steady_clock::time_point;
-  struct put {
-    std::uint64_t number = 0;
-    std::string body;
-    reply_slot<done> slot;
-  };
-  /// What its owner has to do.
-  struct actions {
-    std::vector<reply_slot<done>> kept;
-    std::vector<put> to_store;  ///< the broker is away: the store has room for them
-    std::vector<event_broker::taken> events;
-    bool lost = false;  ///< a connection, and the events that came over it: they come again
-    std::string trouble;  ///< why
-    std::string warning;  ///< for the log; empty: none
-  };
-
-  /// `clock` is read again after what may block.
-  broker_window(std::shared_ptr<event_broker> to, std::function<time_point()> clock)
-      : to_(std::move(to)), clock_(std::move(clock)) {}
-  ~broker_window() { to_->forget(); }
-  broker_window(const broker_window&) = delete;
-  broker_window& operator=(const broker_window&) = delete;
-
-  void add(std::string body, reply_slot<done> slot);
-  void attach_names(const std::string& names) { to_->attach_names(names); }
-  std::size_t size() const noexcept { return all_.size(); }
-  std::size_t bytes() const noexcept { return bytes_; }
-  /// `in_hand`: so many events may come at a time; 0: none. Another number than before takes a
-  /// connection of its own.
-  actions go_on(std::uint32_t in_hand);
-  void confirm(std::uint64_t tag);
-  bool is_open() const noexcept { return open_; }
-  /// Calls `then` once, on another thread, when there is something to hear.
-  void wait(std::function<void()> then) {
-    if (open_) to_->wait(std::move(then));
-  }
-
- private:
-  void hear(actions& to);
-  void send(actions& to);
-  void lose(const std::string& why, actions& to);
-  /// Of what is in flight.
-  std::optional<put> taken_out(std::uint64_t number);
-
-  const std::shared_ptr<event_broker> to_;
-  const std::function<time_point()> clock_;
-  std::deque<put> all_;  ///< the first ones are in flight
-  std::size_t bytes_ = 0, in_flight_ = 0;
-  std::uint64_t last_ = 0;
-  bool open_ = false;
-  /// It has kept or handed out something since it was lost. Until then a single event tries it.
-  bool proven_ = true;
-  bool refuses_ = false;  ///< some of what was put: no more is sent over this connection
-  std::uint32_t in_hand_ = 0;  ///< as it was opened
-  std::string failed_;  ///< why the last confirmation did; empty: it did not
-  time_point heard_{};  ///< or sent the first one that waits
-  time_point next_try_{};
-  std::chrono::milliseconds rest_{0};  ///< before the next try but one
+/// The broker has sent something, or the poll interval has passed.
+struct poll_broker {
+  using runtime_only = void;
 };
 
-/// A message that is no event that this build can read.
-queue_stray stray_in(const event_broker::taken& message);
+/// What the bridge needs to know of the queue's event type. `body` is a message on the broker.
+struct broker_codec {
+  using on_stored = std::function<void(const result<done>&)>;
 
-/// The names under which a message from a newer node is stored. Never empty, so that it is
-/// delivered although it has unknown fields.
-std::string_view names_of(const original_message& message) noexcept;
+  bool bare;  ///< the body is the event's only field
+  /// Null if this build cannot read the message.
+  request* (*decode)(const std::string& body, std::string_view names);
+  /// The event's size in the store; `failure` is set if it cannot be encoded.
+  std::size_t (*stored_size)(const std::string& body, const char*& failure);
+  /// Enqueues the event in the store, as a request of `sender`.
+  void (*store)(cell& sender, cell* partitions, const std::string& body, std::int64_t timeout_ms,
+                on_stored then);
+};
 
-/// Delivers a broker's message. `timeout` runs from the start of the consumer's handler.
-void deliver_from_broker(cell& sender, const queue_post& queue, request* message, tick timeout,
-                         std::function<void(const result<void>&)> then);
+/// Keeps a queue's messages on a broker. Those that the broker cannot take, and those that have
+/// failed, go to the queue's partitions, so retries and dead letters work alike for all queues.
+///
+/// It publishes and consumes over separate connections, because a broker that blocks publishers
+/// still delivers. It runs inside one actor, which has a thread of its own.
+class broker_bridge {
+ public:
+  static constexpr std::chrono::milliseconds poll_interval{200};
 
-/// Whether a queue takes an event of that size, written as `wrong` says, or null.
-result<void> check_size(std::size_t bytes, const char* wrong);
+  /// `consumes`: this node also delivers messages.
+  broker_bridge(const actor_base& owner, const broker_codec& codec,
+                std::shared_ptr<delivery_limiter> queue, std::shared_ptr<event_broker> publisher,
+                cell_ptr partitions, bool consumes);
+
+  void start();
+  /// `encoding_failure`: why the event could not be encoded as `body`, or null.
+  void enqueue(std::string body, const char* encoding_failure, reply_slot<done> slot);
+  /// Publishes, reads what the broker has sent, and delivers.
+  void poll();
+  void stop_consuming() noexcept { consumes_ = false; }
+  /// Whether messages are in flight that a graceful stop waits for.
+  bool is_busy() const;
+
+ private:
+  void refuse(reply_slot<done>& slot, const error& why);
+  void fail(reply_slot<done>& slot, const error& why);
+  /// Answers the producer when the store has answered.
+  broker_codec::on_stored relay_to(reply_slot<done> slot);
+  void store_undecoded(queue_stray message, std::int64_t timeout_ms, broker_codec::on_stored then);
+  bool delivers() const;
+  std::uint32_t prefetch();
+  void publish();
+  void consume();
+  void log_suspension();
+  void deliver(broker_intake::message&& m);
+  void acknowledge(broker_intake::message& m);
+  void move_to_store(broker_intake::message&& m);
+  void move_undecodable_to_store(broker_intake::message&& m);
+
+  const actor_base& owner_;
+  cell& here_;
+  const broker_codec& codec_;
+  const std::shared_ptr<delivery_limiter> queue_;
+  const cell_ptr partitions_;
+  bool consumes_;
+  broker_window publisher_;
+  std::optional<broker_window> consumer_;
+  broker_intake intake_;
+  std::uint32_t prefetch_ = 0;
+  std::size_t consumed_in_flight_ = 0;  ///< with the consumer, or on their way into the store
+  std::size_t enqueued_in_flight_ = 0;  ///< on their way into the store
+  // As last logged.
+  bool suspended_ = false, publishing_fails_ = false, consuming_fails_ = false;
+};
 
 }  // namespace coppice::detail

@@ -25,7 +25,7 @@ struct letter_origin {
 class delivery_ledger {
  public:
   /// `last`: the number of the partition's newest message. Both must outlive the ledger.
-  delivery_ledger(const lane_book& book, const std::uint64_t& last) noexcept
+  delivery_ledger(const partition_schedule& book, const std::uint64_t& last) noexcept
       : book_(book), last_(last) {}
 
   /// `number` is a dead letter, or a dead letter that is being retried.
@@ -46,7 +46,7 @@ class delivery_ledger {
   void report_around(std::uint64_t number);
   void report(std::uint64_t from, std::uint64_t to);
 
-  const lane_book& book_;
+  const partition_schedule& book_;
   const std::uint64_t& last_;
   std::map<std::uint64_t, letter_origin> origins_;  ///< by current number
   std::set<std::uint64_t> pinned_;  ///< their first numbers

@@ -25,23 +25,20 @@ class metric_series;
 struct schema;
 
 /// A lane is told that it may go on.
-struct lane_go {
+struct resume_partition {
   using runtime_only = void;
 };
 
 /// The group asks whether the lane's record is still as the lane knows it.
-struct lane_look {
+struct check_partition {
   using runtime_only = void;
 };
 
-/// The consumer was not to be had, and no event is to blame.
-bool is_nobody_there(errc code);
-
-class queue_post {
+class delivery_limiter {
  public:
-  queue_post(cell& group, const queue_spec& how, cell_ptr to, const event_type& what,
-             const schema& fields);
-  ~queue_post();
+  delivery_limiter(cell& group, const queue_spec& how, cell_ptr to, const event_type& what,
+                   const schema& fields);
+  ~delivery_limiter();
 
   const queue_spec spec;
   const attempt_gate::slot gate_slot;

@@ -8,6 +8,7 @@
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
 #include <coppice/runtime/queue/detail/quota.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
+#include <coppice/runtime/queue/detail/retry_policy.hpp>
 #include <coppice/supervision/calls.hpp>
 
 #include <array>
@@ -26,6 +27,8 @@
 /// One lane of a queue: writes events down, hands them out, and writes down what became of them.
 namespace coppice::detail {
 
+class partition_loader;
+
 /// An event that was in hand by itself when its process died.
 struct queue_suspect {
   std::uint64_t number = 0;
@@ -34,7 +37,7 @@ struct queue_suspect {
 
 /// What the lane's record holds; its events are pieces beside it. Release 6398330 refuses a record
 /// with more fields, so new data goes into rows of its own.
-struct lane_state {
+struct partition_state {
   std::uint64_t last = 0;  ///< the number of the last event
   std::uint64_t owner = 0;  ///< the process that serves the lane; 0: it has said goodbye
   bool paused = false;
@@ -47,13 +50,13 @@ struct lane_state {
 };
 
 /// How a lane works, and what it keeps where, is in docs/internals/queues.md.
-class queue_desk final : private keeper::company {
+class partition final : private persister::commit_hook {
  public:
-  queue_desk(const actor_base& who, keeper& record, lane_state& state,
-             std::shared_ptr<queue_post> post);
-  ~queue_desk();
-  queue_desk(const queue_desk&) = delete;
-  queue_desk& operator=(const queue_desk&) = delete;
+  partition(const actor_base& who, persister& record, partition_state& state,
+            std::shared_ptr<delivery_limiter> post);
+  ~partition();
+  partition(const partition&) = delete;
+  partition& operator=(const partition&) = delete;
 
   /// What the store is to be asked next before the lane is open; nothing: it is.
   std::optional<store::look> next_question();
@@ -66,7 +69,7 @@ class queue_desk final : private keeper::company {
     blank_.clear();
     return blank_;
   }
-  /// `key`: its hash, or `lane_book::no_key`. `wrong`: why encoding has failed, or null.
+  /// `key`: its hash, or `partition_schedule::no_key`. `wrong`: why encoding has failed, or null.
   result<done> put(std::uint32_t key, const char* wrong);
   result<done> put(const queue_stray& e);
   void hand_out();
@@ -85,24 +88,15 @@ class queue_desk final : private keeper::company {
   void answer(const queue_call& c, queue_report& to);
 
  private:
-  /// What the store knows of an event that has failed: with that it leaves its block.
-  struct trouble {  // fields may be appended
-    std::int64_t due = 0;  ///< in milliseconds since 1970
-    std::uint32_t row = 0;  ///< tries in vain, for the length of the next pause
-    std::uint32_t tries = 0;  ///< those of them that count
-    std::vector<queue_cause> causes{};
-    std::string event{};  ///< as a block of its own
-  };
-  struct dead_event {  // likewise
+  struct dead_event {  // stored: fields may only be appended
     queue_letter what;
     std::string event{};
   };
   struct parcel;
   struct wait : waiting {
-    queue_desk* owner = nullptr;
+    partition* owner = nullptr;
   };
-  enum class part : std::uint8_t { troubles, blocks, letters, notes, sizes, all };
-  /// What this build makes of an entry in `lane_state::shapes`.
+  /// What this build makes of an entry in `partition_state::shapes`.
   struct shape_verdict {
     std::string conflict;  ///< why it cannot be read; empty: it can
     bool newer = false;  ///< it has more fields
@@ -110,7 +104,7 @@ class queue_desk final : private keeper::company {
   using letter_map = std::map<std::uint64_t, std::uint32_t>;
 
   void before_commit() override;
-  /// Of an event's fields, in `lane_state::shapes`.
+  /// Of an event's fields, in `partition_state::shapes`.
   std::uint32_t shape_number(stored_schema of);
   stored_schema schema_at(std::size_t number) const;
   result<done> admit(std::uint32_t key, std::optional<stored_schema> other, std::string_view body);
@@ -140,15 +134,15 @@ class queue_desk final : private keeper::company {
   std::string letter_key(std::uint64_t number, std::uint32_t died) const;
   template <class T>
   void write(std::string key, const T& what);
-  void erase(std::string key) { record_.add({std::move(key), {}}); }
+  void erase(std::string key) { record_.add_row({std::move(key), {}}); }
   void touch() {
-    if (record_.in_turn()) record_.touch();
+    if (record_.in_turn()) record_.will_change();
   }
 
-  void add(queue_engine::pieces&& all);
+  void add(block_log::pieces&& all);
   void read_next();
   void have_read(const store::record& found);
-  void hold(held* x);
+  void hold(deferred_output* x);
 
   /// Gives an event to the consumer, when it has been read.
   void start(std::uint64_t number, bool probe);
@@ -160,11 +154,9 @@ class queue_desk final : private keeper::company {
   bool is_gate_closed() const noexcept;
   /// By what the consumer has answered: done, again after a pause, or a dead letter.
   void settle(parcel& p, errc code, bool begun, const cause_ptr& why);
-  /// `counts`: as one of the tries that it has. `well`: the consumer was there.
-  void put_aside(parcel& p, errc code, bool begun, std::string why, bool counts, bool well = true);
+  void retry_later(parcel& p, retry_decision how, bool begun, std::string why);
   /// It is a dead letter from now on.
   void bury(parcel& p, errc code, bool begun, std::string why);
-  void add_cause(trouble& t, errc code, bool begun, std::string why) const;
   void confirm(std::uint64_t number);
   void finish(const parcel& p);
   /// Letters that are too old are deleted, and counted.
@@ -180,21 +172,17 @@ class queue_desk final : private keeper::company {
 
   const actor_base& who_;
   cell& here_;
-  keeper& record_;
-  lane_state& state_;
-  const std::shared_ptr<queue_post> post_;
+  persister& record_;
+  partition_state& state_;
+  const std::shared_ptr<delivery_limiter> post_;
   const std::string name_, base_;  ///< of the lane; what its pieces' keys begin with
   const std::uint32_t lane_;
-  queue_post::seat seat_;
+  delivery_limiter::seat seat_;
 
-  part reads_ = part::troubles;
-  std::string from_;  ///< the first key of the next page
-  std::map<std::uint64_t, lane_book::event> found_;  ///< until all is read
-  std::vector<store::piece> notes_;  ///< likewise: origins of dead letters, and release notes
-
-  lane_book book_;
+  partition_schedule book_;
   delivery_ledger ledger_{book_, state_.last};
-  queue_engine engine_;
+  block_log engine_;
+  std::unique_ptr<partition_loader> loader_;  ///< until the partition is open
   std::vector<std::byte> blank_;
   std::map<std::uint64_t, std::unique_ptr<parcel>> wanted_;  ///< in hand, to be read
   letter_map letters_;  ///< and when they died, in seconds
@@ -205,7 +193,7 @@ class queue_desk final : private keeper::company {
   std::optional<queue_quota> quota_;  ///< none: all partitions are in this process
   std::uint64_t published_ = 0;  ///< the size that the store has
   tick full_until_ = 0;  ///< when a full queue reads the sizes again; 0: it is not full
-  bool reading_sizes_ = false;
+  bool reading_sizes_ = false, has_read_sizes_ = false;
 
   std::uint64_t predecessor_ = 0;  ///< the last owner, while it is presumed dead
   tick check_predecessor_at_ = 0, opened_at_ = 0;
@@ -214,7 +202,7 @@ class queue_desk final : private keeper::company {
   std::uint64_t handled_ = 0, handled_before_ = 0;  ///< when the last ten seconds began
   std::uint64_t lately_ = 0;
   tick lately_since_ = 0;
-  bool closed_ = false, counted_ = false;  ///< in `queue_post::open_lanes`
+  bool closed_ = false, counted_ = false;  ///< in `delivery_limiter::open_lanes`
   tick tidy_at_ = 0;
   std::minstd_rand chance_;
   wait alarm_;

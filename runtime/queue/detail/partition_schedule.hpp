@@ -16,7 +16,7 @@ namespace coppice::detail {
 
 /// Knows of each event its number, its key's hash, and when it may be handed out. Those of one key
 /// come one after another, over failures too; others do not wait for them.
-class lane_book {
+class partition_schedule {
  public:
   /// Of events that have no key, which wait for nobody.
   static constexpr std::uint32_t no_key = 0;
@@ -29,9 +29,9 @@ class lane_book {
     bool waits = false;  ///< for one of its key
   };
 
-  lane_book() = default;
-  lane_book(const lane_book&) = delete;
-  lane_book& operator=(const lane_book&) = delete;
+  partition_schedule() = default;
+  partition_schedule(const partition_schedule&) = delete;
+  partition_schedule& operator=(const partition_schedule&) = delete;
 
   /// In the order of their numbers.
   void add(std::uint64_t number, std::uint32_t key, tick due = 0, std::uint32_t born = 0);

@@ -9,13 +9,13 @@ namespace coppice::detail {
 
 /// Milliseconds of a clock that goes on while its machine sleeps. Each node has its own; they may
 /// show different times, and go up to 5 % faster or slower.
-using claim_time = std::int64_t;
+using lease_time = std::int64_t;
 
 /// What the store's record of a single says: which process runs it, and how often that has changed.
-struct claim_record {
+struct lease_record {
   std::string holder{};  ///< empty: nobody
   std::uint64_t term = 0;
-  claim_time lasts = 0;  ///< as its holder understands it
+  lease_time lasts = 0;  ///< as its holder understands it
 };
 
 /// Which process runs a single. Pure: a time point and answers of the store in, questions out.
@@ -24,27 +24,27 @@ struct claim_record {
 /// moment *before* it sent the last one that was written. Another one takes over when it has seen
 /// the record unchanged for longer. So no clock is compared with another, and the store alone
 /// decides: each writes on the version that it has seen, and one of two is refused.
-class claim {
+class lease {
  public:
   /// `me`: a name that no other process has, nor this one in another life. `lasts`: how long a
   /// process that is not heard of keeps the claim.
-  claim(std::string me, claim_time lasts) : me_(std::move(me)), lasts_(lasts) {}
+  lease(std::string me, lease_time lasts) : me_(std::move(me)), lasts_(lasts) {}
 
   struct question {
     bool writes = false;  ///< else it only looks
     std::uint64_t seen = 0;
-    claim_record record{};
+    lease_record record{};
   };
   /// To be asked at this time, while none is in flight.
-  std::optional<question> next(claim_time now);
+  std::optional<question> next(lease_time now);
 
   /// Its answer. `version` 0: there is no record.
-  void has_seen(std::uint64_t version, const claim_record& found, claim_time now);
+  void has_seen(std::uint64_t version, const lease_record& found, lease_time now);
   /// `version` 0: it was refused.
-  void has_written(std::uint64_t version, claim_time now);
+  void has_written(std::uint64_t version, lease_time now);
 
   /// Until when the single may run; 0: it may not.
-  claim_time until() const noexcept { return until_; }
+  lease_time until() const noexcept { return until_; }
   std::uint64_t term() const noexcept { return record_.term; }
   /// What is to be written when it has ended, so that nobody waits for it.
   question give_back();
@@ -53,12 +53,12 @@ class claim {
   enum class part : std::uint8_t { looks, takes, holds };
 
   std::string me_;
-  claim_time lasts_;
+  lease_time lasts_;
   part part_ = part::looks;
   std::uint64_t version_ = 0;  ///< of the record as last seen or written
-  claim_record record_{};
-  claim_time unchanged_since_ = 0;
-  claim_time asked_at_ = 0, next_at_ = 0, until_ = 0;
+  lease_record record_{};
+  lease_time unchanged_since_ = 0;
+  lease_time asked_at_ = 0, next_at_ = 0, until_ = 0;
 };
 
 }  // namespace coppice::detail

@@ -15,7 +15,7 @@ namespace coppice::store {
 /// The first byte of a tombstone: a durable actor's record (key `s/...`) whose state was erased and
 /// that holds only its deduplication table. An engine deletes a tombstone a day after it was
 /// written. Under any other key this byte has no meaning, and the value never expires.
-inline constexpr std::uint64_t husk_format = 3;
+inline constexpr std::uint64_t tombstone_format = 3;
 
 struct written {
   std::uint64_t version = 0;  ///< 0: `seen` was not so, and nothing was written

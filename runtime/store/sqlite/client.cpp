@@ -2,6 +2,7 @@
 #include <coppice/runtime/store/sqlite/client_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -54,7 +55,7 @@ void store_client::connect() {
   line_ = message_line{dial(socket_)};
   if (!line_.is_open()) return is_away();
   watch_->watch(line_.socket());
-  line_.put(hello{protocol, cell_->home().node});
+  line_.put(hello{protocol, detail::context_of(*cell_).node});
 }
 
 /// Asks what waits, if nothing is in flight.
@@ -62,8 +63,8 @@ void store_client::go_on() {
   if (!line_.is_open() && std::exchange(may_connect_, false)) connect();
   const bool admitted = health_->is_admitted();
   if (std::uint64_t none = 0; admitted && first_number_ != 0)  // they go on over a store's restart
-    cell_->home().last_call.compare_exchange_strong(none, std::exchange(first_number_, 0)
-                                                              << calls_per_number);
+    detail::context_of(*cell_).last_request_id.compare_exchange_strong(
+        none, std::exchange(first_number_, 0) << calls_per_number);
   if (line_.is_open()) {
     if (greeted_ && admitted && !asked_ && !(changes_.empty() && looks_.empty())) take_question();
     line_.send();

@@ -283,7 +283,7 @@ void sqlite_file::sweep() {
   if (!verify_files()) return;
   constexpr std::uint64_t day = 86'400'000'000;
   // With a key range instead of `substr`, SQLite would scan all actors and not the index `erased`.
-  static_assert(actor_record_prefix == "s/" && husk_format == 3);
+  static_assert(actor_record_prefix == "s/" && tombstone_format == 3);
   const std::string sql =
       "DELETE FROM records WHERE substr(key, 1, 2) = CAST('s/' AS BLOB)"
       " AND substr(value, 1, 1) = x'03' AND version < " +

@@ -58,8 +58,11 @@ template <class... Made, class E, class... Es>
 struct keyed_ref_to<ref<Made...>, E, Es...>
     : std::conditional_t<keyed_event<E>, keyed_ref_to<ref<Made..., E>, Es...>,
                          keyed_ref_to<ref<Made...>, Es...>> {};
+/// With no such event the group does not compile, and keeping all avoids a second error.
 template <class... Es>
-using keyed_ref_of = typename keyed_ref_to<ref<>, bare_t<Es>...>::type;
+using keyed_ref_of =
+    std::conditional_t<(keyed_event<bare_t<Es>> || ...),
+                       typename keyed_ref_to<ref<>, bare_t<Es>...>::type, ref<bare_t<Es>...>>;
 
 /// The ref of a single whose class lists `Es`: its events that have a name, for they travel.
 template <class Made, class... Es>
@@ -88,6 +91,10 @@ struct with_reopen {
   using type = List<Es..., reopen, group_places, interleaved<look_at_group>>;
 };
 
+/// Specialised by the queue module.
+template <class T>
+inline constexpr bool is_queue_partition = false;
+
 /// See `group_spec`.
 struct keyed_limits {
   std::uint32_t most;  ///< actors at a time
@@ -95,6 +102,7 @@ struct keyed_limits {
   bool runs_here;  ///< else this node has the ref only
   std::uint32_t always = 0;  ///< so many, whose keys are 0, 1, ..., run whether asked for or not
   bool alone = false;  ///< it has one actor, whose node the group's id decides
+  bool queue = false;  ///< its actors are the partitions of a queue
 };
 
 /// Among several nodes each key is served by one of them, see route.hpp: its desk finds out whom to

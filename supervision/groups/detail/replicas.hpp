@@ -66,6 +66,7 @@ struct group_opened {
   std::uint32_t copies;
   bool durable = false;
   bool singleton = false;
+  bool queue = false;
 };
 /// The outcome of an attempt to start a singleton on this node.
 struct singleton_start {

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include "shared_store.hpp"
+#include "planted_fault.hpp"
 #include "stages.hpp"
 
 #include <coppice/runtime/queue/admin.hpp>
+#include <coppice/runtime/testing/memory_store.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <cstdio>
@@ -37,8 +38,8 @@ class deployment {
 
   deployment(const plan& p, bool verbose)
       : shared{p}, processes(p.nodes), run{options(p, verbose)} {
-    current_ = shared.run = &run;
-    store.loses_replies = p.has_abrupt_faults();
+    shared.run = &run;
+    store.lose_one_reply_in(p.has_abrupt_faults() ? 50 : 0);
     for (std::size_t node = 0; node < p.nodes; ++node) loggers.emplace_back(run, node_name(node));
   }
 
@@ -87,7 +88,7 @@ class deployment {
   }
 
   context shared;
-  simulated_store::shared_store store;
+  testing::memory_store store{{.seed = shared.planned.seed, .max_latency = 2ms}};
   std::deque<report_logger> loggers;  ///< by node
   std::vector<process> processes;
   testing::simulation run;  ///< last, because its nodes use the other members
@@ -107,9 +108,8 @@ class deployment {
   }
 
   void boot(testing::simulated_node& n) {
-    const auto engine = connect_store(n, store, run.any(1'000'000));
-    n.system().spawn<detail::claims>({.id = detail::claims::id}, engine, 5'000, &lease_clock,
-                                     nullptr);
+    planted_fault::apply_to(n.system());
+    store.connect(n);
     process& here = processes[n.index()];
     here.client = n.system().spawn<producer>({.id = "producer"}, &shared);
     here.office = n.system().spawn<queue_office>({.id = "office"});
@@ -125,10 +125,6 @@ class deployment {
     if (const auto why = here.tree->ended()) throw std::logic_error{why->text()};
     n.plant(here.tree->root());
   }
-
-  /// Leases take their clock as a plain function pointer.
-  static detail::claim_time lease_clock() { return current_->now() / 1ms; }
-  static inline testing::simulation* current_ = nullptr;
 };
 
 }  // namespace topology

@@ -49,11 +49,11 @@ class fault_injector {
         return heal_later(f, [this, node] { run_.start(node); });
       case fault_kind::pause: run_.stall(node, f.duration); return heal_later(f, [] {});
       case fault_kind::store_outage:
-        target_.store.away = true;
-        return heal_later(f, [this] { target_.store.away = false; });
+        target_.store.outage(true);
+        return heal_later(f, [this] { target_.store.outage(false); });
       case fault_kind::store_partition:
-        target_.store.away_from = node_name(node);
-        return heal_later(f, [this] { target_.store.away_from.clear(); });
+        target_.store.outage(node_name(node), true);
+        return heal_later(f, [this, node] { target_.store.outage(node_name(node), false); });
       case fault_kind::partition:
         for (std::size_t other = 0; other < plan_.nodes; ++other) {
           run_.cut(node, other);

@@ -1,24 +1,34 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/supervision/groups/forwarded_ask_private.hpp>
+#include <coppice/actors/system.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <cstdint>
 #include <cstdio>
 #include <functional>
+#include <utility>
 
-/// Turns one of the runtime's rules off until the end of the scope.
+/// Turns one of the runtime's rules off in the systems that start before the end of the scope.
 class planted_fault {
  public:
-  using rule = bool coppice::detail::group_rules::*;
+  using rule = bool coppice::detail::fault_switches::*;
 
-  explicit planted_fault(rule off) : off_(off) { coppice::detail::rules.*off_ = false; }
-  ~planted_fault() { coppice::detail::rules.*off_ = true; }
+  /// Null: all rules are on.
+  explicit planted_fault(rule off) : outer_(std::exchange(current_, off)) {}
+  ~planted_fault() { current_ = outer_; }
   planted_fault(const planted_fault&) = delete;
   planted_fault& operator=(const planted_fault&) = delete;
 
+  /// To be called for each process before it builds its tree.
+  static void apply_to(coppice::system& home) {
+    if (current_)
+      coppice::detail::context_of(coppice::detail::core_of(home)).rules.*current_ = false;
+  }
+
  private:
-  rule off_;
+  static inline rule current_ = nullptr;
+  rule outer_;
 };
 
 /// Searches for a seed that `fails` while the rule is off. Any change in scheduling changes which

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/result.hpp>
+#include <coppice/runtime/durable/detail/dedup_table.hpp>
+#include <coppice/runtime/durable/detail/schema.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+/// A durable actor's record as bytes; see "Stored data" in docs/compatibility.md. Pure.
+namespace coppice::detail {
+
+class unknown_fields;
+
+/// Encodes and decodes one actor's state, whose type is erased.
+struct state_codec {
+  void* state;
+  void (*encode)(const void* state, writer& to);
+  bool (*decode)(void* state, reader& from);
+  const schema& own;
+  bool allows_stale_reads;  ///< a request may ask for the committed state
+};
+
+/// Fields that a newer build has appended. Null: this build knows all fields.
+using preserved_fields = std::shared_ptr<const unknown_fields>;
+
+/// The parts of a durable actor's record. Refers to the bytes that it was parsed from.
+struct stored_record {
+  bool erased = true;  ///< it holds no state
+  std::string_view shape{};
+  std::string names{};  ///< see `stored_schema`
+  std::span<const std::byte> state{};
+};
+
+/// Reads the record's deduplication table into `table`. An empty `value` counts as erased.
+result<stored_record> parse_record(std::string_view value, dedup_table& table);
+
+/// Fills the state from a record that is not erased. The error says why this build cannot read it.
+result<preserved_fields> decode_state(const stored_record& record, const state_codec& into);
+/// Fills the state from a record that `decode_state` has accepted, or that this build has written.
+result<void> decode_state_again(std::string_view value, const state_codec& into);
+/// Appends the fields that this build knows. False: they are nested too deeply.
+bool encode_state(const state_codec& from, std::vector<std::byte>& into);
+
+/// What a record is to hold besides the deduplication table.
+struct record_content {
+  enum class kind : std::uint8_t {
+    state,
+    erased,
+    tombstone  ///< erased, and deleted by the store after a day
+  };
+  kind what = kind::state;
+  const unknown_fields* preserved = nullptr;
+  const std::vector<std::byte>* encoded_state = nullptr;  ///< null: encode the current state
+};
+/// Empty if the state is too large or nested too deeply. `buffer` is scratch space.
+std::optional<std::string> encode_record(const dedup_table& table, const state_codec& state,
+                                         const record_content& content,
+                                         std::vector<std::byte>& buffer);
+
+/// The state in a record as JSON, with the field names of `own`; see docs/operating/state.md. Text
+/// is copied as it is, so the result may not be UTF-8. `not_found`: the record holds no state.
+result<std::string> state_as_json(std::string_view value, const schema& own);
+
+}  // namespace coppice::detail

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// A durable actor and its record: loading it, encoding it, and refusing one that is unreadable.
+#include <coppice/runtime/durable/detail/persister.hpp>
+
+#include <coppice/actors/log.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
+
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+/// An unreadable record is read again after this time: another node may have replaced it.
+constexpr tick read_again_ms = 1'000;
+
+}  // namespace
+
+result<void> persister::decode_record(std::string_view value) {
+  const auto record = parse_record(value, dedup_);
+  if (!record) return record.error();
+  erased_ = record->erased;
+  if (erased_) return {};
+  auto preserved = decode_state(*record, state_);
+  if (!preserved) return preserved.error();
+  preserved_ = std::move(*preserved);
+  return {};
+}
+
+bool persister::load(const store::record& found) {
+  last_request_at_ = here_.now();
+  if (const auto decoded = decode_record(found.value); !decoded) {
+    unreadable_ =
+        make_cause("the record of '" + key() + "' cannot be read: " + decoded.error().why()->what,
+                   here_.path());
+    if (!std::exchange(place_->reported, true) && listens(here_, log_level::error))
+      log(here_, log_level::error, unreadable_->what, {});
+    place_->replay(here_);
+    return false;
+  }
+  if (state_.allows_stale_reads) committed_ = found.value;
+  commits_.on_loaded(found.version);
+  // Without other nodes only this actor can have changed the record.
+  const bool written =
+      shared_ ? place_->commit != 0 && dedup_.last_commit_of(context_.node) == place_->commit
+              : found.version != place_->sent_on;
+  if (written) place_->sent.release_all();
+  place_->replay(here_);
+  place_->sent = {};
+  record_has_replies_ = dedup_.has_answers();
+  return true;
+}
+
+void persister::load_committed() {
+  if (const auto decoded = decode_state_again(committed_, state_); !decoded)
+    throw bad_result{error{errc::invalid, decoded.error().why()->what, here_.path()}};
+}
+
+dispatch_result persister::refuse_unreadable(node* x) {
+  if (!x->type->counted()) return dispatch_result::done;
+  if (here_.now() - last_request_at_ > read_again_ms) {
+    here_.detach_in_hand();
+    place_->unsent.add(new deferred_event{here_.home(), x});
+    here_.kill(exit_reason{exit_reason::kind::renewed, unreadable_});
+    return dispatch_result::kept;
+  }
+  if (x->type->kind != node_kind::request) {
+    here_.home().dead(dead_letter_reason::stopped, x->type->event, &here_);
+    return dispatch_result::done;
+  }
+  // A queued message waits for a build that can read the record, and uses no attempt.
+  request* const r = here_.detach_in_hand();
+  const bool queued = r->mark() && !r->mark()->lane.empty();
+  answer_failed(r, queued ? errc::later : errc::invalid, unreadable_);
+  return dispatch_result::kept;
+}
+
+std::optional<std::string> persister::encoded() {
+  const bool current = source_ == source::current;
+  record_content content{.preserved = (current ? preserved_ : preserved_before_turn_).get(),
+                         .encoded_state = current ? nullptr : &state_before_turn_};
+  if (current ? erased_ : state_before_turn_.empty()) {
+    if (!dedup_.has_deliveries() && (commits_.is_cleaning_up() || !shared_)) return std::string{};
+    // A tombstone expires after a day, and with it the knowledge of what has been applied.
+    const bool may_expire =
+        place_->scope == consumer_scope::one_key && !dedup_.has_unacknowledged();
+    content.what = may_expire ? record_content::kind::tombstone : record_content::kind::erased;
+  }
+  return encode_record(dedup_, state_, content, buffer_);
+}
+
+}  // namespace coppice::detail

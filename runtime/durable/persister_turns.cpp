@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// The turns of a durable actor: deduplicating requests, and collecting what a handler does.
+#include <coppice/runtime/durable/detail/persister.hpp>
+
+#include <coppice/supervision/groups/detail/node_context.hpp>
+
+#include <iterator>
+#include <stdexcept>
+#include <utility>
+
+namespace coppice::detail {
+
+// ---- before the handler -------------------------------------------------------------------------
+
+bool persister::intercept(request* x) {
+  replays_read_ = false;
+  const call_mark* const which = x->mark();
+  if (which && which->is_sent_on() && !dedup_.is_in_sequence(*which))
+    return return_to_sender(x, "the actor has restarted, and an earlier reply is still in flight");
+  if (which && (intercept_delivery(x, *which) || intercept_request(x, *which))) return true;
+  mark_ = which;
+  return false;
+}
+
+/// The sender retries the request once its earlier ones are answered or returned. Always true.
+bool persister::return_to_sender(request* x, std::string why) {
+  const bool may_be_replay = here_.handled() <= place_->replayed_up_to;
+  x->stage = may_be_replay ? request_stage::replayed : request_stage::waiting;
+  answer_failed(here_.detach_in_hand(), errc::moved, make_cause(std::move(why), here_.path()));
+  return true;
+}
+
+/// The reply leaves once the record that it comes from is confirmed.
+void persister::answer_from_record(request* x, std::vector<std::byte> outcome) {
+  here_.detach_in_hand();
+  begin(false);
+  end(new deferred_stored_reply{x, std::move(outcome)});
+}
+
+bool persister::intercept_delivery(request* x, const call_mark& which) {
+  if (which.lane.empty() || !context_.rules.deduplicate_deliveries) return false;
+  const consumer_scope scope =
+      context_.rules.track_delivery_ranges ? place_->scope : consumer_scope::one_key;
+  switch (dedup_.judge(which, scope)) {
+    case delivery_verdict::fresh: return false;
+    case delivery_verdict::duplicate: answer_from_record(x, success_outcome()); break;
+    case delivery_verdict::postponed:
+      answer_failed(here_.detach_in_hand(), errc::later,
+                    make_cause("the delivery is outdated, or too many applied messages have not "
+                               "been acknowledged",
+                               here_.path()));
+  }
+  return true;
+}
+
+bool persister::intercept_request(request* x, const call_mark& which) {
+  if (!which.is_sent_on() || !context_.rules.deduplicate_requests) return false;
+  last_request_at_ = here_.now();
+  const auto reject = [this](errc code, std::string why) {
+    answer_failed(here_.detach_in_hand(), code, make_cause(std::move(why), here_.path()));
+    return true;
+  };
+  const bool delivery = !which.lane.empty();  // which is known not to have been applied
+  switch (dedup_.look_up(which)) {
+    case dedup_table::known::nothing:
+      if (dedup_.admits(which)) return false;
+      return return_to_sender(x, "the reply cache of key '" + key() +
+                                     "' is full of replies that node " + std::string{which.from} +
+                                     " has not acknowledged");
+    case dedup_table::known::no_change: replays_read_ = !delivery; return false;
+    case dedup_table::known::answered: answer_from_record(x, dedup_.answer()); return true;
+    case dedup_table::known::overtaken:
+      return !delivery &&
+             reject(errc::unanswered,
+                    "the reply was lost in a failover, and later requests have been executed "
+                    "since; this one changed nothing, send it again");
+    case dedup_table::known::over: break;
+  }
+  return reject(errc::disconnected,
+                "the request is a late duplicate: it was executed, and its sender no longer waits");
+}
+
+// ---- in the handler -----------------------------------------------------------------------------
+
+void persister::will_change() {
+  if (!in_turn())
+    throw std::logic_error{
+        "a durable actor can change its state only in a handler, or in `started`"};
+  if (replays_read_)
+    throw std::runtime_error{
+        "the reply was lost in a failover, and replaying this read-only request would now change "
+        "state; nothing was changed, send it again"};
+  // A commit may start while this turn is suspended, and must write what the earlier turns made.
+  const bool commit_may_follow =
+      commits_.is_dirty() || commits_.current() != commit_state::phase::idle;
+  if (!turn_.changed && turn_.now == turn_state::phase::suspendable && commit_may_follow) {
+    state_before_turn_.clear();
+    if (!erased_) encode_state(state_, state_before_turn_);
+    preserved_before_turn_ = preserved_;
+    source_ = source::before_turn;
+  }
+  turn_.changed = true;
+  erased_ = false;
+}
+
+void persister::erase() {
+  will_change();
+  erased_ = true;
+  preserved_.reset();
+}
+
+void persister::watch_state() {
+  watched_.clear();
+  if (turn_.lent) encode_state(state_, watched_);
+}
+
+void persister::detect_changes() {
+  if (watched_.empty()) return;
+  std::vector<std::byte> now;
+  encode_state(state_, now);
+  if (now == std::exchange(watched_, {})) return;
+  turn_.changed = true;
+  erased_ = false;
+}
+
+void persister::count_refused_send(const node& x, const error& why) noexcept {
+  if (error_access::of(why) == execution::refused || error_access::of(why) == execution::declined)
+    here_.home().dead(dead_letter_reason::overflow, x.type->event, &here_);
+}
+
+void persister::ask(cell* to, request* x, waiting& w, std::int64_t ms) {
+  request* const ready = here_.prepare_ask(to, x, w, ms);
+  if (!ready) return;
+  // In a cluster, a turn's first request waits for a version check.
+  const bool checked = turn_.asks == turn_state::requests::deferred;
+  if (is_idle() && (!shared_ || checked)) {
+    if (!checked) turn_.asks = turn_state::requests::sent;
+    return to->ask(ready);
+  }
+  turn_.asks = turn_state::requests::deferred;
+  unsent_.add(new deferred_send{cell_ptr{to}, ready});
+  advance();
+}
+
+task<> persister::save() {
+  if (!in_turn()) throw std::logic_error{"`save_so_far` can be called only in a handler"};
+  detect_changes();
+  watch_state();
+  turn_.saved = true;
+  stage_turn();
+  advance();
+  auto committed = until_idle();
+  co_await committed;
+}
+
+// ---- after the handler --------------------------------------------------------------------------
+
+void persister::end(deferred_output* x) {
+  detect_changes();
+  turn_.now = turn_state::phase::closed;
+  mark_ = nullptr;
+  if (commits_.has_failed()) return x ? unsent_.add(x) : void();
+  remember_outcome(x);
+  if (turn_.changed) source_ = source::current;
+  if (turn_.changed && place_->measures_turns && !encoded()) return refuse_too_large(x);
+  if (x) turn_output_.add(x);
+  stage_turn();
+  replays_read_ = false;
+  commits_.on_turn_ended();
+  if (commits_.is_congested()) update_input();
+  advance();
+}
+
+/// Enters the turn's request into the deduplication table, which may itself need a commit.
+void persister::remember_outcome(const deferred_output* reply) {
+  const request* const asked = reply ? reply->asked() : nullptr;
+  const call_mark* const which = asked ? asked->mark() : nullptr;
+  if (!which) return;
+  const bool had_effects = has_effects() || turn_.saved;
+  if (!which->lane.empty() && reply->well() && had_effects) {
+    turn_.changed = true;
+    dedup_.delivered(*which, which->delivery && which->delivery->deadline() <= here_.now());
+  }
+  if (!which->is_sent_on()) return;
+  dedup_.executed(*which, reply->outcome(), had_effects);
+  // Otherwise a paused node could execute its copy after this one has replied without a change.
+  turn_.changed = had_effects || which->repeated;
+}
+
+void persister::stage_turn() {
+  if (std::exchange(turn_.changed, false)) {
+    source_ = source::current;
+    commits_.on_changed();
+  }
+  unsent_.add(std::move(turn_output_));
+  if (turn_rows_.empty()) return;
+  rows_.insert(rows_.end(), std::make_move_iterator(turn_rows_.begin()),
+               std::make_move_iterator(turn_rows_.end()));
+  turn_rows_.clear();
+}
+
+/// The turn is rejected, and the uncommitted ones before it are handled again.
+void persister::refuse_too_large(deferred_output* x) {
+  const std::string what =
+      "with this event the actor's state would be too large for a record, "
+      "which has 1 MiB and 400 levels at most";
+  if (node* event = x ? x->take_back() : nullptr) {
+    if (event->type->kind == node_kind::request) {
+      // The turn is rolled back, but what it has saved or asked of others stays.
+      if (!turn_.saved && turn_.asks == turn_state::requests::none)
+        static_cast<request*>(event)->stage = request_stage::declined;
+      answer_failed(static_cast<request*>(event), errc::limit, make_cause(what, here_.path()));
+    } else {
+      here_.home().dead(dead_letter_reason::crashed, event->type->event, &here_);
+      destroy(event);
+    }
+  }
+  delete x;
+  fail(exit_reason::kind::failed, error{errc::limit, what, here_.path()});
+}
+
+}  // namespace coppice::detail

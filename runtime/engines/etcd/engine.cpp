@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/engines/etcd/engine.hpp>
+
+#include <coppice/runtime/base/engine_private.hpp>
+#include <coppice/runtime/engines/etcd/store_private.hpp>
+
+namespace coppice::engines {
+
+const detail::engine* etcd() noexcept {
+  static constexpr detail::engine descriptor{.name = "etcd",
+                                             .schemes = {"etcd"},
+                                             .check_url = &detail::parse_url,
+                                             .open_store = &store::open_etcd,
+                                             .read_snapshot = &store::read_etcd_snapshot,
+                                             .write_snapshot = &store::write_etcd_snapshot};
+  return &descriptor;
+}
+
+}  // namespace coppice::engines

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/store/servers_private.hpp>
+
+#include <memory>
+
+/// The entry points of the etcd engine; see `detail::engine`.
+namespace coppice::store {
+
+result<std::unique_ptr<database>> open_etcd(server_options& to);
+result<std::unique_ptr<snapshot_reader>> read_etcd_snapshot(server_options& to);
+result<std::unique_ptr<snapshot_writer>> write_etcd_snapshot(server_options& to);
+
+}  // namespace coppice::store

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/base/url_private.hpp>
+#include <coppice/runtime/store/servers_private.hpp>
+
+#include <memory>
+
+/// The entry points of the PostgreSQL engine; see `detail::engine`.
+namespace coppice::store {
+
+result<std::unique_ptr<database>> open_postgresql(server_options& to);
+result<std::unique_ptr<snapshot_reader>> read_postgresql_snapshot(server_options& to);
+result<std::unique_ptr<snapshot_writer>> write_postgresql_snapshot(server_options& to);
+
+}  // namespace coppice::store
+
+namespace coppice::detail {
+
+/// The part of `parse_url` that calls libpq. Also accepts a connection string of keywords and
+/// values. Call it before connecting: libpq's own errors quote a malformed URL with its password.
+result<server_url> parse_postgresql_url(std::string_view text);
+
+}  // namespace coppice::detail

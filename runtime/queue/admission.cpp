@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/queue/admission_private.hpp>
+
+#include <string>
+
+namespace coppice::detail {
+
+result<void> check_size(std::size_t bytes, const char* encoding_failure) {
+  constexpr std::size_t most_event_bytes = std::size_t{512} << 10;
+  if (encoding_failure)
+    return error_access::declined(
+        error{errc::invalid, std::string{"the event cannot be kept: "} + encoding_failure});
+  if (bytes <= most_event_bytes) return {};
+  return error_access::declined(
+      error{errc::limit, "the event has " + std::to_string(bytes) + " bytes, and a queue takes " +
+                             std::to_string(most_event_bytes) +
+                             ": keep what is large elsewhere, and send where it is"});
+}
+
+std::string_view names_of(const original_message& message) noexcept {
+  return message.names.empty() ? std::string_view{"?"} : message.names;
+}
+
+}  // namespace coppice::detail

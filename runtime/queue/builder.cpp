@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/queue/detail/builder.hpp>
+
+#include <coppice/supervision/groups/detail/node_context.hpp>
+
+namespace coppice::detail {
+
+bool runs_here(const cell& parent, const group_spec& group) {
+  return context_of(parent).has_role(group.role);
+}
+
+group_spec partition_group(const cell& parent, const queue_spec& spec, bool has_consumer) {
+  if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
+  group_spec group{.id = spec.id, .role = spec.role};
+  group.child.start_deadline = std::chrono::hours{1};  // a partition reads its backlog
+  if (runs_here(parent, group) && !has_consumer && !spec.role.empty())
+    throw bad_result{error{errc::invalid,
+                           "queue \"" + spec.id + "\": this node has the role " + spec.role +
+                               ", which delivers the queue's events, but no consumer: pass a "
+                               "consumer's ref",
+                           parent.path()}};
+  if (!has_consumer) group.role = "(of no node)";
+  return group;
+}
+
+std::shared_ptr<event_broker> open_publisher(const cell& parent, const std::string& queue,
+                                             bool keyed) {
+  const queue_registry& registry = queue_registry::of(parent.home());
+  auto broker = registry.open_broker ? registry.open_broker(queue) : nullptr;
+  if (!broker || !keyed || (registry.keeps_key_order && registry.keeps_key_order(queue)))
+    return broker;
+  throw bad_result{
+      error{errc::invalid,
+            "queue \"" + queue +
+                "\": its events have a `key`, and its broker does not keep their order "
+                "over redeliveries: remove its [[queue]] entry from the cluster file, "
+                "so that it is kept in the store",
+            parent.path()}};
+}
+
+}  // namespace coppice::detail

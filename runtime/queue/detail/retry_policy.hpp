@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/result.hpp>
+#include <coppice/runtime/queue/detail/requests.hpp>
+#include <coppice/supervision/spec.hpp>
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+/// What becomes of a message whose delivery has failed. Pure.
+namespace coppice::detail {
+
+/// The row of a message that awaits a retry, and has therefore left its block. Stored: fields may
+/// only be appended.
+struct retry_record {
+  std::int64_t due = 0;  ///< in milliseconds since 1970
+  std::uint32_t failures = 0;  ///< consecutive ones, for the backoff
+  std::uint32_t tries = 0;  ///< the failures that count as attempts
+  std::vector<queue_cause> causes{};
+  std::string event{};  ///< as a block of its own
+};
+
+struct failed_delivery {
+  errc code = errc::failed;
+  bool executed = false;  ///< a handler may have run
+  bool started = false;  ///< the consumer has reported the start of the attempt
+  bool killed_nodes = false;  ///< several nodes were lost while they had it in flight
+};
+
+struct retry_decision {
+  enum class kind : std::uint8_t {
+    postpone,  ///< retry without using an attempt
+    consumer_unavailable,  ///< the same, and it counts towards opening the circuit breaker
+    retry,
+    dead_letter
+  };
+  kind what = kind::retry;
+  errc code = errc::failed;  ///< to be recorded
+};
+
+/// Whether the error says that no consumer took the message, so that the message is not to blame.
+bool is_consumer_unavailable(errc code);
+
+retry_decision decide_retry(const queue_spec& spec, const retry_record& past,
+                            const failed_delivery& failure);
+
+/// Appends a cause, or counts it with the last one if that is the same. `cause.at` is the time now.
+void add_cause(retry_record& to, queue_cause cause);
+
+/// Records a failure that is to be retried, sets `due`, and returns the delay in milliseconds.
+/// `enqueued_at` is in milliseconds since 1970.
+std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_decision::kind how,
+                            queue_cause cause, std::int64_t enqueued_at, std::uint64_t random);
+
+}  // namespace coppice::detail

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/queue/detail/block_log.hpp>
+#include <coppice/runtime/queue/detail/partition_schedule.hpp>
+#include <coppice/runtime/store/detail/store.hpp>
+#include <coppice/supervision/spec.hpp>
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace coppice::detail {
+
+/// Reads a partition's rows page by page when the partition starts; see docs/internals/queues.md.
+/// Pure: the caller sends the requests.
+class partition_loader {
+ public:
+  struct contents {
+    std::map<std::uint64_t, partition_schedule::event> messages;
+    std::map<std::uint64_t, std::uint32_t> dead_letters;  ///< with the time of death, in seconds
+    std::vector<store::piece> notes;  ///< origins of dead letters, and release notes
+  };
+
+  /// `prefix` begins the keys of all rows. `spec` and `blocks` must outlive the loader.
+  partition_loader(std::string prefix, const queue_spec& spec, block_log& blocks)
+      : prefix_(std::move(prefix)), spec_(spec), blocks_(blocks) {}
+
+  bool is_complete() const noexcept { return stage_ == stage::complete; }
+  /// Empty when it is complete.
+  std::optional<store::look> next_request() const;
+  /// `wall_now` is in milliseconds since 1970.
+  void take(const store::record& page, tick now, std::int64_t wall_now);
+  std::size_t message_count() const noexcept { return found_.messages.size(); }
+  contents release() { return std::move(found_); }
+
+ private:
+  enum class stage : std::uint8_t { retries, blocks, dead_letters, notes, complete };
+
+  void take_retry(std::uint64_t number, const std::string& value, tick now, std::int64_t wall_now);
+
+  const std::string prefix_;
+  const queue_spec& spec_;
+  block_log& blocks_;
+  stage stage_ = stage::retries;
+  std::string next_key_;  ///< empty: the first of this stage
+  contents found_;
+};
+
+}  // namespace coppice::detail

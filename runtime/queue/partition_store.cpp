@@ -1,0 +1,247 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// A queue's lane and its store: opening, putting, and reading what is not in memory.
+#include <coppice/runtime/queue/partition_private.hpp>
+
+#include <coppice/actors/codec/shape.hpp>
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/event_codec.hpp>
+#include <coppice/runtime/queue/admission_private.hpp>
+#include <coppice/runtime/queue/partition_loader_private.hpp>
+
+#include <algorithm>
+#include <limits>
+
+namespace coppice::detail {
+
+namespace {
+
+/// That wait for the next commit. While the store is away no more is taken: a commit is one
+/// message.
+constexpr std::size_t most_uncommitted = std::size_t{8} << 20;
+/// More than builds of an event; who sends something else may have any number.
+constexpr std::size_t most_shapes = 300, most_shape_bytes = std::size_t{128} << 10;
+
+}  // namespace
+
+// ---- keys ---------------------------------------------------------------------------------------
+
+std::string partition::key_of(char kind, std::uint64_t number) const {
+  std::string key;
+  key.reserve(base_.size() + 30);
+  (key += base_) += kind;
+  key += '/';
+  append_hex(key, number, 16);
+  return key;
+}
+
+std::string partition::letter_key(std::uint64_t number, std::uint32_t died) const {
+  std::string key = key_of('d', number) + '/';
+  append_hex(key, died, 8);
+  return key;
+}
+
+// ---- opening ------------------------------------------------------------------------------------
+
+std::optional<store::look> partition::next_question() {
+  if (auto rows = loader_->next_request()) return rows;
+  if (quota_ && !has_read_sizes_) return sizes_question();
+  return std::nullopt;
+}
+
+void partition::take_rows(const store::record& found) {
+  if (!loader_->is_complete()) return loader_->take(found, here_.now(), wall_now());
+  refresh_quota(found);
+  has_read_sizes_ = true;
+}
+
+stored_schema partition::schema_at(std::size_t number) const {
+  const std::vector<std::string>& all = state_.shapes;
+  const bool named = number + 1 < all.size() && all[number + 1].starts_with('#');
+  return {all[number], named ? std::string_view{all[number + 1]}.substr(1) : std::string_view{}};
+}
+
+std::uint32_t partition::shape_number(stored_schema of) {
+  std::vector<std::string>& all = state_.shapes;
+  const bool own = of.shape == post_->own.shape && of.names == post_->own.names;
+  std::size_t at = 0;
+  while (at < all.size() && (all[at] != of.shape || schema_at(at).names != of.names)) ++at;
+  if (at == all.size()) {
+    std::size_t bytes = 2 * of.shape.size() + of.names.size();
+    for (const std::string& entry : all) bytes += entry.size();
+    const bool fits = of.shape.starts_with('{') && at < most_shapes && bytes <= most_shape_bytes;
+    if (!own && !fits && !(of.shape.empty() && of.names.empty())) return shape_number({});
+    // An older release uses the first entry with its shape, which must not have our names.
+    if (!of.names.empty() && std::find(all.begin(), all.end(), of.shape) == all.end())
+      all.emplace_back(of.shape);
+    at = all.size();
+    all.emplace_back(of.shape);
+    if (!of.names.empty()) all.push_back('#' + std::string{of.names});
+  }
+  while (verdicts_.size() < all.size()) {
+    const stored_schema theirs = schema_at(verdicts_.size());
+    verdicts_.push_back({theirs.shape.empty() ? "it is no event of this queue"
+                                              : schema_conflict(theirs, post_->own),
+                         has_more_fields(theirs.shape, post_->own.shape)});
+  }
+  return static_cast<std::uint32_t>(at);
+}
+
+void partition::open() {
+  partition_loader::contents found = std::exchange(loader_, nullptr)->release();
+  for (const auto& [number, e] : found.messages) book_.add(number, e.key, e.due, e.born);
+  letters_ = std::move(found.dead_letters);
+  post_->letters += letters_.size();
+  post_->messages += book_.size();
+  record_.will_change();
+  shape_ = shape_number({post_->own.shape, post_->own.names});
+  take_over();
+  for (store::piece& row : found.notes) {
+    const char kind = row.key[base_.size()];
+    const auto number = hex_in<std::uint64_t>(std::string_view{row.key}.substr(base_.size() + 2));
+    if (kind == 'r') acquit(number);
+    if (kind != 'o') continue;
+    // An older release leaves the origin behind when it retries or deletes a dead letter.
+    const bool needed = book_.find(number) || letters_.contains(number);
+    if (letter_origin origin; needed && read_value(row.value, origin))
+      ledger_.track(number, origin);
+    else erase(std::move(row.key));
+  }
+  tidy();
+  note();
+  here_.push(new event_node<resume_partition>({}));  // as soon as this is on the disk
+}
+
+// ---- putting ------------------------------------------------------------------------------------
+
+result<done> partition::put(std::uint32_t key, const char* wrong) {
+  std::string_view body{reinterpret_cast<const char*>(blank_.data()), blank_.size()};
+  std::optional<stored_schema> other;
+  if (const call_mark* const mark = record_.mark(); mark && mark->original) {
+    body = mark->original->fields;
+    other = stored_schema{mark->original->shape, names_of(*mark->original)};
+  }
+  if (const auto fits = check_size(body.size(), wrong); !fits) return refuse(fits.error());
+  return admit(key, other, body);
+}
+
+/// When its turn comes it is delivered if it only has more fields, or becomes a dead letter that a
+/// build which can read it may retry.
+result<done> partition::put(const queue_stray& e) {
+  if (e.fields.size() > most_uncommitted)
+    return refuse(error{errc::invalid, "it has " + std::to_string(e.fields.size()) + " bytes"});
+  return admit(partition_schedule::no_key, stored_schema{e.shape, e.names}, e.fields);
+}
+
+error partition::refuse(error why) {
+  post_->refused.add(1);
+  return error_access::of(why) == execution::declined ? why : error_access::refusal(std::move(why));
+}
+
+/// `other`: the message's schema, if it is not this build's.
+result<done> partition::admit(std::uint32_t key, std::optional<stored_schema> other,
+                              std::string_view body) {
+  if (engine_.uncommitted() > most_uncommitted)
+    return refuse(error{errc::overloaded, "the store is unavailable or slow, and " +
+                                              std::to_string(engine_.uncommitted()) +
+                                              " bytes wait for it"});
+  if (!take_room())
+    return refuse(error{errc::limit, "the queue is full: '" + post_->spec.id +
+                                         "' has reached its `most` of " +
+                                         std::to_string(post_->spec.most) + " messages"});
+  append(key, other ? shape_number(*other) : shape_, body);
+  watch_quota();
+  return done{};
+}
+
+std::uint64_t partition::append(std::uint32_t key, std::uint32_t shape, std::string_view body) {
+  record_.will_change();
+  const event_row e{++state_.last, key, seconds_of(wall_now()), shape, body};
+  book_.add(e.number, key, 0, e.born);
+  engine_.put(e);
+  post_->puts.add(1);
+  return e.number;
+}
+
+/// What has been put since the last commit is handed out with this one.
+void partition::before_commit() {
+  block_log::pieces put;
+  engine_.commit(put);
+  for (store::piece& p : put) record_.add_row_to_commit(std::move(p));
+  if (!record_.in_turn()) hand_out();  // else a turn waits, and does so when it ends
+  publish_size();
+}
+
+// ---- reading ------------------------------------------------------------------------------------
+
+void partition::add(block_log::pieces&& all) {
+  if (!all.empty()) touch();
+  for (store::piece& p : all) record_.add_row(std::move(p));
+}
+
+/// An event that is aside is read by itself, others with those around them.
+void partition::read_next() {
+  if (reading_) return;
+  std::string key;
+  reads_event_ = 0;
+  if (!wanted_.empty()) {
+    const std::uint64_t first = wanted_.begin()->first;
+    if (book_.find(first)->due != 0) reads_event_ = first;
+    key = reads_event_ ? key_of('t', first) : engine_.where(first);
+  } else {
+    key = engine_.with_gaps();
+  }
+  if (key.empty()) return;
+  reading_ = true;
+  look({std::move(key)}, [this](const store::record& found) { have_read(found); });
+}
+
+void partition::look(store::look what, std::function<void(const store::record&)> then) {
+  struct after_commit {
+    partition& desk;
+    void ask(cell* to, request* x, waiting& w, std::int64_t ms) {
+      if (request* const ready = desk.here_.prepare_ask(to, x, w, ms))
+        desk.hold(new deferred_send{cell_ptr{to}, ready});
+    }
+  } asker{*this};
+  detail_asked::make(asker, detail_ref::get(record_.store_address()), std::move(what),
+                     std::numeric_limits<std::int64_t>::max())
+      .then([this, then = std::move(then)](const result<store::record>& found) {
+        in_turn([&] {
+          then(found.value());
+          hand_out();
+        });
+      });
+}
+
+/// Leaves when what was written before is on the disk.
+void partition::hold(deferred_output* x) {
+  if (record_.in_turn()) record_.defer(x);
+  else record_.defer_to_commit(x);
+}
+
+void partition::have_read(const store::record& found) {
+  reading_ = false;
+  if (reads_event_ == 0) {
+    block_log::pieces anew;
+    engine_.has_read(found.value, anew);
+    add(std::move(anew));
+    for (auto at = wanted_.begin(); at != wanted_.end();) {
+      const auto next = std::next(at);
+      if (book_.find(at->first)->due == 0 && engine_.take(at->first, at->second->what)) {
+        std::unique_ptr<parcel> p = std::move(at->second);
+        wanted_.erase(at);
+        deliver(std::move(p));
+      }
+      at = next;
+    }
+  } else if (const auto wanted = wanted_.find(reads_event_); wanted != wanted_.end()) {
+    std::unique_ptr<parcel> p = std::move(wanted->second);
+    wanted_.erase(wanted);
+    read_value(found.value, p->past);
+    p->what.bytes = std::make_shared<const std::string>(std::exchange(p->past.event, {}));
+    if (!block_reader{p->what.bytes}.next(p->what.event)) p->what.event = {p->number};
+    deliver(std::move(p));
+  }
+}
+
+}  // namespace coppice::detail

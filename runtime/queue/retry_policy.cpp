@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/queue/detail/retry_policy.hpp>
+
+#include <coppice/actors/backoff.hpp>
+#include <coppice/actors/detail/clipped.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace coppice::detail {
+
+bool is_consumer_unavailable(errc code) {
+  switch (code) {
+    case errc::overloaded:
+    case errc::restarting:
+    case errc::parked:
+    case errc::stopped:
+    case errc::gone:
+    case errc::expired:
+    case errc::unreachable:
+    case errc::moved:
+    case errc::limit: return true;
+    default: return false;
+  }
+}
+
+retry_decision decide_retry(const queue_spec& spec, const retry_record& past,
+                            const failed_delivery& failure) {
+  using kind = retry_decision::kind;
+  errc code = failure.code;
+  // A node that stops has refused it, which must not lengthen its retry delay.
+  if (code == errc::later && !failure.executed && !failure.started) code = errc::expired;
+  if (code == errc::later || (code == errc::expired && !failure.executed))
+    return {kind::postpone, code};
+  // It is set aside, so that the next probe uses another message: its key alone may be at fault.
+  if (!failure.executed && is_consumer_unavailable(code)) return {kind::consumer_unavailable, code};
+  const bool exhausted = failure.killed_nodes || past.tries + 1 >= spec.retry.tries;
+  return {exhausted ? kind::dead_letter : kind::retry, code};
+}
+
+void add_cause(retry_record& to, queue_cause cause) {
+  constexpr std::size_t max_causes = 20, max_reason_bytes = 500;
+  cause.why = clipped(cause.why, max_reason_bytes);
+  if (!to.causes.empty() && to.causes.back().code == cause.code &&
+      to.causes.back().why == cause.why) {
+    queue_cause& last = to.causes.back();
+    ++last.times;
+    last.at = cause.at;
+    last.begun |= cause.begun;
+    return;
+  }
+  // The first cause is kept, because it says the most.
+  if (to.causes.size() == max_causes) to.causes.erase(to.causes.begin() + 1);
+  to.causes.push_back(std::move(cause));
+}
+
+std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_decision::kind how,
+                            queue_cause cause, std::int64_t enqueued_at, std::uint64_t random) {
+  constexpr std::int64_t busy_consumer_delay = 1'000, past_expiry = 1'000;
+  const std::int64_t now = cause.at;
+  const bool only_waited = static_cast<errc>(cause.code) == errc::expired && !cause.begun;
+  record.failures += !only_waited;
+  record.tries += how == retry_decision::kind::retry;
+  add_cause(record, std::move(cause));
+  const std::int64_t backoff =
+      only_waited ? std::min<std::int64_t>(busy_consumer_delay, spec.retry.most.count())
+                  : pause_after(spec.retry, record.failures, random).count();
+  // The retry after its time to live makes it a dead letter.
+  const std::int64_t time_left = enqueued_at + spec.life.count() + past_expiry - now;
+  const std::int64_t delay =
+      std::clamp<std::int64_t>(backoff, 1, std::max<std::int64_t>(time_left, 1));
+  record.due = now + delay;
+  return delay;
+}
+
+}  // namespace coppice::detail

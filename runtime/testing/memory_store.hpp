@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/testing/executor.hpp>
+#include <coppice/runtime/testing/simulation.hpp>
+#include <coppice/supervision/supervised_tree.hpp>
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+/// A store for tests of durable actors, queues and singletons in virtual time.
+///
+///     coppice::testing::executor run;
+///     coppice::testing::memory_store store;
+///     store.connect(run);
+///     std::optional<coppice::supervised_tree> bank{std::in_place, run.system(), "bank", build};
+///     ...
+///     store.crash(run, *bank);                       // as if the process were killed
+///     bank.emplace(run.system(), "bank", build);     // finds what was committed
+namespace coppice {
+
+namespace store {
+class table;
+}
+
+namespace testing {
+
+struct memory_store_options {
+  std::uint64_t seed = 0;  ///< of latencies and lost replies
+  /// A request and its reply each take a random time up to this. 0: no virtual time passes.
+  std::chrono::milliseconds max_latency{0};
+  /// One reply to a commit in so many is lost, and the commit is sent again. 0: none is.
+  std::uint32_t lose_one_reply_in = 0;
+};
+
+/// Its records survive the trees, executors and simulated processes that use it. Use it on the
+/// test's thread only.
+class memory_store {
+ public:
+  explicit memory_store(memory_store_options options = {});
+  ~memory_store();
+  memory_store(const memory_store&) = delete;
+  memory_store& operator=(const memory_store&) = delete;
+
+  /// Makes this the executor's store. Call it once, before the first tree is built.
+  void connect(executor& run);
+  /// The same for a process of a simulation: call it in `on_start`.
+  void connect(simulated_node& node);
+
+  /// Ends a connected executor's tree as if its process were killed: nothing more is committed,
+  /// and requests in flight fail. In a simulation, use `simulation::end`.
+  void crash(executor& run, supervised_tree& tree);
+
+  /// During an outage, requests wait for the store, as on a real node.
+  void outage(bool on);
+  /// An outage for one simulated node, also over its restarts.
+  void outage(const std::string& node, bool on);
+  /// See `memory_store_options::lose_one_reply_in`.
+  void lose_one_reply_in(std::uint32_t count);
+
+  /// For Coppice's own tests.
+  store::table& records() noexcept;
+
+ private:
+  struct state;
+  class connection;
+  void attach(coppice::system& home, const std::string& node);
+
+  const std::shared_ptr<state> state_;
+};
+
+}  // namespace testing
+}  // namespace coppice

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+namespace coppice::detail {
+
+/// The rules that uphold the guarantees when nodes fail. All are on. A test turns one off, and
+/// checks that a guarantee then breaks.
+struct fault_switches {
+  bool retry_only_idempotent = true;  ///< a request that may have been executed is not resent
+  bool fail_over_from_silent = true;  ///< a silent node's requests go elsewhere at once
+  bool refuse_while_draining = true;  ///< so that the sender tries another node
+  // Durable actors whose keys several nodes may serve:
+  bool one_place_at_a_time = true;  ///< a key's requests are all at one node, and so keep order
+  bool deduplicate_requests = true;  ///< a repeated request gets its stored reply
+  bool confirm_reads = true;  ///< a read-only turn's output waits for a version check
+  bool release_orphaned_requests = true;  ///< an actor that ends returns its uncommitted requests
+  // Queues:
+  bool track_delivery_ranges = true;  ///< a consumer of many keys keeps more than the last number
+  bool waiting_is_no_attempt = true;  ///< the attempt timeout starts with the handler
+  bool deduplicate_deliveries = true;  ///< a durable consumer applies each message once
+  bool settle_first = true;  ///< a message's outcome is committed before the next of its key
+  bool suspect_after_death = true;  ///< after a crash, messages are delivered one by one at first
+  // Singletons:
+  bool end_with_lease = true;  ///< no turn begins after the lease has expired
+};
+
+}  // namespace coppice::detail

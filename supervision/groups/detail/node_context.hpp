@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/supervision/groups/detail/fault_switches.hpp>
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+namespace coppice::detail {
+
+class durable_registry;
+class queue_registry;
+
+/// Lets two nodes find out that their builds have the fields of an event in different places.
+struct field_name_check {
+  std::string names;  ///< their hashes in this build
+  /// Why this build would misread the other one's event; empty if it would not.
+  std::function<std::string(std::string_view shape, std::string_view names)> conflict;
+};
+
+/// What the groups of one actor system know about the node that runs it. The node fills in the
+/// plain members before it starts its tree.
+class node_context final : public core::extension {
+ public:
+  /// Whether a group with this role runs here. An empty role runs everywhere.
+  bool has_role(const std::string& role) const;
+
+  // These are thread-safe.
+  void check_names_of(const event_type& event, field_name_check check);
+  /// Empty unless `check_names_of` was called for the event.
+  field_name_check names_of(const event_type& event);
+  /// One of the registries below, which is created at first use.
+  template <class Registry>
+  Registry& get_or_create(std::shared_ptr<Registry>& slot) {
+    const std::lock_guard lock{mutex_};
+    if (!slot) slot = std::make_shared<Registry>();
+    return *slot;
+  }
+
+  std::optional<std::vector<std::string>> roles;  ///< none: there is no cluster file
+  std::size_t nodes = 1;  ///< in the cluster
+  std::string node;  ///< this node's name
+  /// The last request id that a group here has used. Ids begin above those of the node's earlier
+  /// incarnations, which the store knows. Zero: the store has not answered yet.
+  std::atomic<std::uint64_t> last_request_id{0};
+  fault_switches rules;
+
+ private:
+  std::mutex mutex_;
+  std::unordered_map<const event_type*, field_name_check> name_checks_;
+
+ public:
+  // Last, because destroying the addresses in them may use the members above.
+  std::shared_ptr<durable_registry> durable;
+  std::shared_ptr<queue_registry> queues;
+};
+
+node_context& create_context(core& home);
+
+/// Any thread.
+inline node_context& context_of(core& home) {
+  core::extension* const existing = home.upper_layers.load(std::memory_order_acquire);
+  return existing ? static_cast<node_context&>(*existing) : create_context(home);
+}
+inline node_context& context_of(const cell& here) { return context_of(here.home()); }
+
+}  // namespace coppice::detail

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/supervision/groups/detail/node_context.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace coppice::detail {
+
+bool node_context::has_role(const std::string& role) const {
+  return role.empty() || !roles || std::find(roles->begin(), roles->end(), role) != roles->end();
+}
+
+void node_context::check_names_of(const event_type& event, field_name_check check) {
+  const std::lock_guard lock{mutex_};
+  name_checks_[&event] = std::move(check);
+}
+
+field_name_check node_context::names_of(const event_type& event) {
+  const std::lock_guard lock{mutex_};
+  const auto found = name_checks_.find(&event);
+  return found == name_checks_.end() ? field_name_check{} : found->second;
+}
+
+node_context& create_context(core& home) {
+  auto made = std::make_unique<node_context>();
+  core::extension* first = nullptr;
+  if (home.upper_layers.compare_exchange_strong(first, made.get())) return *made.release();
+  return static_cast<node_context&>(*first);
+}
+
+}  // namespace coppice::detail
