@@ -15,7 +15,7 @@ namespace {
 
 using detail::queue_lanes;
 
-/// What has come together so far. The last one to let go of it answers.
+/// Accumulates the partitions' reports. The destructor sends the reply.
 struct collected {
   explicit collected(reply_slot<detail::queue_report> to) : slot(std::move(to)) {}
   collected(const collected&) = delete;

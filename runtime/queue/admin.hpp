@@ -9,17 +9,17 @@
 #include <string>
 #include <vector>
 
-/// Asks all lanes of a queue, wherever they are served: for `coppice queue` and the node's API.
+/// Queries all partitions of a queue, on whichever nodes, for `coppice queue` and the node's API.
 namespace coppice {
 
 struct queue_question {
   std::string queue;
   detail::queue_call::verb what = detail::queue_call::verb::look;
-  /// Of a letter, as people see it: its lane's number is its rest by 32. 0: of all.
+  /// A dead letter's number as operators see it; modulo 32 it gives the partition. 0: all.
   std::uint64_t number = 0;
-  /// How long lanes have for their answers; those without one are missing in `lanes`.
+  /// Partitions that do not reply within this time are not counted in `lanes`.
   std::chrono::milliseconds timeout{1'500};
-  using reply = detail::queue_report;  ///< all lanes together
+  using reply = detail::queue_report;  ///< the sum over all partitions
 };
 
 class queue_office : public actor<interleaved<queue_question>> {

@@ -8,12 +8,12 @@ namespace coppice::detail {
 
 namespace {
 
-/// Of events that wait, in memory; the others are read when their turn comes.
-constexpr std::size_t most_in_memory = std::size_t{1} << 20;
-/// A block is ended that has so much.
-constexpr std::size_t most_block_bytes = std::size_t{256} << 10;
-/// Of events that are gone within blocks: with more the oldest block is written anew without them.
-constexpr std::size_t most_gaps = 200;
+/// The limit for cached blocks. Other blocks are read when their events are due for delivery.
+constexpr std::size_t max_cached_bytes = std::size_t{1} << 20;
+/// A block that exceeds this size is closed.
+constexpr std::size_t max_block_bytes = std::size_t{256} << 10;
+/// Above this many ranges of acknowledged events, the oldest block with gaps is rewritten.
+constexpr std::size_t max_gaps = 200;
 
 }  // namespace
 
@@ -44,7 +44,7 @@ void block_log::open(std::uint64_t first, const std::string& index,
   blocks_.emplace(first, std::move(b));
 }
 
-// ---- put, take, confirm -------------------------------------------------------------------------
+// ---- enqueue, take, acknowledge -----------------------------------------------------------------
 
 void block_log::put(const event_row& e) {
   if (next_first_ == 0) next_first_ = e.number;
@@ -53,14 +53,14 @@ void block_log::put(const event_row& e) {
   next_.add(e);
   next_index_.add({e.number, e.key, e.born, e.shape});
   uncommitted_ += e.body.size();
-  if (next_.size() > most_block_bytes) end_block();
+  if (next_.size() > max_block_bytes) end_block();
 }
 
 bool block_log::take(std::uint64_t number, taken& into) {
   block_reader& from = block_of(number)->second.value;
   if (!from) return false;
   into.bytes = from.value();
-  if (!from.find(number, into.event)) into.event = {number};  // it is damaged, and has no body
+  if (!from.find(number, into.event)) into.event = {number};  // a damaged event has no body
   return true;
 }
 
@@ -94,14 +94,14 @@ std::string block_log::where(std::uint64_t number) {
 }
 
 std::string block_log::with_gaps() {
-  return gone_.ranges.size() > most_gaps ? where(gone_.ranges.front().from) : std::string{};
+  return gone_.ranges.size() > max_gaps ? where(gone_.ranges.front().from) : std::string{};
 }
 
 void block_log::has_read(std::string value, pieces& to) {
   const auto at = blocks_.find(reads_);
-  if (at == blocks_.end()) return;  // its last event was confirmed meanwhile
+  if (at == blocks_.end()) return;  // its last event was acknowledged meanwhile
   remember(at->first, at->second, std::move(value));
-  if (gone_.ranges.size() <= most_gaps) return;
+  if (gone_.ranges.size() <= max_gaps) return;
   block_writer rows, index;
   event_row e;
   bool any_gone = false;
@@ -119,13 +119,13 @@ void block_log::has_read(std::string value, pieces& to) {
   remember(at->first, at->second, to[to.size() - 2].value);
 }
 
-/// In the place of those that have been there for longest.
+/// Caches the block, and evicts the oldest cached blocks if the cache is full.
 void block_log::remember(std::uint64_t first, block& b, std::string value) {
   forget(b);
   in_memory_ += value.size();
   b.value = block_reader{std::make_shared<const std::string>(std::move(value))};
   remembered_.push_back(first);
-  while (in_memory_ > most_in_memory && remembered_.size() > 1) {
+  while (in_memory_ > max_cached_bytes && remembered_.size() > 1) {
     const auto oldest = blocks_.find(remembered_.front());
     remembered_.pop_front();
     if (oldest != blocks_.end() && &oldest->second != &b) forget(oldest->second);
@@ -143,7 +143,7 @@ void block_log::end_block() {
   write(block_first_, next_, next_index_, ended_);
   block& b = blocks_.emplace_hint(blocks_.end(), block_first_, block{block_last_, count})->second;
   const std::string& value = ended_[ended_.size() - 2].value;
-  if (in_memory_ == 0 || in_memory_ + value.size() <= most_in_memory)
+  if (in_memory_ == 0 || in_memory_ + value.size() <= max_cached_bytes)
     remember(block_first_, b, value);
 }
 

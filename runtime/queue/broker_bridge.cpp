@@ -166,7 +166,7 @@ void broker_bridge::publish() {
   for (broker_window::put& p : next.to_store)
     codec_.store(here_, partitions_.get(), p.body, enqueue_timeout_ms, relay_to(std::move(p.slot)));
   if (!next.trouble.empty() && !std::exchange(publishing_fails_, true))
-    log(owner_, log_level::warning, "the broker is away; meanwhile events go into the store",
+    log(owner_, log_level::warning, "the broker is unavailable; events go to the store instead",
         {{"queue", queue_->spec.id}, {"why", next.trouble}});
   if (!next.kept.empty() && std::exchange(publishing_fails_, false))
     log(owner_, log_level::info, "the broker is back", {{"queue", queue_->spec.id}});
@@ -190,7 +190,7 @@ std::uint32_t broker_bridge::prefetch() {
 void broker_bridge::consume() {
   broker_window::actions next = consumer_->go_on(prefetch());
   if (!next.trouble.empty() && !std::exchange(consuming_fails_, true))
-    log(owner_, log_level::warning, "the broker hands out nothing",
+    log(owner_, log_level::warning, "cannot consume from the broker",
         {{"queue", queue_->spec.id}, {"why", next.trouble}});
   if (consumer_->is_open()) consuming_fails_ = false;
   if (!next.warning.empty())
@@ -231,8 +231,8 @@ void broker_bridge::deliver(broker_intake::message&& m) {
                           return acknowledge(m);
                         }
                         const error& why = handled.error();
-                        // One that has waited too long goes to the store too, before the broker
-                        // takes it back.
+                        // A message that has waited too long also goes to the store, before the
+                        // broker takes it back.
                         if (!why.not_executed() || !is_consumer_unavailable(why.code()) ||
                             why.code() == errc::expired)
                           return move_to_store(std::move(m));
@@ -274,7 +274,7 @@ void broker_bridge::move_undecodable_to_store(broker_intake::message&& m) {
                     if (stored.error().code() != errc::invalid) return intake_.retry(std::move(m));
                     intake_.release(m);
                     log(owner_, log_level::warning,
-                        "a message that cannot be read stays with the broker",
+                        "an undecodable message cannot be stored and stays on the broker",
                         {{"queue", queue_->spec.id}, {"why", stored.error().message()}});
                   });
 }

@@ -36,11 +36,11 @@ void broker_intake::retry(message m) {
 }
 
 bool broker_intake::finish(message& m) {
-  constexpr std::size_t most_remembered = 4'096;  // the redelivery may go to another node
+  constexpr std::size_t max_remembered = 4'096;  // the redelivery may go to another node
   release(m);
   if (m.connection == connection_) return true;
   if (!m.id.empty()) unacknowledged_.push_back(identity_of(m));
-  if (unacknowledged_.size() > most_remembered) unacknowledged_.pop_front();
+  if (unacknowledged_.size() > max_remembered) unacknowledged_.pop_front();
   return false;
 }
 

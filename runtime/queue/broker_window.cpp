@@ -9,12 +9,12 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// Enough for a broker that takes 5 ms and keeps 100,000 a second.
-constexpr std::size_t most_in_flight = 1'000;
-/// Without a word about what was put: its leader may be lost, or a majority.
+/// Enough for 100,000 messages per second at a broker latency of 5 ms.
+constexpr std::size_t max_in_flight = 1'000;
+/// The time limit for a publisher confirm. The queue may have lost its leader or its majority.
 constexpr std::chrono::milliseconds broker_timeout = 1'500ms;
-/// Between two tries, after the first, which comes at once; each is twice as long.
-constexpr std::chrono::milliseconds first_broker_rest = 100ms, longest_broker_rest = 5s;
+/// The reconnect backoff. The first retry is immediate, and each later delay doubles.
+constexpr std::chrono::milliseconds first_reconnect_delay = 100ms, max_reconnect_delay = 5s;
 
 }  // namespace
 
@@ -27,12 +27,12 @@ void broker_window::lose(const std::string& why, actions& to) {
   open_ = proven_ = false;
   to.lost = true;
   to.trouble = why;
-  next_try_ = clock_() + rest_;
-  rest_ = std::clamp(2 * rest_, first_broker_rest, longest_broker_rest);
+  next_try_ = clock_() + backoff_;
+  backoff_ = std::clamp(2 * backoff_, first_reconnect_delay, max_reconnect_delay);
 }
 
-std::optional<broker_window::put> broker_window::taken_out(std::uint64_t number) {
-  // What becomes of them is told in about the order in which they were sent.
+std::optional<broker_window::put> broker_window::remove_confirmed(std::uint64_t number) {
+  // Confirms arrive roughly in publishing order, so the search is short.
   const auto at =
       std::find_if(all_.begin(), all_.end(), [number](const put& p) { return p.number == number; });
   if (at == all_.end()) return std::nullopt;
@@ -48,9 +48,9 @@ void broker_window::hear(actions& to) {
   auto heard = to_->hear();
   if (!heard) return lose(heard.error().why()->what, to);
   for (const std::uint64_t number : heard->kept)
-    if (auto p = taken_out(number)) to.kept.push_back(std::move(p->slot));
+    if (auto p = remove_confirmed(number)) to.kept.push_back(std::move(p->slot));
   for (const std::uint64_t number : heard->refused)
-    if (auto p = taken_out(number)) {
+    if (auto p = remove_confirmed(number)) {
       to.to_store.push_back(std::move(*p));
       refuses_ = true;
     }
@@ -58,16 +58,16 @@ void broker_window::hear(actions& to) {
   to.warning = std::move(heard->warning);
   if (!refuses_ && (!to.kept.empty() || !to.events.empty())) {
     proven_ = true;
-    rest_ = 0ms;
+    backoff_ = 0ms;
   }
-  // Full, or a lost leader's, which refuses for ever.
-  if (refuses_ && in_flight_ == 0) lose("it refuses what is put", to);
+  // The queue is full, or the connection uses a lost leader and will be rejected indefinitely.
+  if (refuses_ && in_flight_ == 0) lose("the broker rejects published messages", to);
   else if (in_flight_ > 0 && clock_() - heard_ > broker_timeout)
-    lose("it has not kept anything for 1.5 s", to);
+    lose("the broker has confirmed no publish for 1.5 s", to);
 }
 
 void broker_window::send(actions& to) {
-  const std::size_t most = std::min(refuses_ ? 0 : proven_ ? most_in_flight : 1, all_.size());
+  const std::size_t most = std::min(refuses_ ? 0 : proven_ ? max_in_flight : 1, all_.size());
   while (in_flight_ < most) {
     if (in_flight_ == 0) heard_ = clock_();
     const put& next = all_[in_flight_++];
@@ -76,23 +76,24 @@ void broker_window::send(actions& to) {
   }
 }
 
-broker_window::actions broker_window::go_on(std::uint32_t in_hand) {
+broker_window::actions broker_window::go_on(std::uint32_t prefetch) {
   actions next;
   if (!failed_.empty()) lose(std::exchange(failed_, {}), next);
-  if (open_ && in_hand != in_hand_) {  // in order: nobody is to blame
+  if (open_ && prefetch != prefetch_) {  // a planned reconnect, without backoff
     open_ = false;
     next.lost = true;
   }
   if (open_) hear(next);
-  // Not in the same turn in which it was lost: to open it may take a while, and the store is there.
+  // Do not reconnect in the call that lost the connection: connecting may block, and the store can
+  // take the messages now.
   if (!open_ && !next.lost && clock_() >= next_try_) {
-    const auto opened = to_->open(in_hand_ = in_hand);
+    const auto opened = to_->open(prefetch_ = prefetch);
     open_ = opened.has_value();
     refuses_ = false;
     if (!open_) lose(opened.error().why()->what, next);
   }
   if (open_) send(next);
-  if (!open_) in_flight_ = 0;  // nobody can tell what has become of it
+  if (!open_) in_flight_ = 0;  // their outcome is unknown
   if (!open_ || !proven_ || refuses_)
     while (all_.size() > in_flight_) {
       bytes_ -= all_.back().body.size();
@@ -104,7 +105,7 @@ broker_window::actions broker_window::go_on(std::uint32_t in_hand) {
 }
 
 void broker_window::confirm(std::uint64_t tag) {
-  if (!open_) return;  // it comes again
+  if (!open_) return;  // the broker redelivers the message
   if (const auto said = to_->confirm(tag); !said) failed_ = said.error().why()->what;
 }
 

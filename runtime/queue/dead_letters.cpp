@@ -9,12 +9,12 @@ namespace coppice::detail {
 
 namespace {
 
-constexpr tick between_tidying = 600'000;
+constexpr tick expiry_interval_ms = 600'000;
 constexpr std::size_t deletions_per_commit = 10'000;
 
 }  // namespace
 
-void partition::bury(parcel& p, errc code, bool begun, std::string why) {
+void partition::make_dead_letter(pending_delivery& p, errc code, bool begun, std::string why) {
   const std::int64_t now = wall_now();
   add_cause(p.past, {now, 1, static_cast<std::uint8_t>(code), begun, std::move(why)});
   block_writer own;
@@ -22,8 +22,8 @@ void partition::bury(parcel& p, errc code, bool begun, std::string why) {
   const std::uint32_t tries = p.past.tries + (begun || code == errc::failed);
   dead_event l{{p.number, ms_of(p.what.event.born), now, tries, std::move(p.past.causes)},
                own.take()};
-  log(who_, log_level::warning, "an event is given up: it is a dead letter",
-      {{"queue", post_->spec.id},
+  log(actor_, log_level::warning, "an event is no longer retried: it is a dead letter",
+      {{"queue", limiter_->spec.id},
        {"number", letter_number(p.number, lane_)},
        {"why", l.what.causes.back().why}});
   touch();
@@ -36,12 +36,13 @@ void partition::bury(parcel& p, errc code, bool begun, std::string why) {
   }
   finish(p);
   // A partition that is within its share keeps its letters, however many the others have.
-  if (++post_->letters > post_->spec.most && letters_.size() > post_->spec.most / queue_lanes)
+  if (++limiter_->letters > limiter_->spec.most &&
+      letters_.size() > limiter_->spec.most / queue_lanes)
     delete_letter(letters_.begin(), "there are more dead letters than the queue's `most`");
 }
 
 /// The message will not be delivered under this number again.
-void partition::settle_for_good(std::uint64_t number) {
+void partition::settle_permanently(std::uint64_t number) {
   if (ledger_.origin_of(number)) erase(key_of('o', number));
   ledger_.settle(number);
 }
@@ -49,20 +50,20 @@ void partition::settle_for_good(std::uint64_t number) {
 void partition::remove_letter(letter_map::iterator at) {
   touch();
   erase(letter_key(at->first, at->second));
-  settle_for_good(at->first);
+  settle_permanently(at->first);
   letters_.erase(at);
-  --post_->letters;
+  --limiter_->letters;
 }
 
 void partition::delete_letter(letter_map::iterator at, const char* why) {
-  log(who_, log_level::warning, "a dead letter is deleted",
-      {{"queue", post_->spec.id}, {"number", letter_number(at->first, lane_)}, {"why", why}});
-  post_->deleted.add(1);
+  log(actor_, log_level::warning, "a dead letter is deleted",
+      {{"queue", limiter_->spec.id}, {"number", letter_number(at->first, lane_)}, {"why", why}});
+  limiter_->deleted.add(1);
   remove_letter(at);
 }
 
-/// A full queue takes it too: it has been acknowledged, and needs no more room than before.
-bool partition::put_in_again(dead_event& letter) {
+/// Succeeds even if the queue is full: the message was acknowledged, and needs no additional space.
+bool partition::requeue_letter(dead_event& letter) {
   const auto at = letters_.find(letter.what.number);
   event_row e;
   block_reader from{std::make_shared<const std::string>(std::move(letter.event))};
@@ -70,7 +71,7 @@ bool partition::put_in_again(dead_event& letter) {
   std::optional<letter_origin> origin;
   if (const letter_origin* const known = ledger_.origin_of(at->first)) origin = *known;
   remove_letter(at);
-  ++post_->messages;
+  ++limiter_->messages;
   const std::uint64_t number = append(e.key, e.shape, e.body);
   if (origin) {
     ledger_.track(number, *origin);
@@ -89,17 +90,17 @@ bool partition::drop_some(const queue_call& c, queue_report& to) {
   return true;
 }
 
-void partition::tidy() {
-  if (here_.now() < tidy_at_) return;
-  const std::int64_t oldest = wall_now() - post_->spec.life.count();
+void partition::expire_letters() {
+  if (here_.now() < expire_at_) return;
+  const std::int64_t oldest = wall_now() - limiter_->spec.life.count();
   std::size_t deleted = 0;
   for (auto at = letters_.begin(); at != letters_.end() && deleted < deletions_per_commit;) {
     const auto letter = at++;
     if (ms_of(letter->second) >= oldest) continue;
-    delete_letter(letter, "it has been a dead letter for the queue's `life`");
+    delete_letter(letter, "the dead letter is older than the queue's time to live (`life`)");
     ++deleted;
   }
-  tidy_at_ = here_.now() + (deleted < deletions_per_commit ? between_tidying : 10'000);
+  expire_at_ = here_.now() + (deleted < deletions_per_commit ? expiry_interval_ms : 10'000);
 }
 
 }  // namespace coppice::detail

@@ -8,7 +8,7 @@ namespace coppice::detail {
 
 namespace {
 
-constexpr std::size_t ranges_per_delivery = 16, most_unreported_ranges = 1'024;
+constexpr std::size_t ranges_per_delivery = 16, max_unreported_ranges = 1'024;
 
 }  // namespace
 
@@ -36,13 +36,14 @@ void delivery_ledger::settle(std::uint64_t number) {
 /// 0: there is none.
 std::uint64_t delivery_ledger::open_before(std::uint64_t number) const noexcept {
   const auto pin = pinned_.lower_bound(number);
-  return std::max(book_.before(number), pin == pinned_.begin() ? 0 : *std::prev(pin));
+  return std::max(schedule_.before(number), pin == pinned_.begin() ? 0 : *std::prev(pin));
 }
 
 /// Numbers that have not been given out yet are open.
 std::uint64_t delivery_ledger::open_from(std::uint64_t number) const noexcept {
   const auto pin = pinned_.lower_bound(number);
-  return std::min(book_.from(number).value_or(last_ + 1), pin == pinned_.end() ? last_ + 1 : *pin);
+  return std::min(schedule_.from(number).value_or(last_ + 1),
+                  pin == pinned_.end() ? last_ + 1 : *pin);
 }
 
 /// Reports the whole settled range that `number` is in, unless it is below the floor.
@@ -53,14 +54,14 @@ void delivery_ledger::report_around(std::uint64_t number) {
 }
 
 void delivery_ledger::report(std::uint64_t from, std::uint64_t to) {
-  if (unreported_.ranges.size() < most_unreported_ranges) unreported_.add(from, to);
+  if (unreported_.ranges.size() < max_unreported_ranges) unreported_.add(from, to);
 }
 
 delivery_progress delivery_ledger::progress_for(std::uint64_t number) {
-  delivery_progress told{.floor = open_from(0), .epoch = last_ - book_.size()};
+  delivery_progress told{.floor = open_from(0), .epoch = last_ - schedule_.size()};
   if (!origins_.empty()) {
     if (const letter_origin* const origin = origin_of(number)) told.origin = origin->number;
-    const std::uint32_t key = book_.find(number)->key;
+    const std::uint32_t key = schedule_.find(number)->key;
     auto pin = pinned_by_key_.lower_bound({key, number});
     if (pin != pinned_by_key_.begin() && (--pin)->first == key) told.previous = pin->second;
   }

@@ -14,12 +14,13 @@ namespace coppice::detail {
 
 namespace {
 
-/// The consumer is asked again at least so often: one event tells whether it is back.
-constexpr std::chrono::milliseconds longest_rest{30'000};
+/// The longest delay between two probes of an unavailable consumer. A probe is one delivery.
+constexpr std::chrono::milliseconds max_probe_delay{30'000};
 
 guard_spec breaker_of(const queue_spec& q) {
   guard_spec g;
-  g.breaker = {std::min(q.retry.first, longest_rest), std::min(q.retry.most, longest_rest), 1};
+  g.breaker = {std::min(q.retry.first, max_probe_delay), std::min(q.retry.most, max_probe_delay),
+               1};
   return g;
 }
 
@@ -40,21 +41,21 @@ delivery_limiter::delivery_limiter(cell& group, const queue_spec& how, cell_ptr 
       own(fields),
       life(new_life(group.home())),
       waiting(series(group, how, metric_kind::gauge, "coppice_queue_waiting",
-                     "Events of a queue that wait in lanes of this node.")),
+                     "Events waiting in the queue's partitions on this node.")),
       aside(series(group, how, metric_kind::gauge, "coppice_queue_aside",
-                   "Those of them that have failed and wait for their next try.")),
+                   "Events on this node that have failed and await a retry.")),
       in_hand(series(group, how, metric_kind::gauge, "coppice_queue_in_hand",
-                     "Those of them that a consumer has.")),
+                     "Events in flight from this node to a consumer.")),
       dead(series(group, how, metric_kind::gauge, "coppice_queue_dead",
-                  "Dead letters of a queue in lanes of this node.")),
+                  "Dead letters in the queue's partitions on this node.")),
       paused(series(group, how, metric_kind::gauge, "coppice_queue_paused",
-                    "Lanes of this node that hand out nothing, by somebody's order.")),
+                    "Partitions on this node that an operator has paused.")),
       puts(series(group, how, metric_kind::counter, "coppice_queue_put_total",
-                  "Events that lanes of this node have written down.")),
+                  "Events enqueued on this node.")),
       handled(series(group, how, metric_kind::counter, "coppice_queue_handled_total",
                      "Events that a consumer has handled.")),
       failures(series(group, how, metric_kind::counter, "coppice_queue_failures_total",
-                      "Tries that have failed.")),
+                      "Failed delivery attempts.")),
       deleted(
           series(group, how, metric_kind::counter, "coppice_queue_letters_deleted_total",
                  "Dead letters that were deleted: too old, too many, or dropped by a command.")),
@@ -69,13 +70,13 @@ delivery_limiter::delivery_limiter(cell& group, const queue_spec& how, cell_ptr 
 
 delivery_limiter::~delivery_limiter() = default;
 
-delivery_limiter::entry delivery_limiter::enter(seat& s, tick now) {
+delivery_limiter::entry delivery_limiter::enter(waiter& s, tick now) {
   cell_ptr next;
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     if (!std::exchange(s.granted, false)) {
-      if (!line_.empty() || used_ >= spec.in_hand) {
-        if (!std::exchange(s.waits, true)) line_.push_back(&s);
+      if (!waiters_.empty() || used_ >= spec.in_hand) {
+        if (!std::exchange(s.waits, true)) waiters_.push_back(&s);
         return entry::wait;
       }
       ++used_;
@@ -85,71 +86,71 @@ delivery_limiter::entry delivery_limiter::enter(seat& s, tick now) {
       case guard_rules::entry::probe: return entry::probe;
       default: break;
     }
-    if (!std::exchange(s.rests, true)) resting_.push_back(&s);
-    next = free_place();
+    if (!std::exchange(s.awaits_breaker, true)) suspended_waiters_.push_back(&s);
+    next = release_permit();
   }
-  tell(next);
+  wake_partition(next);
   return entry::shut;
 }
 
-cell_ptr delivery_limiter::free_place() {
-  if (line_.empty()) {
+cell_ptr delivery_limiter::release_permit() {
+  if (waiters_.empty()) {
     --used_;
     return {};
   }
-  seat& next = *line_.front();
-  line_.pop_front();
+  waiter& next = *waiters_.front();
+  waiters_.pop_front();
   next.waits = false;
   next.granted = true;
   return next.who;
 }
 
-void delivery_limiter::tell(const cell_ptr& who) {
+void delivery_limiter::wake_partition(const cell_ptr& who) {
   if (!who) return;
   auto* const go = new event_node<resume_partition>({});
-  if (who->push(go) != lane::outcome::put) destroy(go);  // it has ended, and needs no place
+  if (who->push(go) != lane::outcome::put) destroy(go);  // the partition has stopped
 }
 
-void delivery_limiter::leave(tick now, bool well, bool probe, std::uint64_t chance) {
-  std::vector<cell_ptr> go_on;
+void delivery_limiter::leave(tick now, bool succeeded, bool probe, std::uint64_t random) {
+  std::vector<cell_ptr> to_wake;
   {
-    std::lock_guard lock{guard_};
-    const bool was_shut = breaker_->is_shut();
-    breaker_->ended(now, well, probe, chance);
-    go_on.push_back(free_place());
-    if (was_shut && !breaker_->is_shut()) {
-      for (seat* const s : std::exchange(resting_, {})) {
-        s->rests = false;
-        go_on.push_back(s->who);
+    std::lock_guard lock{mutex_};
+    const bool was_tripped = breaker_->is_shut();
+    breaker_->ended(now, succeeded, probe, random);
+    to_wake.push_back(release_permit());
+    if (was_tripped && !breaker_->is_shut()) {
+      for (waiter* const s : std::exchange(suspended_waiters_, {})) {
+        s->awaits_breaker = false;
+        to_wake.push_back(s->who);
       }
     }
   }
-  for (const cell_ptr& who : go_on) tell(who);
+  for (const cell_ptr& who : to_wake) wake_partition(who);
 }
 
 void delivery_limiter::give_back() {
   cell_ptr next;
   {
-    std::lock_guard lock{guard_};
-    next = free_place();
+    std::lock_guard lock{mutex_};
+    next = release_permit();
   }
-  tell(next);
+  wake_partition(next);
 }
 
 tick delivery_limiter::next_probe() {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   return breaker_->next_probe();
 }
 
-void delivery_limiter::forget(seat& s) {
+void delivery_limiter::forget(waiter& s) {
   cell_ptr next;
   {
-    std::lock_guard lock{guard_};
-    if (std::exchange(s.waits, false)) std::erase(line_, &s);
-    if (std::exchange(s.rests, false)) std::erase(resting_, &s);
-    if (std::exchange(s.granted, false)) next = free_place();
+    std::lock_guard lock{mutex_};
+    if (std::exchange(s.waits, false)) std::erase(waiters_, &s);
+    if (std::exchange(s.awaits_breaker, false)) std::erase(suspended_waiters_, &s);
+    if (std::exchange(s.granted, false)) next = release_permit();
   }
-  tell(next);
+  wake_partition(next);
 }
 
 }  // namespace coppice::detail

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// A queue's lane and its consumer: who gets what, and what becomes of it.
+// Delivery of a partition's events to the consumer, and their outcomes.
 #include <coppice/runtime/queue/partition_private.hpp>
 
 #include <coppice/actors/detail/cell_of.hpp>
@@ -15,12 +15,12 @@ namespace coppice::detail {
 
 namespace {
 
-/// An event that was in hand by itself so often when its process died is given up.
-constexpr std::size_t most_deaths = 3;
+/// An event becomes a dead letter after this many processes have died with only it in flight.
+constexpr std::size_t max_deaths = 3;
 /// A delivery that has not started by then gives up its permit for a moment.
 constexpr tick longest_start_wait = 600'000;
-/// A lane that waits for a place is told; should that be lost it looks by itself.
-constexpr tick glance = 1'000;
+/// A partition that waits for a permit polls at this interval, in case the notification is lost.
+constexpr tick permit_poll_ms = 1'000;
 /// A node that stops opens this queue again if it has to wait for another one.
 constexpr tick gate_poll_ms = 100;
 
@@ -43,61 +43,61 @@ class deferred_outcome final : public deferred_output {
 }  // namespace
 
 partition::partition(const actor_base& who, persister& record, partition_state& state,
-                     std::shared_ptr<delivery_limiter> post)
-    : who_(who),
+                     std::shared_ptr<delivery_limiter> limiter)
+    : actor_(who),
       here_(cell_of::get(who)),
       record_(record),
       state_(state),
-      post_(std::move(post)),
-      name_(post_->spec.id + '/' + record.key()),
+      limiter_(std::move(limiter)),
+      name_(limiter_->spec.id + '/' + record.key()),
       base_('q' + record.record().substr(1) + '/'),
       lane_(static_cast<std::uint32_t>(std::stoul(record.key()))),
-      seat_{cell_ptr{&here_}},
+      waiter_{cell_ptr{&here_}},
       engine_(base_, state.gone),
-      loader_(std::make_unique<partition_loader>(base_, post_->spec, engine_)),
-      chance_(here_.home().clock.rouse ? std::random_device{}()
+      loader_(std::make_unique<partition_loader>(base_, limiter_->spec, engine_)),
+      random_(here_.home().clock.rouse ? std::random_device{}()
                                        : static_cast<std::minstd_rand::result_type>(
                                              here_.home().seed ^ here_.number())) {
   record_.set_commit_hook(this);
-  if (context_of(here_).nodes > 1) quota_.emplace(post_->spec.most);
+  if (context_of(here_).nodes > 1) quota_.emplace(limiter_->spec.most);
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<wait&>(w).owner->on_alarm(); };
-  metric_series* const all[] = {&post_->waiting, &post_->aside, &post_->in_hand, &post_->dead,
-                                &post_->paused};
-  for (std::size_t i = 0; i < shown_.size(); ++i) all[i]->put_in(shown_[i]);
+  metric_series* const all[] = {&limiter_->waiting, &limiter_->aside, &limiter_->in_hand,
+                                &limiter_->dead, &limiter_->paused};
+  for (std::size_t i = 0; i < gauges_.size(); ++i) all[i]->put_in(gauges_[i]);
 }
 
 partition::~partition() {
   release();
-  post_->messages -= book_.size();
-  post_->letters -= letters_.size();
+  limiter_->messages -= schedule_.size();
+  limiter_->letters -= letters_.size();
   count(false);
   alarm_.forget();
-  post_->waiting.take_out(shown_[0]);
-  post_->aside.take_out(shown_[1]);
-  post_->in_hand.take_out(shown_[2]);
-  post_->dead.take_out(shown_[3]);
-  post_->paused.take_out(shown_[4]);
-  post_->forget(seat_);
-  for (std::size_t left = book_.in_hand(); left > 0; --left) post_->give_back();
+  limiter_->waiting.take_out(gauges_[0]);
+  limiter_->aside.take_out(gauges_[1]);
+  limiter_->in_hand.take_out(gauges_[2]);
+  limiter_->dead.take_out(gauges_[3]);
+  limiter_->paused.take_out(gauges_[4]);
+  limiter_->forget(waiter_);
+  for (std::size_t left = schedule_.in_hand(); left > 0; --left) limiter_->give_back();
 }
 
 std::int64_t partition::wall_now() const {
   using std::chrono::milliseconds;
-  return std::chrono::duration_cast<milliseconds>(wall_time(who_).time_since_epoch()).count();
+  return std::chrono::duration_cast<milliseconds>(wall_time(actor_).time_since_epoch()).count();
 }
 
-// ---- handing out --------------------------------------------------------------------------------
+// ---- delivering ---------------------------------------------------------------------------------
 
 /// Takes back what is being read and what no handler has started.
 void partition::close() {
   closed_ = true;
   count(false);
   release();
-  post_->forget(seat_);
+  limiter_->forget(waiter_);
   for (const auto& [number, p] : std::exchange(wanted_, {})) give_back(*p);
-  for (parcel* const p : std::vector{in_flight_})
-    if (p->timer.withdraw()) give_back(*land(*p));
+  for (pending_delivery* const p : std::vector{in_flight_})
+    if (p->timer.withdraw()) give_back(*remove_in_flight(*p));
 }
 
 bool partition::is_busy() const noexcept {
@@ -105,117 +105,123 @@ bool partition::is_busy() const noexcept {
 }
 
 bool partition::is_gate_closed() const noexcept {
-  return here_.home().attempts.is_closed(post_->gate_slot);
+  return here_.home().attempts.is_closed(limiter_->gate_slot);
 }
 
-void partition::give_back(const parcel& p) {
-  book_.give_back(p.number);
-  post_->give_back();
+void partition::give_back(const pending_delivery& p) {
+  schedule_.give_back(p.number);
+  limiter_->give_back();
 }
 
-void partition::hand_out() {
+void partition::dispatch() {
   const tick now = here_.now();
-  if (!letters_.empty()) wake_at(std::max(tidy_at_, now + 1));
+  if (!letters_.empty()) wake_at(std::max(expire_at_, now + 1));
   watch_quota();
   watch_predecessor();
   const bool gate_closed = is_gate_closed();
-  if (gate_closed && book_.size() > 0) wake_at(now + gate_poll_ms);
-  if (closed_ || state_.paused || !post_->consumer || gate_closed) {
-    post_->forget(seat_);
-    return note();
+  if (gate_closed && schedule_.size() > 0) wake_at(now + gate_poll_ms);
+  if (closed_ || state_.paused || !limiter_->consumer || gate_closed) {
+    limiter_->forget(waiter_);
+    return update_gauges();
   }
-  while (book_.has_ready(now)) {
+  while (schedule_.has_ready(now)) {
     const std::uint64_t next = engine_.first_uncommitted();
-    if (next != 0 && book_.first_ready() >= next) break;  // with the next commit
-    if (careful_ > 0 && book_.in_hand() > 0) break;
-    const auto how = post_->enter(seat_, now);
+    if (next != 0 && schedule_.first_ready() >= next) break;  // delivered with the next commit
+    if (serial_deliveries_ > 0 && schedule_.in_hand() > 0) break;
+    const auto how = limiter_->enter(waiter_, now);
     if (how == delivery_limiter::entry::wait) {
-      wake_at(now + glance);
+      wake_at(now + permit_poll_ms);
       break;
     }
     if (how == delivery_limiter::entry::shut) {
-      wake_at(std::max(post_->next_probe(), now + 1));
+      wake_at(std::max(limiter_->next_probe(), now + 1));
       break;
     }
-    start(*book_.take(now), how == delivery_limiter::entry::probe);
+    start(*schedule_.take(now), how == delivery_limiter::entry::probe);
   }
-  if (const tick due = book_.next_due()) wake_at(std::max(due, now + 1));
+  if (const tick due = schedule_.next_due()) wake_at(std::max(due, now + 1));
   read_next();
-  note();
+  update_gauges();
 }
 
 void partition::start(std::uint64_t number, bool probe) {
-  auto p = std::make_unique<parcel>(*this, number, probe);
-  if (book_.find(number)->due == 0 && engine_.take(number, p->what)) return deliver(std::move(p));
+  auto p = std::make_unique<pending_delivery>(*this, number, probe);
+  if (schedule_.find(number)->due == 0 && engine_.take(number, p->what))
+    return deliver(std::move(p));
   wanted_.emplace(number, std::move(p));
 }
 
-void partition::deliver(std::unique_ptr<parcel> owned) {
-  parcel& p = *owned;
+void partition::deliver(std::unique_ptr<pending_delivery> owned) {
+  pending_delivery& p = *owned;
   event_row& e = p.what.event;
-  const partition_schedule::event& known = *book_.find(p.number);
-  e.key = known.key;  // also of one that is damaged
+  const partition_schedule::event& known = *schedule_.find(p.number);
+  e.key = known.key;  // restores it for a damaged event
   e.born = known.born;
-  if (ms_of(e.born) + post_->spec.life.count() < wall_now())
-    return bury(p, errc::expired, false, "it is older than its queue lets an event become");
+  if (ms_of(e.born) + limiter_->spec.life.count() < wall_now())
+    return make_dead_letter(p, errc::expired, false,
+                            "the event is older than the queue's time to live (`life`)");
   for (const queue_suspect& s : state_.suspects)
-    if (s.number == p.number && s.deaths.size() >= most_deaths)
-      return bury(p, errc::crashed, true,
-                  std::to_string(s.deaths.size()) + " processes have died with it in hand");
+    if (s.number == p.number && s.deaths.size() >= max_deaths)
+      return make_dead_letter(
+          p, errc::crashed, true,
+          std::to_string(s.deaths.size()) + " processes have died with the event in flight");
   if (e.shape >= verdicts_.size() || e.body.empty())
-    return bury(p, errc::invalid, false, "what is in the store is damaged");
+    return make_dead_letter(p, errc::invalid, false, "the stored event is damaged");
   const shape_verdict& verdict = verdicts_[e.shape];
   if (!verdict.conflict.empty())
-    return bury(p, errc::invalid, false, "it cannot be read: " + verdict.conflict);
+    return make_dead_letter(p, errc::invalid, false, "it cannot be read: " + verdict.conflict);
   // Without names an inserted field looks like an appended one.
   if (verdict.newer && schema_at(e.shape).names.empty())
     return retry_later(p, {retry_decision::kind::postpone, errc::later}, false,
                        "it has fields that this build does not know, and waits for a newer build");
   reader from{std::as_bytes(std::span{e.body}), e.body.size() * 64 + 65'536};
-  request* const what = post_->event.wire->decode_request(from);
-  if (!what) return bury(p, errc::invalid, false, std::string{"it is damaged: "} + from.failure());
-  if (careful_ > 0) {
+  request* const what = limiter_->event.wire->decode_request(from);
+  if (!what)
+    return make_dead_letter(p, errc::invalid, false,
+                            std::string{"it is damaged: "} + from.failure());
+  if (serial_deliveries_ > 0) {
     touch();
     state_.alone = p.number;
   }
   send(std::move(owned), what);
 }
 
-void partition::send(std::unique_ptr<parcel> owned, request* what) {
-  parcel& p = *owned.release();
+void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
+  pending_delivery& p = *owned.release();
   p.slot = in_flight_.size();
   in_flight_.push_back(&p);
   const event_row& e = p.what.event;
-  const tick timeout = post_->spec.each.count();
+  const tick timeout = limiter_->spec.each.count();
   call_mark mark{.from = {}, .lane = name_, .event = p.number};
-  mark.delivery = std::make_shared<attempt>(here_.home(), post_->gate_slot, timeout,
+  mark.delivery = std::make_shared<attempt>(here_.home(), limiter_->gate_slot, timeout,
                                             ledger_.progress_for(p.number));
   if (verdicts_[e.shape].newer) {
     const stored_schema of = schema_at(e.shape);
     mark.original = std::make_shared<const original_message>(
         original_message{std::string{of.shape}, std::string{of.names}, std::string{e.body}});
   }
-  const tick longest = std::min<tick>(longest_start_wait, post_->spec.life.count());
+  const tick longest = std::min<tick>(longest_start_wait, limiter_->spec.life.count());
   const tick may_wait =
       context_of(here_).rules.waiting_is_no_attempt ? std::max(longest, timeout) : timeout;
   request* const ready =
-      p.timer.prepare(here_, post_->consumer.get(), what, p, mark, here_.deadline_in(may_wait));
+      p.timer.prepare(here_, limiter_->consumer.get(), what, p, mark, here_.deadline_in(may_wait));
   if (!ready) return;  // its answer is on the way
-  if (context_of(here_).rules.settle_first) hold(new deferred_send{post_->consumer, ready});
-  else post_->consumer->ask(ready);
+  if (context_of(here_).rules.settle_first) hold(new deferred_send{limiter_->consumer, ready});
+  else limiter_->consumer->ask(ready);
 }
 
 /// The delivery is no longer in flight.
-std::unique_ptr<partition::parcel> partition::land(parcel& p) noexcept {
+std::unique_ptr<partition::pending_delivery> partition::remove_in_flight(
+    pending_delivery& p) noexcept {
   in_flight_[p.slot] = in_flight_.back();
   in_flight_[p.slot]->slot = p.slot;
   in_flight_.pop_back();
-  return std::unique_ptr<parcel>{&p};
+  return std::unique_ptr<pending_delivery>{&p};
 }
 
-void partition::answered(parcel& p) {
+void partition::answered(pending_delivery& p) {
   if (context_of(here_).rules.waiting_is_no_attempt && p.timer.extend(p)) return;
-  const std::unique_ptr<parcel> owned = land(p);
+  const std::unique_ptr<pending_delivery> owned = remove_in_flight(p);
   errc code = errc::timeout;
   bool begun = true;
   cause_ptr why;
@@ -226,42 +232,42 @@ void partition::answered(parcel& p) {
   } else if (p.timer.expired_waiting()) {
     code = errc::expired;
     begun = false;
-    why = make_cause("the consumer is busy, and has not started with it");
+    why = make_cause("the consumer is busy and has not started handling the event");
   } else {
-    why = make_cause("no answer within the time for a consumer");
+    why = make_cause("the consumer did not reply within the attempt timeout (`each`)");
   }
   if (code != errc{}) ledger_.report_again(p.timer.get()->progress);
   in_turn([&] {
-    if (is_gate_closed()) hold(new deferred_outcome{here_.home().attempts, post_->gate_slot});
+    if (is_gate_closed()) hold(new deferred_outcome{here_.home().attempts, limiter_->gate_slot});
     settle(p, code, begun, why);
-    hand_out();
+    dispatch();
   });
 }
 
-void partition::settle(parcel& p, errc code, bool begun, const cause_ptr& why) {
+void partition::settle(pending_delivery& p, errc code, bool begun, const cause_ptr& why) {
   if (state_.alone == p.number) {
     touch();
     state_.alone = 0;
   }
-  if (careful_ > 0) --careful_;
+  if (serial_deliveries_ > 0) --serial_deliveries_;
   if (code == errc{}) {
     ++handled_;
-    post_->handled.add(1);
+    limiter_->handled.add(1);
     finish(p);
-    return settle_for_good(p.number);
+    return settle_permanently(p.number);
   }
   if (code == errc::later && !begun && is_gate_closed()) return give_back(p);
   const retry_decision next =
-      decide_retry(post_->spec, p.past,
+      decide_retry(limiter_->spec, p.past,
                    {.code = code,
                     .executed = begun,
                     .started = p.timer.get()->has_started(),
                     .killed_nodes = code == errc::crashed && p.answer &&
                                     p.answer->stage == request_stage::lost});
   using kind = retry_decision::kind;
-  if (next.what == kind::retry || next.what == kind::dead_letter) post_->failures.add(1);
+  if (next.what == kind::retry || next.what == kind::dead_letter) limiter_->failures.add(1);
   std::string text = why ? to_string(why) : std::string{};
-  if (next.what == kind::dead_letter) return bury(p, next.code, begun, std::move(text));
+  if (next.what == kind::dead_letter) return make_dead_letter(p, next.code, begun, std::move(text));
   retry_later(p, next, begun && next.what == kind::retry, std::move(text));
 }
 
@@ -271,33 +277,33 @@ void partition::confirm(std::uint64_t number) {
   add(std::move(gone));
 }
 
-/// It is over: it has been handled, or is a letter.
-void partition::finish(const parcel& p) {
+/// Removes an event that was handled or has become a dead letter.
+void partition::finish(const pending_delivery& p) {
   touch();
-  if (book_.find(p.number)->due != 0) erase(key_of('t', p.number));
+  if (schedule_.find(p.number)->due != 0) erase(key_of('t', p.number));
   else confirm(p.number);
   std::erase_if(state_.suspects, [&p](const queue_suspect& s) { return s.number == p.number; });
-  book_.end(p.number);
-  --post_->messages;
-  if (quota_) quota_->shrink(book_.size());
-  post_->leave(here_.now(), true, p.probe, chance_());
+  schedule_.end(p.number);
+  --limiter_->messages;
+  if (quota_) quota_->shrink(schedule_.size());
+  limiter_->leave(here_.now(), true, p.probe, random_());
 }
 
-void partition::retry_later(parcel& p, retry_decision how, bool begun, std::string why) {
+void partition::retry_later(pending_delivery& p, retry_decision how, bool begun, std::string why) {
   retry_record& t = p.past;
   const std::int64_t pause =
-      schedule_retry(post_->spec, t, how.what,
+      schedule_retry(limiter_->spec, t, how.what,
                      {wall_now(), 1, static_cast<std::uint8_t>(how.code), begun, std::move(why)},
-                     ms_of(p.what.event.born), chance_());
+                     ms_of(p.what.event.born), random_());
   block_writer own;
   own.add(p.what.event);
   t.event = own.take();
   touch();
-  if (book_.find(p.number)->due == 0) confirm(p.number);
+  if (schedule_.find(p.number)->due == 0) confirm(p.number);
   write(key_of('t', p.number), t);
-  book_.put_aside(p.number, here_.now() + pause);
-  post_->leave(here_.now(), how.what != retry_decision::kind::consumer_unavailable, p.probe,
-               chance_());
+  schedule_.retry_at(p.number, here_.now() + pause);
+  limiter_->leave(here_.now(), how.what != retry_decision::kind::consumer_unavailable, p.probe,
+                  random_());
 }
 
 // ---- time ---------------------------------------------------------------------------------------
@@ -311,21 +317,21 @@ void partition::wake_at(tick then) {
 
 void partition::on_alarm() {
   in_turn([this] {
-    tidy();
-    hand_out();
+    expire_letters();
+    dispatch();
   });
 }
 
 void partition::count(bool open) {
-  if (std::exchange(counted_, open) != open) post_->open_lanes += open ? 1 : -1;
+  if (std::exchange(counted_, open) != open) limiter_->open_lanes += open ? 1 : -1;
 }
 
-void partition::note() {
+void partition::update_gauges() {
   count(!closed_ && !state_.paused);
-  const std::size_t numbers[] = {book_.size() - book_.in_hand(), book_.aside(), book_.in_hand(),
-                                 letters_.size(), state_.paused};
-  for (std::size_t i = 0; i < shown_.size(); ++i)
-    shown_[i].store(static_cast<double>(numbers[i]), std::memory_order_relaxed);
+  const std::size_t numbers[] = {schedule_.size() - schedule_.in_hand(), schedule_.aside(),
+                                 schedule_.in_hand(), letters_.size(), state_.paused};
+  for (std::size_t i = 0; i < gauges_.size(); ++i)
+    gauges_[i].store(static_cast<double>(numbers[i]), std::memory_order_relaxed);
   constexpr tick ten_seconds = 10'000;
   const tick passed = here_.now() - lately_since_;
   if (passed < ten_seconds) return;

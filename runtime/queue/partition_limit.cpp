@@ -19,9 +19,9 @@ struct partition_size {
 
 /// Counts one more message, unless the queue is full.
 bool partition::take_room() {
-  const std::uint64_t here = post_->messages++;
-  if (quota_ ? quota_->admits(book_.size()) : here < post_->spec.most) return true;
-  --post_->messages;
+  const std::uint64_t here = limiter_->messages++;
+  if (quota_ ? quota_->admits(schedule_.size()) : here < limiter_->spec.most) return true;
+  --limiter_->messages;
   return false;
 }
 
@@ -39,7 +39,7 @@ void partition::refresh_quota(const store::record& sizes) {
     if (row.key != own) others += size.messages;
     else if (loader_) published_ = size.messages;
   }
-  const std::size_t size = book_.size() + (loader_ ? loader_->message_count() : 0);
+  const std::size_t size = schedule_.size() + (loader_ ? loader_->message_count() : 0);
   quota_->refresh(size, others);
   full_until_ = quota_->admits(size) ? 0 : here_.now() + full_poll_ms;
 }
@@ -48,7 +48,7 @@ void partition::refresh_quota(const store::record& sizes) {
 void partition::watch_quota() {
   if (!quota_ || reading_sizes_ || closed_) return;
   if (full_until_ > here_.now()) return wake_at(full_until_);
-  if (full_until_ == 0 && quota_->admits(book_.size())) return;
+  if (full_until_ == 0 && quota_->admits(schedule_.size())) return;
   reading_sizes_ = true;
   record_.pause_input(full_until_ == 0);
   look(sizes_question(), [this](const store::record& sizes) {
@@ -59,7 +59,7 @@ void partition::watch_quota() {
 }
 
 void partition::publish_size() {
-  const std::uint64_t size = quota_ ? quota_->published(book_.size()) : 0;
+  const std::uint64_t size = quota_ ? quota_->published(schedule_.size()) : 0;
   if (std::exchange(published_, size) == size) return;
   record_.add_row_to_commit({sizes_question().from + record_.key(),
                              size == 0 ? std::string{} : row_value(partition_size{size})});

@@ -13,20 +13,20 @@
 #include <utility>
 #include <vector>
 
-/// What the parts of a queue's lane share.
+/// Definitions shared by the source files of `partition`.
 namespace coppice::detail {
 
-/// An event in hand: it is read, or with the consumer.
-struct partition::parcel : waiting {
-  parcel(partition& of, std::uint64_t n, bool is_probe) noexcept
+/// An event in flight: it is being read from the store, or is with the consumer.
+struct partition::pending_delivery : waiting {
+  pending_delivery(partition& of, std::uint64_t n, bool is_probe) noexcept
       : home(of), number(n), probe(is_probe) {
     resume = [](waiting& w) {
-      auto& self = static_cast<parcel&>(w);
+      auto& self = static_cast<pending_delivery&>(w);
       self.home.answered(self);
     };
-    discard = [](waiting& w) noexcept { delete static_cast<parcel*>(&w); };
+    discard = [](waiting& w) noexcept { delete static_cast<pending_delivery*>(&w); };
   }
-  ~parcel() { drop_answer(*this); }
+  ~pending_delivery() { drop_answer(*this); }
   static void* operator new(std::size_t n) { return allocate(n); }
   static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
 

@@ -5,8 +5,8 @@
 
 namespace coppice::detail {
 
-/// It is the first of its key.
-void partition_schedule::comes_up(std::uint64_t number, event& e) {
+/// The event is now the first of its key.
+void partition_schedule::make_eligible(std::uint64_t number, event& e) {
   e.waits = false;
   if (e.due != 0) later_.emplace(e.due, number);
   else if (fresh_ == all_.end() || number < fresh_->first) ready_.insert(number);
@@ -25,7 +25,7 @@ void partition_schedule::add(std::uint64_t number, std::uint32_t key, tick due,
       return;
     }
   }
-  if (due != 0) comes_up(number, added->second);
+  if (due != 0) make_eligible(number, added->second);
 }
 
 const partition_schedule::event* partition_schedule::find(std::uint64_t number) const noexcept {
@@ -62,29 +62,29 @@ std::optional<std::uint64_t> partition_schedule::take(tick now) {
   const std::uint64_t number = first_ready();
   if (fresh_ != all_.end() && fresh_->first == number) ++fresh_;
   else ready_.erase(ready_.begin());
-  ++in_hand_;
+  ++in_flight_;
   return number;
 }
 
 void partition_schedule::end(std::uint64_t number) {
-  --in_hand_;
+  --in_flight_;
   const auto at = all_.find(number);
   const event e = at->second;
   all_.erase(at);
-  if (e.next != 0) comes_up(e.next, all_.find(e.next)->second);
+  if (e.next != 0) make_eligible(e.next, all_.find(e.next)->second);
   else if (e.key != no_key) last_.erase(e.key);
 }
 
 void partition_schedule::give_back(std::uint64_t number) {
-  --in_hand_;
+  --in_flight_;
   ready_.insert(number);
 }
 
-void partition_schedule::put_aside(std::uint64_t number, tick due) {
-  --in_hand_;
+void partition_schedule::retry_at(std::uint64_t number, tick due) {
+  --in_flight_;
   event& e = all_.find(number)->second;
   e.due = due;
-  comes_up(number, e);
+  make_eligible(number, e);
 }
 
 }  // namespace coppice::detail

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// A queue's lane and its store: opening, putting, and reading what is not in memory.
+// A partition's use of the store: opening, enqueueing, and reading events that are not cached.
 #include <coppice/runtime/queue/partition_private.hpp>
 
 #include <coppice/actors/codec/shape.hpp>
@@ -15,11 +15,11 @@ namespace coppice::detail {
 
 namespace {
 
-/// That wait for the next commit. While the store is away no more is taken: a commit is one
-/// message.
-constexpr std::size_t most_uncommitted = std::size_t{8} << 20;
-/// More than builds of an event; who sends something else may have any number.
-constexpr std::size_t most_shapes = 300, most_shape_bytes = std::size_t{128} << 10;
+/// The limit for bytes that wait for the next commit, which must fit into one message. Beyond it,
+/// as during a store outage, events are refused.
+constexpr std::size_t max_uncommitted_bytes = std::size_t{8} << 20;
+/// More than the builds of an event need; a foreign producer may send any number of schemas.
+constexpr std::size_t max_schemas = 300, max_schema_bytes = std::size_t{128} << 10;
 
 }  // namespace
 
@@ -62,13 +62,13 @@ stored_schema partition::schema_at(std::size_t number) const {
 
 std::uint32_t partition::shape_number(stored_schema of) {
   std::vector<std::string>& all = state_.shapes;
-  const bool own = of.shape == post_->own.shape && of.names == post_->own.names;
+  const bool own = of.shape == limiter_->own.shape && of.names == limiter_->own.names;
   std::size_t at = 0;
   while (at < all.size() && (all[at] != of.shape || schema_at(at).names != of.names)) ++at;
   if (at == all.size()) {
     std::size_t bytes = 2 * of.shape.size() + of.names.size();
     for (const std::string& entry : all) bytes += entry.size();
-    const bool fits = of.shape.starts_with('{') && at < most_shapes && bytes <= most_shape_bytes;
+    const bool fits = of.shape.starts_with('{') && at < max_schemas && bytes <= max_schema_bytes;
     if (!own && !fits && !(of.shape.empty() && of.names.empty())) return shape_number({});
     // An older release uses the first entry with its shape, which must not have our names.
     if (!of.names.empty() && std::find(all.begin(), all.end(), of.shape) == all.end())
@@ -79,39 +79,39 @@ std::uint32_t partition::shape_number(stored_schema of) {
   }
   while (verdicts_.size() < all.size()) {
     const stored_schema theirs = schema_at(verdicts_.size());
-    verdicts_.push_back({theirs.shape.empty() ? "it is no event of this queue"
-                                              : schema_conflict(theirs, post_->own),
-                         has_more_fields(theirs.shape, post_->own.shape)});
+    verdicts_.push_back({theirs.shape.empty() ? "it is not an event of this queue"
+                                              : schema_conflict(theirs, limiter_->own),
+                         has_more_fields(theirs.shape, limiter_->own.shape)});
   }
   return static_cast<std::uint32_t>(at);
 }
 
 void partition::open() {
   partition_loader::contents found = std::exchange(loader_, nullptr)->release();
-  for (const auto& [number, e] : found.messages) book_.add(number, e.key, e.due, e.born);
+  for (const auto& [number, e] : found.messages) schedule_.add(number, e.key, e.due, e.born);
   letters_ = std::move(found.dead_letters);
-  post_->letters += letters_.size();
-  post_->messages += book_.size();
+  limiter_->letters += letters_.size();
+  limiter_->messages += schedule_.size();
   record_.will_change();
-  shape_ = shape_number({post_->own.shape, post_->own.names});
+  shape_ = shape_number({limiter_->own.shape, limiter_->own.names});
   take_over();
   for (store::piece& row : found.notes) {
     const char kind = row.key[base_.size()];
     const auto number = hex_in<std::uint64_t>(std::string_view{row.key}.substr(base_.size() + 2));
-    if (kind == 'r') acquit(number);
+    if (kind == 'r') clear_suspicion(number);
     if (kind != 'o') continue;
     // An older release leaves the origin behind when it retries or deletes a dead letter.
-    const bool needed = book_.find(number) || letters_.contains(number);
+    const bool needed = schedule_.find(number) || letters_.contains(number);
     if (letter_origin origin; needed && read_value(row.value, origin))
       ledger_.track(number, origin);
     else erase(std::move(row.key));
   }
-  tidy();
-  note();
-  here_.push(new event_node<resume_partition>({}));  // as soon as this is on the disk
+  expire_letters();
+  update_gauges();
+  here_.push(new event_node<resume_partition>({}));  // delivers once this turn is committed
 }
 
-// ---- putting ------------------------------------------------------------------------------------
+// ---- enqueueing ---------------------------------------------------------------------------------
 
 result<done> partition::put(std::uint32_t key, const char* wrong) {
   std::string_view body{reinterpret_cast<const char*>(blank_.data()), blank_.size()};
@@ -124,30 +124,31 @@ result<done> partition::put(std::uint32_t key, const char* wrong) {
   return admit(key, other, body);
 }
 
-/// When its turn comes it is delivered if it only has more fields, or becomes a dead letter that a
-/// build which can read it may retry.
+/// When the message is due, it is delivered if it only has additional fields. Otherwise it becomes
+/// a dead letter, which a build that can decode it may retry.
 result<done> partition::put(const queue_stray& e) {
-  if (e.fields.size() > most_uncommitted)
-    return refuse(error{errc::invalid, "it has " + std::to_string(e.fields.size()) + " bytes"});
+  if (e.fields.size() > max_uncommitted_bytes)
+    return refuse(error{errc::invalid, "the message is too large: it has " +
+                                           std::to_string(e.fields.size()) + " bytes"});
   return admit(partition_schedule::no_key, stored_schema{e.shape, e.names}, e.fields);
 }
 
 error partition::refuse(error why) {
-  post_->refused.add(1);
+  limiter_->refused.add(1);
   return error_access::of(why) == execution::declined ? why : error_access::refusal(std::move(why));
 }
 
 /// `other`: the message's schema, if it is not this build's.
 result<done> partition::admit(std::uint32_t key, std::optional<stored_schema> other,
                               std::string_view body) {
-  if (engine_.uncommitted() > most_uncommitted)
+  if (engine_.uncommitted() > max_uncommitted_bytes)
     return refuse(error{errc::overloaded, "the store is unavailable or slow, and " +
                                               std::to_string(engine_.uncommitted()) +
                                               " bytes wait for it"});
   if (!take_room())
-    return refuse(error{errc::limit, "the queue is full: '" + post_->spec.id +
+    return refuse(error{errc::limit, "the queue is full: '" + limiter_->spec.id +
                                          "' has reached its `most` of " +
-                                         std::to_string(post_->spec.most) + " messages"});
+                                         std::to_string(limiter_->spec.most) + " messages"});
   append(key, other ? shape_number(*other) : shape_, body);
   watch_quota();
   return done{};
@@ -156,18 +157,18 @@ result<done> partition::admit(std::uint32_t key, std::optional<stored_schema> ot
 std::uint64_t partition::append(std::uint32_t key, std::uint32_t shape, std::string_view body) {
   record_.will_change();
   const event_row e{++state_.last, key, seconds_of(wall_now()), shape, body};
-  book_.add(e.number, key, 0, e.born);
+  schedule_.add(e.number, key, 0, e.born);
   engine_.put(e);
-  post_->puts.add(1);
+  limiter_->puts.add(1);
   return e.number;
 }
 
-/// What has been put since the last commit is handed out with this one.
+/// Events enqueued since the last commit are delivered with this commit.
 void partition::before_commit() {
   block_log::pieces put;
   engine_.commit(put);
   for (store::piece& p : put) record_.add_row_to_commit(std::move(p));
-  if (!record_.in_turn()) hand_out();  // else a turn waits, and does so when it ends
+  if (!record_.in_turn()) dispatch();  // otherwise a suspended turn dispatches when it ends
   publish_size();
 }
 
@@ -178,14 +179,14 @@ void partition::add(block_log::pieces&& all) {
   for (store::piece& p : all) record_.add_row(std::move(p));
 }
 
-/// An event that is aside is read by itself, others with those around them.
+/// Reads the retry record of an event that awaits a retry, or else a whole block.
 void partition::read_next() {
   if (reading_) return;
   std::string key;
   reads_event_ = 0;
   if (!wanted_.empty()) {
     const std::uint64_t first = wanted_.begin()->first;
-    if (book_.find(first)->due != 0) reads_event_ = first;
+    if (schedule_.find(first)->due != 0) reads_event_ = first;
     key = reads_event_ ? key_of('t', first) : engine_.where(first);
   } else {
     key = engine_.with_gaps();
@@ -197,10 +198,10 @@ void partition::read_next() {
 
 void partition::look(store::look what, std::function<void(const store::record&)> then) {
   struct after_commit {
-    partition& desk;
+    partition& owner_partition;
     void ask(cell* to, request* x, waiting& w, std::int64_t ms) {
-      if (request* const ready = desk.here_.prepare_ask(to, x, w, ms))
-        desk.hold(new deferred_send{cell_ptr{to}, ready});
+      if (request* const ready = owner_partition.here_.prepare_ask(to, x, w, ms))
+        owner_partition.hold(new deferred_send{cell_ptr{to}, ready});
     }
   } asker{*this};
   detail_asked::make(asker, detail_ref::get(record_.store_address()), std::move(what),
@@ -208,12 +209,12 @@ void partition::look(store::look what, std::function<void(const store::record&)>
       .then([this, then = std::move(then)](const result<store::record>& found) {
         in_turn([&] {
           then(found.value());
-          hand_out();
+          dispatch();
         });
       });
 }
 
-/// Leaves when what was written before is on the disk.
+/// Defers the output until all earlier writes are committed.
 void partition::hold(deferred_output* x) {
   if (record_.in_turn()) record_.defer(x);
   else record_.defer_to_commit(x);
@@ -222,20 +223,20 @@ void partition::hold(deferred_output* x) {
 void partition::have_read(const store::record& found) {
   reading_ = false;
   if (reads_event_ == 0) {
-    block_log::pieces anew;
-    engine_.has_read(found.value, anew);
-    add(std::move(anew));
+    block_log::pieces rewritten;
+    engine_.has_read(found.value, rewritten);
+    add(std::move(rewritten));
     for (auto at = wanted_.begin(); at != wanted_.end();) {
       const auto next = std::next(at);
-      if (book_.find(at->first)->due == 0 && engine_.take(at->first, at->second->what)) {
-        std::unique_ptr<parcel> p = std::move(at->second);
+      if (schedule_.find(at->first)->due == 0 && engine_.take(at->first, at->second->what)) {
+        std::unique_ptr<pending_delivery> p = std::move(at->second);
         wanted_.erase(at);
         deliver(std::move(p));
       }
       at = next;
     }
   } else if (const auto wanted = wanted_.find(reads_event_); wanted != wanted_.end()) {
-    std::unique_ptr<parcel> p = std::move(wanted->second);
+    std::unique_ptr<pending_delivery> p = std::move(wanted->second);
     wanted_.erase(wanted);
     read_value(found.value, p->past);
     p->what.bytes = std::make_shared<const std::string>(std::exchange(p->past.event, {}));

@@ -21,11 +21,13 @@ constexpr tick note_poll_ms = 500, note_wait_ms = 15'000;
 void partition::take_over() {
   owns_ = true;
   opened_at_ = here_.now();
-  const std::uint64_t before = std::exchange(state_.owner, post_->life);
+  const std::uint64_t before = std::exchange(state_.owner, limiter_->life);
   const std::uint64_t alone = std::exchange(state_.alone, 0);
-  if (before == 0 || before == post_->life || !context_of(here_).rules.suspect_after_death) return;
+  if (before == 0 || before == limiter_->life || !context_of(here_).rules.suspect_after_death)
+    return;
   predecessor_ = before;
-  careful_ = static_cast<std::uint32_t>(std::min<std::size_t>(post_->spec.in_hand, book_.size()));
+  serial_deliveries_ =
+      static_cast<std::uint32_t>(std::min<std::size_t>(limiter_->spec.in_hand, schedule_.size()));
   if (alone == 0) return;
   auto at = std::find_if(state_.suspects.begin(), state_.suspects.end(),
                          [alone](const queue_suspect& s) { return s.number == alone; });
@@ -35,7 +37,7 @@ void partition::take_over() {
 }
 
 /// The process `life` has left a release note, so it did not die of a message.
-void partition::acquit(std::uint64_t life) {
+void partition::clear_suspicion(std::uint64_t life) {
   touch();
   erase(key_of('r', life));
   for (queue_suspect& s : state_.suspects) std::erase(s.deaths, life);
@@ -43,18 +45,18 @@ void partition::acquit(std::uint64_t life) {
   if (life != predecessor_) return;
   predecessor_ = 0;
   if (!state_.suspects.empty()) return;
-  careful_ = 0;
+  serial_deliveries_ = 0;
   state_.alone = 0;
 }
 
 void partition::watch_predecessor() {
-  if (predecessor_ == 0 || careful_ == 0 || closed_) return;
+  if (predecessor_ == 0 || serial_deliveries_ == 0 || closed_) return;
   const tick now = here_.now();
   if (now > opened_at_ + note_wait_ms) return;
   if (now >= check_predecessor_at_) {
     check_predecessor_at_ = now + note_poll_ms;
     look({key_of('r', predecessor_)}, [this, life = predecessor_](const store::record& found) {
-      if (found.version != 0) acquit(life);
+      if (found.version != 0) clear_suspicion(life);
     });
   }
   wake_at(check_predecessor_at_);
@@ -62,16 +64,16 @@ void partition::watch_predecessor() {
 
 /// Best effort: without the note the next owner only starts more slowly, and counts one death.
 void partition::release() noexcept {
-  if (!std::exchange(owns_, false) || book_.size() == 0) return;
+  if (!std::exchange(owns_, false) || schedule_.size() == 0) return;
   auto* const change =
-      new request_node<store::change>({key_of('r', post_->life), 0, row_value(done{})});
+      new request_node<store::change>({key_of('r', limiter_->life), 0, row_value(done{})});
   change->until = here_.deadline_in(note_wait_ms);
   detail_ref::get(record_.store_address())->ask(change);
 }
 
-void partition::say_goodbye() {
+void partition::mark_clean_shutdown() {
   record_.will_change();
-  erase(key_of('r', post_->life));
+  erase(key_of('r', limiter_->life));
   state_.owner = 0;
   state_.alone = 0;
 }

@@ -33,7 +33,7 @@ std::optional<store::look> partition::read(const queue_call& c, const store::rec
         !decode(from, l))
       continue;
     if (c.what == retry) {
-      to.changed += put_in_again(l);
+      to.changed += requeue_letter(l);
       continue;
     }
     event_row e;
@@ -54,12 +54,12 @@ void partition::answer(const queue_call& c, queue_report& to) {
     state_.paused = c.what == pause;
     ++to.changed;
   }
-  hand_out();
-  to.waiting = book_.size() - book_.in_hand();
-  to.aside = book_.aside();
-  to.in_hand = book_.in_hand();
+  dispatch();
+  to.waiting = schedule_.size() - schedule_.in_hand();
+  to.aside = schedule_.aside();
+  to.in_hand = schedule_.in_hand();
   to.dead = letters_.size();
-  if (const partition_schedule::event* const e = book_.oldest())
+  if (const partition_schedule::event* const e = schedule_.oldest())
     to.oldest = std::int64_t{e->born} * 1'000;
   to.paused = state_.paused;
   to.handled = handled_;

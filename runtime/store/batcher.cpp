@@ -19,16 +19,16 @@ using clock = std::chrono::steady_clock;
 constexpr clock::duration longest_gathering = 1ms;
 constexpr auto between_sweeps = 1min;
 
-/// Nobody else should have the file, which is ours.
+/// Short, because no other process should have the file open.
 constexpr auto reopen_wait = 100ms;
 
-/// Who gets an answer while it is there begins with it at its end.
-class together {
+/// Defers waking the recipients of replies until this scope ends.
+class wake_scope {
  public:
-  explicit together(detail::delivery& answers) : answers_(answers) { answers_.begin(); }
-  together(const together&) = delete;
-  together& operator=(const together&) = delete;
-  ~together() { answers_.end(false); }
+  explicit wake_scope(detail::delivery& answers) : answers_(answers) { answers_.begin(); }
+  wake_scope(const wake_scope&) = delete;
+  wake_scope& operator=(const wake_scope&) = delete;
+  ~wake_scope() { answers_.end(false); }
 
  private:
   detail::delivery& answers_;
@@ -53,7 +53,7 @@ batcher::batcher(std::shared_ptr<sqlite_file> file, std::shared_ptr<health> stat
 void batcher::started() {
   answers_.emplace(cell_->home());
   send_every(probe_interval, probe_due{});
-  work();  // at once, to learn how its calls are numbered
+  work();  // immediately, to obtain the first request id
 }
 
 void batcher::gather() {
@@ -63,7 +63,7 @@ void batcher::gather() {
 void batcher::on(change c, reply_slot<written> slot) {
   changes_.push_back(std::move(c));
   written_.push_back(std::move(slot));
-  if (changes_.size() == most_at_once) work();
+  if (changes_.size() == max_batch_size) work();
   else gather();
 }
 
@@ -85,15 +85,15 @@ void batcher::on(const probe_due&) {
   if (changes_.empty() && looks_.empty()) send(self(), look{probe_key});
 }
 
-/// What was asked for is seen by who looks later.
+/// Writes before it reads, so that a read sees all earlier changes.
 void batcher::work() {
   const auto ready = open();
-  if (!ready && has_gone(ready.error())) return send_later();
+  if (!ready && handle_failure(ready.error())) return send_later();
   if (!health_->is_admitted()) {
     send_after("again", admission_poll, work_now{});
     return;
   }
-  std::uint64_t none = 0;  // numbers go on over this node's lives
+  std::uint64_t none = 0;  // request ids keep increasing across restarts
   detail::context_of(*cell_).last_request_id.compare_exchange_strong(
       none, first_number_ << calls_per_number);
   if (!write() || !read()) return send_later();
@@ -108,7 +108,7 @@ void batcher::send_later() {
   pause_ = std::min(2 * pause_, longest_pause);
 }
 
-/// An error leaves it unknown what has been written: it is opened anew, which finds out.
+/// Opens the database if needed. After an error, reopening it determines what was written.
 result<void> batcher::open() {
   if (!all_) {
     health_->await();
@@ -123,20 +123,20 @@ result<void> batcher::open() {
     if (!number) return number.error();
     first_number_ = *number;
   }
-  is_there();
+  report_available();
   health_->connect(all_->id());
   return {};
 }
 
-/// Not when it is connected, but when it has answered.
-void batcher::is_there() {
+/// Called when the database has answered a request; a connection alone is not enough.
+void batcher::report_available() {
   health_->report(availability::available);
   pause_ = first_pause;
 }
 
-/// True: the same is to be asked again.
-bool batcher::has_gone(const error& why) {
-  if (why.code() == errc::invalid && all_) return is_there(), false;
+/// Reports the error to `health_`. Returns whether to retry the request.
+bool batcher::handle_failure(const error& why) {
+  if (why.code() == errc::invalid && all_) return report_available(), false;
   const bool full = why.code() == errc::limit, transient = why.code() == errc::unreachable;
   if (!full && !(transient && is_file_)) all_.reset();
   health_->report(full ? availability::full : availability::unreachable, why.why()->what);
@@ -145,7 +145,7 @@ bool batcher::has_gone(const error& why) {
 
 bool batcher::write() {
   std::size_t begun = 0, alone = 0;
-  bool well = true;
+  bool succeeded = true;
   while (begun < changes_.size()) {
     const auto since = clock::now();
     std::span<const change> next = std::span{changes_}.subspan(begun);
@@ -155,24 +155,25 @@ bool batcher::write() {
       health_->await();
       return write_what_fits(*all_, next);
     }();
-    if (!done && has_gone(done.error())) {
-      well = false;
+    if (!done && handle_failure(done.error())) {
+      succeeded = false;
       break;
     }
     if (!done && done.error().code() == errc::invalid && next.size() > 1) {
-      alone = next.size();  // one of them is wrong, and no matter of the others
+      alone = next.size();  // one change is invalid: write each alone so that the others succeed
       continue;
     }
-    if (done) is_there();
+    if (done) report_available();
     if (done && std::any_of(done->begin(), done->end(), [](const written& w) { return w.full; }))
       health_->report(availability::full, "it refuses writes; free space or raise its quota");
-    const std::size_t waiting = cell_->depth();  // before those that are answered come back
+    const std::size_t waiting = cell_->depth();  // before the answered callers send again
     {
-      const together all{*answers_};
+      const wake_scope all{*answers_};
       for (std::size_t i = 0; i < next.size(); ++i) {
         reply_slot<written>& slot = written_[begun + i];
         if (!done) slot.answer(done.error());
-        else if ((*done)[i].full) slot.answer(error{errc::limit, "the store is full: make room"});
+        else if ((*done)[i].full)
+          slot.answer(error{errc::limit, "the store is full: free some space"});
         else slot.answer((*done)[i]);
       }
     }
@@ -184,33 +185,33 @@ bool batcher::write() {
   }
   changes_.erase(changes_.begin(), changes_.begin() + static_cast<std::ptrdiff_t>(begun));
   written_.erase(written_.begin(), written_.begin() + static_cast<std::ptrdiff_t>(begun));
-  return well;
+  return succeeded;
 }
 
 bool batcher::read() {
   std::size_t begun = 0;
-  bool well = true;
+  bool succeeded = true;
   while (begun < looks_.size()) {
     auto found = [&]() -> result<std::vector<record>> {
       if (auto ready = open(); !ready) return ready.error();
       health_->await();
       return all_->read_together(std::span{looks_}.subspan(begun));
     }();
-    if (!found && has_gone(found.error())) {
-      well = false;
+    if (!found && handle_failure(found.error())) {
+      succeeded = false;
       break;
     }
     if (!found) {
       read_[begun++].answer(found.error());
       continue;
     }
-    is_there();
-    const together all{*answers_};
+    report_available();
+    const wake_scope all{*answers_};
     for (record& r : *found) read_[begun++].answer(std::move(r));
   }
   looks_.erase(looks_.begin(), looks_.begin() + static_cast<std::ptrdiff_t>(begun));
   read_.erase(read_.begin(), read_.begin() + static_cast<std::ptrdiff_t>(begun));
-  return well;
+  return succeeded;
 }
 
 }  // namespace coppice::store

@@ -14,15 +14,16 @@
 
 namespace coppice::store {
 
-/// To the engine itself: behind what waits in its mailbox.
+/// Sent by the batcher to itself, to run after the messages that are already in its mailbox.
 struct work_now {};
 struct probe_due {};
 
-/// A database as an actor, which has a thread of its own: it blocks. What waits in its mailbox is
-/// written together.
+/// An actor that wraps a database. It blocks, so it has its own thread. The changes that wait in
+/// its mailbox are written as one batch.
 ///
-/// While the database is away all waits, and is then asked again: a change that had been written is
-/// refused the second time, and by what its record says the client that has made it knows its own.
+/// While the database is unavailable, all requests wait and are then retried. A change that had
+/// already been written fails its version check, and the caller recognises its own write by the
+/// record's content.
 class batcher : public actor<change, look, work_now, probe_due> {
  public:
   using opener = std::function<result<std::unique_ptr<database>>(std::stop_token)>;
@@ -30,7 +31,7 @@ class batcher : public actor<change, look, work_now, probe_due> {
   /// `open` is called at the start, and again after an error.
   batcher(opener open, std::shared_ptr<health> state)
       : open_(std::move(open)), health_(std::move(state)) {}
-  /// A file that has been opened already, so that what is wrong with it is known before.
+  /// Takes a file that is already open, so that errors in it are reported before the actor starts.
   batcher(std::shared_ptr<sqlite_file> file, std::shared_ptr<health> state);
 
   void started();
@@ -40,9 +41,9 @@ class batcher : public actor<change, look, work_now, probe_due> {
   void on(const probe_due&);
 
  private:
-  /// Written together at most: what takes a disk some milliseconds.
-  static constexpr std::size_t most_at_once = 4'096;
-  /// Between two tries to reach it.
+  /// The maximum batch size: a few milliseconds of work for a disk.
+  static constexpr std::size_t max_batch_size = 4'096;
+  /// The backoff between connection attempts.
   static constexpr std::chrono::milliseconds first_pause{10}, longest_pause{500};
 
   void gather();
@@ -51,25 +52,25 @@ class batcher : public actor<change, look, work_now, probe_due> {
   result<void> open();
   bool write();
   bool read();
-  bool has_gone(const error& why);
-  void is_there();
+  bool handle_failure(const error& why);
+  void report_available();
 
   const opener open_;
   const std::shared_ptr<health> health_;
   /// A file that was moved or deleted stays open: its descriptors may be the only copy of the data.
   bool is_file_ = false;
   std::uint64_t first_number_ = 0;  ///< of this node's requests, once it is admitted
-  std::shared_ptr<database> all_;  ///< null: after an error it has to be opened anew
+  std::shared_ptr<database> all_;  ///< null: it must be opened again after an error
   std::chrono::milliseconds pause_ = first_pause;
-  // After a write those that it has answered tend to come back at once. To wait a moment for them
-  // makes one flush of two.
+  // Callers tend to send their next change right after a reply. Waiting briefly for them saves a
+  // disk flush.
   std::size_t expected_ = 0;
   std::chrono::steady_clock::time_point not_before_{}, sweep_at_{};
   std::vector<change> changes_;
   std::vector<reply_slot<written>> written_;
   std::vector<look> looks_;
   std::vector<reply_slot<record>> read_;
-  std::optional<detail::delivery> answers_;  ///< who gets one begins when all have theirs
+  std::optional<detail::delivery> answers_;  ///< wakes recipients after all replies are sent
 };
 
 }  // namespace coppice::store

@@ -20,7 +20,8 @@ result<std::vector<written>> write_what_fits(database& to, std::span<const chang
   if (done || done.error().code() != errc::limit) return done;
   std::vector<written> each;
   for (const change& c : all) {
-    // It may say so after it has written: then the record is another one, and has to be read.
+    // `limit` may be reported after a successful write. The version has then changed, and the
+    // caller must read the record.
     const change same{c.key, c.seen, {}, true};
     const auto so = to.write({&same, 1});
     if (!so) return so.error();

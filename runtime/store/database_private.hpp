@@ -21,12 +21,10 @@ constexpr bool is_tombstone(std::string_view key, std::string_view value) noexce
          value.starts_with(static_cast<char>(tombstone_format));
 }
 
-/// What keeps the records: a file, or servers on other machines. Its functions block. Not
-/// thread-safe.
+/// Holds the records, in a file or on remote servers. Functions block. Not thread-safe.
 ///
-/// Errors: `limit`, it is full and nothing was written; `unreachable`, it does not answer, and
-/// whether anything was written nobody knows: ask again; `failed`, the same of a file, which has to
-/// be opened anew.
+/// Errors: `limit`, the store is full and nothing was written; `unreachable`, it does not respond
+/// and the outcome is unknown, so retry; `failed`, the same for a file, which must be opened again.
 class database {
  public:
   database() = default;
@@ -36,29 +34,29 @@ class database {
 
   /// The store's identity: random bytes, chosen when it is created or restored.
   virtual const std::string& id() const noexcept = 0;
-  /// Each change is independent of the others, in the order given. What has been written survives
-  /// the loss of the process, when this returns.
+  /// Applies the changes in order, each independently of the others. When this returns, they
+  /// survive a crash of the process.
   virtual result<std::vector<written>> write(std::span<const change> all) = 0;
-  /// How many of these, from the first on, one `write` may take.
+  /// How many of the leading changes one `write` accepts.
   virtual std::size_t most_together(std::span<const change> all) const { return all.size(); }
   virtual result<record> read(const look& l) = 0;
-  /// As many of them, from the first on, as go together.
+  /// Performs as many of the leading reads as fit into one request.
   virtual result<std::vector<record>> read_together(std::span<const look> all);
-  /// Greater than all numbers before it, and than what the clock says in microseconds.
+  /// Returns a number greater than all earlier ones and than the clock in microseconds.
   virtual result<std::uint64_t> take_number() = 0;
   /// Deletes some or all of the tombstones that are older than a day. Called periodically; other
   /// requests wait meanwhile.
   virtual void sweep() {}
 
-  /// Requested: nobody waits for an answer any more.
+  /// A stop request means that the caller no longer waits for a result.
   std::stop_token stop{};
 };
 
-/// `write`, also when there is no room: what only asks whether a record is still the same is then
-/// answered all the same, and the others say `written::full`.
+/// Like `write`, but if the store is full, version checks are still answered and other changes
+/// report `written::full`.
 result<std::vector<written>> write_what_fits(database& to, std::span<const change> all);
 
-/// A node asks less than 2^8 times in a microsecond, which is what a store's numbers count.
+/// A store's numbers count microseconds, and a node sends fewer than 2^8 requests in each.
 inline constexpr int calls_per_number = 8;
 
 /// Microseconds since 1970.

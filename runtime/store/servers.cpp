@@ -13,9 +13,9 @@ std::string objection(const store_mark& found, const server_options& to) {
   if (found.written_as > store_mark::format)
     return "its records have format " + std::to_string(found.written_as) +
            ", and this build knows " + std::to_string(store_mark::format) +
-           " at most: a newer one wrote them; use that again";
+           " at most; use the newer build that wrote them";
   if (!to.id.empty() && found.id != to.id)
-    return "it is another store than before: the store was deleted, restored or replaced; to use "
+    return "its identity has changed: the store was deleted, restored or replaced; to use "
            "the new one, stop all nodes, then start them";
   return {};
 }

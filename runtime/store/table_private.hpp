@@ -9,7 +9,7 @@
 
 namespace coppice::store {
 
-/// What a store means, in memory: the engine of tests, and what the others are compared with.
+/// The store's semantics in memory: the engine for tests, and the reference for other engines.
 class table {
  public:
   written write(const change& c) {
@@ -38,7 +38,7 @@ class table {
     return r;
   }
   const std::map<std::string, record>& all() const noexcept { return records_; }
-  /// As a file that is opened: no version is given out again that another copy of it has given out.
+  /// Simulates opening a file: no version that `other` has issued is issued again.
   void opened_after(const table& other) noexcept { last_ = std::max(last_, other.last_ + 1'000); }
 
  private:
@@ -46,7 +46,7 @@ class table {
   std::uint64_t last_ = 0;
 };
 
-/// A table as an actor. What it holds is gone with it.
+/// An actor that wraps a `table`. Its data is lost when it stops.
 class memory_engine : public actor<change, look> {
  public:
   written on(const change& c) { return all_.write(c); }

@@ -27,23 +27,23 @@ using clock = std::chrono::steady_clock;
 
 constexpr int heartbeat_seconds = 5;
 constexpr int frame_bytes = 131'072;
-/// Short, for the thread that waits answers nobody who puts an event meanwhile.
+/// Short, because the thread cannot reply to producers while it waits.
 constexpr timeval connecting{1, 500'000}, answering{1, 500'000}, at_once{0, 0};
 constexpr std::chrono::seconds probe_interval{2};
-/// After a queue was deleted. Who has taken from it and has not been told by then is taken for a
-/// consumer of the next one, and gets nothing.
-constexpr std::chrono::seconds make_anew_after{1};
+/// The delay before a deleted queue is declared again. A consumer of the old queue that has not
+/// been cancelled by then counts as a consumer of the new one, but receives nothing.
+constexpr std::chrono::seconds redeclare_delay{1};
 /// Channels for publishing, consuming and health probes. Declarations use those above them.
 constexpr amqp_channel_t out = 1, in = 2, probing = 3;
 /// RabbitMQ 4 drops a message after 20 redeliveries by default. Its value for no limit, -1, makes
 /// version 3 drop a message instead of redelivering it, and a cluster that is being upgraded runs
 /// both.
 constexpr std::int32_t highest_delivery_limit = INT32_MAX;
-/// Of a tag: what stands before RabbitMQ's own number says which connection it is of.
+/// The low bits of a tag are RabbitMQ's delivery tag; the high bits identify the connection.
 constexpr int own_bits = 40;
 
 amqp_bytes_t bytes_of(const std::string& text) {
-  return {text.size(), const_cast<char*>(text.data())};  // which it does not write to
+  return {text.size(), const_cast<char*>(text.data())};  // the library does not write to it
 }
 std::string text_of(const amqp_bytes_t& bytes) {
   return {static_cast<const char*>(bytes.bytes), bytes.len};
@@ -124,7 +124,7 @@ class rabbitmq final : public event_broker {
   void attach_names(const std::string& names) override { names_ = names; }
   ~rabbitmq() override { close(); }
 
-  result<void> open(std::uint32_t in_hand) override;
+  result<void> open(std::uint32_t prefetch) override;
   result<void> put(std::uint64_t number, const std::string& body) override;
   result<void> confirm(std::uint64_t tag) override;
   result<incoming> hear() override;
@@ -137,20 +137,20 @@ class rabbitmq final : public event_broker {
     ::shutdown(amqp_get_sockfd(to_), SHUT_RDWR);  // the watch has a copy
     amqp_destroy_connection(std::exchange(to_, nullptr));
   }
-  error wrong(const std::string& what) const {
+  error failure(const std::string& what) const {
     return {errc::unreachable, "RabbitMQ at " + where_ + ": " + what};
   }
   result<void> answered(const amqp_rpc_reply_t& r) const;
   result<void> connect(const url_host& server);
-  result<void> declare(std::uint32_t in_hand);
+  result<void> declare(std::uint32_t prefetch);
   result<void> declare_queue();
-  result<void> connect_to_next(std::uint32_t in_hand);
+  result<void> connect_to_next(std::uint32_t prefetch);
   result<void> probe();
   result<void> take_probe_reply(const amqp_method_t& reply);
   void report_health();
   error queue_deleted() {
-    gone_until_ = clock::now() + make_anew_after;
-    return wrong("its queue was deleted");
+    gone_until_ = clock::now() + redeclare_delay;
+    return failure("the queue was deleted");
   }
   result<void> take(const amqp_frame_t& frame, incoming& into);
   void settle(std::uint64_t tag, bool multiple, bool kept, incoming& into);
@@ -161,17 +161,17 @@ class rabbitmq final : public event_broker {
   rabbitmq_health health_;
   std::optional<rabbitmq_health::status> reported_;
   const std::string queue_;
-  std::size_t next_;  ///< server
+  std::size_t next_;  ///< the index of the next server
   std::string names_;
-  const std::string sender_;  ///< what the names of its messages begin with
+  const std::string sender_;  ///< the prefix of this publisher's message ids
   std::string where_;
   amqp_connection_state_t to_ = nullptr;
-  std::uint64_t life_ = 0;  ///< connections so far
-  std::uint64_t last_tag_ = 0;  ///< of what was put over this one
+  std::uint64_t connection_number_ = 0;  ///< connections so far
+  std::uint64_t last_tag_ = 0;  ///< of the last publish on this connection
   std::vector<std::pair<std::uint64_t, std::uint64_t>> sent_;  ///< tags and numbers, in order
-  std::set<std::string> returned_;  ///< names of messages that found no queue
-  clock::time_point gone_until_{};  ///< its queue, see `make_anew_after`
-  std::optional<error> over_;  ///< why this connection is of no further use
+  std::set<std::string> returned_;  ///< ids of messages that were returned as unroutable
+  clock::time_point gone_until_{};  ///< see `redeclare_delay`
+  std::optional<error> over_;  ///< why this connection is unusable
   std::optional<error> alarm_;  ///< why the broker has blocked this connection
   bool rejected_ = false;  ///< a publish on this connection
   bool may_drop_ = false, warned_ = false;  ///< about the default delivery limit
@@ -183,16 +183,16 @@ result<void> rabbitmq::answered(const amqp_rpc_reply_t& r) const {
   if (r.reply_type == AMQP_RESPONSE_NORMAL) return {};
   if (r.reply_type != AMQP_RESPONSE_SERVER_EXCEPTION) {
     const bool shows_none = r.library_error == AMQP_STATUS_SSL_ERROR && config_.certificate.empty();
-    return wrong(amqp_error_string2(r.library_error) +
-                 std::string{shows_none ? "; it may ask for a certificate: name one by "
-                                          "queue.certificate and queue.key"
-                                        : ""});
+    return failure(amqp_error_string2(r.library_error) +
+                   std::string{shows_none ? "; the server may require a client certificate: set "
+                                            "queue.certificate and queue.key"
+                                          : ""});
   }
   if (r.reply.id == AMQP_CONNECTION_CLOSE_METHOD)
-    return wrong(text_of(static_cast<amqp_connection_close_t*>(r.reply.decoded)->reply_text));
+    return failure(text_of(static_cast<amqp_connection_close_t*>(r.reply.decoded)->reply_text));
   if (r.reply.id == AMQP_CHANNEL_CLOSE_METHOD)
-    return wrong(text_of(static_cast<amqp_channel_close_t*>(r.reply.decoded)->reply_text));
-  return wrong("it has refused a request");
+    return failure(text_of(static_cast<amqp_channel_close_t*>(r.reply.decoded)->reply_text));
+  return failure("the server refused a request");
 }
 
 result<void> rabbitmq::connect(const url_host& server) {
@@ -200,7 +200,7 @@ result<void> rabbitmq::connect(const url_host& server) {
   std::string password = "guest";
   if (config_.password.from != secret::source::none) {
     auto known = resolve(config_.password);
-    if (!known) return wrong(known.error().why()->what);
+    if (!known) return failure(known.error().why()->what);
     password = std::move(*known);
   }
   to_ = amqp_new_connection();
@@ -208,26 +208,26 @@ result<void> rabbitmq::connect(const url_host& server) {
   amqp_set_rpc_timeout(to_, &answering);
   const bool tls = url_->scheme == url_scheme::amqps;
   amqp_socket_t* const socket = tls ? amqp_ssl_socket_new(to_) : amqp_tcp_socket_new(to_);
-  if (!socket) return wrong("no socket can be made");
+  if (!socket) return failure("cannot create a socket");
   if (tls) {
     amqp_ssl_socket_set_verify_peer(socket, 1);
     amqp_ssl_socket_set_verify_hostname(socket, 1);
     if (amqp_ssl_socket_set_cacert(socket, config_.ca.c_str()) != AMQP_STATUS_OK)
-      return wrong("its authority's certificate cannot be read: " + config_.ca);
+      return failure("cannot read the CA certificate: " + config_.ca);
     if (!config_.certificate.empty() &&
         amqp_ssl_socket_set_key(socket, config_.certificate.c_str(), config_.key.c_str()) !=
             AMQP_STATUS_OK)
-      return wrong("the certificate or key to show cannot be read: " + config_.certificate);
+      return failure("cannot read the client certificate or its key: " + config_.certificate);
   }
   if (const int how =
           amqp_socket_open_noblock(socket, server.name.c_str(), server.port, &connecting);
       how != AMQP_STATUS_OK)
-    return wrong(amqp_error_string2(how));
-  // A server that takes nothing more stops reading, and would be waited for.
+    return failure(amqp_error_string2(how));
+  // An overloaded server stops reading, which would block writes indefinitely.
   constexpr int silence = static_cast<int>(answering.tv_sec * 1'000 + answering.tv_usec / 1'000);
   ::setsockopt(amqp_get_sockfd(to_), IPPROTO_TCP, TCP_USER_TIMEOUT, &silence, sizeof silence);
-  // Without these it says neither that a queue has gone, nor that it is full, nor why it refuses a
-  // user.
+  // Without these capabilities the server does not report a deleted queue, a resource alarm, or the
+  // reason for a failed login.
   const std::string names[] = {"consumer_cancel_notify", "connection.blocked",
                                "authentication_failure_close", "capabilities"};
   amqp_table_entry_t each[3]{}, all{};
@@ -273,48 +273,49 @@ result<void> rabbitmq::declare_queue() {
   return refusal;
 }
 
-result<void> rabbitmq::declare(std::uint32_t in_hand) {
+result<void> rabbitmq::declare(std::uint32_t prefetch) {
   const auto last = [this] { return answered(amqp_get_rpc_reply(to_)); };
-  if (auto well = declare_queue(); !well) return well;
+  if (auto step = declare_queue(); !step) return step;
   amqp_channel_open(to_, out);
-  if (auto well = last(); !well) return well;
+  if (auto step = last(); !step) return step;
   amqp_confirm_select(to_, out);
-  if (auto well = last(); !well) return well;
-  if (in_hand == 0) {
+  if (auto step = last(); !step) return step;
+  if (prefetch == 0) {
     if (!listener_) return {};
     amqp_channel_open(to_, probing);
-    if (auto well = last(); !well) return well;
+    if (auto step = last(); !step) return step;
     amqp_tx_select(to_, probing);
     next_probe_ = clock::now();
     return last();
   }
   health_.unblocked();  // a consumer sends no probes: it must keep running during an alarm
   amqp_channel_open(to_, in);
-  if (auto well = last(); !well) return well;
-  amqp_basic_qos(to_, in, 0, static_cast<std::uint16_t>(std::min(in_hand, 65'535U)), 0);
-  if (auto well = last(); !well) return well;
+  if (auto step = last(); !step) return step;
+  amqp_basic_qos(to_, in, 0, static_cast<std::uint16_t>(std::min(prefetch, 65'535U)), 0);
+  if (auto step = last(); !step) return step;
   amqp_basic_consume(to_, in, bytes_of(queue_), amqp_empty_bytes, 0, 0, 0, amqp_empty_table);
   return last();
 }
 
-result<void> rabbitmq::connect_to_next(std::uint32_t in_hand) {
+result<void> rabbitmq::connect_to_next(std::uint32_t prefetch) {
   if (!url_) return url_.error();
   if (auto made = connect(url_->hosts[next_++ % url_->hosts.size()]); !made) return made;
-  return declare(in_hand);
+  return declare(prefetch);
 }
 
-result<void> rabbitmq::open(std::uint32_t in_hand) {
+result<void> rabbitmq::open(std::uint32_t prefetch) {
   close();
   if (std::exchange(rejected_, false) || !sent_.empty()) health_.publishes_abandoned(clock::now());
-  ++life_;
+  ++connection_number_;
   last_tag_ = 0;
   sent_.clear();
   returned_.clear();
   over_.reset();
   alarm_.reset();
   next_probe_.reset();
-  if (clock::now() < gone_until_) return wrong("its queue was deleted, and is made anew soon");
-  auto opened = connect_to_next(in_hand);
+  if (clock::now() < gone_until_)
+    return failure("the queue was deleted and will be declared again shortly");
+  auto opened = connect_to_next(prefetch);
   if (opened) {
     health_.connected();
     watch_.watch(amqp_get_sockfd(to_));
@@ -348,7 +349,7 @@ result<void> rabbitmq::probe() {
     inspect.passive = 1;
     how = amqp_send_method(to_, probing, AMQP_QUEUE_DECLARE_METHOD, &inspect);
   }
-  if (how != AMQP_STATUS_OK) return wrong(amqp_error_string2(how));
+  if (how != AMQP_STATUS_OK) return failure(amqp_error_string2(how));
   return {};
 }
 
@@ -365,7 +366,8 @@ result<void> rabbitmq::take_probe_reply(const amqp_method_t& reply) {
   next_probe_.reset();
   const auto& closed = *static_cast<const amqp_channel_close_t*>(reply.decoded);
   if (closed.reply_code == AMQP_ACCESS_REFUSED) return {};  // a user that may only consume
-  return closed.reply_code == AMQP_NOT_FOUND ? queue_deleted() : wrong(text_of(closed.reply_text));
+  return closed.reply_code == AMQP_NOT_FOUND ? queue_deleted()
+                                             : failure(text_of(closed.reply_text));
 }
 
 result<void> rabbitmq::put(std::uint64_t number, const std::string& body) {
@@ -383,15 +385,16 @@ result<void> rabbitmq::put(std::uint64_t number, const std::string& body) {
   }
   const int how = amqp_basic_publish(to_, out, amqp_empty_bytes, bytes_of(queue_), 1, 0, &about,
                                      bytes_of(body));
-  if (how != AMQP_STATUS_OK) return wrong(amqp_error_string2(how));
+  if (how != AMQP_STATUS_OK) return failure(amqp_error_string2(how));
   sent_.emplace_back(++last_tag_, number);
   return {};
 }
 
 result<void> rabbitmq::confirm(std::uint64_t tag) {
-  if (tag >> own_bits != life_) return {};  // it has come, or comes, again
+  if (tag >> own_bits != connection_number_)
+    return {};  // from an old connection: it is redelivered
   const int how = amqp_basic_ack(to_, in, tag & ((std::uint64_t{1} << own_bits) - 1), 0);
-  if (how != AMQP_STATUS_OK) return wrong(amqp_error_string2(how));
+  if (how != AMQP_STATUS_OK) return failure(amqp_error_string2(how));
   return {};
 }
 
@@ -409,7 +412,7 @@ void rabbitmq::settle(std::uint64_t tag, bool multiple, bool kept, incoming& int
   else if (!rejected_) health_.publish_confirmed();
 }
 
-/// An event, what has become of those that were put, or the connection's end.
+/// Handles a delivery, a publisher confirm, or the end of the connection.
 result<void> rabbitmq::take(const amqp_frame_t& frame, incoming& into) {
   if (frame.frame_type != AMQP_FRAME_METHOD) return {};
   if (frame.channel == probing) return take_probe_reply(frame.payload.method);
@@ -418,7 +421,7 @@ result<void> rabbitmq::take(const amqp_frame_t& frame, incoming& into) {
   switch (frame.payload.method.id) {
     case AMQP_BASIC_DELIVER_METHOD: {
       const auto& event = *static_cast<const amqp_basic_deliver_t*>(what);
-      const std::uint64_t tag = life_ << own_bits | event.delivery_tag;
+      const std::uint64_t tag = connection_number_ << own_bits | event.delivery_tag;
       const bool again = event.redelivered != 0;
       if (auto read = answered(amqp_read_message(to_, in, &message, 0)); !read) return read;
       into.events.push_back({tag, again, text_of(message.body), names_in(message.properties),
@@ -436,20 +439,20 @@ result<void> rabbitmq::take(const amqp_frame_t& frame, incoming& into) {
       settle(nack.delivery_tag, nack.multiple, false, into);
       return {};
     }
-    case AMQP_BASIC_RETURN_METHOD:  // it has found no queue, and is confirmed after that
+    case AMQP_BASIC_RETURN_METHOD:  // the message was unroutable; its confirm follows
       if (auto read = answered(amqp_read_message(to_, frame.channel, &message, 0)); !read)
         return read;
       returned_.insert(id_in(message.properties));
-      gone_until_ = clock::now() + make_anew_after;
+      gone_until_ = clock::now() + redeclare_delay;
       amqp_destroy_message(&message);
       return {};
     case AMQP_CHANNEL_CLOSE_METHOD:
-      return wrong(text_of(static_cast<const amqp_channel_close_t*>(what)->reply_text));
+      return failure(text_of(static_cast<const amqp_channel_close_t*>(what)->reply_text));
     case AMQP_CONNECTION_CLOSE_METHOD:
-      return wrong(text_of(static_cast<const amqp_connection_close_t*>(what)->reply_text));
+      return failure(text_of(static_cast<const amqp_connection_close_t*>(what)->reply_text));
     case AMQP_CONNECTION_BLOCKED_METHOD:
-      alarm_ = wrong("publishing is blocked by a resource alarm: " +
-                     text_of(static_cast<const amqp_connection_blocked_t*>(what)->reason));
+      alarm_ = failure("publishing is blocked by a resource alarm: " +
+                       text_of(static_cast<const amqp_connection_blocked_t*>(what)->reason));
       health_.blocked(alarm_->why()->what);
       if (!sent_.empty()) return *alarm_;
       return {};  // an idle connection waits for the end of the alarm
@@ -469,8 +472,8 @@ result<event_broker::incoming> rabbitmq::hear() {
     amqp_frame_t frame{};
     const int how = amqp_simple_wait_frame_noblock(to_, &frame, &at_once);
     if (how == AMQP_STATUS_TIMEOUT) break;
-    const auto well = how == AMQP_STATUS_OK ? take(frame, all) : wrong(amqp_error_string2(how));
-    if (!well) over_ = well.error();
+    const auto step = how == AMQP_STATUS_OK ? take(frame, all) : failure(amqp_error_string2(how));
+    if (!step) over_ = step.error();
   }
   if (!over_)
     if (const auto sent = probe(); !sent) over_ = sent.error();
@@ -484,7 +487,7 @@ result<event_broker::incoming> rabbitmq::hear() {
           std::to_string(highest_delivery_limit);
     return all;
   }
-  all.events.clear();  // they come again
+  all.events.clear();  // the broker redelivers them
   if (all.kept.empty()) return *over_;
   return all;
 }

@@ -17,53 +17,52 @@
 
 namespace coppice::detail {
 
-/// The engine of a queue's lane: where events wait until they are handed out for the first time.
-/// All that an engine does is to put, to take and to confirm; tries, pauses and dead letters are
-/// the lane's own affair, whatever the engine.
+/// Holds a partition's events until their first delivery. It only enqueues, takes and acknowledges;
+/// the partition implements retries, backoff and dead letters.
 ///
-/// This one keeps events in blocks beside the lane's record. Pure: the lane writes the pieces with
-/// its next commit, and reads what is asked for.
+/// Events are stored in blocks, as rows of the partition's record. Pure: the partition writes the
+/// rows with its next commit, and performs the reads.
 class block_log {
  public:
   using pieces = std::vector<store::piece>;
   struct taken {
-    std::shared_ptr<const std::string> bytes{};  ///< that the event is in
+    std::shared_ptr<const std::string> bytes{};  ///< owns the bytes that `event` refers to
     event_row event{};
   };
 
-  /// `folder`: what its keys begin with. `gone`: events that are confirmed and whose block is still
-  /// there; to be kept with the lane's record.
+  /// `folder`: the key prefix. `gone`: acknowledged events whose block still exists; the caller
+  /// stores this set in the partition's record.
   block_log(std::string folder, number_set& gone) : folder_(std::move(folder)), gone_(gone) {}
 
-  /// An index that was found in the store: tells the events that wait.
+  /// Loads a block's index from the store, and calls `tell` for each unacknowledged event.
   void open(std::uint64_t first, const std::string& index,
             const std::function<void(const event_row&)>& tell);
 
-  /// In the order of their numbers. It may be taken after the next `commit`.
+  /// Events must be added in ascending order. An event may be taken after the next `commit`.
   void put(const event_row& e);
-  /// False: its block is not in memory, and has to be read: see `where`.
+  /// False: the event's block is not cached, and the caller must read it; see `where`.
   bool take(std::uint64_t number, taken& into);
-  /// It has been handled, or has failed and is kept elsewhere.
+  /// Removes an event that was handled, or that has failed and is now stored elsewhere.
   void confirm(std::uint64_t number, pieces& to);
 
-  /// What has been put since the last one.
+  /// Appends the rows for the events that were added since the last commit.
   void commit(pieces& to);
   std::size_t uncommitted() const noexcept { return uncommitted_; }  ///< bytes
-  /// The number of the first event that no commit has; 0: there is none.
+  /// The number of the first uncommitted event; 0: there is none.
   std::uint64_t first_uncommitted() const noexcept { return next_first_; }
 
-  /// The key of the record that has the event.
+  /// The key of the block that contains the event.
   std::string where(std::uint64_t number);
-  /// That of one which should be written anew, because most of it is gone; empty: there is none.
+  /// The key of a block to rewrite because there are too many gaps; empty: there is none.
   std::string with_gaps();
-  /// What stands under the last key that was given out.
+  /// Receives the value of the key that `where` or `with_gaps` returned last.
   void has_read(std::string value, pieces& to);
 
  private:
   struct block {
     std::uint64_t last = 0;  ///< its first number is its key
-    std::uint32_t left = 0;  ///< events
-    block_reader value{};  ///< none: it is in the store only
+    std::uint32_t left = 0;  ///< unacknowledged events
+    block_reader value{};  ///< empty: not cached
   };
   using block_map = std::map<std::uint64_t, block>;
 
@@ -80,16 +79,16 @@ class block_log {
   number_set& gone_;
   block_map blocks_;
   std::size_t in_memory_ = 0;  ///< bytes of blocks
-  std::deque<std::uint64_t> remembered_;  ///< which ones, oldest first; some may be gone
+  std::deque<std::uint64_t> remembered_;  ///< cached blocks, oldest first; some may be deleted
   block_writer next_, next_index_;
-  std::uint64_t block_first_ = 0, block_last_ = 0;  ///< of that block
+  std::uint64_t block_first_ = 0, block_last_ = 0;  ///< of the block in `next_`
   std::uint64_t next_first_ = 0;
   std::size_t uncommitted_ = 0;
   pieces ended_;  ///< blocks that wait for the next commit
   std::uint64_t reads_ = 0;
 };
 
-/// How a number is written in a key, so that keys have the order of their numbers.
+/// Appends a number with a fixed width, so that keys sort in numerical order.
 void append_hex(std::string& to, std::uint64_t x, int digits);
 
 }  // namespace coppice::detail

@@ -10,20 +10,20 @@
 
 namespace coppice::detail {
 
-/// A queue that other servers keep. It puts, takes and confirms, and nothing else: what has failed
-/// goes into the store, with its tries, pauses and letters. Its functions may block, for some
-/// seconds at most. Not thread-safe.
+/// A queue on an external broker. It only publishes, consumes and acknowledges: failed messages go
+/// to the store, which has the retries and dead letters. Functions may block for a few seconds. Not
+/// thread-safe.
 class event_broker {
  public:
   struct taken {
     std::uint64_t tag = 0;  ///< for `confirm`
-    bool again = false;  ///< somebody has had it before, and did not confirm it
+    bool again = false;  ///< a redelivery: an earlier delivery was not acknowledged
     std::string body;
     std::string names{};  ///< see `attach_names`; empty: the producer has sent none
     std::string id{};  ///< the same in each delivery; empty: the producer has set none
   };
   struct incoming {
-    std::vector<std::uint64_t> kept;  ///< numbers of what was put: it survives
+    std::vector<std::uint64_t> kept;  ///< numbers of the messages that are now durable
     std::vector<std::uint64_t> refused;
     std::vector<taken> events;
     std::string warning{};  ///< for the log; empty: none
@@ -36,17 +36,17 @@ class event_broker {
 
   /// The hashes of the event's field names, to be sent beside the body of each message.
   virtual void attach_names(const std::string&) {}
-  /// Connects to the next server; what was under way is forgotten. Takes so many events at a time;
-  /// 0: it only puts.
+  /// Connects to the next server and forgets all messages in flight. `in_hand` is the prefetch
+  /// count; with 0 the connection only publishes.
   virtual result<void> open(std::uint32_t in_hand) = 0;
-  /// After an error of these it has to be opened anew. `number` rises.
+  /// After an error from these functions the caller must call `open` again. `number` must increase.
   virtual result<void> put(std::uint64_t number, const std::string& body) = 0;
   virtual result<void> confirm(std::uint64_t tag) = 0;
-  /// What was heard before an error is told first.
+  /// Confirms that arrived before an error are returned before that error.
   virtual result<incoming> hear() = 0;
-  /// Calls `then` once, on another thread, when there is something to hear.
+  /// Calls `then` once, on another thread, when the broker has sent something.
   virtual void wait(std::function<void()> then) = 0;
-  /// After this nothing is called, nor runs any more.
+  /// After this returns, no callback is running or will run.
   virtual void forget() = 0;
 };
 

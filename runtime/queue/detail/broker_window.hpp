@@ -18,9 +18,9 @@
 
 namespace coppice::detail {
 
-/// What is in flight to a broker. One that is lost, refuses, or says nothing costs no time: what is
-/// in flight, and what comes until the broker is well again, goes into the store. Pure but for the
-/// broker and the clock.
+/// Tracks the messages in flight to a broker. If the broker disconnects, rejects messages or times
+/// out, those messages go to the store, as do new ones until it recovers, so producers do not wait
+/// for it. Pure except for the broker and the clock.
 class broker_window {
  public:
   using time_point = std::chrono::steady_clock::time_point;
@@ -29,17 +29,17 @@ class broker_window {
     std::string body;
     reply_slot<done> slot;
   };
-  /// What its owner has to do.
+  /// What the caller must do.
   struct actions {
     std::vector<reply_slot<done>> kept;
-    std::vector<put> to_store;  ///< the broker is away: the store has room for them
+    std::vector<put> to_store;  ///< the broker is unavailable: enqueue these in the store
     std::vector<event_broker::taken> events;
-    bool lost = false;  ///< a connection, and the events that came over it: they come again
-    std::string trouble;  ///< why
+    bool lost = false;  ///< the connection has ended; the broker redelivers its messages
+    std::string trouble;  ///< why the connection was lost
     std::string warning;  ///< for the log; empty: none
   };
 
-  /// `clock` is read again after what may block.
+  /// `clock` is read again after each call that may block.
   broker_window(std::shared_ptr<event_broker> to, std::function<time_point()> clock)
       : to_(std::move(to)), clock_(std::move(clock)) {}
   ~broker_window() { to_->forget(); }
@@ -50,12 +50,11 @@ class broker_window {
   void attach_names(const std::string& names) { to_->attach_names(names); }
   std::size_t size() const noexcept { return all_.size(); }
   std::size_t bytes() const noexcept { return bytes_; }
-  /// `in_hand`: so many events may come at a time; 0: none. Another number than before takes a
-  /// connection of its own.
-  actions go_on(std::uint32_t in_hand);
+  /// `prefetch` is the prefetch count; 0: do not consume. Changing it opens a new connection.
+  actions go_on(std::uint32_t prefetch);
   void confirm(std::uint64_t tag);
   bool is_open() const noexcept { return open_; }
-  /// Calls `then` once, on another thread, when there is something to hear.
+  /// Calls `then` once, on another thread, when the broker has sent something.
   void wait(std::function<void()> then) {
     if (open_) to_->wait(std::move(then));
   }
@@ -64,8 +63,8 @@ class broker_window {
   void hear(actions& to);
   void send(actions& to);
   void lose(const std::string& why, actions& to);
-  /// Of what is in flight.
-  std::optional<put> taken_out(std::uint64_t number);
+  /// Removes a message that is in flight.
+  std::optional<put> remove_confirmed(std::uint64_t number);
 
   const std::shared_ptr<event_broker> to_;
   const std::function<time_point()> clock_;
@@ -73,14 +72,15 @@ class broker_window {
   std::size_t bytes_ = 0, in_flight_ = 0;
   std::uint64_t last_ = 0;
   bool open_ = false;
-  /// It has kept or handed out something since it was lost. Until then a single event tries it.
+  /// The broker has confirmed or delivered a message since the last failure. Until then, one
+  /// message at a time is published as a probe.
   bool proven_ = true;
-  bool refuses_ = false;  ///< some of what was put: no more is sent over this connection
-  std::uint32_t in_hand_ = 0;  ///< as it was opened
-  std::string failed_;  ///< why the last confirmation did; empty: it did not
-  time_point heard_{};  ///< or sent the first one that waits
+  bool refuses_ = false;  ///< a publish was rejected, so no more is sent on this connection
+  std::uint32_t prefetch_ = 0;  ///< the prefetch count of the connection
+  std::string failed_;  ///< why the last acknowledgement failed; empty: it succeeded
+  time_point heard_{};  ///< the last confirm, or the first publish after an idle period
   time_point next_try_{};
-  std::chrono::milliseconds rest_{0};  ///< before the next try but one
+  std::chrono::milliseconds backoff_{0};  ///< the backoff after the next failure
 };
 
 }  // namespace coppice::detail

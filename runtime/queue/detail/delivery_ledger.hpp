@@ -25,17 +25,17 @@ struct letter_origin {
 class delivery_ledger {
  public:
   /// `last`: the number of the partition's newest message. Both must outlive the ledger.
-  delivery_ledger(const partition_schedule& book, const std::uint64_t& last) noexcept
-      : book_(book), last_(last) {}
+  delivery_ledger(const partition_schedule& schedule, const std::uint64_t& last) noexcept
+      : schedule_(schedule), last_(last) {}
 
   /// `number` is a dead letter, or a dead letter that is being retried.
   void track(std::uint64_t number, letter_origin origin);
   /// Null: `number` is not tracked.
   const letter_origin* origin_of(std::uint64_t number) const noexcept;
-  /// `number` has left the book or the dead letters for good.
+  /// `number` has permanently left the schedule or the dead letters.
   void settle(std::uint64_t number);
 
-  /// What the next delivery of `number`, which is in the book, carries.
+  /// The progress to attach to the next delivery of `number`, which must be in the schedule.
   delivery_progress progress_for(std::uint64_t number);
   /// That delivery has failed, so a later one repeats what it reported.
   void report_again(const delivery_progress& lost);
@@ -46,7 +46,7 @@ class delivery_ledger {
   void report_around(std::uint64_t number);
   void report(std::uint64_t from, std::uint64_t to);
 
-  const partition_schedule& book_;
+  const partition_schedule& schedule_;
   const std::uint64_t& last_;
   std::map<std::uint64_t, letter_origin> origins_;  ///< by current number
   std::set<std::uint64_t> pinned_;  ///< their first numbers

@@ -17,19 +17,19 @@ namespace coppice {
 struct event_type;
 }
 
-/// What the lanes of one queue share on a node: who may hand out the next event.
+/// The concurrency limit and circuit breaker that the partitions of one queue share on a node.
 namespace coppice::detail {
 
 class guard_rules;
 class metric_series;
 struct schema;
 
-/// A lane is told that it may go on.
+/// Tells a partition to continue delivering.
 struct resume_partition {
   using runtime_only = void;
 };
 
-/// The group asks whether the lane's record is still as the lane knows it.
+/// Sent by the group: makes the partition check that its record's version is unchanged.
 struct check_partition {
   using runtime_only = void;
 };
@@ -43,50 +43,50 @@ class delivery_limiter {
   const queue_spec spec;
   const attempt_gate::slot gate_slot;
   const std::string path;  ///< of the queue
-  const cell_ptr consumer;  ///< null: this node only puts
+  const cell_ptr consumer;  ///< null: this node only enqueues
   const event_type& event;
-  const schema& own;  ///< of the event in this build
-  const std::uint64_t life;  ///< a number of this process, which no other has
+  const schema& own;  ///< the event's schema in this build
+  const std::uint64_t life;  ///< the incarnation id of this process
 
-  /// Of a lane.
-  struct seat {
+  /// One partition's state in the limiter.
+  struct waiter {
     cell_ptr who;
-    bool waits = false;  ///< for a place
-    bool granted = false;  ///< it has one that it has not used yet
-    bool rests = false;  ///< until the consumer is back
+    bool waits = false;  ///< for a permit
+    bool granted = false;  ///< it holds a permit that it has not used yet
+    bool awaits_breaker = false;  ///< until the circuit breaker closes
   };
   enum class entry : std::uint8_t {
-    open,
-    probe,  ///< the consumer has not been to be had, and this event tells whether it is
-    wait,  ///< as many are in hand as may be: the lane is told
-    shut  ///< the consumer is not to be had: the lane is told, or looks again at `next_probe`
+    open,  ///< the circuit breaker is closed: deliver
+    probe,  ///< the consumer was unavailable, and this delivery tests whether it has recovered
+    wait,  ///< the concurrency limit is reached; the partition will be notified
+    shut  ///< the circuit breaker is open; wait for a notification or for `next_probe`
   };
-  /// A lane has an event to hand out. What `open` or `probe` says has a place until `leave`.
-  entry enter(seat& s, tick now);
-  void leave(tick now, bool well, bool probe, std::uint64_t chance);
-  /// A place that was not used.
+  /// Requests a permit for one delivery. After `open` or `probe` the caller holds it until `leave`.
+  entry enter(waiter& s, tick now);
+  void leave(tick now, bool succeeded, bool probe, std::uint64_t random);
+  /// Returns an unused permit.
   void give_back();
   tick next_probe();
-  void forget(seat& s);
+  void forget(waiter& s);
 
-  /// Lanes that hand out events here: none, if this node is drained, or the queue is paused.
+  /// Partitions that deliver on this node; 0 if the node is drained or the queue is paused.
   std::atomic<std::int32_t> open_lanes{0};
 
-  // Of all lanes here.
+  // Totals over this node's partitions.
   std::atomic<std::uint64_t> messages{0}, letters{0};
   metric_series &waiting, &aside, &in_hand, &dead, &paused;
   metric_series &puts, &handled, &failures, &deleted, &refused;
 
  private:
-  /// Gives it to the next in line, whose lane is to be told.
-  cell_ptr free_place();
-  static void tell(const cell_ptr& who);
+  /// Passes a permit to the next waiting partition, and returns that partition to be notified.
+  cell_ptr release_permit();
+  static void wake_partition(const cell_ptr& who);
 
-  std::mutex guard_;
+  std::mutex mutex_;
   const std::unique_ptr<guard_rules> breaker_;
   std::uint32_t used_ = 0;
-  std::deque<seat*> line_;
-  std::vector<seat*> resting_;
+  std::deque<waiter*> waiters_;
+  std::vector<waiter*> suspended_waiters_;
 };
 
 }  // namespace coppice::detail

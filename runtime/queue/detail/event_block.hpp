@@ -10,16 +10,16 @@
 #include <string_view>
 #include <vector>
 
-/// Events that a lane has written down together: one record of the store, so that a thousand events
-/// cost it little more than one.
+/// A block is one row in the store that holds events committed together, so that a thousand events
+/// cost little more than one.
 namespace coppice::detail {
 
-/// An event as it stands in a block.
+/// An event in a block.
 struct event_row {
   std::uint64_t number = 0;
   std::uint32_t key = 0;  ///< its hash
   std::uint32_t born = 0;  ///< in seconds since 1970
-  std::uint32_t shape = 0;  ///< of its fields
+  std::uint32_t shape = 0;  ///< the index of its schema
   std::string_view body{};
 };
 
@@ -29,7 +29,7 @@ class block_writer {
   void add(const event_row& e);
   std::size_t size() const noexcept { return rows_.size(); }
   std::uint32_t count() const noexcept { return count_; }
-  /// The value; begins anew.
+  /// Returns the value and resets the writer.
   std::string take();
 
  private:
@@ -37,7 +37,7 @@ class block_writer {
   std::uint32_t count_ = 0;
 };
 
-/// Reads one; goes on where it was, for events are wanted in their order mostly.
+/// Reads a block. It keeps its position, because events are mostly read in order.
 class block_reader {
  public:
   block_reader() noexcept = default;
@@ -46,9 +46,9 @@ class block_reader {
 
   explicit operator bool() const noexcept { return value_ != nullptr; }
   const std::shared_ptr<const std::string>& value() const noexcept { return value_; }
-  /// False: there is no further one, or the block is damaged.
+  /// False: the block has no more events, or is damaged.
   bool next(event_row& into);
-  /// False: it is not there.
+  /// False: the block does not contain the event.
   bool find(std::uint64_t number, event_row& into);
 
  private:

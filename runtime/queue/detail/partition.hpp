@@ -24,47 +24,47 @@
 #include <string_view>
 #include <vector>
 
-/// One lane of a queue: writes events down, hands them out, and writes down what became of them.
+/// One partition of a queue: stores events, delivers them, and commits their outcomes.
 namespace coppice::detail {
 
 class partition_loader;
 
-/// An event that was in hand by itself when its process died.
+/// A suspected poison message: it was the only event in flight when its process died.
 struct queue_suspect {
   std::uint64_t number = 0;
-  std::vector<std::uint64_t> deaths{};  ///< the processes
+  std::vector<std::uint64_t> deaths{};  ///< the incarnation ids of those processes
 };
 
-/// What the lane's record holds; its events are pieces beside it. Release 6398330 refuses a record
-/// with more fields, so new data goes into rows of its own.
+/// The partition's record; its events are in separate rows. Release 6398330 refuses a record with
+/// more fields, so new data goes into rows of its own.
 struct partition_state {
   std::uint64_t last = 0;  ///< the number of the last event
-  std::uint64_t owner = 0;  ///< the process that serves the lane; 0: it has said goodbye
+  std::uint64_t owner = 0;  ///< the process that serves the partition; 0: it shut down cleanly
   bool paused = false;
-  /// Of its events: each tells which one is its own. An entry that begins with `#` has the field
-  /// names of the one before it.
+  /// The schemas of the events, which refer to them by index. An entry that begins with `#` has the
+  /// field names of the preceding entry.
   std::vector<std::string> shapes{};
-  std::uint64_t alone = 0;  ///< in hand by itself
+  std::uint64_t alone = 0;  ///< the event that is in flight alone
   std::vector<queue_suspect> suspects{};
-  number_set gone{};  ///< events that are over, or aside, and whose block is still there
+  number_set gone{};  ///< events that are finished or await a retry, and whose block still exists
 };
 
-/// How a lane works, and what it keeps where, is in docs/internals/queues.md.
+/// docs/internals/queues.md describes how a partition works and what it stores.
 class partition final : private persister::commit_hook {
  public:
   partition(const actor_base& who, persister& record, partition_state& state,
-            std::shared_ptr<delivery_limiter> post);
+            std::shared_ptr<delivery_limiter> limiter);
   ~partition();
   partition(const partition&) = delete;
   partition& operator=(const partition&) = delete;
 
-  /// What the store is to be asked next before the lane is open; nothing: it is.
+  /// The next read that is needed before `open`; empty: loading is complete.
   std::optional<store::look> next_question();
   void take_rows(const store::record& found);
-  // What follows is called while the lane's record has a turn open.
+  // The following functions are called while the partition's record has a turn open.
   void open();
 
-  /// Where the next event's fields are written to, for `put`.
+  /// The buffer into which the caller encodes the next event for `put`.
   std::vector<std::byte>& blank() noexcept {
     blank_.clear();
     return blank_;
@@ -72,14 +72,14 @@ class partition final : private persister::commit_hook {
   /// `key`: its hash, or `partition_schedule::no_key`. `wrong`: why encoding has failed, or null.
   result<done> put(std::uint32_t key, const char* wrong);
   result<done> put(const queue_stray& e);
-  void hand_out();
+  void dispatch();
 
-  /// Hands out no more. Once nothing is in hand the lane can say goodbye.
+  /// Stops delivering. The partition can shut down cleanly once nothing is in flight.
   void close();
   bool is_busy() const noexcept;
-  void say_goodbye();
+  void mark_clean_shutdown();
 
-  /// What has to be read for a call, if anything; `read` says what else.
+  /// The first read that a call needs, if any. `read` returns each further one.
   std::optional<store::look> question(const queue_call& c);
   std::optional<store::look> read(const queue_call& c, const store::record& found, store::look last,
                                   queue_report& to);
@@ -92,7 +92,7 @@ class partition final : private persister::commit_hook {
     queue_letter what;
     std::string event{};
   };
-  struct parcel;
+  struct pending_delivery;
   struct wait : waiting {
     partition* owner = nullptr;
   };
@@ -104,7 +104,7 @@ class partition final : private persister::commit_hook {
   using letter_map = std::map<std::uint64_t, std::uint32_t>;
 
   void before_commit() override;
-  /// Of an event's fields, in `partition_state::shapes`.
+  /// The index of a schema in `partition_state::shapes`.
   std::uint32_t shape_number(stored_schema of);
   stored_schema schema_at(std::size_t number) const;
   result<done> admit(std::uint32_t key, std::optional<stored_schema> other, std::string_view body);
@@ -116,16 +116,16 @@ class partition final : private persister::commit_hook {
   /// Reads from the store after what has been written so far, and calls `then` in a turn.
   void look(store::look what, std::function<void(const store::record&)> then);
 
-  // The queue's size limit: queue_limit.cpp.
+  // The queue's size limit: partition_limit.cpp.
   bool take_room();
   store::look sizes_question() const;
   void refresh_quota(const store::record& sizes);
   void watch_quota();
   void publish_size();
 
-  // Messages that kill their process: queue_suspects.cpp.
+  // Messages that kill their process: poison_messages.cpp.
   void take_over();
-  void acquit(std::uint64_t life);
+  void clear_suspicion(std::uint64_t life);
   void watch_predecessor();
   void release() noexcept;
 
@@ -144,51 +144,52 @@ class partition final : private persister::commit_hook {
   void have_read(const store::record& found);
   void hold(deferred_output* x);
 
-  /// Gives an event to the consumer, when it has been read.
+  /// Delivers an event to the consumer, after reading it if necessary.
   void start(std::uint64_t number, bool probe);
-  void deliver(std::unique_ptr<parcel> p);
-  void send(std::unique_ptr<parcel> p, request* what);
-  void answered(parcel& p);
-  std::unique_ptr<parcel> land(parcel& p) noexcept;
-  void give_back(const parcel& p);
+  void deliver(std::unique_ptr<pending_delivery> p);
+  void send(std::unique_ptr<pending_delivery> p, request* what);
+  void answered(pending_delivery& p);
+  std::unique_ptr<pending_delivery> remove_in_flight(pending_delivery& p) noexcept;
+  void give_back(const pending_delivery& p);
   bool is_gate_closed() const noexcept;
-  /// By what the consumer has answered: done, again after a pause, or a dead letter.
-  void settle(parcel& p, errc code, bool begun, const cause_ptr& why);
-  void retry_later(parcel& p, retry_decision how, bool begun, std::string why);
-  /// It is a dead letter from now on.
-  void bury(parcel& p, errc code, bool begun, std::string why);
+  /// Acts on the consumer's reply: finishes the event, schedules a retry, or dead-letters it.
+  void settle(pending_delivery& p, errc code, bool begun, const cause_ptr& why);
+  void retry_later(pending_delivery& p, retry_decision how, bool begun, std::string why);
+  /// Turns the event into a dead letter.
+  void make_dead_letter(pending_delivery& p, errc code, bool begun, std::string why);
   void confirm(std::uint64_t number);
-  void finish(const parcel& p);
-  /// Letters that are too old are deleted, and counted.
-  void tidy();
-  void settle_for_good(std::uint64_t number);
+  void finish(const pending_delivery& p);
+  /// Deletes and counts the dead letters that have exceeded their time to live.
+  void expire_letters();
+  void settle_permanently(std::uint64_t number);
   void remove_letter(letter_map::iterator at);
   void delete_letter(letter_map::iterator at, const char* why);
-  bool put_in_again(dead_event& letter);
+  bool requeue_letter(dead_event& letter);
   void wake_at(tick then);
   void on_alarm();
-  void note();
+  void update_gauges();
   void count(bool open);
 
-  const actor_base& who_;
+  const actor_base& actor_;
   cell& here_;
   persister& record_;
   partition_state& state_;
-  const std::shared_ptr<delivery_limiter> post_;
-  const std::string name_, base_;  ///< of the lane; what its pieces' keys begin with
+  const std::shared_ptr<delivery_limiter> limiter_;
+  const std::string name_, base_;  ///< the partition's name; the key prefix of its rows
   const std::uint32_t lane_;
-  delivery_limiter::seat seat_;
+  delivery_limiter::waiter waiter_;
 
-  partition_schedule book_;
-  delivery_ledger ledger_{book_, state_.last};
+  partition_schedule schedule_;
+  delivery_ledger ledger_{schedule_, state_.last};
   block_log engine_;
   std::unique_ptr<partition_loader> loader_;  ///< until the partition is open
   std::vector<std::byte> blank_;
-  std::map<std::uint64_t, std::unique_ptr<parcel>> wanted_;  ///< in hand, to be read
-  letter_map letters_;  ///< and when they died, in seconds
-  std::uint32_t shape_ = 0;  ///< of what is put
+  std::map<std::uint64_t, std::unique_ptr<pending_delivery>>
+      wanted_;  ///< in flight, waiting to be read
+  letter_map letters_;  ///< with the time of dead-lettering, in seconds
+  std::uint32_t shape_ = 0;  ///< the schema index of this build's events
   std::vector<shape_verdict> verdicts_;  ///< by shape
-  std::vector<parcel*> in_flight_;  ///< owned by the cell, which waits for their replies
+  std::vector<pending_delivery*> in_flight_;  ///< owned by the cell, which waits for their replies
 
   std::optional<queue_quota> quota_;  ///< none: all partitions are in this process
   std::uint64_t published_ = 0;  ///< the size that the store has
@@ -198,17 +199,19 @@ class partition final : private persister::commit_hook {
   std::uint64_t predecessor_ = 0;  ///< the last owner, while it is presumed dead
   tick check_predecessor_at_ = 0, opened_at_ = 0;
   bool owns_ = false;  ///< the record names this process, and there is no release note
-  std::uint32_t careful_ = 0;  ///< so many more are handed out one by one
+  std::uint32_t serial_deliveries_ =
+      0;  ///< the number of deliveries still to be made one at a time
   std::uint64_t handled_ = 0, handled_before_ = 0;  ///< when the last ten seconds began
   std::uint64_t lately_ = 0;
   tick lately_since_ = 0;
   bool closed_ = false, counted_ = false;  ///< in `delivery_limiter::open_lanes`
-  tick tidy_at_ = 0;
-  std::minstd_rand chance_;
+  tick expire_at_ = 0;
+  std::minstd_rand random_;
   wait alarm_;
   bool reading_ = false;
-  std::uint64_t reads_event_ = 0;  ///< one that was aside; 0: the engine's
-  std::array<std::atomic<double>, 5> shown_{};  ///< waiting, aside, in hand, dead, paused
+  std::uint64_t reads_event_ = 0;  ///< the event whose retry record is being read; 0: a block is
+  /// Waiting, awaiting retry, in flight, dead, paused.
+  std::array<std::atomic<double>, 5> gauges_{};
 };
 
 }  // namespace coppice::detail

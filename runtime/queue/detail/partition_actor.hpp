@@ -13,8 +13,8 @@
 
 namespace coppice::detail {
 
-/// One of 32 that a queue is made of. They are the actors of a keyed group, so that each is served
-/// by one of the nodes, and taken over by another when that is lost.
+/// One of a queue's 32 partitions. They are the actors of a keyed group, so each is served by one
+/// node and fails over to another.
 template <request_event E>
 class partition_actor final : public durable<partition_state, E, queue_call, resume_partition,
                                              check_partition, queue_stray> {
@@ -22,7 +22,7 @@ class partition_actor final : public durable<partition_state, E, queue_call, res
   static constexpr std::uint32_t always = queue_lanes;
   using look_around = check_partition;
 
-  /// Events with one key are in one lane, and so keep their order.
+  /// Events with the same key go to the same partition, which preserves their order.
   static std::string key_for(keyed_group& group, const E& event, const call_mark* mark) {
     if constexpr (keyed_event<E>) return std::to_string(route_hash(key_of(event)) % always);
     else return group.any_key(mark);
@@ -32,57 +32,56 @@ class partition_actor final : public durable<partition_state, E, queue_call, res
     return group.any_key(mark);
   }
 
-  explicit partition_actor(const std::shared_ptr<delivery_limiter>& post)
-      : desk_(*this, this->keeper_, this->state_, post) {}
+  explicit partition_actor(const std::shared_ptr<delivery_limiter>& limiter)
+      : partition_(*this, this->keeper_, this->state_, limiter) {}
 
   result<done> on(const E& event) {
-    writer to{desk_.blank()};
+    writer to{partition_.blank()};
     encode(to, event);
-    return desk_.put(hash_of(event), to.failure());
+    return partition_.put(hash_of(event), to.failure());
   }
-  result<done> on(const queue_stray& event) { return desk_.put(event); }
+  result<done> on(const queue_stray& event) { return partition_.put(event); }
   task<result<queue_report>> on(const queue_call& call) {
     queue_report report;
-    for (auto question = desk_.question(call); question;) {
+    for (auto question = partition_.question(call); question;) {
       auto asked = this->ask(this->keeper_.store_address(), *question, reading_time);
       const auto found = co_await asked;
       if (!found) co_return found.error();
-      question = desk_.read(call, *found, std::move(*question), report);
+      question = partition_.read(call, *found, std::move(*question), report);
       if (!question) break;
       auto saved = this->save_so_far();  // one commit cannot hold all dead letters
       co_await saved;
     }
-    while (desk_.drop_some(call, report)) {
+    while (partition_.drop_some(call, report)) {
       auto saved = this->save_so_far();
       co_await saved;
     }
-    desk_.answer(call, report);
+    partition_.answer(call, report);
     co_return report;
   }
-  void on(const resume_partition&) { desk_.hand_out(); }
-  void on(const check_partition&) {
-    this->keeper_.defer(new deferred_check);
-  }  // which is confirmed first
+  void on(const resume_partition&) { partition_.dispatch(); }
+  /// Triggers a version check of the record.
+  void on(const check_partition&) { this->keeper_.defer(new deferred_check); }
 
   task<> started() {
-    while (auto question = desk_.next_question()) {
+    while (auto question = partition_.next_question()) {
       auto asked =
           this->actor_base::ask(this->keeper_.store_address(), std::move(*question), reading_time);
       const auto rows = co_await asked;
-      desk_.take_rows(rows.value());
+      partition_.take_rows(rows.value());
     }
-    desk_.open();
+    partition_.open();
   }
   task<> stopping(const exit_reason&) {
-    desk_.close();
-    while (desk_.is_busy()) {
+    partition_.close();
+    while (partition_.is_busy()) {
       auto short_pause = this->pause(std::chrono::milliseconds{5});
       co_await short_pause;
-      this->keeper_.defer(new deferred_check);  // it ends at once when another node has taken over
-      auto saved = this->save_so_far();  // it may be killed before the last one has ended
+      this->keeper_.defer(new deferred_check);  // stops it if another node took over
+      auto saved = this->save_so_far();  // it may be killed before the last delivery ends
       co_await saved;
     }
-    desk_.say_goodbye();
+    partition_.mark_clean_shutdown();
   }
 
  private:
@@ -94,7 +93,7 @@ class partition_actor final : public durable<partition_state, E, queue_call, res
     else return partition_schedule::no_key;
   }
 
-  partition desk_;
+  partition partition_;
 };
 
 template <request_event E>

@@ -8,10 +8,10 @@
 #include <string_view>
 #include <vector>
 
-/// What a queue's lane can be asked, by `coppice queue` on any node. Fields are appended.
+/// Requests to a partition, sent by `coppice queue` from any node. Fields may only be appended.
 namespace coppice::detail {
 
-/// How many actors a queue is made of. Stored records are named after them: it never changes.
+/// The number of partitions of a queue. It is part of the stored keys, so it must never change.
 inline constexpr std::uint32_t queue_lanes = 32;
 
 /// The number by which operators know a dead letter.
@@ -19,18 +19,18 @@ constexpr std::uint64_t letter_number(std::uint64_t in_lane, std::uint32_t lane)
   return in_lane * queue_lanes + lane;
 }
 
-/// Why a try has failed; several in a row that say the same are one.
+/// Why an attempt has failed. Consecutive identical failures share one entry.
 struct queue_cause {
-  std::int64_t at = 0;  ///< the last of them, in milliseconds since 1970
+  std::int64_t at = 0;  ///< the latest failure, in milliseconds since 1970
   std::uint32_t times = 1;
   std::uint8_t code = 0;  ///< an `errc`
   bool begun = false;  ///< a consumer may have handled it
   std::string why{};
 };
 
-/// An event that is given up.
+/// A dead letter: an event that is no longer retried.
 struct queue_letter {
-  std::uint64_t number = 0;  ///< in its lane
+  std::uint64_t number = 0;  ///< within its partition
   std::int64_t put = 0, died = 0;  ///< in milliseconds since 1970
   std::uint32_t tries = 0;
   std::vector<queue_cause> causes{};
@@ -39,13 +39,13 @@ struct queue_letter {
 
 struct queue_report {
   std::uint64_t waiting = 0, aside = 0, in_hand = 0, dead = 0;
-  std::int64_t oldest = 0;  ///< when it was put, likewise; 0: there is none
+  std::int64_t oldest = 0;  ///< its enqueue time in milliseconds since 1970; 0: there is none
   bool paused = false;
-  std::uint64_t handled = 0;  ///< since the lane was opened here
-  std::uint64_t lately = 0;  ///< those of them of ten seconds
-  std::uint64_t changed = 0;  ///< letters that the call has put in again, or dropped
+  std::uint64_t handled = 0;  ///< since the partition was opened on this node
+  std::uint64_t lately = 0;  ///< handled in the last ten-second interval
+  std::uint64_t changed = 0;  ///< dead letters that the call has retried or dropped
   std::vector<queue_letter> letters{};
-  std::uint32_t lanes = 0;  ///< that have answered, of several
+  std::uint32_t lanes = 0;  ///< in a combined report, the partitions that have replied
 };
 
 struct queue_call {
@@ -54,7 +54,7 @@ struct queue_call {
   static constexpr std::string_view name = "coppice.queue";
   std::uint32_t lane = 0;
   verb what = verb::look;
-  std::uint64_t number = 0;  ///< of a letter; of `letters` the first one, and 0 means all of them
+  std::uint64_t number = 0;  ///< selects a dead letter; 0: all
   using reply = queue_report;
   static constexpr auto key = &queue_call::lane;
 };
@@ -62,8 +62,8 @@ struct queue_call {
 /// A broker's message that this build cannot read.
 struct queue_stray {
   static constexpr std::string_view name = "coppice.stray";
-  std::string shape{};  ///< of its fields; empty: it is no event
-  std::string fields{};  ///< as the message has them
+  std::string shape{};  ///< its schema; empty: the message is not an event
+  std::string fields{};  ///< encoded as in the message
   std::string names{};  ///< hashes of their names; may be empty
   using reply = done;
 };

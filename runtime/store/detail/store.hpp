@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-/// The store: records under keys, each with the number of the change that wrote it last. An engine
-/// is an actor that takes `change` and `look`, and answers a change when it is on the disk.
+/// The store: records under keys, each with the version of its last change. An engine is an actor
+/// that handles `change` and `look`, and replies to a change when it is committed.
 namespace coppice::store {
 
 /// The first byte of a tombstone: a durable actor's record (key `s/...`) whose state was erased and
@@ -18,22 +18,22 @@ namespace coppice::store {
 inline constexpr std::uint64_t tombstone_format = 3;
 
 struct written {
-  std::uint64_t version = 0;  ///< 0: `seen` was not so, and nothing was written
-  bool full = false;  ///< between processes: nothing was written, for there is no room
+  std::uint64_t version = 0;  ///< 0: the version was not `seen`, and nothing was written
+  bool full = false;  ///< between processes: the store is full, and nothing was written
 };
 
-/// What is written beside a record that represents others: the owner of that one owns these.
+/// A row written atomically with its parent record and guarded by the parent's version.
 struct piece {
   std::string key;
-  std::string value;  ///< empty: it is deleted
+  std::string value;  ///< empty: deletes the row
 };
 
 struct change {
   std::string key;
-  std::uint64_t seen = 0;  ///< the record must still have this version; 0: there is none
-  std::string value;  ///< empty: it is deleted
-  bool confirms = false;  ///< nothing is written, and any version but 0 says that `seen` is so
-  std::vector<piece> pieces{};  ///< written with it or not at all, whatever their versions are
+  std::uint64_t seen = 0;  ///< the expected version; 0: the record must not exist
+  std::string value;  ///< empty: deletes the record
+  bool confirms = false;  ///< only checks the version; a nonzero result means that it is `seen`
+  std::vector<piece> pieces{};  ///< written atomically with the record, whatever their versions
   using reply = written;
 
   std::size_t bytes() const noexcept {
@@ -44,26 +44,26 @@ struct change {
 };
 
 struct record {
-  std::uint64_t version = 0;  ///< 0: there is none
+  std::uint64_t version = 0;  ///< 0: the record does not exist
   std::string value;
   std::vector<piece> rows{};  ///< if `look::most` is not 0
 };
 
-/// Sees all changes that were asked for before it.
+/// A get and an optional scan. It sees all changes that were requested before it.
 struct look {
   std::string key;
-  /// Besides: the first so many records, in the order of their keys, from `from` to before `to`; of
-  /// large ones fewer, but one at least.
+  /// Also scans up to this many records in key order, from `from` to before `to`. Returns fewer if
+  /// they are large, but at least one.
   std::uint32_t most = 0;
   std::string from{}, to{};
-  bool keys_only = false;  ///< of those; their values stay empty
+  bool keys_only = false;  ///< the scan returns empty values
   using reply = record;
 };
 
-/// Of the records in one answer.
+/// The size limit for the rows of one reply.
 inline constexpr std::size_t most_row_bytes = std::size_t{1} << 20;
 
-/// Any engine.
+/// A ref to any engine.
 using address = ref<change, look>;
 
 }  // namespace coppice::store

@@ -13,9 +13,9 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// Asked together at most.
+/// The limits for one batch.
 constexpr std::size_t most_at_once = 4'096, most_bytes_at_once = std::size_t{8} << 20;
-/// A store that has not answered for so long has lost the question.
+/// A batch without a reply after this time is considered lost.
 constexpr auto answer_time = 10s;
 constexpr auto between_tries = 10ms;
 
@@ -23,7 +23,7 @@ constexpr auto between_tries = 10ms;
 
 void store_client::started() {
   send_every(probe_interval, look_after{});
-  go_on();  // at once, to learn how its calls are numbered
+  send_pending();  // immediately, to obtain the first request id
 }
 
 void store_client::gather() {
@@ -40,33 +40,33 @@ void store_client::on(look l, reply_slot<record> slot) {
   gather();
 }
 
-void store_client::on(const ask_now&) { go_on(); }
+void store_client::on(const ask_now&) { send_pending(); }
 
-void store_client::is_away() {
+void store_client::report_unreachable() {
   health_->report(availability::unreachable,
                   "no store answers at " + socket_ +
-                      ". `coppice store serve` with the cluster's file "
-                      "starts it, or says what is in the way; `coppice up` does so by itself where "
+                      ". Run `coppice store serve` with the cluster file "
+                      "to start it or see why it fails; `coppice up` starts it automatically if "
                       "all nodes are on one machine");
 }
 
 void store_client::connect() {
   greeted_ = awaits_reading_ = awaits_writing_ = false;
   line_ = message_line{dial(socket_)};
-  if (!line_.is_open()) return is_away();
+  if (!line_.is_open()) return report_unreachable();
   watch_->watch(line_.socket());
   line_.put(hello{protocol, detail::context_of(*cell_).node});
 }
 
-/// Asks what waits, if nothing is in flight.
-void store_client::go_on() {
+/// Sends the waiting requests, unless a batch is in flight.
+void store_client::send_pending() {
   if (!line_.is_open() && std::exchange(may_connect_, false)) connect();
   const bool admitted = health_->is_admitted();
-  if (std::uint64_t none = 0; admitted && first_number_ != 0)  // they go on over a store's restart
+  if (std::uint64_t none = 0; admitted && first_number_ != 0)  // ids outlast a store restart
     detail::context_of(*cell_).last_request_id.compare_exchange_strong(
         none, std::exchange(first_number_, 0) << calls_per_number);
   if (line_.is_open()) {
-    if (greeted_ && admitted && !asked_ && !(changes_.empty() && looks_.empty())) take_question();
+    if (greeted_ && admitted && !asked_ && !(changes_.empty() && looks_.empty())) start_batch();
     line_.send();
   }
   if (line_.is_open()) await();
@@ -75,19 +75,20 @@ void store_client::go_on() {
 
 void store_client::on(const try_again&) {
   may_connect_ = true;
-  go_on();
+  send_pending();
 }
 
-void store_client::take_question() {
+void store_client::start_batch() {
   question& q = asked_.emplace();
   q.since = std::chrono::steady_clock::now();
   std::size_t bytes = 0;
   while (!changes_.empty() && q.changes.size() < most_at_once && bytes < most_bytes_at_once) {
     auto& [what, slot] = changes_.front();
     if (!what.pieces.empty() && !keeps_pieces_) {
-      slot.answer(error{errc::unreachable,
-                        "the store's process is of an older build, which keeps no queues: stop it, "
-                        "and `coppice up` starts it again"});
+      slot.answer(
+          error{errc::unreachable,
+                "the store process is an older build that does not support queues: stop it, "
+                "and `coppice up` starts it again"});
       changes_.pop_front();
       continue;
     }
@@ -116,7 +117,7 @@ void store_client::await() {
 
 void store_client::on(const line_ready& r) {
   (r.to_write ? awaits_writing_ : awaits_reading_) = false;
-  hear();
+  read_replies();
 }
 
 void store_client::greet(const welcome& back) {
@@ -134,11 +135,11 @@ void store_client::greet(const welcome& back) {
   else health_->report(availability::available);
 }
 
-void store_client::hear() {
+void store_client::read_replies() {
   line_.receive();
   if (welcome back; !greeted_ && line_.get(back)) greet(back);
   if (outcome answer; greeted_ && asked_ && line_.get(answer)) take_answer(answer);
-  go_on();
+  send_pending();
 }
 
 void store_client::on(const look_after&) {
@@ -147,10 +148,10 @@ void store_client::on(const look_after&) {
     asked_->since = now;
     line_.close();
   }
-  if (!greeted_ && health_->current().state != availability::unreachable) is_away();
+  if (!greeted_ && health_->current().state != availability::unreachable) report_unreachable();
   if (asked_) health_->await();
   else if (changes_.empty() && looks_.empty()) send(self(), look{probe_key});
-  hear();
+  read_replies();
 }
 
 void store_client::take_answer(outcome& answer) {
@@ -164,10 +165,11 @@ void store_client::take_answer(outcome& answer) {
     else health_->report(availability::full, "its disk has no space left; free some");
     for (std::size_t i = 0; i < q.changes.size(); ++i) {
       if (answer.changes[i].full)
-        q.changes[i].answer(error{errc::limit, "the disk of the store is full: make room"});
+        q.changes[i].answer(error{errc::limit, "the disk of the store is full: free some space"});
       else q.changes[i].answer(answer.changes[i]);
     }
-    for (std::size_t i = q.looks.size(); i-- > answer.looks.size();)  // there were too many
+    // Send again the reads that did not fit into the reply.
+    for (std::size_t i = q.looks.size(); i-- > answer.looks.size();)
       looks_.emplace_front(std::move(q.what.looks[i]), std::move(q.looks[i]));
     for (std::size_t i = 0; i < answer.looks.size(); ++i)
       q.looks[i].answer(std::move(answer.looks[i]));

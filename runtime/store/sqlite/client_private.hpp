@@ -16,16 +16,16 @@
 
 namespace coppice::store {
 
-/// To the client itself: behind what waits in its mailbox.
+/// Sent by the client to itself, to run after the messages that are already in its mailbox.
 struct ask_now {};
-/// Its connection can be read or written, or has ended.
+/// The connection is readable, writable or closed.
 struct line_ready {
   bool to_write;
 };
 struct look_after {};
 struct try_again {};
 
-/// A batch, and who waits for its parts.
+/// A batch, and the reply slots of its requests.
 struct question {
   batch what{};
   std::vector<reply_slot<written>> changes{};
@@ -33,12 +33,12 @@ struct question {
   std::chrono::steady_clock::time_point since{};
 };
 
-/// The store of a cluster, which another process of this machine has. What comes while a question
-/// is in flight there goes with the next one.
+/// The client of a cluster's store process on this machine. Requests that arrive while a batch is
+/// in flight go into the next batch.
 ///
-/// While the store is away it waits, and then asks the same again: a change that had been written
-/// is refused the second time, and by what its record says the client that has made it knows its
-/// own.
+/// While the store is unavailable, the client waits and then sends the same batch again. A change
+/// that had already been written fails its version check, and the caller recognises its own write
+/// by the record's content.
 class store_client : public actor<change, look, ask_now, line_ready, look_after, try_again> {
  public:
   using time_point = std::chrono::steady_clock::time_point;
@@ -57,26 +57,26 @@ class store_client : public actor<change, look, ask_now, line_ready, look_after,
 
  private:
   void gather();
-  void go_on();
-  void hear();
+  void send_pending();
+  void read_replies();
   void connect();
   void greet(const welcome& back);
-  void take_question();
+  void start_batch();
   void await();
   void take_answer(outcome& answer);
-  void is_away();
+  void report_unreachable();
 
   const std::string socket_;
   const std::shared_ptr<health> health_;
   std::uint64_t first_number_ = 0;  ///< of this node's requests, once it is admitted
   const std::shared_ptr<wire::socket_watch> watch_;
   message_line line_;
-  bool may_connect_ = true;  ///< not at once again: it may be closed as soon as it is open
-  bool keeps_pieces_ = false;  ///< the store's process does
+  bool may_connect_ = true;  ///< limits reconnects: the server may close each connection at once
+  bool keeps_pieces_ = false;  ///< the store process supports `change::pieces`
   bool greeted_ = false, awaits_reading_ = false, awaits_writing_ = false;
   std::deque<std::pair<change, reply_slot<written>>> changes_;
   std::deque<std::pair<look, reply_slot<record>>> looks_;
-  std::optional<question> asked_;  ///< and not answered
+  std::optional<question> asked_;  ///< the batch in flight
 };
 
 }  // namespace coppice::store

@@ -17,12 +17,12 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// A cluster has 256 nodes, and each may have two for a moment while it is restarted.
+/// A cluster has up to 256 nodes, and each may briefly have two connections while it restarts.
 constexpr std::size_t most_connections = 1'000;
 constexpr std::chrono::steady_clock::duration longest_wait_for_more = 1ms;
 constexpr auto sweep_every = 1h;
 constexpr int idle_poll_ms = 1'000, missing_file_poll_ms = 100, copy_poll_ms = 10;
-/// What a slow disk takes in a second, and far below what a message may be.
+/// About a second of work for a slow disk, and far below the maximum message size.
 constexpr std::size_t most_answered_at_once = std::size_t{16} << 20;
 
 result<void> copy_store_to(sqlite_file& file, const std::string& path,
@@ -83,8 +83,8 @@ result<void> server::serve(int stop) {
   for (;;) {
     heartbeat();
     if (auto in_place = file_->check(); !in_place) return in_place;
-    // Also what came while the last answer was written.
-    if (auto well = hear_all(); !well) return well;
+    // Includes requests that arrived while the last reply was written.
+    if (auto status = read_requests(); !status) return status;
     all.assign({{stop, POLLIN, 0}, {listening_, POLLIN, 0}});
     for (const auto& n : nodes_)
       all.push_back({n->line.socket(),
@@ -95,13 +95,13 @@ result<void> server::serve(int stop) {
       sweep_at_ = now + sweep_every;
     }
     if (all[0].revents) return {};
-    if (all[1].revents) take_new();
+    if (all[1].revents) accept_node();
     for (std::size_t i = 2; i < all.size(); ++i)
       if (all[i].revents) {
         nodes_[i - 2]->line.send();
         nodes_[i - 2]->line.receive();
       }
-    if (auto well = hear_all(); !well) return well;
+    if (auto status = read_requests(); !status) return status;
     std::erase_if(nodes_, [this](const auto& n) {
       if (n->line.is_open()) return false;
       if (copied_for_ == n.get()) copied_for_ = nullptr;
@@ -116,13 +116,13 @@ result<void> server::serve(int stop) {
   }
 }
 
-result<void> server::hear_all() {
+result<void> server::read_requests() {
   for (const auto& n : nodes_)
-    if (auto well = hear(*n); !well) return well;
+    if (auto status = read_request(*n); !status) return status;
   return {};
 }
 
-void server::take_new() {
+void server::accept_node() {
   const int one = ::accept4(listening_, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
   if (one < 0) return;
   nodes_.push_back(std::make_unique<node>());
@@ -130,8 +130,8 @@ void server::take_new() {
   if (nodes_.size() > most_connections) nodes_.back()->line.close();
 }
 
-/// False: the file cannot be used.
-result<void> server::hear(node& n) {
+/// Fails if the file cannot be used.
+result<void> server::read_request(node& n) {
   if (hello who; !n.greeted && n.line.get(who)) {
     const auto number = file_->take_number();
     if (!number) return number.error();
@@ -139,7 +139,7 @@ result<void> server::hear(node& n) {
     n.line.put(welcome{protocol, *number, file_->id()});
     n.line.send();
   }
-  // Who does not read its answers is asked nothing more.
+  // Backpressure: read no further request until the last reply has been sent.
   if (n.greeted && !n.asked && !n.line.has_more_to_write())
     if (batch asked; n.line.get(asked)) n.asked = std::move(asked);
   return {};
@@ -150,7 +150,7 @@ std::size_t server::asked() const {
       nodes_.begin(), nodes_.end(), [](const auto& n) { return n->asked.has_value(); }));
 }
 
-/// What they want written is one transaction, up to some size.
+/// Writes the waiting changes of all nodes in one transaction, up to a size limit.
 result<void> server::answer_all() {
   std::vector<change> all;
   std::vector<node*> now;
@@ -180,7 +180,7 @@ result<void> server::answer_all() {
       const auto begun = start_copy(b.copy_to);
       if (begun) {
         copied_for_ = n;
-        continue;  // it is answered at the end
+        continue;  // answered when the copy has ended
       }
       o = {static_cast<std::uint8_t>(begun.error().code()), begun.error().why()->what};
     }
@@ -192,7 +192,7 @@ result<void> server::answer_all() {
   return {};
 }
 
-/// As many as an answer should hold: who has asked asks for the rest again.
+/// Performs as many reads as fit into one reply. The client sends the others again.
 result<void> server::read(const batch& b, outcome& o) {
   std::size_t bytes = 0;
   for (const look& l : b.looks) {

@@ -17,8 +17,8 @@
 
 namespace coppice::store {
 
-/// Serves a store's file to the nodes of this machine, on one thread. What several of them want
-/// written is one transaction.
+/// Serves a store file to the nodes of this machine, on one thread. Concurrent changes from several
+/// nodes share one transaction.
 class server {
  public:
   /// Owns the listening socket.
@@ -27,8 +27,8 @@ class server {
   server(const server&) = delete;
   server& operator=(const server&) = delete;
 
-  /// Until `stop`, a descriptor, can be read. The error: the file cannot be written any more, and
-  /// nobody knows what of it is; another process has to open it.
+  /// Runs until the descriptor `stop` is readable. After an error the file cannot be written and
+  /// its state is unknown; a new process must open it.
   ///
   /// While the file is deleted or replaced, the server keeps it open and closes all connections.
   /// Exiting would discard the data, and the next process would serve an empty or stale store.
@@ -47,9 +47,9 @@ class server {
   };
   result<void> serve(int stop);
   bool wait_for_file(int stop, error why);
-  void take_new();
-  result<void> hear_all();
-  result<void> hear(node& n);
+  void accept_node();
+  result<void> read_requests();
+  result<void> read_request(node& n);
   std::size_t asked() const;
   result<void> answer_all();
   result<void> read(const batch& b, outcome& o);
@@ -59,8 +59,8 @@ class server {
   std::unique_ptr<sqlite_file> file_;
   const int listening_;
   std::vector<std::unique_ptr<node>> nodes_;
-  // After a write those that it has answered tend to come back at once: to wait a moment for them
-  // makes one flush of two.
+  // Nodes tend to send their next batch right after a reply. Waiting briefly for them saves a disk
+  // flush.
   std::size_t expected_ = 0;
   std::chrono::steady_clock::time_point not_before_{}, sweep_at_{};
   // For `batch::copy_to`.

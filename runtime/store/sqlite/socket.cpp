@@ -19,8 +19,8 @@ namespace coppice::store {
 
 namespace {
 
-/// A socket's path has 107 bytes at most, folders may have more: it is reached by way of its
-/// folder's descriptor.
+/// A socket path is limited to 107 bytes, so a longer one is reached through a descriptor of its
+/// directory.
 class socket_place {
  public:
   explicit socket_place(const std::string& path) {
@@ -69,12 +69,12 @@ int dial(const std::string& path) noexcept {
 result<int> listen_at(const std::string& path) {
   const auto failed = [&](int why) {
     return error{is_transient_errno(why) ? errc::later : errc::failed,
-                 path + ": no socket can be there: " + std::generic_category().message(why) +
-                     "; choose another folder by `file` in [store]"};
+                 path + ": cannot create the socket: " + std::generic_category().message(why) +
+                     "; choose another directory with `file` in [store]"};
   };
   if (const int other = dial(path); other >= 0) {
     ::close(other);
-    return error{errc::running, path + ": another process listens there"};
+    return error{errc::running, path + ": another process is listening on this socket"};
   } else if (errno != ENOENT && errno != ECONNREFUSED) {
     return failed(errno);
   }
@@ -140,7 +140,7 @@ void message_line::receive() {
     else if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) break;
     else if (got == 0 || errno != EINTR) return close();
     if (got < static_cast<ssize_t>(some.size())) break;
-    if (in_.size() - read_ > 2 * most_bytes) return close();  // nobody of ours says so much
+    if (in_.size() - read_ > 2 * most_bytes) return close();  // no valid peer sends this much
   }
 }
 

@@ -10,11 +10,11 @@
 #include <string>
 #include <vector>
 
-/// What the nodes of a machine and the process that has their store say to each other, over a Unix
-/// socket beside the store's file: a process that may open that file may use it.
+/// The protocol between the nodes of a machine and their store process, over a Unix socket next to
+/// the store file. A process that may open that file may use the socket.
 namespace coppice::store {
 
-// Fields may be appended, and a new protocol for what is more than that. 2: `change::pieces`.
+// Fields may be appended; any other change needs a new version. Version 2 added `change::pieces`.
 inline constexpr std::uint64_t protocol = 2;
 struct hello {
   std::uint64_t protocol = store::protocol;
@@ -22,10 +22,10 @@ struct hello {
 };
 struct welcome {
   std::uint64_t protocol = store::protocol;
-  std::uint64_t number = 0;  ///< greater than all that this store has given out
+  std::uint64_t number = 0;  ///< greater than all numbers that this store has issued
   std::string store_id{};  ///< see `database::id`; empty from an older build
 };
-/// One at a time; the changes come first.
+/// A client has one batch in flight at a time. Its changes are applied before its reads.
 struct batch {
   std::vector<change> changes;
   std::vector<look> looks;
@@ -33,23 +33,23 @@ struct batch {
   std::string copy_to{};
 };
 struct outcome {
-  std::uint8_t code = 0;  ///< 0: done
+  std::uint8_t code = 0;  ///< 0: success
   std::string why{};
   std::vector<written> changes{};
   std::vector<record> looks{};
 };
 
 std::string socket_of(const std::string& file);
-/// Takes the place of a socket that nobody listens at. `running`: somebody does.
+/// Replaces a socket that has no listener. Errors: `running`, another process listens on it;
 /// `later`: see `is_transient_errno`.
 result<int> listen_at(const std::string& path);
-/// Negative: nobody listens there.
+/// Returns a negative number if no process listens on the socket.
 int dial(const std::string& path) noexcept;
 
-/// Whole messages over a stream: four bytes with their length, then they. Never waits.
+/// Frames messages on a stream, each with a four-byte length prefix. Never blocks.
 class message_line {
  public:
-  /// More than a batch may be.
+  /// Larger than any batch.
   static constexpr std::size_t most_bytes = std::size_t{64} << 20;
 
   message_line() noexcept = default;
@@ -70,12 +70,12 @@ class message_line {
     encode(to, message);
     finish(at);
   }
-  /// These two close it when the other end has. Writes what there is room for.
+  /// Writes as much as the socket accepts. This and `receive` close the connection if the peer has.
   void send();
-  /// Reads what is there.
+  /// Reads the available bytes.
   void receive();
   bool has_more_to_write() const noexcept { return written_ < out_.size(); }
-  /// False: the next message has not arrived, or is none, which closes it.
+  /// False: the next message is incomplete, or is malformed, which closes the connection.
   template <class T>
   bool get(T& message) {
     const std::span<const std::byte> bytes = next();

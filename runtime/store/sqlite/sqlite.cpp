@@ -19,13 +19,14 @@ constexpr int checkpoint_frames = 1'000;
 /// Requests start with a check of the files at most this often. Every write ends with one.
 constexpr std::chrono::milliseconds read_check_interval{10};
 
-/// The file's counter is so far ahead of the versions that are given out, so that most commits need
-/// not write it.
+/// The file's counter is kept this far ahead of the issued versions, so that most commits need not
+/// write it.
 constexpr std::uint64_t ahead = 1'000'000;
 
-constexpr const char* full_disk = "the disk is full: make room; what is there can still be read";
+constexpr const char* full_disk =
+    "the disk is full: free some space; existing data can still be read";
 constexpr const char* other_file =
-    "choose another file, by --data for a program or by `file` in [store] for a cluster";
+    "choose another file, with --data for a program or `file` in [store] for a cluster";
 
 }  // namespace
 
@@ -35,7 +36,7 @@ result<std::unique_ptr<sqlite_file>> sqlite_file::open(const std::string& path,
   std::unique_ptr<sqlite_file> file{new sqlite_file{path}};
   if (auto ready = file->prepare(wait, id.empty()); !ready) return ready.error();
   if (!id.empty() && file->id_ != id)
-    return file->wrong(errc::invalid, "is another store than before");
+    return file->wrong(errc::invalid, "was replaced by a different store");
   return file;
 }
 
@@ -72,15 +73,16 @@ result<void> sqlite_file::open_and_lock(std::chrono::milliseconds wait, bool may
     return wrong(errc::invalid, std::string{"cannot be opened as a store: "} + sqlite3_errmsg(db_) +
                                     "; " + other_file);
   sqlite3_busy_timeout(db_, static_cast<int>(wait.count()));
-  // Locked from the first transaction to the end of the process, whatever that dies of.
+  // The lock is held from the first transaction until the process exits, for whatever reason.
   run("PRAGMA locking_mode = EXCLUSIVE");
   const int locked = run("BEGIN EXCLUSIVE");
   if (locked == SQLITE_BUSY)
     return wrong(errc::running,
                  "is in use by another process: stop that one, or " + std::string{other_file});
   if (locked == SQLITE_NOTADB || locked == SQLITE_CORRUPT)
-    return wrong(errc::invalid, "is damaged, or no store: " + std::string{sqlite3_errmsg(db_)} +
-                                    ". It was not changed; use `coppice store restore`");
+    return wrong(errc::invalid,
+                 "is damaged or is not a store: " + std::string{sqlite3_errmsg(db_)} +
+                     ". It was not changed; use `coppice store restore`");
   if (locked != SQLITE_OK)
     return wrong(locked == SQLITE_FULL || locked == SQLITE_IOERR ? errc::failed : errc::invalid,
                  "cannot be used as a store: " + std::string{sqlite3_errmsg(db_)});
@@ -100,7 +102,7 @@ result<void> sqlite_file::prepare(std::chrono::milliseconds wait, bool may_make)
   // Running nodes have seen the lost commits. A new identity makes them refuse this file.
   if (lost_wal && run("UPDATE store SET id = randomblob(16)") != SQLITE_OK)
     return wrong(errc::limit, "cannot be written: " + std::string{sqlite3_errmsg(db_)});
-  // A commit is on the disk before it is answered.
+  // A commit is synced before it is acknowledged.
   if (run("COMMIT") != SQLITE_OK || run("PRAGMA journal_mode = WAL") != SQLITE_OK ||
       run("PRAGMA synchronous = FULL") != SQLITE_OK)
     return wrong(errc::limit, "cannot be written: " + std::string{sqlite3_errmsg(db_)});
@@ -207,7 +209,7 @@ std::uint64_t sqlite_file::write_one(const change& c, int& code) {
   return version;
 }
 
-/// Each statement does nothing unless `seen` is so.
+/// Each statement has an effect only if the record's version is `seen`.
 std::uint64_t sqlite_file::write_record(const change& c, int& code) {
   // `sweep` reads a tombstone's version as the time of its commit, but the counter falls behind the
   // clock while the file is open.

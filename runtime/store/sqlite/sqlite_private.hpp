@@ -24,24 +24,24 @@ class sqlite_watch;
 /// `unreachable`. The caller should then keep this object: it resumes if the file is moved back,
 /// and its open descriptors can still be backed up.
 ///
-/// The file says what it is by its `application_id`, and its format by its `user_version`. It has
-/// two tables: `records` with `key`, `version` and `value`, and `store` with one row, the store's
-/// random `id` and a `version` that no commit has gone beyond.
+/// The file's `application_id` marks it as a store, and `user_version` is its format. It has two
+/// tables: `records` with `key`, `version` and `value`, and `store` with one row, the store's
+/// random `id` and a `version` that no commit has exceeded.
 ///
-/// Versions begin anew at each opening: with the microseconds since 1970. So a backup that is put
-/// back gives out none again that the file it replaces has given out.
+/// Each time the file is opened, versions restart from the microseconds since 1970. A restored
+/// backup therefore reuses no version of the file that it replaces.
 class sqlite_file : public database {
  public:
   static constexpr int format = 1;
 
-  /// Waits so long for another process that still has it. Makes the file if there is none; but if
-  /// `id` is given, it has to be the store of that id.
+  /// Waits up to the given time for another process to release the file. Creates a missing file;
+  /// but if `id` is given, the file must be the store with that identity.
   static result<std::unique_ptr<sqlite_file>> open(const std::string& path,
                                                    std::chrono::milliseconds wait,
                                                    const std::string& id = {});
   ~sqlite_file() override;
 
-  /// All of it in one transaction, which is on the disk when this returns.
+  /// Writes all changes in one transaction, which is synced when this returns.
   result<std::vector<written>> write(std::span<const change> all) override;
   result<record> read(const look& l) override;
   /// A version that no record will have.
@@ -83,9 +83,9 @@ class sqlite_file : public database {
   bool disk_full_ = false;  ///< at the last commit
   std::string path_, id_;
   sqlite3* db_ = nullptr;
-  std::uint64_t last_ = 0;  ///< the version given out last
+  std::uint64_t last_ = 0;  ///< the last version issued
   std::uint64_t first_ = 0;  ///< before the first one of this process
-  std::uint64_t reserved_ = 0;  ///< as the file says: no later one has been given out
+  std::uint64_t reserved_ = 0;  ///< the counter in the file; no higher version has been issued
   sqlite3_stmt *put_ = nullptr, *replace_ = nullptr, *drop_ = nullptr, *get_ = nullptr,
                *count_ = nullptr, *put_piece_ = nullptr, *drop_piece_ = nullptr, *rows_ = nullptr;
 };
