@@ -33,7 +33,7 @@ struct engine {
   /// Checks a URL and its options, like `parse_url`.
   result<server_url> (*check_url)(std::string_view url);
 
-  // Of a store; null for a broker. `to` must outlive the results.
+  // For a store; null for a broker. `to` must outlive the results.
   /// Connects. Errors: `unreachable`, no server accepts the connection; `limit`, the server is too
   /// full to create the store. A later attempt may succeed in both cases.
   result<std::unique_ptr<store::database>> (*open_store)(store::server_options& to) = nullptr;
@@ -45,12 +45,12 @@ struct engine {
       nullptr;
   bool restore_replaces_records = false;  ///< otherwise the cluster must have none
 
-  // Of a broker; null for a store.
+  // For a broker; null for a store.
   /// Does not connect yet. `queue` is the name on the broker. `listener` may be empty, and is
   /// called on the thread that uses the result.
   std::shared_ptr<event_broker> (*open_broker)(const queue_config& to, std::string queue,
                                                store::availability_listener listener) = nullptr;
-  bool keeps_key_order = false;  ///< also over redeliveries
+  bool keeps_key_order = false;  ///< even across redeliveries
 };
 
 using engine_list = std::span<const engine* const>;

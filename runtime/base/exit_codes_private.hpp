@@ -3,10 +3,10 @@
 
 namespace coppice {
 
-// What a program of ours, the command included, says to its parent process beside "all went well".
-inline constexpr int exit_failed = 1;  ///< it could not start, or did not get done
-inline constexpr int exit_usage = 2;  ///< its arguments or files are wrong
-inline constexpr int exit_restart = 75;  ///< it wants to be started again
-inline constexpr int exit_killed = 130;  ///< a second signal was impatient
+// The nonzero exit codes of Coppice programs, including the `coppice` command.
+inline constexpr int exit_failed = 1;  ///< it could not start or finish
+inline constexpr int exit_usage = 2;  ///< invalid arguments or files
+inline constexpr int exit_restart = 75;  ///< it requests a restart
+inline constexpr int exit_killed = 130;  ///< a second signal forced the exit
 
 }  // namespace coppice

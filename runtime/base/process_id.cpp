@@ -8,11 +8,11 @@
 namespace coppice::detail {
 
 std::uint64_t new_life(const core& home) {
-  // Where time is virtual a run is to be repeated.
+  // Runs in virtual time must be reproducible.
   static std::atomic<std::uint64_t> last{0};
   if (!home.clock.rouse) return ++last;
-  std::random_device chance;
-  return (std::uint64_t{chance()} << 32 | chance()) | 1;
+  std::random_device entropy;
+  return (std::uint64_t{entropy()} << 32 | entropy()) | 1;
 }
 
 }  // namespace coppice::detail

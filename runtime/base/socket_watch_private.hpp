@@ -11,24 +11,25 @@
 
 namespace coppice::wire {
 
-/// A socket of somebody else's that the thread of the links looks after, too. An answer that it
-/// brings to an ask of another node's needs no change of threads, which would take longer than all
-/// the rest. Any thread.
+/// Lets the links' I/O thread also wait on a socket that another component owns. A reply from that
+/// socket to another node's request then needs no thread switch, which would cost more than all the
+/// other work. Thread-safe.
 class socket_watch : public std::enable_shared_from_this<socket_watch> {
  public:
   explicit socket_watch(boost::asio::io_context& io) noexcept : io_(&io) {}
 
-  /// The next calls are about this one, which its owner may close at any time.
+  /// Selects the socket for subsequent calls. Its owner may close it at any time.
   void watch(int socket);
-  /// Calls `then` once, when it can be read, or written; never, if another one is watched by then.
+  /// Calls `then` once, when the socket is readable (or writable, with `to_write`). Does not call
+  /// it if another socket is being watched by then.
   void wait(bool to_write, std::function<void()> then);
-  /// The context is about to end, and nobody runs it.
+  /// Call before the I/O context is destroyed, when no thread runs it.
   void end() noexcept;
 
  private:
-  std::mutex guard_;
-  boost::asio::io_context* io_;  ///< null: it has ended
-  std::optional<boost::asio::posix::stream_descriptor> socket_;  ///< a copy; of the links' thread
+  std::mutex mutex_;
+  boost::asio::io_context* io_;  ///< null after `end`
+  std::optional<boost::asio::posix::stream_descriptor> socket_;  ///< a dup; I/O thread only
 };
 
 }  // namespace coppice::wire

@@ -130,7 +130,7 @@ bool dedup_table::has_deliveries() const noexcept {
   });
 }
 
-// By hand, so that an entry has no more fields than it needs.
+// Encoded manually, to omit the trailing fields that an entry does not need.
 void dedup_table::write(writer& to, std::string_view names) const {
   const auto write_entry = [&to](const entry& e, std::string_view with_names) {
     const bool with_log = e.log && !e.log->is_only(e.last);

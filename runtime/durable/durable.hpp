@@ -13,9 +13,9 @@
 #include <utility>
 #include <vector>
 
-/// An actor whose state survives its process. What may be asked twice comes first: the asks of a
-/// handler that is run again, and what a handler does by itself (a file, a mail), so an ask carries
-/// what identifies it.
+/// An actor whose state survives its process. A handler may run more than once, which repeats its
+/// requests and its direct side effects (writing a file, sending mail). Include an identifier in
+/// each such request, so that the receiver can detect duplicates.
 ///
 ///     struct total { int visits = 0; };
 ///     struct visit {
@@ -37,7 +37,7 @@
 /// that must arrive see "Messages that must arrive" in docs/concepts/state.md.
 namespace coppice {
 
-/// An ask of a durable actor: awaited or continued as any other.
+/// A request sent by a durable actor. Await it or call `then`, as with any other ask.
 template <class E>
 class [[nodiscard]] durable_ask {
  public:
@@ -45,7 +45,8 @@ class [[nodiscard]] durable_ask {
 
   auto make_awaiter() noexcept { return asked_.make_awaiter(); }
 
-  /// What `f` changes is kept as a turn of its own, or with the one that waits at that moment.
+  /// Changes made by `f` are committed as a separate turn, or with the turn that is suspended when
+  /// `f` runs.
   template <class F>
   void then(F f) && {
     std::move(asked_).then([by = by_, f = std::move(f)](result<reply> answer) mutable {
@@ -75,8 +76,8 @@ class partition_actor;
 template <class E>
 inline constexpr bool is_interleaved_event = bare<E>::interleaved;
 
-/// A request that asks for the state as the store has it says `static constexpr bool may_be_old =
-/// true;`.
+/// A request allows a stale read, of the committed state, by declaring
+/// `static constexpr bool may_be_old = true;`.
 template <class E>
 consteval bool may_be_old() {
   if constexpr (requires {
@@ -99,9 +100,10 @@ state_codec codec_for(State& state, bool allows_stale_reads) {
 template <class State, class... Es>
 class durable : public actor<Es...> {
   static_assert(std::is_default_constructible_v<State> && std::is_aggregate_v<State>,
-                "coppice: a durable actor's state is a plain aggregate");
-  static_assert(!(detail::is_interleaved_event<Es> || ...),
-                "coppice: a durable actor handles one event at a time: none is interleaved");
+                "coppice: a durable actor's state must be a default-constructible aggregate");
+  static_assert(
+      !(detail::is_interleaved_event<Es> || ...),
+      "coppice: a durable actor handles one event at a time, so its events cannot be interleaved");
 
  public:
   using durable_turns = detail::durable_turns;
@@ -112,29 +114,29 @@ class durable : public actor<Es...> {
   durable() : keeper_(*this->cell_, detail::codec_for(state_, (detail::may_be_old<Es>() || ...))) {}
 
   const State& state() const noexcept { return state_; }
-  /// The state, to be changed. The reference may be used until the turn ends, also after a
+  /// Returns the state for modification. The reference is valid until the turn ends, even after a
   /// `co_await` or `save_so_far`.
   State& change() {
     keeper_.lend();
     return state_;
   }
-  /// The state is as new, and its record is deleted.
+  /// Resets the state to its default value and deletes its record.
   void erase() {
     keeper_.erase();
     state_ = State{};
     keeper_.watch_state();
   }
-  /// Commits the handler's changes and releases its sends, whatever becomes of the rest: after a
-  /// failure the event is handled from its beginning, on that state.
+  /// Commits the changes so far and releases the sends, even if the rest of the handler fails.
+  /// After a failure, the event is handled again from the start, with the saved state.
   ///
   ///     auto saved = save_so_far();
   ///     co_await saved;
   task<> save_so_far() { return keeper_.save(); }
-  /// Which one of its group this is.
+  /// This actor's key in its group.
   const std::string& key() const noexcept { return keeper_.key(); }
 
-  /// See `actor_base`, these three. What is sent leaves with the turn; what is asked leaves when
-  /// all turns before it are on the disk.
+  /// For `send`, `offer` and `ask` see `actor_base`. A send is released when its turn is committed.
+  /// A request is released when all earlier turns are committed.
   template <class E, class... Rs>
   void send(const ref<Rs...>& to, E event) {
     detail::check_accepts<ref<Rs...>, E>();
@@ -144,13 +146,12 @@ class durable : public actor<Es...> {
                                               new detail::event_node<E>(std::move(event))});
     else actor_base::send(to, std::move(event));
   }
-  /// Whether there is room is not known before the turn is over.
+  /// Not available: whether the mailbox has room is unknown until the turn ends.
   template <class E, class... Rs>
   void offer(const ref<Rs...>&, E) {
-    static_assert(
-        !std::is_class_v<E>,
-        "coppice: what a durable actor sends leaves when its turn is on the disk, so that "
-        "it cannot be told at once whether it was taken: use send, or ask");
+    static_assert(!std::is_class_v<E>,
+                  "coppice: a durable actor cannot use offer, because its messages are sent only "
+                  "after the turn is committed: use send or ask");
   }
   template <class E, class... Rs>
   durable_ask<E> ask(const ref<Rs...>& to, E event, milliseconds deadline) {
@@ -163,7 +164,7 @@ class durable : public actor<Es...> {
   template <detail::request_event E>
   friend class detail::partition_actor;
 
-  /// Runs `f` on the state that the store has.
+  /// Runs `f` on the committed state.
   template <class F>
   void with_confirmed(const F& f) {
     struct exchanged {
@@ -229,16 +230,16 @@ struct durable_turns {
   static dispatch_result handle(T& object, node* x, const E& event, bool asked_for, cell& here) {
     static_assert(
         requires { object.on(event); },
-        "coppice: a durable actor has a public `on(const E&)` for each of its events, and "
-        "answers with what that returns: the event may have to be handled again");
+        "coppice: a durable actor needs a public `on(const E&)` for each event, which replies with "
+        "its return value, because the event may be handled again");
     using returned = decltype(object.on(event));
     persister& k = object.keeper_;
     if (!k.is_readable()) [[unlikely]]
       return k.refuse_unreadable(x);
     if constexpr (may_be_old<E>()) {
       static_assert(request_event<E> && !is_task<returned>,
-                    "coppice: an event that may be answered with an old state is a request whose "
-                    "handler returns its reply at once");
+                    "coppice: an event with `may_be_old` must be a request, and its handler must "
+                    "not be a coroutine");
       object.with_confirmed([&] {
         auto outcome = object.on(event);
         if (!asked_for) return;
@@ -273,7 +274,8 @@ struct durable_turns {
     return schema_of<State>();
   }
 
-  /// Of an event that nobody wants an answer to. A notice comes for one incarnation only.
+  /// Ends the turn of an event that needs no reply. A notice is addressed to one incarnation, so it
+  /// is never replayed.
   static dispatch_result end(persister& k, node* x, cell& here) {
     if (!k.has_effects() || !x->type->counted()) {
       k.end(nullptr);
@@ -314,7 +316,7 @@ struct durable_turns {
   task<> start(T& object) const {
     persister& k = object.keeper_;
     auto asked = object.actor_base::ask(k.store_address(), k.load_request(),
-                                        longest_wait);  // as the store is away
+                                        longest_wait);  // waits out a store outage
     auto found = co_await asked;
     if (!k.load(found.value())) co_return;
     k.begin(true);
@@ -331,7 +333,7 @@ struct durable_turns {
 
   template <class T>
   static void stopping(void* object, cell& here, const exit_reason& why) {
-    if (!why.clean()) return;  // what was not written is handled again, as after any crash
+    if (!why.clean()) return;  // uncommitted events are handled again, as after any crash
     auto t = itself().stop(*static_cast<T*>(object), why);
     here.begin_phase(t.release(), turn_kind::stopping);
   }

@@ -59,8 +59,8 @@ void durable_turns::check(const cell& parent, const group_spec& spec, const sche
   if (!registry.open_store)
     throw bad_result{error{errc::invalid,
                            "the actors of \"" + spec.id +
-                               "\" are durable, and there is no store here: a node has one, see "
-                               "coppice::run and coppice::node",
+                               "\" are durable, but this actor system has no store: run them in a "
+                               "node, see coppice::run and coppice::node",
                            parent.path()}};
   registry.open_store();
   if (const auto added = registry.add(spec.id, parent.path() + '/' + spec.id, of_state); !added)

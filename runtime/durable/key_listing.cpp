@@ -19,7 +19,7 @@ result<key_scan> key_scan::begin(const std::string& group, const list_keys& requ
                  "`limit` must be from 1 to " + std::to_string(list_keys::max_limit)};
   constexpr std::size_t longest_key = 256;
   if (request.prefix.size() > longest_key || request.after.size() > longest_key)
-    return error{errc::invalid, "`prefix` and `after` have at most 256 bytes, like a key"};
+    return error{errc::invalid, "`prefix` and `after` must be at most 256 bytes long, like a key"};
   key_scan scan;
   const std::string first = actor_record_key(group, request.prefix);
   scan.base_ = actor_record_key(group, {});

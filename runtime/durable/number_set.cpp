@@ -8,7 +8,7 @@ namespace coppice::detail {
 
 namespace {
 
-/// The first range that ends at `n` or behind it.
+/// The first range that ends at or after `n`.
 template <class Ranges>
 auto range_at(Ranges& all, std::uint64_t n) {
   return std::lower_bound(all.begin(), all.end(), n,

@@ -12,7 +12,7 @@ deferred_event::~deferred_event() {
   if (!event_) return;
   if (event_->type->kind == node_kind::request) {
     answer_failed(static_cast<request*>(event_), errc::crashed,
-                  make_cause("the actor has ended before it could handle the event again"));
+                  make_cause("the actor ended before it could handle the event again"));
     return;
   }
   home_.dead(dead_letter_reason::crashed, event_->type->event, nullptr);
@@ -20,8 +20,7 @@ deferred_event::~deferred_event() {
 }
 deferred_send::~deferred_send() {
   if (!x_) return;
-  // The turn that said it is given up, and nobody waits; but what goes with a request wants its
-  // end.
+  // The sending turn was aborted and no longer waits, but a request's sink must still be notified.
   if (x_->type->kind == node_kind::request && static_cast<request*>(x_)->sink())
     answer_failed(static_cast<request*>(x_), errc::stopped, {});
   else destroy(x_);
@@ -50,13 +49,13 @@ std::vector<std::byte> failed_outcome(const error& why) {
 deferred_stored_reply::~deferred_stored_reply() {
   if (x_)
     answer_failed(x_, errc::crashed,
-                  make_cause("the actor has ended before its record was confirmed"));
+                  make_cause("the actor ended before its record's version was checked"));
 }
 void deferred_stored_reply::release() noexcept {
   request* const x = std::exchange(x_, nullptr);
   reader from{bytes_, bytes_.size() * 64 + 65'536};
   std::uint64_t code = 0;
-  std::string_view why = "its outcome cannot be read";
+  std::string_view why = "the stored reply cannot be decoded";
   if (from.unsigned_integer(code) && code == 0 && x->type->event->wire->decode_reply(x, from))
     return answer(x);
   if (code != 0) from.text(why);

@@ -26,9 +26,9 @@ persister::persister(cell& here, state_codec state)
       shared_(context_.nodes > 1),
       commits_(shared_ && context_.rules.confirm_reads) {
   if (!place_)
-    throw bad_result{error{errc::invalid,
-                           "a durable actor is one of a keyed group: add it by children::keyed",
-                           here_.path()}};
+    throw bad_result{error{
+        errc::invalid, "a durable actor must belong to a keyed group: add it with children::keyed",
+        here_.path()}};
   commit_.owner = this;
   commit_.resume = [](waiting& w) { static_cast<commit_wait&>(w).owner->on_store_reply(); };
 }
@@ -86,8 +86,8 @@ void persister::start_commit(bool writes) {
       place_->measures_turns = true;
       return fail(exit_reason::kind::failed,
                   error{errc::limit,
-                        "its state has become too large for a record: its last events are handled "
-                        "again, one by one",
+                        "the actor's state is too large for a record; its uncommitted events are "
+                        "handled again, one at a time",
                         here_.path()});
     }
     next.value = std::move(*value);
@@ -111,19 +111,20 @@ void persister::on_store_reply() {
   }
   if (!commit_.answer)
     return fail(exit_reason::kind::failed,
-                error{errc::timeout, "the store has not answered", here_.path()});
+                error{errc::timeout, "the store did not reply to a commit", here_.path()});
   const std::unique_ptr<request_node<store::change>> x{
       static_cast<request_node<store::change>*>(std::exchange(commit_.answer, nullptr))};
   const auto got = x->outcome();
   if (!got && got.error().code() == errc::limit) return retry_later();
   if (!got)
     return fail(exit_reason::kind::failed,
-                error{got.error().code(), "its state could not be written", here_.path(),
+                error{got.error().code(), "the actor's state could not be written", here_.path(),
                       got.error().why()});
   const commit_state::outcome outcome = commits_.on_reply(got->version);
   if (outcome == commit_state::outcome::conflict)
-    return fail(exit_reason::kind::renewed,
-                error{errc::moved, "its record has been written by another node", here_.path()});
+    return fail(
+        exit_reason::kind::renewed,
+        error{errc::moved, "the actor's record has been written by another node", here_.path()});
   if (outcome == commit_state::outcome::written) std::swap(committed_, in_flight_value_);
   sent_rows_.clear();
   update_input();

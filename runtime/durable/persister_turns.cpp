@@ -177,7 +177,7 @@ void persister::remember_outcome(const deferred_output* reply) {
   const call_mark* const which = asked ? asked->mark() : nullptr;
   if (!which) return;
   const bool had_effects = has_effects() || turn_.saved;
-  if (!which->lane.empty() && reply->well() && had_effects) {
+  if (!which->lane.empty() && reply->succeeded() && had_effects) {
     turn_.changed = true;
     dedup_.delivered(*which, which->delivery && which->delivery->deadline() <= here_.now());
   }
@@ -202,8 +202,8 @@ void persister::stage_turn() {
 /// The turn is rejected, and the uncommitted ones before it are handled again.
 void persister::refuse_too_large(deferred_output* x) {
   const std::string what =
-      "with this event the actor's state would be too large for a record, "
-      "which has 1 MiB and 400 levels at most";
+      "this event would make the actor's state too large for a record (at most 1 MiB and 400 "
+      "levels of nesting)";
   if (node* event = x ? x->take_back() : nullptr) {
     if (event->type->kind == node_kind::request) {
       // The turn is rolled back, but what it has saved or asked of others stays.

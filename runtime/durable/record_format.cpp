@@ -10,11 +10,11 @@ namespace coppice::detail {
 
 namespace {
 
-/// Of one record. What is larger belongs into several.
+/// The limit for one record. Larger state must be split across records.
 constexpr std::size_t most_record_bytes = std::size_t{1} << 20;
-/// As much as a record's state may take in memory.
+/// The limit for a record's decoded state in memory.
 constexpr std::size_t most_state_bytes = std::size_t{64} << 20;
-/// What a record begins with. The second has a `calls` table before the state.
+/// The first value of a record. In `shared_format`, a `dedup_table` precedes the state.
 constexpr std::uint64_t lone_format = 1, shared_format = 2;
 
 }  // namespace
@@ -48,7 +48,8 @@ result<preserved_fields> decode_state(const stored_record& record, const state_c
   }
   reader fields{record.state, most_state_bytes};
   if (into.decode(into.state, fields) && fields.at_end()) return preserved;
-  return error{errc::invalid, fields.failure() ? fields.failure() : "something follows it"};
+  return error{errc::invalid,
+               fields.failure() ? fields.failure() : "it has trailing bytes after the state"};
 }
 
 result<void> decode_state_again(std::string_view value, const state_codec& into) {

@@ -15,8 +15,9 @@ result<void> durable_registry::add(const std::string& id, const std::string& pat
   const std::lock_guard lock{mutex_};
   entry& known = groups_.try_emplace(id, entry{path, state}).first->second;
   if (known.path != path)
-    return error{errc::invalid, "the durable group at " + known.path + " has the id \"" + id +
-                                    "\" already, by which its state is found: choose another one"};
+    return error{errc::invalid,
+                 "the durable group at " + known.path + " has the id \"" + id +
+                     "\" already; ids identify stored state, so choose a different one"};
   known.state = state;
   return {};
 }

@@ -26,7 +26,7 @@ class unknown_fields {
   stored_schema merged() const noexcept { return {shape_, names_}; }
 
  private:
-  /// What is unknown of one value.
+  /// The unknown fields within one value.
   struct part {
     bool affected = false;  ///< it is a struct with unknown fields, at some depth
     std::vector<part> known{};  ///< one for each field that this build has

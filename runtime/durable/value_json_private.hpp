@@ -6,7 +6,7 @@
 
 namespace coppice::detail {
 
-/// A MessagePack value as JSON, for people; bytes as hexadecimal digits.
+/// A MessagePack value as human-readable JSON. Binary data is shown in hexadecimal.
 std::string as_json(std::string_view value);
 
 }  // namespace coppice::detail

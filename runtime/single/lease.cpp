@@ -7,11 +7,11 @@ namespace coppice::detail {
 
 namespace {
 
-/// Between two looks at a single that another process runs: as long as it may take to be noticed
-/// that this one was given back.
-constexpr lease_time between_looks = 100;
-/// A claim that lasts 10 s is renewed every 2.5 s, and may be used for 9 s: another node's clock
-/// may be 5 % faster, and this one's as much slower.
+/// How often a lease that another process holds is polled. This bounds the delay in noticing its
+/// release.
+constexpr lease_time lease_poll_interval = 100;
+/// A 10 s lease is renewed every 2.5 s and may be used for 9 s, because another node's clock may
+/// run 5 % fast and this node's 5 % slow.
 constexpr lease_time renewals = 4, tenths = 9;
 
 }  // namespace
@@ -37,13 +37,13 @@ void lease::has_seen(std::uint64_t version, const lease_record& found, lease_tim
     part_ = part::takes;
     next_at_ = now;
   } else {
-    next_at_ = now + between_looks;
+    next_at_ = now + lease_poll_interval;
   }
 }
 
 void lease::has_written(std::uint64_t version, lease_time now) {
   unchanged_since_ = 0;
-  if (version == 0) {  // by somebody else; or by an earlier try of this one, whose answer was lost
+  if (version == 0) {  // another process wrote, or an earlier attempt whose reply was lost
     part_ = part::looks;
     next_at_ = now;
     return;

@@ -21,9 +21,9 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr auto between_steps = 50ms;
-/// The store's own engine waits for it as long as it is away.
+/// Long, because the store's engine itself waits while the store is unavailable.
 constexpr auto store_time = 1h;
-/// Of what a claim lasts: so long before its end its actor is killed if it has not been renewed.
+/// Without a renewal, the singleton is killed 1/`last_part` of the lease duration before expiry.
 constexpr lease_time last_part = 10;
 
 std::string record_of(const std::string& path) { return "c" + path; }
@@ -34,7 +34,7 @@ std::string as_bytes_of(const lease_record& r) {
   encode(to, r);
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
-lease_record claim_record_in(const std::string& value) {
+lease_record lease_record_in(const std::string& value) {
   lease_record r;
   reader from{std::as_bytes(std::span{value}), 65'536};
   decode(from, r);
@@ -72,7 +72,8 @@ void lease_manager::on(const release_lease& l) {
   if (const auto found = all_.find(l.path); found != all_.end()) give_back(l.path, found->second);
 }
 
-/// Who comes next need not wait. If that is not written he waits for the claim's end.
+/// Releases the lease, so that the next holder need not wait. If the write fails, the next holder
+/// waits until the lease expires.
 void lease_manager::give_back(const std::string& name, single& s) {
   if (s.held) {
     s.held->over = true;
@@ -86,7 +87,7 @@ void lease_manager::give_back(const std::string& name, single& s) {
 void lease_manager::on(const poll_leases&) {
   for (auto at = all_.begin(); at != all_.end();) {
     const auto next = std::next(at);
-    note(at->second);
+    apply_lease_state(at->second);
     if (!at->second.asks) ask_next(at->first, at->second);
     at = next;
   }
@@ -97,7 +98,7 @@ void lease_manager::ask_next(const std::string& name, single& s) {
   const auto q = s.state.next(now_());
   if (!q) return;
   s.asks = true;
-  // It may have been left, or wanted anew, when the answer comes.
+  // The lease may have been released, or requested again, before the reply arrives.
   const auto still = [this, name, number = s.number]() -> single* {
     const auto found = all_.find(name);
     if (found == all_.end() || found->second.number != number) return nullptr;
@@ -108,7 +109,7 @@ void lease_manager::ask_next(const std::string& name, single& s) {
     ask(store_, store::change{record_of(name), q->seen, as_bytes_of(q->record)}, store_time)
         .then([this, still, name, term = q->record.term](const result<store::written>& done) {
           single* const one = still();
-          if (!one) {  // it was left meanwhile, and is written down as ours
+          if (!one) {  // released meanwhile, but the record may now name this node
             if (done && done->version != 0)
               ask(store_,
                   store::change{record_of(name), done->version, as_bytes_of({{}, term, lasts_})},
@@ -117,31 +118,31 @@ void lease_manager::ask_next(const std::string& name, single& s) {
             return;
           }
           if (done) one->state.has_written(done->version, now_());
-          note(*one);
+          apply_lease_state(*one);
         });
   } else {
     ask(store_, store::look{record_of(name)}, store_time)
         .then([this, still](const result<store::record>& found) {
           single* const one = still();
           if (!one) return;
-          if (found) one->state.has_seen(found->version, claim_record_in(found->value), now_());
-          note(*one);
-          on(poll_leases{});  // it may be free
+          if (found) one->state.has_seen(found->version, lease_record_in(found->value), now_());
+          apply_lease_state(*one);
+          on(poll_leases{});  // the lease may be free
         });
   }
 }
 
-/// What the state says becomes true.
-void lease_manager::note(single& s) {
+/// Applies the lease's state: grants or extends the lease, or kills the singleton before expiry.
+void lease_manager::apply_lease_state(single& s) {
   const lease_time until = s.state.until();
   if (s.held) {
     s.held->until.store(until, std::memory_order_release);
     if (now_() >= until - lasts_ / last_part && !std::exchange(s.ends, true))
-      s.wanted.actor->kill(
-          exit_reason{exit_reason::kind::renewed,
-                      make_cause("the store has not confirmed for " + std::to_string(lasts_) +
-                                     " ms that it may run here, and another node may begin",
-                                 s.wanted.path)});
+      s.wanted.actor->kill(exit_reason{
+          exit_reason::kind::renewed,
+          make_cause("the singleton's lease of " + std::to_string(lasts_) +
+                         " ms was not renewed in the store in time; another node may take over",
+                     s.wanted.path)});
   } else if (s.slot && now_() < until - lasts_ / last_part) {
     s.held = lease_ptr{new held_lease{s.wanted.path, s.state.term(), now_,
                                       context_of(*cell_).rules.end_with_lease, until}};
@@ -150,7 +151,7 @@ void lease_manager::note(single& s) {
   }
 }
 
-// ---- the singles themselves --------------------------------------------------------------------
+// ---- support for single.hpp --------------------------------------------------------------------
 
 std::uint64_t& term_under_construction() noexcept {
   thread_local std::uint64_t term = 0;
@@ -162,13 +163,13 @@ cell_ptr lease_manager_of(const cell& here) {
   if (context_of(home).nodes <= 1) return {};
   // Opening the store starts the lease manager.
   if (const auto& open_store = durable_registry::of(home).open_store) open_store();
-  cell_ptr office = spawned(home, lease_manager::id);
-  if (!office)
+  cell_ptr manager = spawned(home, lease_manager::id);
+  if (!manager)
     throw bad_result{error{errc::invalid,
-                           "of a single one runs in the whole cluster, and there is no store in "
-                           "which its nodes could agree: a node has one, see coppice::run",
+                           "a cluster singleton needs a store for its lease, but this actor system "
+                           "has none: run it in a node, see coppice::run",
                            here.path()}};
-  return office;
+  return manager;
 }
 
 std::uint64_t lone_term() { return store::microseconds_now(); }
@@ -180,7 +181,8 @@ dispatch_result refuse_late(node* x, cell& here) {
   }
   request* const r = here.detach_in_hand();
   r->stage = request_stage::waiting;
-  answer_failed(r, errc::moved, make_cause("it does not run here any more", here.path()));
+  answer_failed(r, errc::moved,
+                make_cause("the singleton's lease on this node has expired", here.path()));
   return dispatch_result::kept;
 }
 

@@ -19,7 +19,7 @@ lease_watchdog::~lease_watchdog() {
 }
 
 void lease_watchdog::add(lease_ptr x) {
-  const std::lock_guard lock{guard_};
+  const std::lock_guard lock{mutex_};
   std::erase_if(all_, [](const lease_ptr& c) { return c->over.load(); });
   all_.push_back(std::move(x));
   if (!thread_.joinable()) {
@@ -29,13 +29,13 @@ void lease_watchdog::add(lease_ptr x) {
   ::eventfd_write(changed_, 1);
 }
 
-/// By a clock that goes on while the machine sleeps: a process that wakes too late ends at once.
+/// Uses a clock that runs during suspend, so a process that resumes too late terminates at once.
 void lease_watchdog::run() {
   const int alarm = ::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
   while (!over_) {
     lease_time next = 0;
     {
-      const std::lock_guard lock{guard_};
+      const std::lock_guard lock{mutex_};
       for (const lease_ptr& c : all_) {
         const lease_time until = c->until.load(std::memory_order_acquire);
         if (c->over) continue;

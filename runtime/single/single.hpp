@@ -17,12 +17,13 @@
 #include <type_traits>
 #include <utility>
 
-/// One actor in the whole cluster, see `children::single`.
+/// A cluster singleton: one actor in the whole cluster. See `children::single`.
 ///
-/// No two of them begin to handle an event at the same time. That nothing of the old one *happens*
-/// after the new one has begun nobody can promise: a machine that stood still within a handler
-/// finishes its system call when it wakes, before any thread looks at a clock. So what must not be
-/// done by both carries the `term`, and its receiver refuses a smaller one than before.
+/// Two instances never start handling an event at the same time. However, a paused instance may
+/// still finish a side effect after its successor has started: a machine that was suspended inside
+/// a handler completes its system call on resume, before any thread checks a clock. Use `term()` as
+/// a fencing token: send it with each such operation, and have the receiver reject a term lower
+/// than one it has seen.
 ///
 ///     class nightly : public coppice::single_actor<tick> {
 ///      public:
@@ -33,18 +34,18 @@ namespace coppice {
 
 namespace detail {
 
-/// Of the single that is being constructed on this thread.
+/// The term of the singleton that this thread is constructing.
 std::uint64_t& term_under_construction() noexcept;
 
 }  // namespace detail
 
-/// A single that knows which one it is. Others are plain actors.
+/// Base class for a singleton that needs its fencing token. Other singletons can be plain actors.
 template <class... Es>
 class single_actor : public actor<Es...> {
  protected:
   single_actor() : term_(detail::term_under_construction()) {}
 
-  /// Rises with each one that has taken the place of another.
+  /// The fencing token. It increases with each instance that replaces another.
   std::uint64_t term() const noexcept { return term_; }
 
  private:
@@ -53,41 +54,42 @@ class single_actor : public actor<Es...> {
 
 namespace detail {
 
-/// Of a cluster of several nodes, which holds the claims of this one. Null: there are no others.
-/// Throws `bad_result` if they have no store to agree in.
+/// This node's lease manager; null if the cluster has no other nodes. Throws `bad_result` if there
+/// are other nodes but no store.
 cell_ptr lease_manager_of(const cell& here);
-/// Where there are no other nodes: greater than that of the process before.
+/// The term on a node without peers. It is greater than that of the previous process.
 std::uint64_t lone_term();
-/// Of an event that has come after the claim's end: its asker asks again elsewhere.
+/// Rejects an event that arrived after the lease expired. A request is then retried elsewhere.
 dispatch_result refuse_late(node* x, cell& here);
 
-/// A plain actor that is made when its node holds the claim to it, and handles events only as long.
+/// Wraps a plain actor: constructs it once the node holds the lease, and dispatches events to it
+/// only while the lease is valid.
 template <class T, class... As>
-class claimed final : public actor<> {
+class leased_actor final : public actor<> {
  public:
-  explicit claimed(const As&... as) : arguments_(as...) {}
-  ~claimed() {
+  explicit leased_actor(const As&... as) : arguments_(as...) {}
+  ~leased_actor() {
     if (made_) actor_type_of<T>.destroy(&place_);
     if (held_) held_->over = true;
-    if (detail_ref::get(office_)) this->send(office_, release_lease{path()});
+    if (detail_ref::get(manager_)) this->send(manager_, release_lease{path()});
   }
 
   static constexpr actor_type describe() {
     actor_type t = actor_type_of<T>;
-    t.size = sizeof(claimed);
-    t.align = alignof(claimed);
-    t.destroy = [](void* object) noexcept { static_cast<claimed*>(object)->~claimed(); };
+    t.size = sizeof(leased_actor);
+    t.align = alignof(leased_actor);
+    t.destroy = [](void* object) noexcept { static_cast<leased_actor*>(object)->~leased_actor(); };
     t.dispatch = [](void* object, node* x, cell& here) {
-      auto& self = *static_cast<claimed*>(object);
+      auto& self = *static_cast<leased_actor*>(object);
       if (self.held_ && !self.held_->is_valid()) return refuse_late(x, here);
       return actor_type_of<T>.dispatch(&self.place_, x, here);
     };
     t.started = [](void* object, cell& here) {
-      here.begin_phase(static_cast<claimed*>(object)->start().release(), turn_kind::started);
+      here.begin_phase(static_cast<leased_actor*>(object)->start().release(), turn_kind::started);
     };
     if (t.stopping)
       t.stopping = [](void* object, cell& here, const exit_reason& why) {
-        auto& self = *static_cast<claimed*>(object);
+        auto& self = *static_cast<leased_actor*>(object);
         if (self.made_) actor_type_of<T>.stopping(&self.place_, here, why);
       };
     return t;
@@ -96,12 +98,13 @@ class claimed final : public actor<> {
  private:
   task<> start() {
     std::uint64_t term = 0;
-    if (const cell_ptr office = lease_manager_of(*cell_)) {
-      office_ = detail_ref::make<ref<acquire_lease, release_lease>>(office.get());
-      auto asked = this->ask(office_, acquire_lease{path(), cell_ptr{cell_}}, longest_wait);
+    if (const cell_ptr manager = lease_manager_of(*cell_)) {
+      manager_ = detail_ref::make<ref<acquire_lease, release_lease>>(manager.get());
+      auto asked = this->ask(manager_, acquire_lease{path(), cell_ptr{cell_}}, longest_wait);
       auto held = co_await asked;
       held_ = held.value();
-      if (!held_->is_valid()) throw std::runtime_error{"the claim was over before it began"};
+      if (!held_->is_valid())
+        throw std::runtime_error{"the singleton's lease expired before it could start"};
       term = held_->term;
     } else {
       term = lone_term();
@@ -125,13 +128,13 @@ class claimed final : public actor<> {
   }
 
   std::tuple<As...> arguments_;
-  ref<acquire_lease, release_lease> office_;
+  ref<acquire_lease, release_lease> manager_;
   lease_ptr held_;  ///< null: there is no other node
   bool made_ = false;
   alignas(T) std::byte place_[sizeof(T)];
 };
 
-/// A keyed group with one key, whose actor always runs.
+/// A keyed group with one key, whose actor is always on.
 template <class T, class... As>
 class single_group final : public keyed_group {
   static constexpr bool is_durable = requires { typename T::durable_turns; };
@@ -156,7 +159,7 @@ class single_group final : public keyed_group {
     spec.most = 1;
     if constexpr (is_durable) T::durable_turns::template check<T>(parent, spec);
     else lease_manager_of(parent);
-    spec.child.start_deadline = std::chrono::hours{24};  // it waits for the store, or the claim
+    spec.child.start_deadline = std::chrono::hours{24};  // it waits for the store or the lease
     return spec;
   }
 
@@ -168,9 +171,9 @@ class single_group final : public keyed_group {
       made_by with_place{T::durable_turns::place_of(*self.cell_, key, false), {self.arguments_}};
       self.start_keyed(key, actor_type_of<T>, {&made_by::record, &with_place});
     } else {
-      static constexpr actor_type type = claimed<T, As...>::describe();
-      factory<claimed<T, As...>, As...> plain{self.arguments_};
-      self.start_keyed(key, type, {&factory_type_of<claimed<T, As...>, As...>, &plain});
+      static constexpr actor_type type = leased_actor<T, As...>::describe();
+      factory<leased_actor<T, As...>, As...> plain{self.arguments_};
+      self.start_keyed(key, type, {&factory_type_of<leased_actor<T, As...>, As...>, &plain});
     }
   }
 

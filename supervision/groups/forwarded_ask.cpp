@@ -13,11 +13,11 @@ namespace coppice::detail {
 
 namespace {
 
-/// One that so many nodes were lost with is not given to another: it may be what they died of.
+/// A request is not retried after this many nodes were lost with it: it may have crashed them.
 constexpr std::uint32_t most_losses = 3;
 
-/// Whether another copy may do better. The other failures would be the same everywhere. A key has
-/// one actor: if that cannot take it now, those that come behind it must not overtake it.
+/// Whether a retry elsewhere may succeed. Other failures would be the same everywhere. A key has
+/// only one actor: if that is unavailable, later requests must not overtake this one.
 bool may_go_elsewhere(errc code, bool for_a_key) noexcept {
   switch (code) {
     case errc::restarting:
@@ -30,10 +30,10 @@ bool may_go_elsewhere(errc code, bool for_a_key) noexcept {
   }
 }
 
-class errand final : public answer_sink {
+class forwarded_request final : public answer_sink {
  public:
-  errand(const open_ask& x, std::shared_ptr<group_ledger> with, std::size_t place,
-         bool twice) noexcept
+  forwarded_request(const open_ask& x, std::shared_ptr<group_ledger> with, std::size_t place,
+                    bool twice) noexcept
       : ledger_(std::move(with)),
         call_(x.call),
         place_(place),
@@ -51,10 +51,10 @@ class errand final : public answer_sink {
 
   void answered(request* x) noexcept override {
     x->restore(asker_);
-    keep_doubt(*x);
+    preserve_uncertainty(*x);
     call_.reset();  // the caller may ask again at once
     answer(x);
-    if (came_back_ != moment{}) ledger_->note_detour(came_back_);
+    if (came_back_ != moment{}) ledger_->record_failover(came_back_);
     leave();
     if (ledger_->awaited && ledger_->awaited.exchange(false)) tell_group({});
     delete this;
@@ -62,8 +62,8 @@ class errand final : public answer_sink {
 
   bool takes_back(request* x, errc code, const cause_ptr& because) noexcept override {
     const bool lost = x->stage == request_stage::lost && sends_again(*x);
-    // Of one that may have been executed no refusal is the answer.
-    // A delivery that is told `later` goes back to its queue, which deduplicates the next one.
+    // A refusal is never the final reply to a request that may have been executed. The exception is
+    // `later`: the delivery returns to its queue, which deduplicates the next one.
     const bool open = may_go_elsewhere(code, call_ != nullptr) ||
                       (call_ && call_->is_uncertain() && code != errc::later);
     const bool unanswered =
@@ -79,12 +79,15 @@ class errand final : public answer_sink {
     x->restore(asker_);
     leave();
     if (call_) call_->comes_back(x->stage, code);
-    keep_doubt(*x);
+    preserve_uncertainty(*x);
     if (lost && ++losses_ == most_losses) {
       call_.reset();
-      answer_failed(x, errc::crashed,
-                    make_cause(std::to_string(losses_) + " nodes were lost that had it in hand", {},
-                               0, because));
+      answer_failed(
+          x, errc::crashed,
+          make_cause(
+              std::to_string(losses_) +
+                  " nodes were lost while the request was in flight there; it is not retried",
+              {}, 0, because));
     } else {
       if (came_back_ == moment{} && (lost || code == errc::unreachable))
         came_back_ = ledger_->group->home().time();
@@ -101,8 +104,8 @@ class errand final : public answer_sink {
   const call_mark* mark() const noexcept override { return mark_; }
 
  private:
-  /// A refusal says nothing about an earlier try whose outcome is unknown.
-  void keep_doubt(request& x) const noexcept {
+  /// A refusal says nothing about an earlier attempt whose outcome is unknown.
+  void preserve_uncertainty(request& x) const noexcept {
     if (!x.may_have_run() && (losses_ > 0 || (call_ && call_->is_uncertain())))
       x.stage = request_stage::begun;
   }
@@ -141,27 +144,27 @@ void give_up(open_ask x, errc code, cause_ptr because) noexcept {
 group_news::~group_news() {
   if (returned.what)
     give_up(std::move(returned), errc::stopped,
-            make_cause("the group that was asked has ended or is being restarted"));
+            make_cause("the target group has ended or is being restarted"));
 }
 
-void group_ledger::note_detour(moment came_back) noexcept {
-  constexpr std::chrono::seconds one_loss{1};  // within that all is of the same
+void group_ledger::record_failover(moment came_back) noexcept {
+  constexpr std::chrono::seconds one_loss{1};  // returns within this time count as one failover
   const moment now = group->home().time();
   const auto took = std::chrono::duration_cast<std::chrono::microseconds>(now - came_back);
-  std::lock_guard lock{guard};
+  std::lock_guard lock{mutex};
   if (last.asks == 0 || came_back > last_began + one_loss) {
     last = {};
     last_began = came_back;
   }
   ++last.asks;
-  ++detours;
+  ++failover_retries;
   last.slowest = std::max(last.slowest, took);
 }
 
 void group_ledger::describe(group_state& to) {
-  std::lock_guard lock{guard};
+  std::lock_guard lock{mutex};
   to.last = last;
-  to.sent_again = detours;
+  to.sent_again = failover_retries;
   if (last.asks > 0)
     to.last.ago =
         std::chrono::duration_cast<std::chrono::milliseconds>(group->home().time() - last_began);
@@ -170,7 +173,7 @@ void group_ledger::describe(group_state& to) {
 void begin_forwarding(const open_ask& x, std::shared_ptr<group_ledger> with, std::size_t place,
                       bool twice) {
   x.what->stage = request_stage::waiting;
-  new errand{x, std::move(with), place, twice};  // deletes itself when it has passed the answer on
+  new forwarded_request{x, std::move(with), place, twice};  // deletes itself when done
 }
 
 }  // namespace coppice::detail

@@ -13,61 +13,61 @@ namespace coppice::detail {
 
 namespace {
 
-/// Asks of one group that wait for somebody to serve them.
+/// The limit of one group's requests that wait for a node.
 constexpr std::size_t most_waiting = 60'000;
-/// Between two rounds of trying, and how long a node is left alone that has refused.
-constexpr backoff pauses{std::chrono::milliseconds{1}, std::chrono::milliseconds{100}, 1};
-/// A node that has come back takes its keys over as they are asked for. What they have left behind
-/// is put away later, when nobody asks for it here any more.
-constexpr tick put_away_after = 1'000;
-/// Whether those that always run do so, on the right node.
-constexpr tick look_after = 10'000;
-/// While this node leaves it is looked at so often whether its actors have done their work.
-constexpr tick leaving_glance = 10;
+/// The backoff between retry rounds. Its maximum is also how long an unreachable node is avoided.
+constexpr backoff routing_backoff{std::chrono::milliseconds{1}, std::chrono::milliseconds{100}, 1};
+/// A node that rejoins takes its keys back as requests for them arrive. The local actors of those
+/// keys are passivated after this delay, when they no longer receive requests.
+constexpr tick passivation_delay = 1'000;
+/// How often the group checks that its always-on actors are running on the right node.
+constexpr tick placement_check_interval = 10'000;
+/// How often a draining node checks whether its actors have finished their work.
+constexpr tick drain_poll_interval = 10;
 
 }  // namespace
 
-keyed_group::desk::desk(keyed_group& of, bool runs_here, bool durable)
+keyed_group::router::router(keyed_group& of, bool runs_here, bool durable)
     : group_(of),
       context_(context_of(*of.cell_)),
       runs_here_(runs_here),
       durable_(durable),
-      register_(spawned(of.cell_->home(), "coppice.groups")),
+      registry_(spawned(of.cell_->home(), "coppice.groups")),
       ledger_(std::make_shared<group_ledger>(of.cell_, 1)),
-      book_(std::make_shared<pending_asks_by_key>()),
-      chance_(static_cast<std::minstd_rand::result_type>(of.chance() ^ of.cell_->home().seed)) {
-  // What comes back to a group that has been restarted meanwhile has an order, too.
+      pending_(std::make_shared<pending_asks_by_key>()),
+      random_(static_cast<std::minstd_rand::result_type>(of.chance() ^ of.cell_->home().seed)) {
+  // Keeps requests ordered even if they return to a group that has restarted meanwhile.
   order_ = std::uint64_t{of.incarnation()} << 32;
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };
   if (runs_here) all_.push_back({route_hash(context_.node)});
-  if (register_)
-    register_->send(
+  if (registry_)
+    registry_->send(
         new event_node<group_opened>({detail_ref::make<group_ref>(of.cell_), runs_here ? 1u : 0u,
                                       durable, of.limits_.alone, of.limits_.queue}));
 }
 
-keyed_group::desk::~desk() {
+keyed_group::router::~router() {
   alarm_.forget();
   for (auto& [order, x] : waiting_)
     give_up(std::move(x), errc::stopped,
-            make_cause("the group ended while the ask waited", group_.path()));
+            make_cause("the group ended while the request was waiting", group_.path()));
 }
 
-void keyed_group::desk::refuse(request* x, errc code, std::string why) const {
+void keyed_group::router::refuse(request* x, errc code, std::string why) const {
   answer_failed(x, code, make_cause(std::move(why), group_.path()));
 }
 
-// ---- who is there -------------------------------------------------------------------------------
+// ---- membership ---------------------------------------------------------------------------------
 
-void keyed_group::desk::hear(group_places&& elsewhere) {
+void keyed_group::router::update_nodes(group_places&& elsewhere) {
   elsewhere_.clear();
   for (group_place& at : elsewhere.all) {
     const std::uint64_t hash = route_hash(at.name);
     if (at.node < most_places) elsewhere_.push_back({std::move(at), hash});
   }
   drained_ = elsewhere.drained;
-  ready_ = elsewhere.ready || !durable_;  // what is in memory does not move for a moment's sake
+  ready_ = elsewhere.ready || !durable_;  // in-memory state does not move for a brief outage
   told_empty_ = false;
   leaving_ = elsewhere.leaving;
   withdrawn_ = elsewhere.withdrawn;
@@ -77,27 +77,28 @@ void keyed_group::desk::hear(group_places&& elsewhere) {
   if (runs_here_ && (!withdrawn_ || elsewhere_.empty()))
     all_.push_back({route_hash(context_.node)});
   for (const remote_group& r : elsewhere_) all_.push_back({r.hash});
-  if (group_.limits_.always > 0) put_away_others();  // they do not wait to be asked
-  put_away_at_ = group_.cell_->now() + (leaving_ ? 0 : put_away_after);
+  if (group_.limits_.always > 0)
+    passivate_remote_keys();  // they move without waiting for a request
+  passivate_at_ = group_.cell_->now() + (leaving_ ? 0 : passivation_delay);
   serve();
 }
 
-bool keyed_group::desk::owner_of(const std::string& key, const remote_group*& owner) {
+bool keyed_group::router::owner_of(const std::string& key, const remote_group*& owner) {
   const tick now = group_.cell_->now();
   const std::size_t others = all_.size() - elsewhere_.size();
   if (others > 0) all_[0].doubtful = leaving_ || !ready_;
   for (std::size_t i = 0; i < elsewhere_.size(); ++i)
-    all_[others + i].doubtful = elsewhere_[i].at.doubtful || elsewhere_[i].rests_until > now;
+    all_[others + i].doubtful = elsewhere_[i].at.doubtful || elsewhere_[i].backoff_until > now;
   const std::size_t found =
       node_for(group_.limits_.alone ? group_.cell_->id() : std::string_view{key}, all_);
   if (found == no_node) return false;
   owner = found < others ? nullptr : &elsewhere_[found - others];
-  return !owner || owner->rests_until <= now;
+  return !owner || owner->backoff_until <= now;
 }
 
-// ---- what comes ---------------------------------------------------------------------------------
+// ---- incoming events ----------------------------------------------------------------------------
 
-void keyed_group::desk::take(std::string&& key, node* x, bool sent_on) {
+void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
   const bool asks = x->type->kind == node_kind::request;
   if (asks && wrong_store_)
     return refuse(static_cast<request*>(x), errc::unreachable,
@@ -106,8 +107,8 @@ void keyed_group::desk::take(std::string&& key, node* x, bool sent_on) {
     if (asks && leaving_ && context_.rules.refuse_while_draining)
       return refuse(static_cast<request*>(x), errc::moved, "the node is being drained");
     group_.serve(std::move(key), x);
-    if (leaving_ && !put_away_at_) {
-      put_away_at_ = group_.cell_->now() + leaving_glance;
+    if (leaving_ && !passivate_at_) {
+      passivate_at_ = group_.cell_->now() + drain_poll_interval;
       set_alarm();
     }
     return;
@@ -122,39 +123,39 @@ void keyed_group::desk::take(std::string&& key, node* x, bool sent_on) {
     x->type = x->type->sent_on;
     return detail_ref::get(owner->at.group)->send(x);
   }
-  // Only what is kept is numbered here, too: a late ask of this node's must not follow a newer one.
+  // Durable groups number local requests too, so that a late one cannot follow a newer one.
   const remote_group* owner = nullptr;
   const bool tracked = durable_ || group_.limits_.alone;  // requests follow a singleton that moves
-  if (!tracked && owner_of(key, owner) && !owner && !book_->has(key))
+  if (!tracked && owner_of(key, owner) && !owner && !pending_->has(key))
     return group_.serve(std::move(key), x);
   auto* const r = static_cast<request*>(x);
-  if (r->held && r->asker()) {  // for whom the one that is asked is going to wait, too
+  if (r->held && r->asker()) {  // the callers in the chain will wait for the target too
     chain_link* const chain = chain_behind(*r);
     if (!chain) return refuse(r, errc::cycle, "a chain of more than 64 asks");
     chain_link::release(std::exchange(r->chain, chain));
   }
   open_ask ask{r};
   ask.call =
-      std::make_shared<pending_ask>(book_, std::move(key), ++order_, context_.node, r->mark());
+      std::make_shared<pending_ask>(pending_, std::move(key), ++order_, context_.node, r->mark());
   if (group_.limits_.always > 0) ask.call->tells_key();
   if (ask.call->waiting() > 0 || !send(ask)) wait(std::move(ask));
 }
 
-/// False: it has to wait.
-bool keyed_group::desk::send(open_ask& x) {
+/// Returns false if the request has to wait.
+bool keyed_group::router::send(open_ask& x) {
   const std::string& key = x.call->key();
   const remote_group* owner = nullptr;
   if (wrong_store_ || group_.cell_->state() == cell_state::stopping || !owner_of(key, owner))
     return false;
   const std::size_t to = owner ? place_of(*owner) : here;
-  // One sender's asks keep their order: what others have been given is answered first.
+  // Preserves a sender's order: requests in flight at another node must be answered first.
   if (context_.rules.one_place_at_a_time &&
-      (!x.call->may_go_to(to) || (owner && group_.is_at_work(key))))
+      (!x.call->may_go_to(to) || (owner && group_.is_busy(key))))
     return false;
   std::atomic<std::uint64_t>& last = context_.last_request_id;
   const bool is_new = !x.call->has_number();
   if (is_new && durable_ && last.load(std::memory_order_relaxed) == 0) return false;
-  // Only durable actors remember numbers, beyond this node's life.
+  // Only durable actors remember request ids across restarts of this node.
   x.call->goes_to(to, !is_new ? 0 : durable_ ? ++last : x.call->order());
   begin_forwarding(x, ledger_, to, durable_);
   request* const what = x.what;
@@ -163,23 +164,24 @@ bool keyed_group::desk::send(open_ask& x) {
   return true;
 }
 
-void keyed_group::desk::came_back(open_ask&& x, std::size_t from_place) {
+void keyed_group::router::came_back(open_ask&& x, std::size_t from_place) {
   const tick now = group_.cell_->now();
   for (remote_group& r : elsewhere_)
-    if (place_of(r) == from_place && x.call->found_nobody())
-      r.rests_until = now + pauses.most.count();
-  // Who was away itself loses all connections at once, and had better wait until it knows.
+    if (place_of(r) == from_place && x.call->found_unreachable())
+      r.backoff_until = now + routing_backoff.most.count();
+  // A node that was itself cut off loses all connections at once, and should wait until it knows
+  // the state of its peers.
   const bool at_once = x.call->was_lost() && x.losses == 1 && x.call->waiting() == 0;
   if (!at_once || !send(x)) wait(std::move(x));
 }
 
-// ---- what waits ---------------------------------------------------------------------------------
+// ---- waiting requests ---------------------------------------------------------------------------
 
-void keyed_group::desk::wait(open_ask&& x) {
+void keyed_group::router::wait(open_ask&& x) {
   if (waiting_.size() >= most_waiting) {
     return give_up(std::move(x), errc::overloaded,
                    make_cause(std::to_string(most_waiting) +
-                                  " asks wait for a node that serves them: " + why_none(),
+                                  " requests are already waiting for a node: " + why_none(),
                               group_.path()));
   }
   ++x.call->waiting();
@@ -189,12 +191,12 @@ void keyed_group::desk::wait(open_ask&& x) {
   set_alarm();
 }
 
-void keyed_group::desk::serve() {
-  ledger_->awaited = !waiting_.empty();  // before they are tried, so that no answer is missed
+void keyed_group::router::serve() {
+  ledger_->awaited = !waiting_.empty();  // set before the retries, so that no reply is missed
   bool any = false;
   const tick now = group_.cell_->now();
   next_deadline_ = 0;
-  std::unordered_set<const std::string*> blocked;  // keys of which one still waits
+  std::unordered_set<const std::string*> blocked;  // keys with an earlier request still waiting
   for (auto at = waiting_.begin(); at != waiting_.end();) {
     open_ask& x = at->second;
     const std::string* const key = &x.call->key();
@@ -207,7 +209,7 @@ void keyed_group::desk::serve() {
       }
       --x.call->waiting();
     } else {
-      // A moment before its asker gives up, who so learns why.
+      // Fails just before the caller's deadline, so that the caller learns the reason.
       --x.call->waiting();
       const errc code = x.call->is_uncertain() ? errc::timeout : errc::expired;
       give_up(std::move(x), code,
@@ -222,63 +224,65 @@ void keyed_group::desk::serve() {
   tell_if_empty();
 }
 
-void keyed_group::desk::set_alarm() {
+void keyed_group::router::set_alarm() {
   tick next = 0;
   const tick now = group_.cell_->now();
-  if (!waiting_.empty()) next = now + pause_after(pauses, rounds_ + 1, chance_()).count();
+  if (!waiting_.empty()) next = now + pause_after(routing_backoff, rounds_ + 1, random_()).count();
   if (!waiting_.empty() && next_deadline_) next = std::clamp(next_deadline_ - 1, now + 1, next);
-  if (put_away_at_ && (!next || put_away_at_ < next)) next = std::max(put_away_at_, now + 1);
+  if (passivate_at_ && (!next || passivate_at_ < next)) next = std::max(passivate_at_, now + 1);
   if (!next || (alarm_.previous && alarm_.until <= next)) return;
   alarm_.forget();
   alarm_.complete = false;
   group_.cell_->expect(alarm_, next);
 }
 
-void keyed_group::desk::on_alarm() {
+void keyed_group::router::on_alarm() {
   ++rounds_;
-  if (put_away_at_ && put_away_at_ <= group_.cell_->now()) {
-    put_away_others();
-    group_.keep_up();
-    if (group_.limits_.always > 0 && !put_away_at_) put_away_at_ = group_.cell_->now() + look_after;
+  if (passivate_at_ && passivate_at_ <= group_.cell_->now()) {
+    passivate_remote_keys();
+    group_.start_always_on();
+    if (group_.limits_.always > 0 && !passivate_at_)
+      passivate_at_ = group_.cell_->now() + placement_check_interval;
   }
   serve();
 }
 
-/// The actors of keys that other nodes serve. Their timers end with them: only who asks for a key
-/// decides where it is served.
-void keyed_group::desk::put_away_others() {
-  put_away_at_ = 0;
+/// Passivates the actors whose keys other nodes serve. Their timers end with them, because only the
+/// sender of a request decides where a key is served.
+void keyed_group::router::passivate_remote_keys() {
+  passivate_at_ = 0;
   if (elsewhere_.empty()) return;
   bool any_left = false;
-  group_.put_away_all_that([&](const std::string& key) {
+  group_.passivate_if([&](const std::string& key) {
     const remote_group* owner = nullptr;
     const bool leaves = leaving_ || (owner_of(key, owner) && owner);
     any_left = any_left || leaves;
     return leaves;
   });
-  if (any_left) put_away_at_ = group_.cell_->now() + (leaving_ ? leaving_glance : put_away_after);
+  if (any_left)
+    passivate_at_ = group_.cell_->now() + (leaving_ ? drain_poll_interval : passivation_delay);
 }
 
-/// For a node that is drained: its actors have ended, or there is nobody to take their place.
-void keyed_group::desk::tell_if_empty() {
-  if (!leaving_ || told_empty_ || !register_) return;
+/// On a drained node, tells the registry once the actors have ended or no node can take over.
+void keyed_group::router::tell_if_empty() {
+  if (!leaving_ || told_empty_ || !registry_) return;
   if (!group_.all_.empty() && !elsewhere_.empty()) return;
   told_empty_ = true;
-  register_->send(new event_node<group_emptied>({detail_ref::make<group_ref>(group_.cell_)}));
+  registry_->send(new event_node<group_emptied>({detail_ref::make<group_ref>(group_.cell_)}));
 }
 
-void keyed_group::desk::report_singleton_start(bool failed) const {
-  if (register_)
-    register_->send(
+void keyed_group::router::report_singleton_start(bool failed) const {
+  if (registry_)
+    registry_->send(
         new event_node<singleton_start>({detail_ref::make<group_ref>(group_.cell_), failed}));
 }
 
-bool keyed_group::desk::serves(const std::string& key) {
+bool keyed_group::router::serves(const std::string& key) {
   const remote_group* owner = nullptr;
   return !leaving_ && !withdrawn_ && owner_of(key, owner) && !owner;
 }
 
-std::string keyed_group::desk::why_none() const {
+std::string keyed_group::router::why_none() const {
   std::string text = "nodes that run the group: " + std::to_string(all_.size());
   if (drained_ > 0) text += ", and drained: " + std::to_string(drained_);
   if (durable_ && context_.last_request_id == 0)
@@ -286,7 +290,7 @@ std::string keyed_group::desk::why_none() const {
   return text;
 }
 
-group_state keyed_group::desk::state() const {
+group_state keyed_group::router::state() const {
   group_state s;
   for (std::size_t i = 0; i < ledger_->in_hand.size(); ++i)
     (i == here ? s.in_hand : s.elsewhere) += ledger_->in_hand[i];

@@ -11,10 +11,10 @@ namespace coppice::detail {
 namespace {
 
 constexpr std::size_t longest_key = 256;
-/// For an actor that is being put away: as many as a mailbox holds by default.
-constexpr std::size_t most_in_line = 10'000;
+/// Events buffered for an actor that is being passivated: the default mailbox capacity.
+constexpr std::size_t max_buffered_events = 10'000;
 
-/// The key as one segment of a path, and one piece of a log's line.
+/// Escapes and shortens a key, for use as one path segment and as one word in a log line.
 std::string id_of(const std::string& key) {
   constexpr std::size_t longest_id = 64;
   constexpr char digits[] = "0123456789ABCDEF";
@@ -36,16 +36,17 @@ keyed_group::keyed_group(const supervisor_place& where, builder build, const key
       limits_(limits),
       make_(make),
       wake_(wake),
-      desk_(context_of(*cell_).nodes > 1 ? new desk{*this, limits.runs_here, durable} : nullptr) {
+      router_(context_of(*cell_).nodes > 1 ? new router{*this, limits.runs_here, durable}
+                                           : nullptr) {
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };
-  if (limits_.always > 0 && !desk_) tell_itself({});  // a desk hears first who else is there
+  if (limits_.always > 0 && !router_) send_reopen({});  // a router waits for the node list
 }
 
 keyed_group::~keyed_group() {
   alarm_.forget();
   for (auto& [key, e] : all_)
-    for (node* x : e.line) refuse(x, errc::stopped, "the group ended while the event waited");
+    for (node* x : e.buffered) refuse(x, errc::stopped, "the group ended while the event waited");
 }
 
 void keyed_group::refuse(node* x, errc code, std::string why) const {
@@ -62,10 +63,10 @@ dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on) {
   }
   if (key.empty() || key.size() > longest_key)
     refuse(x, errc::invalid,
-           "a key has 1 to " + std::to_string(longest_key) + " bytes; this one has " +
+           "a key must have 1 to " + std::to_string(longest_key) + " bytes; this one has " +
                std::to_string(key.size()));
-  else if (!desk_) serve(std::move(key), x);
-  else desk_->take(std::move(key), x, sent_on);
+  else if (!router_) serve(std::move(key), x);
+  else router_->take(std::move(key), x, sent_on);
   return dispatch_result::kept;
 }
 
@@ -76,19 +77,20 @@ void keyed_group::serve(std::string&& key, node* x) {
       by_age_.splice(by_age_.end(), by_age_, e->place);
     }
     if (!e->leaving) return give(*e, x);
-    if (e->line.size() == most_in_line)
+    if (e->buffered.size() == max_buffered_events)
       return refuse(x, errc::overloaded,
-                    std::to_string(most_in_line) + " events wait for an actor that is put away");
-    e->line.push_back(x);
+                    std::to_string(max_buffered_events) +
+                        " events are already waiting for an actor that is being passivated");
+    e->buffered.push_back(x);
   } else {
     refuse(x, errc::limit,
-           "it has " + std::to_string(limits_.most) +
-               " actors, as many as `most` allows, and all of them are at work");
+           "the group has " + std::to_string(limits_.most) +
+               " actors, the limit set by `most`, and all of them are busy");
   }
 }
 
-/// One sender's asks for a key arrive in their order, also if some of them are sent again.
-bool keyed_group::comes_in_turn(entry& e, const call_mark& which) {
+/// Checks that one sender's requests for a key arrive in order, even if some are retried.
+bool keyed_group::arrives_in_order(entry& e, const call_mark& which) {
   auto last = std::find_if(e.arrived.begin(), e.arrived.end(),
                            [&](const auto& a) { return a.first == which.from; });
   if (which.after > (last == e.arrived.end() ? 0 : last->second)) return false;
@@ -102,8 +104,8 @@ void keyed_group::give(entry& to, node* x) const {
   auto* const r = static_cast<request*>(x);
   const call_mark* const which = r->mark();
   if (which && which->is_sent_on() && context_of(*cell_).rules.one_place_at_a_time &&
-      !comes_in_turn(to, *which))
-    return refuse(x, errc::moved, "an ask that comes before it is still on its way");
+      !arrives_in_order(to, *which))
+    return refuse(x, errc::moved, "an earlier request for this key is still in flight");
   // Only the actor knows whether its handler really waits.
   const bool may_be_cycle = waits_for(*to.actor, *r);
   to.actor->ask(r);
@@ -119,15 +121,15 @@ void keyed_group::remake(entry& e) {
   make_(*this, *e.key);
 }
 
-/// Null: there are too many.
+/// Returns null if the group is at its limit of actors.
 keyed_group::entry* keyed_group::find_or_make(std::string&& key) {
   if (const auto found = all_.find(key); found != all_.end()) {
     entry& e = found->second;
-    // Somebody has ended it by hand.
+    // The actor may have been stopped explicitly.
     if (has_ended(e)) remake(e);
     return &e;
   }
-  if (all_.size() >= limits_.most && !put_away_oldest()) return nullptr;
+  if (all_.size() >= limits_.most && !passivate_oldest()) return nullptr;
   const auto [at, added] = all_.emplace(std::move(key), entry{});
   entry& e = at->second;
   e.key = &at->first;
@@ -148,7 +150,7 @@ void keyed_group::start_keyed(const std::string& key, const actor_type& type, fa
   by_index_[e.index] = &e;
 }
 
-// ---- putting away -----------------------------------------------------------------------------
+// ---- passivation --------------------------------------------------------------------------------
 
 /// A parked actor is idle too. One that waits for its restart may have events to replay.
 bool keyed_group::is_idle(const entry& e) const {
@@ -158,7 +160,7 @@ bool keyed_group::is_idle(const entry& e) const {
   return child.state() == cell_state::running && child.is_idle() && child.waits() == 0;
 }
 
-/// By itself, or by somebody's hand.
+/// Whether the actor has exited or was stopped, other than by passivation.
 bool keyed_group::has_ended(const entry& e) {
   return !e.leaving && e.actor->state() == cell_state::ended;
 }
@@ -169,8 +171,8 @@ void keyed_group::forget(entry& e) {
   all_.erase(all_.find(*e.key));
 }
 
-/// False: those that were asked longest ago are all at work.
-bool keyed_group::put_away_oldest() {
+/// Returns false if the least recently used actors are all busy.
+bool keyed_group::passivate_oldest() {
   constexpr int most_looked_at = 64;
   int looked_at = 0;
   for (auto at = by_age_.begin(); at != by_age_.end() && looked_at < most_looked_at; ++looked_at) {
@@ -197,7 +199,7 @@ void keyed_group::on_alarm() {
       forget(e);
       continue;
     }
-    // One at work, or that is leaving already, is looked at again later.
+    // An actor that is busy or already being passivated is checked again later.
     e.asked_at = cell_->now();
     by_age_.splice(by_age_.end(), by_age_, e.place);
     if (is_idle(e)) leave(e);
@@ -212,13 +214,13 @@ void keyed_group::set_alarm() {
   cell_->expect(alarm_, by_age_.front()->asked_at + limits_.idle.count() + 1);
 }
 
-bool keyed_group::is_at_work(const std::string& key) const {
+bool keyed_group::is_busy(const std::string& key) const {
   const auto found = all_.find(key);
   return found != all_.end() && !has_ended(found->second) && !is_idle(found->second);
 }
 
-/// Those that are at work stay; but for those that always are, and end in order.
-void keyed_group::put_away_all_that(const std::function<bool(const std::string& key)>& leaves) {
+/// Passivates matching actors that are idle. Always-on actors are stopped gracefully even if busy.
+void keyed_group::passivate_if(const std::function<bool(const std::string& key)>& leaves) {
   for (auto at = by_age_.begin(); at != by_age_.end();) {
     entry& e = **at++;
     if (!leaves(*e.key) || e.leaving) continue;
@@ -230,7 +232,7 @@ void keyed_group::put_away_all_that(const std::function<bool(const std::string& 
   }
 }
 
-/// One that waits for its restart is gone at once, and nobody reports it.
+/// An actor that is waiting for its restart is removed at once, without a report.
 void keyed_group::leave(entry& e) {
   e.leaving = true;
   put_away(e.index);
@@ -238,11 +240,11 @@ void keyed_group::leave(entry& e) {
 }
 
 bool keyed_group::serves(const std::string& key) {
-  return desk_ ? desk_->serves(key) : limits_.runs_here;
+  return router_ ? router_->serves(key) : limits_.runs_here;
 }
 
-/// Of those that always run, this node's.
-void keyed_group::keep_up() {
+/// Starts or wakes the always-on actors that this node serves.
+void keyed_group::start_always_on() {
   at_home_.clear();
   for (std::uint32_t i = 0; i < limits_.always; ++i)
     if (std::string key = std::to_string(i); serves(key)) {
@@ -255,57 +257,57 @@ void keyed_group::keep_up() {
 
 std::string keyed_group::any_key(const call_mark* mark) {
   if (mark && !mark->lane.empty()) return std::to_string(route_hash(mark->lane) % limits_.always);
-  constexpr std::uint32_t in_a_row = 200;  // what one actor has at a time is one commit
+  constexpr std::uint32_t in_a_row = 200;  // consecutive events for one actor share a commit
   const std::uint32_t turn = turn_++ / in_a_row;
   return std::to_string(at_home_.empty() ? turn % limits_.always
                                          : at_home_[turn % at_home_.size()]);
 }
 
-void keyed_group::tell_itself(std::string key) {
+void keyed_group::send_reopen(std::string key) {
   auto* const x = new notice_node<reopen>({std::move(key)}, incarnation());
   if (cell_->push(x) != lane::outcome::put) destroy(x);
 }
 
 done keyed_group::on(group_places&& elsewhere) {
-  if (desk_) desk_->hear(std::move(elsewhere));
+  if (router_) router_->update_nodes(std::move(elsewhere));
   return {};
 }
 
 group_state keyed_group::on(const look_at_group&) {
   group_state s;
-  if (desk_) s = desk_->state();
+  if (router_) s = router_->state();
   s.copies = s.running = static_cast<std::uint32_t>(all_.size());
   return s;
 }
 
-/// The supervisor comes last: what it does may destroy this.
+/// Calls the supervisor last, because that may destroy this object.
 void keyed_group::child_report(control_node& report) {
   if (report.type == &group_news::type_record) {
     auto& news = static_cast<group_news&>(report);
     open_ask x = std::exchange(news.returned, {});
-    if (x.what) desk_->came_back(std::move(x), news.from_place);
-    else desk_->serve();
+    if (x.what) router_->came_back(std::move(x), news.from_place);
+    else router_->serve();
     return;
   }
   entry* const e = report.index < by_index_.size() ? by_index_[report.index] : nullptr;
   const bool failed = report.report == report_kind::start_failed;
-  if (desk_ && limits_.alone && e && !e->leaving &&
+  if (router_ && limits_.alone && e && !e->leaving &&
       (failed || report.report == report_kind::started))
-    desk_->report_singleton_start(failed);
+    router_->report_singleton_start(failed);
   if (e && report.report != report_kind::started && e->actor == report.from) {
-    const bool is_back = limits_.always > 0 && serves(*e->key);  // it has been put away in vain
-    if (e->leaving && e->line.empty() && !is_back) {
+    const bool is_back = limits_.always > 0 && serves(*e->key);  // the key has moved back
+    if (e->leaving && e->buffered.empty() && !is_back) {
       forget(*e);
-      if (desk_) desk_->tell_if_empty();
+      if (router_) router_->tell_if_empty();
     } else if (e->leaving || limits_.always > 0) {
-      tell_itself(*e->key);  // one that always runs may be served by another node by now
+      send_reopen(*e->key);  // another node may serve an always-on actor by now
     }
   }
   supervisor::child_report(report);
 }
 
 void keyed_group::on(const reopen& r) {
-  if (r.key.empty()) return keep_up();
+  if (r.key.empty()) return start_always_on();
   const auto found = all_.find(r.key);
   if (found == all_.end()) return;
   entry& e = found->second;
@@ -313,9 +315,9 @@ void keyed_group::on(const reopen& r) {
     if (!serves(r.key)) leave(e);
     return;
   }
-  if (supervises(e)) return;  // it is told again
+  if (supervises(e)) return;  // another `reopen` will follow
   remake(e);
-  for (node* x : std::exchange(e.line, {})) give(e, x);
+  for (node* x : std::exchange(e.buffered, {})) give(e, x);
 }
 
 }  // namespace coppice::detail

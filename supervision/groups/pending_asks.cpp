@@ -7,61 +7,61 @@
 namespace coppice::detail {
 
 bool pending_asks_by_key::has(const std::string& key) const {
-  std::lock_guard lock{guard_};
-  return !lines_.empty() && lines_.contains(key);
+  std::lock_guard lock{mutex_};
+  return !keys_.empty() && keys_.contains(key);
 }
 
-pending_ask::pending_ask(std::shared_ptr<pending_asks_by_key> book, std::string key,
+pending_ask::pending_ask(std::shared_ptr<pending_asks_by_key> by_key, std::string key,
                          std::uint64_t order, std::string_view from, const call_mark* delivery)
-    : book_(std::move(book)), order_(order), lane_(delivery ? delivery->lane : "") {
+    : pending_(std::move(by_key)), order_(order), lane_(delivery ? delivery->lane : "") {
   if (delivery) mark_ = delivery->passed_on();
   mark_.from = from;
   mark_.lane = lane_;
-  std::lock_guard lock{book_->guard_};
-  at_ = &*book_->lines_.try_emplace(std::move(key)).first;
+  std::lock_guard lock{pending_->mutex_};
+  at_ = &*pending_->keys_.try_emplace(std::move(key)).first;
   ++at_->second.users;
 }
 
 pending_ask::~pending_ask() {
-  std::lock_guard lock{book_->guard_};
+  std::lock_guard lock{pending_->mutex_};
   std::vector<std::uint64_t>& open = at_->second.open;
   const auto found = std::lower_bound(open.begin(), open.end(), mark_.number);
   if (found != open.end() && *found == mark_.number) open.erase(found);
-  at_->second.away -= away_;
-  if (--at_->second.users == 0) book_->lines_.erase(book_->lines_.find(at_->first));
+  at_->second.in_flight -= in_flight_;
+  if (--at_->second.users == 0) pending_->keys_.erase(pending_->keys_.find(at_->first));
 }
 
 bool pending_ask::may_go_to(std::size_t place) const {
-  std::lock_guard lock{book_->guard_};
-  const pending_asks_by_key::line& line = at_->second;
-  return line.away == 0 || (line.at == place && !line.broken);
+  std::lock_guard lock{pending_->mutex_};
+  const pending_asks_by_key::key_state& state = at_->second;
+  return state.in_flight == 0 || (state.at == place && !state.broken);
 }
 
 void pending_ask::goes_to(std::size_t place, std::uint64_t number) {
-  std::lock_guard lock{book_->guard_};
-  pending_asks_by_key::line& line = at_->second;
+  std::lock_guard lock{pending_->mutex_};
+  pending_asks_by_key::key_state& state = at_->second;
   if (!has_number()) {
     mark_.number = number;
-    line.open.push_back(number);
+    state.open.push_back(number);
   }
-  mark_.oldest = line.open.front();
-  const auto self = std::lower_bound(line.open.begin(), line.open.end(), mark_.number);
-  mark_.after = self == line.open.begin() ? 0 : self[-1];
-  line.broken = false;
-  line.at = place;
-  ++line.away;
-  away_ = true;
+  mark_.oldest = state.open.front();
+  const auto self = std::lower_bound(state.open.begin(), state.open.end(), mark_.number);
+  mark_.after = self == state.open.begin() ? 0 : self[-1];
+  state.broken = false;
+  state.at = place;
+  ++state.in_flight;
+  in_flight_ = true;
 }
 
 void pending_ask::comes_back(request_stage stage, errc code) {
-  std::lock_guard lock{book_->guard_};
+  std::lock_guard lock{pending_->mutex_};
   lost_ = stage == request_stage::lost;
   refused_ = code;
   uncertain_ = uncertain_ || stage != request_stage::waiting;
   mark_.repeated = uncertain_;
   at_->second.broken = true;
-  at_->second.away -= away_;
-  away_ = false;
+  at_->second.in_flight -= in_flight_;
+  in_flight_ = false;
 }
 
 }  // namespace coppice::detail

@@ -12,38 +12,38 @@
 #include <unordered_map>
 #include <vector>
 
-/// The asks of a keyed group that are in flight to the nodes that serve their keys. Those for one
-/// key are all at one node at a time, so that they keep their order; and each has a number, by
-/// which that node knows one that arrives twice.
+/// The requests of a keyed group that are in flight to the nodes that serve their keys. All
+/// requests for one key are at one node at a time, which preserves their order. Each has an id, by
+/// which that node detects duplicates.
 namespace coppice::detail {
 
 class pending_asks_by_key {
  public:
-  /// What is open for one key.
-  struct line {
+  /// The pending requests for one key.
+  struct key_state {
     std::uint32_t users = 0;
-    std::size_t at = 0;  ///< the place of those that are away
-    std::uint32_t away = 0;
-    std::vector<std::uint64_t> open;  ///< numbers that an answer is waited for, ascending
-    bool broken = false;  ///< one has come back: the others do first, or are answered
-    std::uint32_t waiting = 0;  ///< the group's own: asks that it could not send yet
+    std::size_t at = 0;  ///< the destination of the requests in flight
+    std::uint32_t in_flight = 0;
+    std::vector<std::uint64_t> open;  ///< the ids that await a reply, ascending
+    bool broken = false;  ///< one has returned: the others must return or be answered first
+    std::uint32_t waiting = 0;  ///< requests not sent yet; only the group uses this
   };
-  using entry = std::unordered_map<std::string, line>::value_type;
+  using entry = std::unordered_map<std::string, key_state>::value_type;
 
-  /// Whether anything is open for the key.
+  /// Whether any request is pending for the key.
   bool has(const std::string& key) const;
 
  private:
   friend class pending_ask;
-  mutable std::mutex guard_;
-  std::unordered_map<std::string, line> lines_;
+  mutable std::mutex mutex_;
+  std::unordered_map<std::string, key_state> keys_;
 };
 
-/// One ask, from when it is taken until it is answered. One thread at a time.
+/// One request, from its acceptance until its reply. Used by one thread at a time.
 class pending_ask {
  public:
-  /// `order`: rises from ask to ask. `delivery`: the mark that it comes with, if any.
-  pending_ask(std::shared_ptr<pending_asks_by_key> book, std::string key, std::uint64_t order,
+  /// `order`: increases with each request. `delivery`: the request's existing mark, if any.
+  pending_ask(std::shared_ptr<pending_asks_by_key> by_key, std::string key, std::uint64_t order,
               std::string_view from, const call_mark* delivery = nullptr);
   ~pending_ask();
   pending_ask(const pending_ask&) = delete;
@@ -54,29 +54,29 @@ class pending_ask {
   const call_mark& mark() const noexcept { return mark_; }
   std::uint32_t& waiting() const noexcept { return at_->second.waiting; }
 
-  /// False: others for the key have to be answered or to come back first.
+  /// False if other requests for the key must be answered or returned first.
   bool may_go_to(std::size_t place) const;
   bool has_number() const noexcept { return mark_.number != 0; }
-  /// The receiver has to be told the key.
+  /// Includes the key in the mark, for the receiver.
   void tells_key() noexcept { mark_.key = key(); }
-  /// It may have been executed.
+  /// Whether the request may have been executed.
   bool is_uncertain() const noexcept { return uncertain_; }
-  /// When it came back last its node was lost with it.
+  /// Whether the request last returned because its node was lost.
   bool was_lost() const noexcept { return lost_; }
-  /// That node is not there.
-  bool found_nobody() const noexcept { return lost_ || refused_ == errc::unreachable; }
-  /// It is sent there. `number`: for the first time.
+  /// Whether the node of the last attempt was lost or unreachable.
+  bool found_unreachable() const noexcept { return lost_ || refused_ == errc::unreachable; }
+  /// Records that the request is sent to `place`. `number`: its id, used on the first attempt only.
   void goes_to(std::size_t place, std::uint64_t number);
-  /// It comes back without an answer.
+  /// Records that the request has returned unanswered.
   void comes_back(request_stage stage, errc code);
 
  private:
-  const std::shared_ptr<pending_asks_by_key> book_;
+  const std::shared_ptr<pending_asks_by_key> pending_;
   pending_asks_by_key::entry* at_;
   const std::uint64_t order_;
   const std::string lane_;
   call_mark mark_;
-  bool uncertain_ = false, lost_ = false, away_ = false;
+  bool uncertain_ = false, lost_ = false, in_flight_ = false;
   errc refused_{};
 };
 

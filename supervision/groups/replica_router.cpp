@@ -12,96 +12,96 @@ namespace coppice::detail {
 
 namespace {
 
-/// Asks that wait for a copy of one group.
-constexpr std::size_t longest_line = 10'000;
-/// How long another node is left alone that has refused.
-constexpr backoff rests{std::chrono::milliseconds{1}, std::chrono::milliseconds{100}, 1};
+/// The limit of one group's requests that wait for a replica.
+constexpr std::size_t max_queued_requests = 10'000;
+/// How long a node is avoided after it has refused a request.
+constexpr backoff refusal_backoff{std::chrono::milliseconds{1}, std::chrono::milliseconds{100}, 1};
 
-/// What another node has sent here stays here, and so does what has no name to travel under.
+/// A request is not forwarded if it came from another node, or if its event has no wire name.
 bool may_leave(const request& x) { return !x.remote && x.type->event->wire; }
 
 }  // namespace
 
-group::desk::desk(group& of, std::uint32_t copies, std::uint32_t in_hand)
+group::router::router(group& of, std::uint32_t copies, std::uint32_t in_hand)
     : group_(of),
-      register_(spawned(of.cell_->home(), "coppice.groups")),
+      registry_(spawned(of.cell_->home(), "coppice.groups")),
       ledger_(std::make_shared<group_ledger>(of.cell_, copies)),
       in_hand_(in_hand),
       copies_(copies),
-      chance_(static_cast<std::minstd_rand::result_type>(of.chance() ^ of.cell_->home().seed)) {
+      random_(static_cast<std::minstd_rand::result_type>(of.chance() ^ of.cell_->home().seed)) {
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };
-  if (register_)
-    register_->send(new event_node<group_opened>({detail_ref::make<group_ref>(of.cell_), copies}));
+  if (registry_)
+    registry_->send(new event_node<group_opened>({detail_ref::make<group_ref>(of.cell_), copies}));
 }
 
-group::desk::~desk() {
-  for (const auto& [place, x] : line_)
-    refuse(x.what, errc::stopped, "the group ended while the ask waited for a copy");
+group::router::~router() {
+  for (const auto& [place, x] : wait_queue_)
+    refuse(x.what, errc::stopped, "the group ended while the request was waiting for a replica");
 }
 
-void group::desk::refuse(request* x, errc code, std::string why) const {
+void group::router::refuse(request* x, errc code, std::string why) const {
   answer_failed(x, code, make_cause(std::move(why), group_.path()));
 }
 
-// ---- who is there -------------------------------------------------------------------------------
+// ---- membership ---------------------------------------------------------------------------------
 
-void group::desk::look() {
+void group::router::refresh_candidates() {
   all_.clear();
   for (std::size_t i = 0; i < copies_; ++i) {
     const cell* x = copy_at(i);
     const condition how = !x || x->state() != cell_state::running ? condition::out
                           : leaving_                              ? condition::doubtful
-                                                                  : condition::well;
+                                                                  : condition::healthy;
     all_.push_back({nearness::home, how, ledger_->in_hand[i], in_hand_});
   }
   const tick now = group_.cell_->now();
   for (const remote_group& r : elsewhere_)
     all_.push_back({r.at.near ? nearness::zone : nearness::away,
-                    r.rests_until > now ? condition::out
-                    : r.at.doubtful     ? condition::doubtful
-                                        : condition::well,
+                    r.backoff_until > now ? condition::out
+                    : r.at.doubtful       ? condition::doubtful
+                                          : condition::healthy,
                     ledger_->in_hand[place_of(r)], r.refusals > 0 ? 1 : in_hand_ * r.at.copies});
 }
 
-/// Among those that were last looked at.
-std::size_t group::desk::choose_for(bool may_leave) {
-  return choose(std::span{all_}.first(may_leave ? all_.size() : copies_), chance_());
+/// Chooses among the candidates of the last `refresh_candidates`.
+std::size_t group::router::choose_for(bool may_leave) {
+  return choose(std::span{all_}.first(may_leave ? all_.size() : copies_), random_());
 }
 
-bool group::desk::any_runs() const {
+bool group::router::any_runs() const {
   return std::any_of(all_.begin(), all_.begin() + static_cast<std::ptrdiff_t>(copies_),
                      [](const candidate& c) { return c.how != condition::out; });
 }
 
-void group::desk::hear(group_places&& elsewhere) {
+void group::router::update_nodes(group_places&& elsewhere) {
   elsewhere_.clear();
   for (group_place& at : elsewhere.all)
     if (at.node < most_places) elsewhere_.push_back({std::move(at)});
   drained_ = elsewhere.drained;
   leaving_ = elsewhere.leaving;
   told_empty_ = false;
-  // What the copies have not begun with is sent elsewhere.
+  // Requests that the replicas have not started are sent elsewhere.
   for (std::size_t i = 0; leaving_ && i < copies_; ++i)
     if (cell* x = copy_at(i)) x->tell(control::give_back);
   serve();
 }
 
-/// For a node that is drained: nothing of others is left here.
-void group::desk::tell_if_empty() {
-  if (!leaving_ || told_empty_ || !register_) return;
+/// On a drained node, tells the registry once no requests from other nodes remain.
+void group::router::tell_if_empty() {
+  if (!leaving_ || told_empty_ || !registry_) return;
   ledger_->awaited = true;
-  const bool any = std::any_of(line_.begin(), line_.end(),
+  const bool any = std::any_of(wait_queue_.begin(), wait_queue_.end(),
                                [](const auto& entry) { return entry.second.what->remote; });
   if (any || ledger_->for_others > 0) return;
   told_empty_ = true;
-  register_->send(new event_node<group_emptied>({detail_ref::make<group_ref>(group_.cell_)}));
+  registry_->send(new event_node<group_emptied>({detail_ref::make<group_ref>(group_.cell_)}));
 }
 
-// ---- events without an answer -------------------------------------------------------------------
+// ---- one-way events -----------------------------------------------------------------------------
 
-/// If no copy runs it waits in the mailbox of one that is being restarted.
-void group::desk::give_out(node* event) {
+/// If no replica is running, the event waits in the mailbox of one that is restarting.
+void group::router::route_event(node* event) {
   bool sent = false;
   for (std::size_t i = 0; event->type->copy && i < copies_; ++i)
     if (cell* x = copy_at(i)) {
@@ -109,7 +109,7 @@ void group::desk::give_out(node* event) {
       sent = true;
     }
   if (sent) return destroy(event);
-  look();
+  refresh_candidates();
   for (candidate& c : all_) c.most = 0;
   std::size_t to = choose_for(event->type->event->wire && copies_ == 0 && !event->type->copy);
   for (std::size_t i = 0; to == no_candidate && i < copies_; ++i)
@@ -124,39 +124,40 @@ void group::desk::give_out(node* event) {
 
 // ---- asks ---------------------------------------------------------------------------------------
 
-void group::desk::give_out(request* x) {
-  if (x->held && x->asker()) {  // for whom the copy is going to wait, too
+void group::router::route_event(request* x) {
+  if (x->held && x->asker()) {  // the callers in the chain will wait for the replica too
     chain_link* const chain = chain_behind(*x);
     if (!chain) return refuse(x, errc::cycle, "a chain of more than 64 asks");
     chain_link::release(std::exchange(x->chain, chain));
   }
-  if (line_.empty() && give_to_one({x})) return;
-  if (line_.size() == longest_line)
+  if (wait_queue_.empty() && try_route({x})) return;
+  if (wait_queue_.size() == max_queued_requests)
     return refuse(x, errc::overloaded,
-                  std::to_string(longest_line) + " asks wait for a copy: " + why_none());
-  line_up({x}, line_.empty() ? 0 : line_.rbegin()->first + 1);
+                  std::to_string(max_queued_requests) +
+                      " requests are already waiting for a replica: " + why_none());
+  enqueue_request({x}, wait_queue_.empty() ? 0 : wait_queue_.rbegin()->first + 1);
   serve();
 }
 
-void group::desk::answered(std::size_t place) {
+void group::router::answered(std::size_t place) {
   for (remote_group& r : elsewhere_)
     if (place_of(r) == place) r.refusals = 0;
   serve();
 }
 
-void group::desk::came_back(const open_ask& x, std::size_t from_place) {
+void group::router::came_back(const open_ask& x, std::size_t from_place) {
   const tick now = group_.cell_->now();
   for (remote_group& r : elsewhere_) {
     if (place_of(r) != from_place) continue;
-    r.rests_until = now + pause_after(rests, ++r.refusals, chance_()).count();
+    r.backoff_until = now + pause_after(refusal_backoff, ++r.refusals, random_()).count();
   }
-  line_up(x, line_.empty() ? 0 : line_.begin()->first - 1);
+  enqueue_request(x, wait_queue_.empty() ? 0 : wait_queue_.begin()->first - 1);
   serve();
 }
 
-/// Whether all copies on another node wait for the answer to `x`; they are known here by their
-/// addresses.
-bool group::desk::all_wait(const request& x, const group_place& there) const {
+/// Whether all replicas on another node wait for the reply to `x`. They are identified by their
+/// paths.
+bool group::router::all_wait(const request& x, const group_place& there) const {
   const std::string below = there.group.path() + '/';
   std::uint32_t wait = 0;
   for (const chain_link* l = x.held ? x.chain : nullptr; l; l = l->next)
@@ -164,13 +165,13 @@ bool group::desk::all_wait(const request& x, const group_place& there) const {
   return wait >= there.copies;
 }
 
-/// False: it has to wait. Otherwise it has been given to somebody, or answered.
-bool group::desk::give_to_one(const open_ask& x) {
+/// Returns false if the request has to wait. Otherwise it has been forwarded or answered.
+bool group::router::try_route(const open_ask& x) {
   if (x.what->remote && leaving_ && context_of(*group_.cell_).rules.refuse_while_draining) {
     refuse(x.what, errc::moved, "the node is being drained");
     return true;
   }
-  look();
+  refresh_candidates();
   std::size_t wait = 0, exist = 0;
   for (std::size_t i = 0; i < copies_; ++i) {
     const cell* copy = copy_at(i);
@@ -192,90 +193,89 @@ bool group::desk::give_to_one(const open_ask& x) {
     return true;
   }
   if (cycle) {
-    refuse(x.what, errc::cycle, "a cycle of asks: each copy of the group waits for this answer");
+    refuse(x.what, errc::cycle,
+           "a cycle of asks: every replica of the group is waiting for this reply");
     return true;
   }
   if (!x.what->remote || any_runs()) return false;
-  refuse(x.what, errc::restarting, "no copy runs here");
+  refuse(x.what, errc::restarting, "no replica is running on this node");
   return true;
 }
 
-// ---- the line -----------------------------------------------------------------------------------
+// ---- the wait queue -----------------------------------------------------------------------------
 
-void group::desk::line_up(const open_ask& x, std::int64_t place) {
+void group::router::enqueue_request(const open_ask& x, std::int64_t place) {
   due_.emplace(x.what->until, place);
-  line_.emplace(place, x);
-  travellers_ += may_leave(*x.what);
+  wait_queue_.emplace(place, x);
+  forwardable_ += may_leave(*x.what);
 }
 
-void group::desk::serve() {
-  ledger_->awaited =
-      !line_.empty();  // before the copies are looked at, so that no answer is missed
-  for (auto at = line_.begin(); at != line_.end();) {
-    look();
-    if (!leaving_ && choose_for(travellers_ > 0) == no_candidate) break;
+void group::router::serve() {
+  ledger_->awaited = !wait_queue_.empty();  // set first, so that no reply is missed
+  for (auto at = wait_queue_.begin(); at != wait_queue_.end();) {
+    refresh_candidates();
+    if (!leaving_ && choose_for(forwardable_ > 0) == no_candidate) break;
     const auto [place, x] = *at;
     const tick until = x.what->until;
-    const bool traveller = may_leave(*x.what);
-    if (!give_to_one(x)) {
+    const bool forwardable = may_leave(*x.what);
+    if (!try_route(x)) {
       ++at;
       continue;
     }
     due_.erase({until, place});
-    at = line_.erase(at);
-    travellers_ -= traveller;
+    at = wait_queue_.erase(at);
+    forwardable_ -= forwardable;
   }
   set_alarm();
   tell_if_empty();
 }
 
-/// For the next deadline, and for the end of the next rest. An ask that has waited in vain is
-/// answered a moment before its asker gives up, who so learns why.
-void group::desk::set_alarm() {
+/// Sets the alarm for the next deadline or the end of the next backoff. A request that is still
+/// waiting fails just before the caller's deadline, so that the caller learns the reason.
+void group::router::set_alarm() {
   if (due_.empty()) return;
   const tick now = group_.cell_->now();
   tick first = due_.begin()->first - 1;
   for (const remote_group& r : elsewhere_)
-    if (r.rests_until > now) first = std::min(first, r.rests_until);
+    if (r.backoff_until > now) first = std::min(first, r.backoff_until);
   if (alarm_.previous && alarm_.until <= first) return;
   alarm_.forget();
   group_.cell_->expect(alarm_, first);
 }
 
-void group::desk::on_alarm() {
-  look();
+void group::router::on_alarm() {
+  refresh_candidates();
   while (!due_.empty() && due_.begin()->first - 1 <= group_.cell_->now()) {
-    const auto at = line_.find(due_.begin()->second);
-    travellers_ -= may_leave(*at->second.what);
+    const auto at = wait_queue_.find(due_.begin()->second);
+    forwardable_ -= may_leave(*at->second.what);
     refuse(at->second.what, at->second.losses > 0 ? errc::timeout : errc::expired,
-           "no copy was free within the deadline: " + why_none());
-    line_.erase(at);
+           "no replica was free within the deadline: " + why_none());
+    wait_queue_.erase(at);
     due_.erase(due_.begin());
   }
   serve();
 }
 
-std::string group::desk::why_none() const {
+std::string group::router::why_none() const {
   const auto run = std::count_if(all_.begin(), all_.begin() + static_cast<std::ptrdiff_t>(copies_),
                                  [](const candidate& c) { return c.how != condition::out; });
-  std::string text = "of " + std::to_string(copies_) + " copies here " + std::to_string(run) +
-                     (run == 1 ? " runs" : " run");
-  if (run > 0 && in_hand_ > 0)
-    text += ", with as many asks in hand as `in_hand` allows, " + std::to_string(in_hand_);
+  std::string text = "of " + std::to_string(copies_) + " local replicas, " + std::to_string(run) +
+                     (run == 1 ? " is running" : " are running");
+  if (run > 0 && in_hand_ > 0) text += ", with an `in_hand` limit of " + std::to_string(in_hand_);
   text += "; other nodes that run it: " + std::to_string(elsewhere_.size());
   if (drained_ > 0) text += ", and drained: " + std::to_string(drained_);
   return text;
 }
 
-group_state group::desk::state() {
-  look();
+group_state group::router::state() {
+  refresh_candidates();
   group_state s;
   s.copies = static_cast<std::uint32_t>(copies_);
   for (std::size_t i = 0; i < all_.size(); ++i) {
     (i < copies_ ? s.in_hand : s.elsewhere) += all_[i].in_hand;
     s.running += i < copies_ && all_[i].how != condition::out;
   }
-  s.waiting = static_cast<std::uint32_t>(line_.size());
+  s.waiting = static_cast<std::uint32_t>(wait_queue_.size());
   ledger_->describe(s);
   return s;
 }

@@ -7,47 +7,47 @@ namespace coppice::detail {
 
 group::group(const supervisor_place& where, builder build, std::uint32_t copies,
              std::uint32_t in_hand)
-    : supervisor(where, std::move(build)), desk_(new desk{*this, copies, in_hand}) {}
+    : supervisor(where, std::move(build)), router_(new router{*this, copies, in_hand}) {}
 
 group::~group() = default;
 
 void group::on(start_child_call call, reply_slot<child_address> slot) {
   const start_child_call refused = std::move(call);
-  slot.answer(
-      error{errc::invalid,
-            "a group has as many copies as its spec says: add '" + refused.spec.id + "' beside it",
-            path()});
+  slot.answer(error{errc::invalid,
+                    "a group's spec fixes its number of replicas: add '" + refused.spec.id +
+                        "' outside the group",
+                    path()});
 }
 
 done group::on(group_places&& elsewhere) {
-  desk_->hear(std::move(elsewhere));
+  router_->update_nodes(std::move(elsewhere));
   return {};
 }
 
-group_state group::on(const look_at_group&) { return desk_->state(); }
+group_state group::on(const look_at_group&) { return router_->state(); }
 
-/// The supervisor comes last: what it does may destroy this.
+/// Calls the supervisor last, because that may destroy this object.
 void group::child_report(control_node& report) {
   if (report.type == &group_news::type_record) {
     auto& news = static_cast<group_news&>(report);
     const open_ask x = std::exchange(news.returned, {});
-    if (x.what) desk_->came_back(x, news.from_place);
-    else desk_->answered(news.from_place);
+    if (x.what) router_->came_back(x, news.from_place);
+    else router_->answered(news.from_place);
     return;
   }
-  if (report.report == report_kind::started) desk_->serve();
+  if (report.report == report_kind::started) router_->serve();
   else if (report.report != report_kind::go_on) report.from->tell(control::give_back);
   supervisor::child_report(report);
 }
 
 dispatch_result group::take(node* x) {
   if (x->type->kind == node_kind::event) {
-    desk_->give_out(x);
+    router_->route_event(x);
     return dispatch_result::kept;
   }
   request* const r = cell_->detach_in_hand();
-  r->stage = request_stage::waiting;  // it has been given to no copy
-  desk_->give_out(r);
+  r->stage = request_stage::waiting;  // no replica has received it yet
+  router_->route_event(r);
   return dispatch_result::kept;
 }
 

@@ -25,7 +25,7 @@ outcome_verdict judge_outcome(errc code, bool begun, bool idempotent) noexcept {
     case errc::unreachable:
     case errc::moved:
     case errc::limit:
-      // A handler may pass on what it was told itself, and may have done something before.
+      // A handler may pass on an error that it received, possibly after side effects.
       return {begun, !begun || idempotent};
     case errc::gone:
     case errc::parked: return {begun, false};
@@ -55,40 +55,41 @@ bool repeat_budget::take(tick now) noexcept {
 }
 
 guard_rules::entry guard_rules::enter(tick now) {
-  if (is_shut() && now < next_probe_) return entry::shut;
-  if (spec_.in_hand > 0 && under_way_ >= spec_.in_hand) return entry::wait;
+  if (is_breaker_open() && now < next_probe_) return entry::breaker_open;
+  if (spec_.in_hand > 0 && in_flight_ >= spec_.in_hand) return entry::wait;
   if (spec_.per_second > 0) {
     while (!entered_.empty() && entered_.front() + one_second <= now) entered_.pop_front();
     if (entered_.size() >= spec_.per_second) return entry::wait;
     entered_.push_back(now);
   }
-  ++under_way_;
-  if (!is_shut()) return entry::open;
-  // The next one goes when this one has failed; or after a while, should it never end.
+  ++in_flight_;
+  if (!is_breaker_open()) return entry::allowed;
+  // The next probe follows this one's failure, or the maximum delay if this one never ends.
   next_probe_ = now + spec_.breaker.most.count();
   return entry::probe;
 }
 
-void guard_rules::ended(tick now, bool well, bool probe, std::uint64_t chance) noexcept {
-  --under_way_;
-  if (well) {
-    row_ = probes_ = 0;
+void guard_rules::ended(tick now, bool healthy, bool probe, std::uint64_t random_value) noexcept {
+  --in_flight_;
+  if (healthy) {
+    consecutive_failures_ = probes_ = 0;
     return;
   }
-  if (is_shut() && !probe) return;  // it was under way when the breaker opened
-  if (!is_shut()) ++row_;
-  if (is_shut()) next_probe_ = now + pause_after(spec_.breaker, ++probes_, chance).count();
+  if (is_breaker_open() && !probe) return;  // it was in flight when the breaker opened
+  if (!is_breaker_open()) ++consecutive_failures_;
+  if (is_breaker_open())
+    next_probe_ = now + pause_after(spec_.breaker, ++probes_, random_value).count();
 }
 
 tick guard_rules::next_entry() const noexcept {
-  const bool full = spec_.in_hand > 0 && under_way_ >= spec_.in_hand;
+  const bool full = spec_.in_hand > 0 && in_flight_ >= spec_.in_hand;
   return full || entered_.empty() ? 0 : entered_.front() + one_second;
 }
 
 tick guard_rules::pause_before_next(std::uint32_t failures, tick now, tick until, tick last_took,
-                                    std::uint64_t chance) noexcept {
+                                    std::uint64_t random_value) noexcept {
   if (failures > spec_.retry.tries) return 0;
-  const tick pause = pause_after(spec_.retry, failures, chance).count();
+  const tick pause = pause_after(spec_.retry, failures, random_value).count();
   return until - now > pause + last_took && budget_.take(now) ? pause : 0;
 }
 

@@ -9,23 +9,23 @@
 #include <cstdint>
 #include <deque>
 
-/// What a guard decides, see `children::guard`. Pure: times and chances are passed in.
+/// A guard's decisions; see `children::guard`. Pure: times and random numbers are passed in.
 namespace coppice::detail {
 
-/// What an ask's outcome says.
+/// The classification of an attempt's outcome.
 struct outcome_verdict {
-  bool well;  ///< the actor that was asked is there, and answers
-  bool again;  ///< it may be asked the same again
+  bool healthy;  ///< the target is available and responding
+  bool again;  ///< the request may be retried
 };
-/// `begun`: a handler had been given the ask, or nobody knows.
+/// `begun`: a handler has received the request, or may have.
 outcome_verdict judge_outcome(errc code, bool begun, bool idempotent) noexcept;
 
-/// So that a guard never makes an outage worse: in 10 s at most a fifth of its asks are repeats,
-/// and 100 more, for one that is seldom asked.
+/// A retry budget, which keeps a guard from making an outage worse. In any 10 s it allows retries
+/// for a fifth of the requests, plus 100 for guards with little traffic.
 class repeat_budget {
  public:
   void note_ask(tick now) noexcept { ++at(now).asks; }
-  /// False: there is none left for another repeat.
+  /// Takes one retry from the budget. Returns false if the budget is exhausted.
   bool take(tick now) noexcept;
 
  private:
@@ -44,39 +44,40 @@ class guard_rules {
   explicit guard_rules(const guard_spec& spec) noexcept : spec_(spec) {}
 
   enum class entry : std::uint8_t {
-    open,
-    probe,  ///< the breaker lets this one through, and goes by what becomes of it
-    wait,  ///< as many are under way as may be
-    shut  ///< the breaker is open
+    allowed,
+    probe,  ///< admitted as a probe, whose outcome decides whether the breaker closes
+    wait,  ///< the concurrency limit or the rate limit is reached
+    breaker_open  ///< rejected
   };
-  /// Somebody wants to be tried. What `open` or `probe` says is under way until `ended`.
+  /// Requests admission for an attempt. After `allowed` or `probe` it is in flight until `ended`.
   entry enter(tick now);
-  void ended(tick now, bool well, bool probe, std::uint64_t chance) noexcept;
-  /// When the next one can enter by the passing of time; zero: when one that is under way
-  /// has ended.
+  void ended(tick now, bool healthy, bool probe, std::uint64_t random_value) noexcept;
+  /// When the rate limit admits the next attempt; zero: only when an attempt in flight has ended.
   tick next_entry() const noexcept;
 
-  /// An ask is there for the first time.
+  /// Counts a new request, not a retry.
   void note_ask(tick now) noexcept { budget_.note_ask(now); }
-  /// The pause before an ask is tried again that has failed so often, counted from 1. Zero: it is
-  /// not, for that would be one too many, or there are too many repeats, or `until` would come
-  /// before the end of a try that takes as long as the last one.
+  /// The backoff before retrying a request that has failed `failures` times (at least 1). Zero
+  /// means no retry: the request's retries or the retry budget are exhausted, or an attempt as long
+  /// as the last one would not end before `until`.
   tick pause_before_next(std::uint32_t failures, tick now, tick until, tick last_took,
-                         std::uint64_t chance) noexcept;
+                         std::uint64_t random_value) noexcept;
 
-  bool is_shut() const noexcept { return spec_.breaker.tries > 0 && row_ > spec_.breaker.tries; }
-  std::uint32_t under_way() const noexcept { return under_way_; }
-  std::uint32_t failures_in_a_row() const noexcept { return row_; }
-  /// While it is shut: when the next probe may go.
+  bool is_breaker_open() const noexcept {
+    return spec_.breaker.tries > 0 && consecutive_failures_ > spec_.breaker.tries;
+  }
+  std::uint32_t in_flight() const noexcept { return in_flight_; }
+  std::uint32_t consecutive_failures() const noexcept { return consecutive_failures_; }
+  /// While the breaker is open: when the next probe is allowed.
   tick next_probe() const noexcept { return next_probe_; }
 
  private:
   const guard_spec spec_;
   repeat_budget budget_;
-  std::uint32_t under_way_ = 0;
+  std::uint32_t in_flight_ = 0;
   std::deque<tick> entered_;  ///< within the last second; only with `per_second`
-  std::uint32_t row_ = 0;  ///< tries that have failed since the last that went well
-  std::uint32_t probes_ = 0;  ///< pauses since the breaker has opened
+  std::uint32_t consecutive_failures_ = 0;  ///< failed attempts since the last success
+  std::uint32_t probes_ = 0;  ///< backoff delays since the breaker opened
   tick next_probe_ = 0;
 };
 

@@ -7,7 +7,7 @@ namespace coppice::detail {
 
 struct core;
 
-/// A number of this process, or in a simulation of this node's life, which no other has.
+/// An incarnation id: unique to this process, or in a simulation to this run of the node.
 std::uint64_t new_life(const core& home);
 
 }  // namespace coppice::detail

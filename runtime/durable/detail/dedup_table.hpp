@@ -14,26 +14,26 @@
 
 namespace coppice::detail {
 
-/// What a record knows of those who use it from several nodes: of each node which of its asks was
-/// executed last, with the answers that may have been lost in flight, and its last commit. It is
-/// written together with the state, so that a reader of the record can tell what it holds.
+/// The deduplication table of a record that several nodes use. For each node it holds the last
+/// executed request, the replies that may have been lost in flight, and the last commit. It is
+/// committed with the state, so a reader of the record can tell which requests the state includes.
 class dedup_table {
  public:
   enum class known : std::uint8_t {
-    nothing,  ///< it has not been executed
-    answered,  ///< it has, and `answer` is its outcome
-    no_change,  ///< it has, and had changed nothing: it may be handled again, as long as that is so
+    nothing,  ///< not executed
+    answered,  ///< executed; `answer` returns its outcome
+    no_change,  ///< executed without a change; it may be replayed if it again changes nothing
     overtaken,  ///< its reply was not kept, and a later request of its node has been executed
-    over  ///< nobody waits for its answer any more
+    over  ///< the sender no longer waits for the reply
   };
 
   /// False if a request could overtake a read that an earlier incarnation answered without storing
   /// the reply. If that reply were lost, a retry of the read would see later changes. The node must
   /// send the request again once it has the earlier replies.
   bool is_in_sequence(const call_mark& which);
-  /// Asks of one node for one key are executed in the order of their numbers.
+  /// One node's requests for one key are executed in the order of their ids.
   known look_up(const call_mark& which);
-  /// Of the one that was looked up last.
+  /// The stored reply that the last `look_up` found.
   const std::vector<std::byte>& answer() const noexcept { return *answer_; }
   /// Whether there is room for the reply to a new request. If not, the node sends it again, which
   /// acknowledges earlier replies; its later requests are refused until then.
@@ -61,15 +61,15 @@ class dedup_table {
   bool read(reader& from, std::string& names);
 
  private:
-  // In records: fields may be appended.
+  // These are stored in records: fields may only be appended.
   struct outcome {
     std::uint64_t number = 0;
     std::vector<std::byte> bytes;
   };
   struct entry {
-    std::string node;  ///< or a queue's lane, whose name has a slash
-    std::uint64_t last = 0;  ///< executed
-    std::uint64_t oldest = 0;  ///< that it waits for
+    std::string node;  ///< or a queue's partition, whose name has a slash
+    std::uint64_t last = 0;  ///< the id of the last executed request
+    std::uint64_t oldest = 0;  ///< the id of the oldest request that the node still waits for
     std::uint64_t commit = 0;
     std::vector<outcome> answers{};
     std::string names{};

@@ -6,10 +6,10 @@
 
 namespace coppice::detail {
 
-/// Numbers, most of them in a row. An aggregate, and so part of a lane's state.
+/// A set of mostly consecutive numbers. An aggregate, so that a partition's state can contain it.
 struct number_set {
   struct range {
-    std::uint64_t from = 0, to = 0;  ///< both are in it
+    std::uint64_t from = 0, to = 0;  ///< inclusive
   };
   std::vector<range> ranges{};
 

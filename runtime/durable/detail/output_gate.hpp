@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-/// What an actor that keeps its state has said and done, until the state that it rests on is on the
-/// disk.
+/// Output gate: holds a durable actor's replies and sends until the state they depend on is
+/// committed.
 namespace coppice::detail {
 
 class deferred_output {
@@ -21,29 +21,29 @@ class deferred_output {
   static void* operator new(std::size_t n) { return allocate(n); }
   static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
 
-  /// The state is on the disk: it takes effect.
+  /// Delivers the output. Called once the state is committed.
   virtual void release() noexcept = 0;
-  /// The state is not: the event that has to be handled again, or null.
+  /// Called if the state was not committed. Returns the event to handle again, or null.
   virtual node* take_back() noexcept { return nullptr; }
-  /// Of an answer: to what, and its bytes for a record.
+  /// For a reply: its request, and its encoding for the deduplication table.
   virtual const request* asked() const noexcept { return nullptr; }
   virtual std::vector<std::byte> outcome() const { return {}; }
-  virtual bool well() const noexcept { return false; }  ///< it is no error
-  /// Whether it means anything once the incarnation that has said it is over.
+  virtual bool succeeded() const noexcept { return false; }  ///< the reply is not an error
+  /// Whether the output is still needed after the incarnation that produced it has ended.
   virtual bool outlives() const noexcept { return true; }
-  /// It is dropped although its commit may have succeeded.
+  /// Called when the output is dropped although its commit may have succeeded.
   virtual void abandon() noexcept {}
 
   deferred_output* next = nullptr;
 };
 
-/// Says nothing; but the record is confirmed for it.
+/// Delivers nothing, but forces a version check of the record.
 class deferred_check final : public deferred_output {
  public:
   void release() noexcept override {}
 };
 
-/// Owns what it holds, oldest first.
+/// An owning list of deferred output, oldest first.
 class output_list {
  public:
   output_list() noexcept = default;
@@ -75,7 +75,7 @@ class output_list {
     if (x && !(first_ = x->next)) last_ = nullptr;
     return x;
   }
-  /// Without what does not outlive its incarnation.
+  /// Empties the list, and returns the items that outlive their incarnation.
   output_list left_behind() noexcept {
     output_list kept;
     while (deferred_output* x = pop()) {
@@ -96,7 +96,7 @@ class output_list {
   deferred_output* last_ = nullptr;
 };
 
-/// An event without an answer that has changed the state, or one whose turn was given up.
+/// A one-way event that has changed the state, or an event whose turn was aborted.
 class deferred_event final : public deferred_output {
  public:
   deferred_event(core& home, node* event) noexcept : home_(home), event_(event) {}
@@ -119,7 +119,7 @@ class deferred_send final : public deferred_output {
     if (x->type->kind == node_kind::request) to_->ask(static_cast<request*>(x));
     else to_->send(x);
   }
-  /// Nobody waits for an answer any more; and a request keeps its asker's memory.
+  /// A request is dropped: its sender no longer waits, and it would keep the sender's memory alive.
   bool outlives() const noexcept override { return x_->type->kind != node_kind::request; }
   void abandon() noexcept override;
 
@@ -133,7 +133,7 @@ std::vector<std::byte> success_outcome();
 /// `deferred_output::outcome` of an ask that has failed.
 std::vector<std::byte> failed_outcome(const error& why);
 
-/// An answer, beside the request that it will become.
+/// A reply, together with the request node that will carry it.
 template <class E>
 class deferred_reply final : public deferred_output {
  public:
@@ -142,14 +142,14 @@ class deferred_reply final : public deferred_output {
   ~deferred_reply() override {
     if (x_)
       answer_failed(x_, errc::crashed,
-                    make_cause("the actor has ended before its state was on the disk"));
+                    make_cause("the actor ended before its state was committed"));
   }
   void release() noexcept override {
     answer_with<E>(std::exchange(x_, nullptr), std::move(outcome_));
   }
   node* take_back() noexcept override { return std::exchange(x_, nullptr); }
   const request* asked() const noexcept override { return x_; }
-  bool well() const noexcept override { return outcome_.has_value(); }
+  bool succeeded() const noexcept override { return outcome_.has_value(); }
   std::vector<std::byte> outcome() const override {
     if (!outcome_) return failed_outcome(outcome_.error());
     if constexpr (wire_name<E>().empty()) {
@@ -169,7 +169,7 @@ class deferred_reply final : public deferred_output {
   result<typename E::reply> outcome_;
 };
 
-/// The answer to an ask that had been executed before: its bytes, as a record has kept them.
+/// The reply to a duplicate request, as stored in the record.
 class deferred_stored_reply final : public deferred_output {
  public:
   deferred_stored_reply(request* x, std::vector<std::byte> bytes) noexcept

@@ -31,7 +31,7 @@ struct durable_place {
   store::address at;
   consumer_scope scope = consumer_scope::one_key;
 
-  // Of the last incarnation, if that has crashed.
+  // Left by the previous incarnation, if it crashed.
   output_list sent;  ///< waited for a commit in flight; the record shows whether that succeeded
   std::uint64_t sent_on = 0;  ///< the version that this commit expected
   std::uint64_t commit = 0;  ///< its id, in a record that several nodes write
@@ -120,7 +120,7 @@ class persister {
 
   // ---- commits ----------------------------------------------------------------------------------
   void set_commit_hook(commit_hook* x) noexcept { hook_ = x; }
-  // These two go with the next commit, whatever becomes of the current turn.
+  // These two join the next commit, regardless of the current turn's outcome.
   void add_row_to_commit(store::piece x) { rows_.push_back(std::move(x)); }
   void defer_to_commit(deferred_output* x) noexcept { unsent_.add(x); }
   /// See `durable::save_so_far`.
@@ -199,7 +199,7 @@ class persister {
   const std::shared_ptr<durable_place> place_;
   const bool shared_;  ///< other nodes may write the record
   commit_state commits_;
-  cause_ptr unreadable_;  ///< why the record is; null: it is readable
+  cause_ptr unreadable_;  ///< why the record is unreadable; null if it is readable
   bool input_paused_ = false;
 
   // The record.

@@ -7,46 +7,49 @@
 
 namespace coppice::detail {
 
-/// Milliseconds of a clock that goes on while its machine sleeps. Each node has its own; they may
-/// show different times, and go up to 5 % faster or slower.
+/// Milliseconds on a clock that keeps running while the machine is suspended. Each node has its own
+/// clock; they may show different times, and run up to 5 % fast or slow.
 using lease_time = std::int64_t;
 
-/// What the store's record of a single says: which process runs it, and how often that has changed.
+/// A singleton's lease as stored: which process holds it, and how often the holder has changed.
 struct lease_record {
-  std::string holder{};  ///< empty: nobody
+  std::string holder{};  ///< empty: the lease is free
   std::uint64_t term = 0;
-  lease_time lasts = 0;  ///< as its holder understands it
+  lease_time lasts = 0;  ///< the lease duration that the holder uses
 };
 
-/// Which process runs a single. Pure: a time point and answers of the store in, questions out.
+/// Decides which process runs a singleton. Pure: it takes the time and the store's replies, and
+/// returns store requests.
 ///
-/// The node that runs it writes the record again and again, and may run it for a while after the
-/// moment *before* it sent the last one that was written. Another one takes over when it has seen
-/// the record unchanged for longer. So no clock is compared with another, and the store alone
-/// decides: each writes on the version that it has seen, and one of two is refused.
+/// The holder renews the lease by rewriting the record. The lease is valid for a fixed time from
+/// the moment *before* the last successful write was sent. Another node takes over after it has
+/// seen the record unchanged for longer than that. Clocks are therefore never compared, and the
+/// store alone decides: every write is conditional on the version last seen, so one of two
+/// competing writes is rejected.
 class lease {
  public:
-  /// `me`: a name that no other process has, nor this one in another life. `lasts`: how long a
-  /// process that is not heard of keeps the claim.
+  /// `me`: a name that is unique among all processes and their incarnations. `lasts`: how long the
+  /// lease remains with a holder that does not renew it.
   lease(std::string me, lease_time lasts) : me_(std::move(me)), lasts_(lasts) {}
 
   struct question {
-    bool writes = false;  ///< else it only looks
+    bool writes = false;  ///< false: a read
     std::uint64_t seen = 0;
     lease_record record{};
   };
-  /// To be asked at this time, while none is in flight.
+  /// The store request that is due at `now`, if any. Call only while none is in flight.
   std::optional<question> next(lease_time now);
 
-  /// Its answer. `version` 0: there is no record.
+  /// Reports the reply to a read. `version` 0: there is no record.
   void has_seen(std::uint64_t version, const lease_record& found, lease_time now);
-  /// `version` 0: it was refused.
+  /// Reports the reply to a write. `version` 0: the write was rejected.
   void has_written(std::uint64_t version, lease_time now);
 
-  /// Until when the single may run; 0: it may not.
+  /// The time until which the singleton may run; 0: it may not run.
   lease_time until() const noexcept { return until_; }
   std::uint64_t term() const noexcept { return record_.term; }
-  /// What is to be written when it has ended, so that nobody waits for it.
+  /// The write that releases the lease after the singleton has ended, so that other nodes need not
+  /// wait for it to expire.
   question give_back();
 
  private:

@@ -15,40 +15,40 @@
 #include <thread>
 #include <vector>
 
-/// The singles of a node: each runs only while the node holds the claim to it.
+/// The leases of a node's singletons. A singleton runs only while its node holds the lease.
 namespace coppice::detail {
 
 using lease_clock = std::function<lease_time()>;
 
-/// Of one single, while this node holds it. Any thread.
+/// A singleton's lease while this node holds it. Thread-safe.
 struct held_lease {
   const std::string path;
   const std::uint64_t term;
   const lease_clock now;
   const bool enforced;  ///< see `fault_switches`
   std::atomic<lease_time> until;
-  std::atomic<bool> over{false};  ///< its actor is gone
+  std::atomic<bool> over{false};  ///< the singleton has been destroyed
 
   bool is_valid() const noexcept;
 };
 using lease_ptr = std::shared_ptr<held_lease>;
 
-/// Answered when this node holds the claim.
+/// Answered once this node holds the lease.
 struct acquire_lease {
   std::string path;  ///< the same on all nodes
-  cell_ptr actor;  ///< is killed when the claim ends
+  cell_ptr actor;  ///< is killed when the lease expires
   using reply = lease_ptr;
 };
-/// The actor that had wanted or held it is gone.
+/// Sent when the actor that requested or held the lease has been destroyed.
 struct release_lease {
   std::string path;
 };
 
-/// Ends the process if a single is still there when its claim is over: a thread that is in a
-/// handler cannot be stopped by other means, and another node begins at that moment.
+/// Terminates the process if a singleton still exists when its lease expires. Another node may
+/// start the singleton at that moment, and there is no other way to stop a thread inside a handler.
 class lease_watchdog {
  public:
-  /// `end` does not return; tests have one that does.
+  /// `end` does not return, except in tests.
   explicit lease_watchdog(void (*end)(const std::string& path)) : end_(end) {}
   ~lease_watchdog();
   lease_watchdog(const lease_watchdog&) = delete;
@@ -60,7 +60,7 @@ class lease_watchdog {
   void run();
 
   void (*const end_)(const std::string& path);
-  std::mutex guard_;
+  std::mutex mutex_;
   std::vector<lease_ptr> all_;
   int changed_ = -1;  ///< a descriptor that wakes the thread
   std::atomic<bool> over_{false};
@@ -72,7 +72,7 @@ struct poll_leases {};
 class lease_manager : public actor<acquire_lease, release_lease, poll_leases> {
  public:
   static constexpr const char* id = "coppice.claims";
-  /// `lasts`: how long a node that is not heard of keeps its claims. `watch`: null in a simulation.
+  /// `lasts`: the lease duration. `watch`: null in a simulation.
   lease_manager(store::address at, lease_time lasts, lease_clock now,
                 std::shared_ptr<lease_watchdog> watch);
 
@@ -84,15 +84,15 @@ class lease_manager : public actor<acquire_lease, release_lease, poll_leases> {
   struct single {
     lease state;
     acquire_lease wanted;
-    std::optional<reply_slot<lease_ptr>> slot;  ///< none: it has been answered
-    std::uint64_t number;  ///< of those that were wanted here: answers for others are too late
+    std::optional<reply_slot<lease_ptr>> slot;  ///< empty once answered
+    std::uint64_t number;  ///< of this acquisition; replies for earlier ones are ignored
     lease_ptr held{};
     bool asks = false, ends = false;
   };
 
   void ask_next(const std::string& name, single& s);
   void give_back(const std::string& name, single& s);
-  void note(single& s);
+  void apply_lease_state(single& s);
 
   const store::address store_;
   const std::string me_;
@@ -103,7 +103,7 @@ class lease_manager : public actor<acquire_lease, release_lease, poll_leases> {
   std::uint64_t number_ = 0;
 };
 
-/// Milliseconds, the time that the machine has slept included.
+/// Milliseconds since boot, including time spent suspended.
 lease_time boot_time();
 
 }  // namespace coppice::detail

@@ -21,8 +21,8 @@
 
 /// A keyed group: one actor per key behind one address, see `children::keyed`.
 ///
-/// It is the supervisor of its actors, and hands them their events. One is made when its key is
-/// asked for, and put away when nobody has asked for it for a while.
+/// The group supervises its actors and routes events to them. An actor is created on the first
+/// event for its key, and passivated after it has been idle for a while.
 namespace coppice::detail {
 
 template <keyed_event E>
@@ -32,14 +32,14 @@ template <keyed_event E>
 std::string key_of(const E& event) {
   static_assert(std::is_same_v<type_of_key<E>, std::string> ||
                     (std::integral<type_of_key<E>> && !std::is_same_v<type_of_key<E>, bool>),
-                "coppice: the key of an event is a std::string or an integer");
+                "coppice: the key of an event must be a std::string or an integer");
   if constexpr (std::is_same_v<type_of_key<E>, std::string>) return event.*E::key;
   else return std::to_string(event.*E::key);
 }
 
 class keyed_group;
 
-/// An event for one of the actors `T` of a group. Which one it is for its key says, or `T` itself.
+/// An event that can be routed to an actor `T` of a group, by the event's key or by `T::key_for`.
 template <class T, class E>
 concept routed_by = requires(keyed_group& group, const E& event, const call_mark* mark) {
   T::key_for(group, event, mark);
@@ -64,7 +64,7 @@ using keyed_ref_of =
     std::conditional_t<(keyed_event<bare_t<Es>> || ...),
                        typename keyed_ref_to<ref<>, bare_t<Es>...>::type, ref<bare_t<Es>...>>;
 
-/// The ref of a single whose class lists `Es`: its events that have a name, for they travel.
+/// The ref of a singleton whose class lists `Es`: only named events, which can cross nodes.
 template <class Made, class... Es>
 struct single_ref_to;
 template <class... Made>
@@ -78,8 +78,8 @@ struct single_ref_to<ref<Made...>, E, Es...>
 template <class... Es>
 using single_ref_of = typename single_ref_to<ref<>, bare_t<Es>...>::type;
 
-/// An actor that was being put away has ended, and its key has been asked for meanwhile; or one
-/// that always runs has ended by itself. Without a key: the group has begun.
+/// Sent by the group to itself when an actor has ended: either events arrived while it was being
+/// passivated, or it is always-on and exited. An empty key means that the group has started.
 struct reopen {
   using runtime_only = void;
   std::string key;
@@ -97,27 +97,27 @@ inline constexpr bool is_queue_partition = false;
 
 /// See `group_spec`.
 struct keyed_limits {
-  std::uint32_t most;  ///< actors at a time
-  std::chrono::milliseconds idle;  ///< one that was not asked for so long is put away
-  bool runs_here;  ///< else this node has the ref only
-  std::uint32_t always = 0;  ///< so many, whose keys are 0, 1, ..., run whether asked for or not
-  bool alone = false;  ///< it has one actor, whose node the group's id decides
+  std::uint32_t most;  ///< the maximum number of active actors
+  std::chrono::milliseconds idle;  ///< the passivation timeout
+  bool runs_here;  ///< false: this node has only the ref
+  std::uint32_t always = 0;  ///< the number of always-on actors, with the keys 0, 1, ...
+  bool alone = false;  ///< a singleton: the group's id determines its node
   bool queue = false;  ///< its actors are the partitions of a queue
 };
 
-/// Among several nodes each key is served by one of them, see route.hpp: its desk finds out whom to
-/// ask.
+/// In a cluster, each key is served by one node (see rendezvous.hpp). The group's router forwards
+/// events to that node.
 class keyed_group : public supervisor {
  public:
   template <template <class...> class List>
   using events = supervisor::events<with_reopen<List>::template type>;
 
-  /// Makes the actor of a key, by `start_keyed`.
+  /// Creates the actor for a key by calling `start_keyed`.
   using maker = void (*)(keyed_group& group, const std::string& key);
-  /// Has one that always runs look whether another node has served it meanwhile.
+  /// Makes an always-on actor check whether another node has served its key meanwhile.
   using waker = void (*)(cell& actor);
 
-  /// `durable`: the actors know what they have executed, over their node's end.
+  /// `durable`: the actors remember which requests they executed, even if their node fails.
   keyed_group(const supervisor_place& where, builder build, const keyed_limits& limits,
               bool durable, maker make, waker wake);
   ~keyed_group();
@@ -128,29 +128,29 @@ class keyed_group : public supervisor {
   group_state on(const look_at_group&);
   void child_report(control_node& report);
 
-  /// Passes on an event. `sent_on`: by the group of another node.
+  /// Routes an event. `sent_on`: the group on another node has forwarded it.
   dispatch_result take(std::string&& key, node* x, bool sent_on);
   /// Whether the key's actor runs on this node, or would.
   bool serves(const std::string& key);
-  /// For an event that any of the actors that always run may have: one of this node, if it has any.
-  /// A delivery from another queue always gets the same key, whose actor can then deduplicate it.
+  /// Picks a key for an event that any always-on actor can handle, preferring local actors. A
+  /// delivery from another queue always gets the same key, whose actor can then deduplicate it.
   std::string any_key(const call_mark* mark);
 
  protected:
   void start_keyed(const std::string& key, const actor_type& type, factory_ref made_by);
 
  private:
-  class desk;
-  friend class desk;
+  class router;
+  friend class router;
   struct entry {
     const std::string* key = nullptr;
     cell_ptr actor;
     child_index index = no_child;
     tick asked_at = 0;
-    bool leaving = false;  ///< it is being put away
-    std::vector<node*> line;  ///< what has come meanwhile
+    bool leaving = false;  ///< it is being passivated
+    std::vector<node*> buffered;  ///< events that arrived during passivation
     std::list<entry*>::iterator place;  ///< in `by_age_`
-    /// The number of the last ask that each node has sent on.
+    /// For each node, the id of the last request that it forwarded.
     std::vector<std::pair<std::string, std::uint64_t>> arrived;
   };
   struct alarm : waiting {
@@ -163,33 +163,33 @@ class keyed_group : public supervisor {
   void remake(entry& e);
   bool supervises(const entry& e) const { return child_at(e.index) == e.actor.get(); }
   void refuse(node* x, errc code, std::string why) const;
-  static bool comes_in_turn(entry& e, const call_mark& which);
+  static bool arrives_in_order(entry& e, const call_mark& which);
   bool is_idle(const entry& e) const;
   static bool has_ended(const entry& e);
   void forget(entry& e);
-  bool put_away_oldest();
+  bool passivate_oldest();
   void on_alarm();
   void set_alarm();
-  bool is_at_work(const std::string& key) const;
-  void put_away_all_that(const std::function<bool(const std::string& key)>& leaves);
-  void keep_up();
-  void tell_itself(std::string key);
+  bool is_busy(const std::string& key) const;
+  void passivate_if(const std::function<bool(const std::string& key)>& leaves);
+  void start_always_on();
+  void send_reopen(std::string key);
   void leave(entry& e);
 
   const keyed_limits limits_;
   const maker make_;
-  const waker wake_;  ///< null: none always runs
+  const waker wake_;  ///< null: no actor is always-on
   std::unordered_map<std::string, entry> all_;
   std::list<entry*> by_age_;  ///< the longest idle first
   std::vector<entry*> by_index_;
-  entry* made_ = nullptr;  ///< whose actor is being made
-  std::vector<std::uint32_t> at_home_;  ///< of those that always run
+  entry* made_ = nullptr;  ///< the entry whose actor is being created
+  std::vector<std::uint32_t> at_home_;  ///< the keys of the local always-on actors
   std::uint32_t turn_ = 0;
   alarm alarm_;
-  const std::unique_ptr<desk> desk_;  ///< null: there are no other nodes
+  const std::unique_ptr<router> router_;  ///< null: there are no other nodes
 };
 
-/// Knows the class of its actors and what they are made of.
+/// A keyed group that knows its actor class and the constructor arguments.
 template <class T, class... As>
 class keyed_group_of final : public keyed_group {
  public:
@@ -225,7 +225,8 @@ class keyed_group_of final : public keyed_group {
   std::tuple<As...> arguments_;
 };
 
-/// The events of a `Group` of actors that list `Es`: theirs that have a key, and a supervisor's.
+/// The events that a `Group` accepts: those of its actors' `Es` that can be routed, and a
+/// supervisor's.
 template <class Group>
 struct keyed_events {
   template <class E>
@@ -288,7 +289,7 @@ constexpr actor_type describe_keyed() {
   using table = typename T::template events<keyed_events<Group>::template of>;
   static_assert(
       table::keyed > 0 || requires { Group::actor_class::always; },
-      "coppice: none of this actor's events says which one it is for: give one a "
+      "coppice: none of this keyed actor's events has a key: give at least one a "
       "`static constexpr auto key = &event::field;`");
   actor_type t = actor_type_of<Group>;
   t.name = actor_type_of<T>.name;

@@ -6,9 +6,9 @@
 #include <span>
 #include <string_view>
 
-/// Which node serves a key. Pure: all who know the same nodes agree without a word, and a node that
-/// comes or goes moves no keys but its own (rendezvous hashing). The numbers are the same in every
-/// build: two that differed would send each other's keys to and fro.
+/// Selects the node that serves a key, by rendezvous hashing. Pure: nodes with the same member list
+/// agree without communicating, and a node that joins or leaves moves only its own keys. The hashes
+/// must be the same in every build, or nodes would forward keys back and forth.
 namespace coppice::detail {
 
 /// FNV-1a, 64 bits.
@@ -21,12 +21,12 @@ constexpr std::uint64_t route_hash(std::string_view text) noexcept {
 /// A node that runs a group.
 struct serving_node {
   std::uint64_t hash = 0;  ///< of its name
-  bool doubtful = false;  ///< it serves only if all are
+  bool doubtful = false;  ///< chosen only if all nodes are doubtful
 };
 
 inline constexpr std::size_t no_node = static_cast<std::size_t>(-1);
 
-/// The place in `all` of the node that serves the key; `no_node`: there is none.
+/// The index in `all` of the node that serves the key; `no_node` if there is none.
 constexpr std::size_t node_for(std::string_view key, std::span<const serving_node> all) noexcept {
   const std::uint64_t hash = route_hash(key);
   const auto score = [hash](std::uint64_t node) {

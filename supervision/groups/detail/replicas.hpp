@@ -14,53 +14,53 @@
 
 /// A group: several actors of one class behind one address, see `children::replicas`.
 ///
-/// It is the supervisor of its copies, and takes their events besides.
+/// The group supervises its replicas and routes events to them.
 namespace coppice::detail {
 
 /// The same group on another node.
 struct group_place {
-  std::uint32_t node;  ///< a number of its own; less than `most_places`
+  std::uint32_t node;  ///< a unique index, less than `most_places`
   ref<> group;
   std::uint32_t copies;
   bool near = false;  ///< in the same zone
-  bool doubtful = false;  ///< suspect, or not ready: asked if no other can be
+  bool doubtful = false;  ///< suspect or not ready: used only if no other node is available
   std::string name{};  ///< of the node
 };
-inline constexpr std::uint32_t most_places = 256;  // the nodes of a cluster
+inline constexpr std::uint32_t most_places = 256;  // the maximum number of nodes in a cluster
 
-/// What the register of a node, the actor `/coppice.groups`, tells each group there: at which other
-/// nodes it runs.
+/// Sent by a node's group registry, the actor `/coppice.groups`, to each local group. Lists the
+/// other nodes that run the group.
 struct group_places {
   std::vector<group_place> all;
-  bool leaving = false;  ///< this node is drained: others shall work
-  std::uint32_t drained = 0;  ///< nodes that run it too, and are
-  bool ready = true;  ///< this node; else others prefer not to ask it
+  bool leaving = false;  ///< this node is drained, so other nodes should take the work
+  std::uint32_t drained = 0;  ///< the number of drained nodes that also run the group
+  bool ready = true;  ///< whether this node is ready; if not, other nodes avoid it
   /// The group cannot work on this node: it has no store, or its singleton does not start here.
   bool withdrawn = false;
   bool wrong_store = false;  ///< this node's store is not the cluster's
   using reply = done;
 };
 
-/// Asks that had been in flight to a node when it was lost, and that another one has answered.
+/// Requests that were in flight to a node when it was lost, and that another node has answered.
 struct group_failover {
   std::uint32_t asks = 0;
-  std::chrono::microseconds slowest{0};  ///< from coming back until it was answered
+  std::chrono::microseconds slowest{0};  ///< from a request's return to its reply
   std::chrono::milliseconds ago{0};
 };
 struct group_state {
   std::uint32_t copies = 0, running = 0;
-  std::uint32_t in_hand = 0;  ///< asks that the copies have
-  std::uint32_t elsewhere = 0;  ///< asks that other nodes have
-  std::uint32_t waiting = 0;  ///< asks for which no copy is free
+  std::uint32_t in_hand = 0;  ///< requests in flight at local replicas
+  std::uint32_t elsewhere = 0;  ///< requests in flight at other nodes
+  std::uint32_t waiting = 0;  ///< requests that wait for a free replica
   group_failover last{};
-  std::uint64_t sent_again = 0;  ///< asks, after a node was lost
+  std::uint64_t sent_again = 0;  ///< requests retried after a node was lost
 };
 struct look_at_group {
   using reply = group_state;
 };
 using group_ref = ref<group_places, look_at_group>;
 
-/// Told to the register.
+/// Registers a group with the group registry.
 struct group_opened {
   group_ref who;
   std::uint32_t copies;
@@ -73,7 +73,7 @@ struct singleton_start {
   group_ref who;
   bool failed;
 };
-/// While it is drained: it has nothing in hand that other nodes have asked.
+/// Sent on a drained node once the group has no requests from other nodes in flight.
 struct group_emptied {
   group_ref who;
 };
@@ -89,7 +89,7 @@ class group final : public supervisor {
   template <template <class...> class List>
   using events = supervisor::events<with_more<List>::template type>;
 
-  /// `in_hand`: asks that a copy is given at a time; zero: any number.
+  /// `in_hand`: the limit of requests in flight per replica; zero: unlimited.
   group(const supervisor_place& where, builder build, std::uint32_t copies, std::uint32_t in_hand);
   ~group();
 
@@ -99,16 +99,16 @@ class group final : public supervisor {
   group_state on(const look_at_group&);
   void child_report(control_node& report);
 
-  /// Passes on an event of the copies.
+  /// Routes an event to the replicas.
   dispatch_result take(node* x);
 
  private:
-  class desk;
-  friend class desk;
-  const std::unique_ptr<desk> desk_;
+  class router;
+  friend class router;
+  const std::unique_ptr<router> router_;
 };
 
-/// The events of a group of actors that list `Es`: theirs, and a supervisor's.
+/// The events that a group accepts: its replicas' `Es`, and a supervisor's.
 template <class... Es>
 struct group_events {
   static dispatch_result dispatch(void* object, node* x, cell& here) {
@@ -128,12 +128,12 @@ struct group_events {
 
 template <class E>
 consteval bool check_to_all() {
-  static_assert(!goes_to_all<E>() || !request_event<E>,
-                "coppice: an event that goes to all copies of a group has no reply: there would be "
-                "several");
-  static_assert(!goes_to_all<E>() || std::is_copy_constructible_v<E>,
-                "coppice: an event that goes to all copies of a group is copied; this one cannot "
-                "be");
+  static_assert(
+      !goes_to_all<E>() || !request_event<E>,
+      "coppice: an event that is broadcast to all replicas of a group cannot have a reply");
+  static_assert(
+      !goes_to_all<E>() || std::is_copy_constructible_v<E>,
+      "coppice: an event that is broadcast to all replicas of a group must be copy-constructible");
   return true;
 }
 template <class... Es>

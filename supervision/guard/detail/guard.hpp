@@ -10,19 +10,19 @@
 #include <type_traits>
 #include <utility>
 
-/// A guard: what stands before an actor and asks it again, see `children::guard`.
+/// A guard: a proxy that retries and limits the requests to an actor. See `children::guard`.
 namespace coppice::detail {
 
-/// What a guard has to do with the requests of one type.
+/// The operations that a guard needs on requests of one type.
 struct guarded_type {
-  request* (*copy)(const request& asked) noexcept;  ///< with the same event; null: it has thrown
+  request* (*copy)(const request& asked) noexcept;  ///< null: the event's copy threw
   cause_ptr (*why)(request& failed) noexcept;
-  void (*succeed)(request& asked, request& answered) noexcept;  ///< hands on the reply
+  void (*succeed)(request& asked, request& answered) noexcept;  ///< passes on the reply
   bool (*idempotent)(const request& asked) noexcept;
 };
 
-/// An event may say it for all of its kind, as in `is_idempotent`, or each for itself: by a const
-/// member function of that name.
+/// An event declares idempotence either for its whole type (see `is_idempotent`), or per instance
+/// with a const member function `idempotent`.
 template <class E>
 bool may_repeat(const E& event) {
   if constexpr (requires {
@@ -34,8 +34,9 @@ bool may_repeat(const E& event) {
 
 template <request_event E>
 struct guarded {
-  static_assert(std::is_copy_constructible_v<E>,
-                "coppice: a guard copies an event to ask it again; this one cannot be copied");
+  static_assert(
+      std::is_copy_constructible_v<E>,
+      "coppice: a guard copies requests to retry them, so this event must be copy-constructible");
 
   using node_of = request_node<E>;
   static node_of& of(request& x) noexcept { return static_cast<node_of&>(x); }
@@ -71,20 +72,20 @@ class guard final : public actor_base {
   guard(const ref<>& to, const guard_spec& spec);
   ~guard();
 
-  /// Those that are being tried are waited for, the others are told at once.
+  /// Waits for the attempts in flight, and fails the other requests at once.
   task<> stopping(const exit_reason& why);
 
-  /// Passes on an event of the actor behind it.
+  /// Forwards a one-way event to the target.
   dispatch_result pass_on(node* x) noexcept;
-  /// Asks it what is in hand.
+  /// Takes over the current request, to send it to the target.
   dispatch_result take(const guarded_type& type);
 
  private:
-  class desk;
-  const std::unique_ptr<desk> desk_;
+  class dispatcher;
+  const std::unique_ptr<dispatcher> dispatcher_;
 };
 
-/// The events of a guard before a `ref<Es...>`.
+/// The events that a guard for a `ref<Es...>` accepts.
 template <class... Es>
 struct guard_events {
   template <class E>
@@ -109,7 +110,7 @@ constexpr actor_type describe_guard() {
   t.dispatch = &guard_events<Es...>::dispatch;
   t.events = guard_events<Es...>::table;
   t.forwards = true;
-  t.is_interleaved = [](const event_type*) noexcept { return true; };  // it waits in no handler
+  t.is_interleaved = [](const event_type*) noexcept { return true; };  // no handler suspends
   return t;
 }
 template <class... Es>
