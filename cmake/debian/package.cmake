@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
-# How CPack makes a Debian package of an installation: `./dev package`. Its maintainer is who builds
-# it, told as to all of Debian's tools: DEBFULLNAME and DEBEMAIL.
+# CPack settings for the Debian package, which `./dev package` builds. As with Debian's own tools,
+# DEBFULLNAME and DEBEMAIL set the maintainer.
 
 set(maintainer "The Coppice authors <coppice@authors.invalid>")
 if(DEFINED ENV{DEBEMAIL})
@@ -22,10 +22,10 @@ set(CPACK_PACKAGE_DESCRIPTION "Coppice is a C++20 actor runtime for services tha
 Events are messages between actors; supervisors restart what fails, as in
 Erlang/OTP; one file spreads the tree of actors over nodes.
 .
-This package has the libraries, their headers, and the command coppice.")
+This package contains the libraries, their headers and the coppice command.")
 
-# What Debian wants each package to have, where it wants it. Compressed without a time, which no
-# command of CMake can.
+# The files that Debian policy requires in every package. gzip is used because CMake cannot compress
+# without a timestamp.
 set(extras ${PROJECT_BINARY_DIR}/debian)
 string(TIMESTAMP date "%a, %d %b %Y %H:%M:%S +0000" UTC)
 configure_file(${CMAKE_CURRENT_LIST_DIR}/changelog.in ${extras}/doc/coppice-dev/changelog @ONLY)

@@ -32,7 +32,7 @@ result<void> stop_leftovers(const pid_file& pids, std::chrono::milliseconds dead
   const auto left = pids.read();
   for (const auto& [name, process] : left) {
     to.err << name << ": process " << process.number
-           << " is left of an `up` that was killed; it is stopped first\n";
+           << " is left over from an `up` that was killed; stopping it first\n";
     if (const auto sent = send_signal(process, SIGTERM);
         !sent && sent.error().code() != errc::not_found)
       return sent.error();
@@ -47,8 +47,8 @@ result<void> stop_leftovers(const pid_file& pids, std::chrono::milliseconds dead
         !sent && sent.error().code() != errc::not_found)
       return sent.error();
     if (!has_ended(process, launch_options{}.kill_deadline))
-      return error{errc::failed, "process " + std::to_string(process.number) +
-                                     " does not end although it was killed"};
+      return error{errc::failed,
+                   "process " + std::to_string(process.number) + " is still running after SIGKILL"};
   }
   return {};
 }
@@ -118,7 +118,7 @@ int bring_up(const cluster_config& config, const up_request& request, const term
     if (nodes->empty())
       return wrong(error{errc::invalid,
                          "no node of this cluster is on this machine; --node NAME "
-                         "starts one all the same"});
+                         "starts one anyway"});
   }
   auto processes = processes_of(*nodes, request);
   if (!processes) return wrong(processes.error());

@@ -60,8 +60,8 @@ result<http::certificates> own_certificates(const cluster_config& config) {
       return own;
   }
   return error{errc::invalid,
-               "wants a certificate, and no node's certificate and key can be read here: name "
-               "others with --certificate and --key"};
+               "requires a client certificate, and no node's certificate and key are readable "
+               "here: use --certificate and --key"};
 }
 
 }  // namespace
@@ -69,7 +69,7 @@ result<http::certificates> own_certificates(const cluster_config& config) {
 result<http::call> reach(const cluster_config& config, const node_config& node, std::string path) {
   if (node.http.empty())
     return error{errc::invalid,
-                 "has no HTTP: give it a line http = \"127.0.0.1:8101\" in the "
+                 "has no HTTP address: add the line http = \"127.0.0.1:8101\" in the "
                  "cluster file"};
   http::call c{.address = node.http, .path = std::move(path)};
   // Who listens everywhere is called where the other nodes call it.

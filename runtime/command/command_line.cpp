@@ -84,7 +84,7 @@ class command_line {
   wire::certificate_options certificate_options() const;
 
   const terminal& to_;
-  CLI::App app_{"Works on Coppice clusters.", "coppice"};
+  CLI::App app_{"Runs and manages Coppice clusters.", "coppice"};
   options o_;
   std::function<int()> chosen_;
 };
@@ -98,13 +98,13 @@ command_line::command_line(const terminal& to) : to_(to) {
   store_commands();
   config_commands();
   certificate_commands();
-  command(app_, "help", "Tells about a command.", [this] {
+  command(app_, "help", "Shows the help for a command.", [this] {
     return tell_about();
-  })->add_option("command", o_.commands, "e.g. config check");
+  })->add_option("command", o_.commands, "the command, e.g. config check");
   app_.set_version_flag("--version", "coppice " COPPICE_VERSION);
   app_.footer(
-      "The cluster file is cluster.toml in this folder, or what COPPICE_CONFIG names.\n"
-      "`coppice COMMAND --help` tells more about each.");
+      "The cluster file defaults to $COPPICE_CONFIG, or else ./cluster.toml.\n"
+      "Run `coppice COMMAND --help` for the options of a command.");
 }
 
 CLI::App* command_line::command(CLI::App& parent, const char* name, const char* help,
@@ -123,8 +123,8 @@ void command_line::takes_file(CLI::App* on, bool positional) {
 void command_line::takes_certificate(CLI::App* on) {
   CLI::Option* const certificate =
       on->add_option("--certificate", o_.certificate,
-                     "shown to nodes with http_tls, instead of that of a node on this machine");
-  CLI::Option* const key = on->add_option("--key", o_.key, "its private key");
+                     "client certificate for nodes with http_tls; default: that of a local node");
+  CLI::Option* const key = on->add_option("--key", o_.key, "private key for --certificate");
   certificate->needs(key);
   key->needs(certificate);
 }
@@ -141,96 +141,98 @@ void command_line::cluster_commands() {
         });
       });
   takes_file(up, true);
-  up->add_option("--node", o_.nodes, "only these, wherever their addresses are")->delimiter(',');
+  up->add_option("--node", o_.nodes, "run only these nodes, even if their addresses are not local")
+      ->delimiter(',');
   up->add_option("--stop-deadline-ms", o_.stop_deadline_ms,
-                 "milliseconds from asking the nodes to stop to killing them")
+                 "milliseconds to wait for the nodes to stop before killing them")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{86'400'000}))
       ->capture_default_str();
 
-  CLI::App* run = command(
-      app_, "run", "Becomes the program of one node, for a service manager that looks after it.",
-      [this] {
-        return with_cluster([this](const cluster_config& c) {
-          return become(c, {.config_path = o_.file, .nodes = {o_.what}}, to_);
-        });
-      });
-  run->add_option("node", o_.what, "its name")->required();
+  CLI::App* run = command(app_, "run",
+                          "Runs one node in place of this process, for a service manager.", [this] {
+                            return with_cluster([this](const cluster_config& c) {
+                              return become(c, {.config_path = o_.file, .nodes = {o_.what}}, to_);
+                            });
+                          });
+  run->add_option("node", o_.what, "node name")->required();
   takes_file(run, false);
 
-  CLI::App* status = command(
-      app_, "status", "Shows each node: its state and what it thinks of the others.", [this] {
+  CLI::App* status =
+      command(app_, "status", "Shows the state of each node and its view of its peers.", [this] {
         return with_cluster(
             [this](const cluster_config& c) { return show_status(c, o_.nodes, o_.json, to_); });
       });
   takes_file(status, true);
   takes_certificate(status);
-  status->add_option("--node", o_.nodes, "only these")->delimiter(',');
-  status->add_flag("--json", o_.json, "one JSON object a node, as it answers");
+  status->add_option("--node", o_.nodes, "show only these nodes")->delimiter(',');
+  status->add_flag("--json", o_.json, "print each node's response as a JSON object");
 
   CLI::App* tree = command(app_, "tree", "Shows the supervision trees.", [this] {
     return with_cluster([this](const cluster_config& c) {
       return show_trees(c, {o_.what, o_.nodes, o_.json, o_.follow}, to_);
     });
   });
-  tree->add_option("path", o_.what, "/shop/stock or alpha:/shop/stock; without it everything");
+  tree->add_option("path", o_.what,
+                   "subtree to show, e.g. /shop/stock or alpha:/shop/stock; default: all");
   takes_file(tree, false);
   takes_certificate(tree);
-  tree->add_option("--node", o_.nodes, "only these")->delimiter(',');
-  tree->add_flag("--json", o_.json, "as JSON, one object a node");
-  tree->add_flag("--follow", o_.follow, "goes on with what changes");
+  tree->add_option("--node", o_.nodes, "show only these nodes")->delimiter(',');
+  tree->add_flag("--json", o_.json, "print one JSON object per node");
+  tree->add_flag("--follow", o_.follow, "keep running and print changes");
 
-  CLI::App* kill =
-      command(app_, "kill", "Kills an actor, which its supervisor restarts, or a node.", [this] {
+  CLI::App* kill = command(
+      app_, "kill", "Kills a node or an actor; the actor's supervisor restarts it.", [this] {
         return with_cluster(
             [this](const cluster_config& c) { return command::kill(c, o_.file, o_.what, to_); });
       });
-  kill->add_option("what", o_.what, "alpha:/shop/stock, or alpha for the whole node")->required();
+  kill->add_option("what", o_.what, "an actor (alpha:/shop/stock) or a node (alpha)")->required();
   takes_file(kill, false);
   takes_certificate(kill);
 
   CLI::App* stop =
-      command(app_, "stop", "Asks a node to stop in order; `up` does not start it again.", [this] {
+      command(app_, "stop", "Stops a node gracefully; `up` does not restart it.", [this] {
         return with_cluster(
             [this](const cluster_config& c) { return command::stop(c, o_.file, o_.what, to_); });
       });
-  stop->add_option("node", o_.what, "its name")->required();
+  stop->add_option("node", o_.what, "node name")->required();
   takes_file(stop, false);
   takes_certificate(stop);
 
   CLI::App* start = command(
       app_, "start",
-      "Has `up` start a node from the current cluster file, and waits until it is ready.", [this] {
+      "Starts a node under `up` with the current cluster file, and waits until it is ready.",
+      [this] {
         return with_cluster(
             [this](const cluster_config& c) { return command::start(c, o_.file, o_.what, to_); });
       });
-  start->add_option("node", o_.what, "its name")->required();
+  start->add_option("node", o_.what, "node name")->required();
   takes_file(start, false);
   group_commands();
 }
 
 void command_line::group_commands() {
   CLI::App* groups = command(
-      app_, "groups", "Shows which groups of actors run where, and where their asks go.", [this] {
+      app_, "groups", "Shows where actor groups run and how their requests are routed.", [this] {
         return with_cluster(
             [this](const cluster_config& c) { return show_groups(c, o_.nodes, o_.json, to_); });
       });
   takes_file(groups, true);
   takes_certificate(groups);
-  groups->add_option("--node", o_.nodes, "only these")->delimiter(',');
-  groups->add_flag("--json", o_.json, "one JSON object a node, as it answers");
+  groups->add_option("--node", o_.nodes, "show only these nodes")->delimiter(',');
+  groups->add_flag("--json", o_.json, "print each node's response as a JSON object");
 
   for (const bool on : {true, false}) {
     CLI::App* drain =
         command(app_, on ? "drain" : "undrain",
-                on ? "Has other nodes asked in the place of this one, and waits until it is idle."
-                   : "Has a drained node asked again.",
+                on ? "Routes a node's requests to other nodes, and waits until it is idle."
+                   : "Routes requests to a drained node again.",
                 [this, on] {
                   return with_cluster([this, on](const cluster_config& c) {
                     return command::drain(c, o_.what, on, o_.yes, to_);
                   });
                 });
-    drain->add_option("node", o_.what, "its name")->required();
-    if (on) drain->add_flag("--yes", o_.yes, "the last node that runs a group, too");
+    drain->add_option("node", o_.what, "node name")->required();
+    if (on) drain->add_flag("--yes", o_.yes, "drain even the last node that serves a group");
     takes_file(drain, false);
     takes_certificate(drain);
   }
@@ -243,14 +245,15 @@ void command_line::group_commands() {
                                   return command::restart(c, o_.file, o_.nodes, o_.yes, to_);
                                 });
                               });
-  restart->add_option("node", o_.nodes, "their names; without one all");
+  restart->add_option("node", o_.nodes, "nodes to restart; default: all");
   takes_file(restart, false);
   takes_certificate(restart);
   restart->add_flag("--yes", o_.yes, "continue even if the service or a group becomes unavailable");
 }
 
 void command_line::state_commands() {
-  CLI::App* state = app_.add_subcommand("state", "Reads the state of durable actors; for admins.");
+  CLI::App* state =
+      app_.add_subcommand("state", "Reads the state of durable actors (requires admin access).");
   state->require_subcommand(1);
   const auto below = [this, state](const char* name, const char* help, decltype(&get_state) go) {
     CLI::App* const sub = command(*state, name, help, [this, go] {
@@ -270,7 +273,7 @@ void command_line::state_commands() {
 
 void command_line::queue_commands() {
   CLI::App* queue = app_.add_subcommand(
-      "queue", "Shows what waits in the queues, and deals with what was given up.");
+      "queue", "Shows queue backlogs, manages dead letters, and pauses queues.");
   queue->final_callback([this, queue] {
     if (!queue->get_subcommands().empty()) return;
     chosen_ = [this] {
@@ -279,11 +282,11 @@ void command_line::queue_commands() {
   });
   takes_file(queue, false);
   takes_certificate(queue);
-  queue->add_flag("--json", o_.json, "as JSON");
+  queue->add_flag("--json", o_.json, "print JSON");
   const auto below = [this, queue](const char* name, const char* help,
                                    const std::function<int(const cluster_config&)>& go) {
     CLI::App* const sub = command(*queue, name, help, [this, go] { return with_cluster(go); });
-    sub->add_option("queue", o_.order.queue, "its name")->required();
+    sub->add_option("queue", o_.order.queue, "queue name")->required();
     takes_file(sub, false);
     takes_certificate(sub);
     return sub;
@@ -291,11 +294,14 @@ void command_line::queue_commands() {
   const auto letters = [this](const cluster_config& c) {
     return show_letters(c, o_.order.queue, o_.order.number, o_.json, to_);
   };
-  below("dead", "Lists the events that were given up.", letters)
-      ->add_flag("--json", o_.json, "as JSON");
-  CLI::App* const show = below("show", "Tells all of one of them.", letters);
-  show->add_option("number", o_.order.number, "of the dead letter")->required();
-  show->add_flag("--json", o_.json, "as JSON");
+  below("dead", "Lists the dead letters of a queue.", letters)
+      ->add_flag("--json", o_.json, "print JSON");
+  CLI::App* const show =
+      below("show", "Shows one dead letter with its event and failure causes.", letters);
+  show->add_option("number", o_.order.number,
+                   "dead letter number, as listed by `coppice queue dead`")
+      ->required();
+  show->add_flag("--json", o_.json, "print JSON");
 
   const auto order = [&](const char* action, const char* help) {
     return below(action, help, [this, action](const cluster_config& c) {
@@ -303,19 +309,21 @@ void command_line::queue_commands() {
       return change_queue(c, o_.order, to_);
     });
   };
-  CLI::App* const retry = order("retry", "Puts dead letters in again, as new events.");
+  CLI::App* const retry = order("retry", "Enqueues dead letters again as new events.");
   CLI::App* const drop = order("drop", "Deletes dead letters.");
   for (CLI::App* const one : {retry, drop}) {
-    one->add_option("number", o_.order.number, "of the dead letter");
-    one->add_flag("--all", o_.order.all, "all of them");
+    one->add_option("number", o_.order.number,
+                    "dead letter number, as listed by `coppice queue dead`");
+    one->add_flag("--all", o_.order.all, "apply to all dead letters of the queue");
   }
-  drop->add_flag("--yes", o_.order.yes, "with --all");
-  order("pause", "Hands out no more events; they wait.");
-  order("resume", "Ends a pause.");
+  drop->add_flag("--yes", o_.order.yes, "confirm the deletion; required with --all");
+  order("pause", "Pauses delivery; events stay in the queue.");
+  order("resume", "Resumes delivery.");
 }
 
 void command_line::store_commands() {
-  CLI::App* store = app_.add_subcommand("store", "Keeps the state of durable actors.");
+  CLI::App* store =
+      app_.add_subcommand("store", "Serves, backs up or restores the store of durable state.");
   store->require_subcommand(1);
   const auto with_store = [this](const std::function<int(const store_location&)>& go) {
     if (!o_.data.empty()) return go({.file = o_.data});
@@ -324,76 +332,78 @@ void command_line::store_commands() {
     });
   };
   const auto takes_data = [this](CLI::App* on) {
-    on->add_option("--data", o_.data, "the store's own file, of a program without a cluster file");
+    on->add_option("--data", o_.data, "the store file, for a program without a cluster file");
   };
-  CLI::App* serve =
-      command(*store, "serve", "Runs the process that has the store, as `up` does by itself.",
-              [this, with_store] {
-                return with_store([this](const store_location& at) {
-                  if (!at.file.empty()) return serve_store(at.file, o_.listening, to_);
-                  return wrong(error{errc::invalid,
-                                     "a cluster with a `url` in [store] needs no store process"});
-                });
-              });
+  CLI::App* serve = command(
+      *store, "serve", "Serves the store file to local nodes; `up` does this automatically.",
+      [this, with_store] {
+        return with_store([this](const store_location& at) {
+          if (!at.file.empty()) return serve_store(at.file, o_.listening, to_);
+          return wrong(
+              error{errc::invalid, "a cluster with a `url` in [store] needs no store process"});
+        });
+      });
   takes_file(serve, true);
   takes_data(serve);
-  serve->add_option("--listening", o_.listening, "a socket that it inherits")->group("");
+  serve->add_option("--listening", o_.listening, "inherited listening socket")->group("");
   CLI::App* backup =
-      command(*store, "backup", "Copies the store, also while it is in use.", [this, with_store] {
+      command(*store, "backup", "Backs up the store, which may be in use.", [this, with_store] {
         return with_store([this](const store_location& at) { return back_up(at, o_.what, to_); });
       });
-  backup->add_option("to", o_.what, "a file that is not there yet")->required();
+  backup->add_option("to", o_.what, "backup file to create; must not exist")->required();
   takes_file(backup, false);
   takes_data(backup);
   CLI::App* restore_it = command(
-      *store, "restore", "Puts a copy in the store's place, while the cluster is stopped.",
+      *store, "restore", "Restores the store from a backup; the cluster must be stopped.",
       [this, with_store] {
         return with_store([this](const store_location& at) { return restore(at, o_.what, to_); });
       });
-  restore_it->add_option("from", o_.what, "a file that `backup` has made")->required();
+  restore_it->add_option("from", o_.what, "backup file written by `coppice store backup`")
+      ->required();
   takes_file(restore_it, false);
   takes_data(restore_it);
 }
 
 void command_line::config_commands() {
-  CLI::App* config = app_.add_subcommand("config", "About cluster files.");
+  CLI::App* config =
+      app_.add_subcommand("config", "Validates cluster files and documents their keys.");
   config->require_subcommand(1);
-  CLI::App* check_it =
-      command(*config, "check", "Tells all that is wrong with a file.", [this] { return check(); });
+  CLI::App* check_it = command(*config, "check", "Validates a cluster file and reports all errors.",
+                               [this] { return check(); });
   takes_file(check_it, true);
-  CLI::App* about = command(*config, "explain", "Tells all about a key, e.g. limits.message_bytes.",
+  CLI::App* about = command(*config, "explain", "Describes a key, e.g. limits.message_bytes.",
                             [this] { return explain(); });
   about->add_option("key", o_.what, "a key or a section")->required();
-  CLI::App* all = command(*config, "reference", "Prints a file with all keys and their defaults.",
-                          [this] { return reference(); });
-  all->add_flag("--markdown", o_.markdown, "the reference page instead");
+  CLI::App* all =
+      command(*config, "reference", "Prints a cluster file with all keys and their defaults.",
+              [this] { return reference(); });
+  all->add_flag("--markdown", o_.markdown, "print the Markdown reference page instead");
 }
 
 void command_line::certificate_commands() {
-  CLI::App* cert = app_.add_subcommand("cert", "Makes a cluster's certificates.");
+  CLI::App* cert = app_.add_subcommand("cert", "Creates a cluster's TLS certificates.");
   cert->require_subcommand(1);
   const auto common = [this](CLI::App* on) {
-    on->add_option("folder", o_.folder, "where the files are")->required();
+    on->add_option("folder", o_.folder, "directory of the certificates and keys")->required();
     on->add_option("--days", o_.days,
-                   "that they are valid; as usual: 3650 for an authority, 365 "
-                   "for a node")
+                   "validity in days; default: 3650 for the certificate authority, 365 for a node")
         ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{36'500}));
-    on->add_flag("--replace", o_.replace, "files that are there");
+    on->add_flag("--replace", o_.replace, "overwrite existing files");
   };
-  CLI::App* init =
-      command(*cert, "init", "Makes the authority, in a folder that only you can read.",
-              [this] { return init_certificates(); });
+  CLI::App* init = command(
+      *cert, "init", "Creates the certificate authority in a directory that only you can read.",
+      [this] { return init_certificates(); });
   common(init);
-  init->add_option("--cluster", o_.cluster, "the cluster's name, as in its file")->required();
+  init->add_option("--cluster", o_.cluster, "cluster name, as in the cluster file")->required();
   CLI::App* issue =
-      command(*cert, "issue", "Makes certificates for nodes, signed by the authority.",
+      command(*cert, "issue", "Issues node certificates, signed by the certificate authority.",
               [this] { return issue_certificates(); });
   common(issue);
-  issue->add_option("node", o_.nodes, "their names")->required();
+  issue->add_option("node", o_.nodes, "node names")->required();
   issue
-      ->add_option("--address", o_.addresses,
-                   "of the machine, for other programs that serve with the same certificate: an "
-                   "etcd beside the node")
+      ->add_option(
+          "--address", o_.addresses,
+          "addresses of the machine, for other servers that use the same certificate, such as etcd")
       ->delimiter(',');
 }
 
@@ -505,7 +515,8 @@ int command_line::init_certificates() {
   const auto made = wire::create_authority(o_.folder, o_.cluster, certificate_options());
   if (!made) return wrong(made.error(), exit_failed);
   to_.out << made->certificate.string() << '\n'
-          << made->key.string() << ": can make any node: keep it off the nodes\n";
+          << made->key.string()
+          << ": can issue a certificate for any node: keep it off the nodes\n";
   return 0;
 }
 

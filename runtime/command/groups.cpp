@@ -76,7 +76,7 @@ result<node_groups> read_groups(std::string_view text) {
     }
     return n;
   } catch (const std::exception& e) {
-    return error{errc::failed, std::string{"its answer is none of a node's: "} + e.what()};
+    return error{errc::failed, std::string{"the response is not from a Coppice node: "} + e.what()};
   }
 }
 

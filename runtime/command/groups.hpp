@@ -8,21 +8,21 @@
 #include <string_view>
 #include <vector>
 
-/// `coppice groups`: which groups of actors run on which nodes, and where their asks go.
+/// `coppice groups`: shows where actor groups run and how their requests are routed.
 namespace coppice::command {
 
 struct node_groups {
   std::string name;
-  std::string trouble{};  ///< why there is no answer; then the rest is empty
+  std::string trouble{};  ///< why the node did not respond; if set, `report` is empty
   http::group_report report{};
 };
 
-/// Reads what /api/groups answers. The error: it is something else.
+/// Parses the response of /api/groups. Fails if it is malformed.
 result<node_groups> read_groups(std::string_view json);
-/// For a terminal.
+/// Formats the reports as a table.
 std::string groups_table(const std::vector<node_groups>& nodes);
 
-/// Each node's answer, asked of all at the same time. 0: all have answered.
+/// Queries the nodes in parallel and prints their reports. Returns 0 if all responded.
 int show_groups(const cluster_config& config, const std::vector<std::string>& names, bool json,
                 const terminal& to);
 

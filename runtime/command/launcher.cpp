@@ -25,9 +25,9 @@ std::string in_seconds(milliseconds time) {
 const char* meaning_of(int code) {
   switch (code) {
     case 1: return "it could not start, or its tree gave up";
-    case 2: return "its command line or its config is wrong";
+    case 2: return "its command line or configuration is invalid";
     case 70: return "an actor did not return from its handler";
-    case exit_restart: return "it is to be started again";
+    case exit_restart: return "it asked to be restarted";
     case 130: return "Ctrl-C while it was stopping";
     default: return nullptr;
   }
@@ -107,13 +107,13 @@ void launcher::ended(std::size_t at, process_end how, time_point now) {
   constexpr std::chrono::seconds has_run{1};
   if (!n.stopping && how.signal == 0 && how.code == exit_restart && now - n.since >= has_run) {
     n.failures = 0;
-    say(at, "is started again, as it was asked to be");
+    say(at, "is started again, as requested");
     n.since = now;
     start(at);
     return;
   }
   if (n.on_demand && !n.told && phase_ == phase::stopping && any_is_kept() && !refused) {
-    say(at, text + "; again, for the others still need it");
+    say(at, text + "; restarting, because other nodes still need it");
     return start(at);
   }
   if (!n.stopping && !as_asked(how) && !refused) {
@@ -176,7 +176,7 @@ void launcher::start_again(std::size_t at, time_point now) {
   n.kill_at.reset();
   n.failures = 0;
   n.since = now;
-  say(at, "is started, as it was asked to be");
+  say(at, "is started, as requested");
   start(at);
 }
 
@@ -234,7 +234,7 @@ void launcher::time(time_point now) {
             names_of_the_alive() + "; killing");
     return kill_all(now);
   }
-  say_all("not even killed: " + names_of_the_alive() + "; left behind");
+  say_all("still running after SIGKILL: " + names_of_the_alive() + "; left behind");
   for (node& n : nodes_)
     if (alive(n)) n.state = state::abandoned;
 }

@@ -113,7 +113,7 @@ void console::put(std::string_view lines) {
   }
   if (left_out_ > 0)
     buffer_ += "(" + std::to_string(std::exchange(left_out_, 0)) +
-               " lines were left out here: they came faster than they were read)\n";
+               " lines were dropped here: they were written faster than they were read)\n";
   buffer_ += lines;
 }
 

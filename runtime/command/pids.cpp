@@ -98,7 +98,7 @@ result<void> send_signal(const process_id& to, int signal) {
   if (there ? *there != to : process.ended_within(0ms)) return gone;
   if (there && process.signal(signal)) return {};
   if (!there || errno == EPERM)
-    return error{errc::denied, name + " runs, and belongs to somebody else: you may not signal it"};
+    return error{errc::denied, name + " is running as another user: no permission to signal it"};
   if (errno == ESRCH) return gone;
   return error{errc::failed, name + ": " + reason()};
 }

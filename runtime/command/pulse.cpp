@@ -6,22 +6,22 @@
 namespace coppice::command {
 
 void pulse::begin(time_point now) {
-  looked_at_ = now;
+  last_poll_ = now;
   silent_ = {};
   ask();
 }
 
 void pulse::ask() {
-  line_ = store::message_line{store::dial(socket_)};
-  line_.put(store::hello{store::protocol, "coppice up"});
-  line_.send();
+  connection_ = store::message_line{store::dial(socket_)};
+  connection_.put(store::hello{store::protocol, "coppice up"});
+  connection_.send();
 }
 
 bool pulse::beats(time_point now) {
-  silent_ += std::min<std::chrono::steady_clock::duration>(now - looked_at_, 2 * glance);
-  looked_at_ = now;
-  line_.receive();
-  if (store::welcome back; line_.get(back) || !line_.is_open()) {
+  silent_ += std::min<std::chrono::steady_clock::duration>(now - last_poll_, 2 * glance);
+  last_poll_ = now;
+  connection_.receive();
+  if (store::welcome back; connection_.get(back) || !connection_.is_open()) {
     silent_ = {};
     ask();
   }

@@ -8,29 +8,30 @@
 
 namespace coppice::command {
 
-/// Whether the store's process still answers: a process that hangs holds its file, and all who need
-/// it wait.
+/// Liveness probe for the store process. A hung process keeps its file locked, which blocks every
+/// node that needs the store.
 class pulse {
  public:
   using time_point = std::chrono::steady_clock::time_point;
-  /// So often to be looked at.
+  /// How often `beats` should be called.
   static constexpr std::chrono::milliseconds glance{1'000};
-  /// A slow disk may keep it busy for seconds.
+  /// A slow disk may keep the store process busy for seconds.
   static constexpr std::chrono::milliseconds timeout{10'000};
 
   explicit pulse(std::string socket) : socket_(std::move(socket)) {}
 
-  /// Another process has begun.
+  /// Resets the probe for a newly started process.
   void begin(time_point now);
-  /// False: it has not answered for too long. Time in which nobody looked does not count.
+  /// Returns false if the process has not responded within `timeout`. Long gaps between calls do
+  /// not count.
   bool beats(time_point now);
 
  private:
   void ask();
 
   const std::string socket_;
-  store::message_line line_;
-  time_point looked_at_{};
+  store::message_line connection_;
+  time_point last_poll_{};
   std::chrono::steady_clock::duration silent_{};
 };
 

@@ -29,7 +29,7 @@ std::string count_in(const json::value& row, const char* key) {
   return std::to_string(row.at(key).to_number<std::uint64_t>());
 }
 
-/// `2026-12-24 18:00:00`, in this machine's time.
+/// Formats as `2026-12-24 18:00:00`, in local time.
 std::string date_text(std::int64_t ms) {
   const std::time_t seconds = ms / 1'000;
   std::tm when{};
@@ -39,7 +39,7 @@ std::string date_text(std::int64_t ms) {
   return text;
 }
 
-/// Its text is a node's, or a user's: no control character reaches the terminal.
+/// Replaces control characters, so that text from a node or user cannot control the terminal.
 std::string in_one_line(std::string_view text) {
   std::string line;
   for (const char c : text) line += static_cast<unsigned char>(c) < ' ' || c == 0x7f ? ' ' : c;
@@ -52,8 +52,8 @@ std::string rate_text(double per_second) {
   return text;
 }
 
-error not_of_a_node(const std::exception& e) {
-  return error{errc::failed, std::string{"its answer is none of a node's: "} + e.what()};
+error malformed_queue_response(const std::exception& e) {
+  return error{errc::failed, std::string{"the response is not from a Coppice node: "} + e.what()};
 }
 
 /// The answer of the first node that has the queue and reaches the store.
@@ -62,7 +62,7 @@ result<http::response> first_answer(const cluster_config& config, const std::str
   std::string why;
   for (const node_config& node : config.nodes) {
     auto call = reach(config, node, path);
-    if (call && !body.empty()) call->deadline = std::chrono::seconds{25};  // the node waits 20
+    if (call && !body.empty()) call->deadline = std::chrono::seconds{25};  // the node waits 20 s
     const auto got = !call          ? result<http::response>{call.error()}
                      : body.empty() ? http::get(*call)
                                     : http::post(*call, body);
@@ -105,11 +105,11 @@ result<http::response> queues_of_all_nodes(const cluster_config& config) try {
   if (merged.is_null()) return error{errc::unreachable, why};
   return http::response{.body = json::serialize(merged) + '\n'};
 } catch (const std::exception& e) {
-  return not_of_a_node(e);
+  return malformed_queue_response(e);
 }
 
 int show(const result<http::response>& got, bool as_json, const terminal& to,
-         const std::function<result<std::string>(std::string_view)>& in_words) {
+         const std::function<result<std::string>(std::string_view)>& format_body) {
   if (!got || got->status != 200) {
     to.err << (got ? refusal_in(*got) : sentence(got.error())) << '\n';
     return exit_failed;
@@ -118,7 +118,7 @@ int show(const result<http::response>& got, bool as_json, const terminal& to,
     to.out << got->body;
     return 0;
   }
-  const auto text = in_words(got->body);
+  const auto text = format_body(got->body);
   if (!text) {
     to.err << sentence(text.error()) << '\n';
     return exit_failed;
@@ -142,10 +142,10 @@ result<std::string> queues_table(std::string_view text) {
                        count_in(q, "dead"), oldest.count() ? duration_text(oldest) : "-",
                        rate_text(q.at("per_second").to_number<double>())});
       if (q.at("paused").as_bool())
-        below += name + " IS PAUSED: `coppice queue resume " + name + "` ends that\n";
+        below += name + " IS PAUSED: run `coppice queue resume " + name + "` to resume it\n";
       if (const auto missing = q.at("missing_lanes").to_number<std::uint32_t>())
         below += name + ": " + std::to_string(missing) +
-                 " of its 32 lanes have not answered, and are not counted\n";
+                 " of its 32 partitions did not answer and are not counted\n";
     }
     if (const auto* warnings = body.as_object().if_contains("warnings"))
       for (const json::value& warning : warnings->as_array())
@@ -155,7 +155,7 @@ result<std::string> queues_table(std::string_view text) {
     for (const std::string& line : in_columns(cells)) out += line + '\n';
     return out + below;
   } catch (const std::exception& e) {
-    return not_of_a_node(e);
+    return malformed_queue_response(e);
   }
 }
 
@@ -191,7 +191,7 @@ result<std::string> letters_text(std::string_view text, bool whole) {
     for (const std::string& line : in_columns(cells)) out += line + '\n';
     return out;
   } catch (const std::exception& e) {
-    return not_of_a_node(e);
+    return malformed_queue_response(e);
   }
 }
 
@@ -216,7 +216,7 @@ int change_queue(const cluster_config& config, const queue_order& order, const t
   }
   if (order.action == "drop" && order.all && !order.yes) {
     to.err << "this deletes all dead letters of " << order.queue
-           << ", and nothing brings them back: say --yes if you mean it\n";
+           << " and cannot be undone: confirm with --yes\n";
     return exit_usage;
   }
   json::object body{{"queue", order.queue}, {"action", order.action}};
@@ -229,7 +229,7 @@ int change_queue(const cluster_config& config, const queue_order& order, const t
   std::string count = "?";
   try {
     count = count_in(json::parse(got->body), "changed");
-  } catch (const std::exception&) {  // it has been done, whatever the answer looks like
+  } catch (const std::exception&) {  // the change succeeded even if the body is malformed
   }
   if (order.action == "pause") to.out << order.queue << ": hands out no more events\n";
   else if (order.action == "resume") to.out << order.queue << ": hands out its events\n";

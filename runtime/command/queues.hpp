@@ -6,26 +6,26 @@
 #include <string>
 #include <string_view>
 
-/// `coppice queue`: what waits in the queues, and what is done with events that were given up. Any
-/// node can say it for all; the first one that does is believed.
+/// `coppice queue`: shows queue backlogs and manages dead letters. The listing merges the reports
+/// of all nodes; the other commands use the first node that can serve them.
 namespace coppice::command {
 
-/// What /api/queues answers, as a table. The error: it is something else.
+/// Formats the response of /api/queues as a table. Fails if it is malformed.
 result<std::string> queues_table(std::string_view json);
-/// What /api/letters answers; `whole`: one letter with all that is known of it.
+/// Formats the response of /api/letters. `whole`: shows one dead letter in full detail.
 result<std::string> letters_text(std::string_view json, bool whole);
 
 int show_queues(const cluster_config& config, bool json, const terminal& to);
-/// `number` empty: all letters, one line each.
+/// If `number` is empty, lists all dead letters, one per line.
 int show_letters(const cluster_config& config, const std::string& queue, const std::string& number,
                  bool json, const terminal& to);
 
 struct queue_order {
   std::string queue;
   std::string action;  ///< `retry`, `drop`, `pause`, `resume`
-  std::string number{};  ///< of a letter
-  bool all = false;  ///< letters
-  bool yes = false;  ///< `drop` them all, really
+  std::string number{};  ///< of a dead letter
+  bool all = false;  ///< applies to all dead letters
+  bool yes = false;  ///< confirms `drop` with `all`
 };
 int change_queue(const cluster_config& config, const queue_order& order, const terminal& to);
 

@@ -101,7 +101,7 @@ result<node_row> read_members(std::string_view text) {
     }
     return row;
   } catch (const std::exception& e) {
-    return error{errc::failed, std::string{"its answer is none of a node's: "} + e.what()};
+    return error{errc::failed, std::string{"the response is not from a Coppice node: "} + e.what()};
   }
 }
 

@@ -149,8 +149,8 @@ int drain(const cluster_config& config, const std::string& name, bool on, bool l
     if (!now) return failed(to, name, sentence(now.error()) + how_to_start(now.error()));
     if (const std::string paths = only_here(*now); !paths.empty() && !now->report.draining)
       return failed(to, name,
-                    "is the last node that answers for " + paths +
-                        ": drain it when another one does, or say --yes");
+                    "is the last node that serves " + paths +
+                        ": start another node for them first, or confirm with --yes");
   }
   if (const int code = post(config, *node, "/api/drain", "node", name, "is being drained", to))
     return code;
@@ -159,8 +159,9 @@ int drain(const cluster_config& config, const std::string& name, bool on, bool l
     if (!now) return failed(to, name, sentence(now.error()));
     if (now->report.left) break;
     if (std::chrono::steady_clock::now() > until)
-      return failed(to, name,
-                    "after 60 s other nodes still wait for its answers; it is asked nothing new");
+      return failed(
+          to, name,
+          "other nodes still wait for its replies after 60 s; it receives no new requests");
     std::this_thread::sleep_for(look_again);
   }
   to.out << name << ": is drained\n";

@@ -23,7 +23,7 @@ namespace fs = std::filesystem;
 
 namespace {
 
-/// So long a process that ends may still have the file. Less than `pulse::timeout`.
+/// How long to wait for an exiting process to release the file. Less than `pulse::timeout`.
 constexpr std::chrono::milliseconds lock_wait{5'000};
 /// The server reports a heartbeat every second.
 constexpr std::chrono::seconds store_heartbeat_timeout{2};
@@ -65,10 +65,10 @@ int serve_store(const std::string& file, int listening, const terminal& to) {
   ::pthread_sigmask(SIG_BLOCK, &ours, nullptr);
   const int stop = ::signalfd(-1, &ours, SFD_CLOEXEC);
   const std::string warning = store::lost_wal_warning(file);
-  // The process that has opened the file takes the socket: not the other way round, or two that
-  // are started together would take it from each other.
+  // Open the file before taking the socket. In the reverse order, two processes that start together
+  // would take the socket from each other.
   auto opened = store::sqlite_file::open(file, lock_wait);
-  // Only what would be the same the next time is permanent.
+  // Only an error that would recur on the next start is permanent.
   if (!opened)
     return refused(opened.error(), to,
                    opened.error().code() == errc::invalid ? exit_usage : exit_failed);

@@ -26,7 +26,7 @@ std::string store_location_in(const cluster_config& config, const std::string& c
 }
 
 /// The file that a single node's --data argument puts in place of `file` in [store]; empty: none.
-/// `in_use` stands for a relative path that it ends with, because the node's directory may be
+/// A relative path resolves to `in_use` if that ends with it, because the node's directory may be
 /// unknown.
 std::string data_argument(const cluster_config& config, const std::string& in_use) {
   if (config.nodes.size() != 1) return {};

@@ -368,9 +368,9 @@ void shell::take_signals() {
       case SIGTERM:
       case SIGHUP: launcher_.stop_all(clock::now()); break;
       case SIGTSTP:
-        out_.put(about_all_.line(
-            "not suspended: the nodes would stand still when nobody reads what they print; "
-            "`coppice up &` leaves the terminal free"));
+        out_.put(
+            about_all_.line("not suspended: the nodes would block while their output is not read; "
+                            "`coppice up &` leaves the terminal free"));
         break;
       default: break;
     }

@@ -82,8 +82,9 @@ std::string who(const request& asked) {
 
 response not_allowed(const request& asked) {
   if (!asked.certificate.empty())
-    return refusal(403, "the certificate of '" + asked.certificate + "' is that of no admin",
-                   "show that of a node with the role admin, or this node's HTTP token besides");
+    return refusal(
+        403, "the certificate of '" + asked.certificate + "' does not have the admin role",
+        "use the certificate of a node with the admin role, or also send this node's HTTP token");
   response no =
       refusal(401, "this needs the node's HTTP token", "send Authorization: Bearer <token>");
   no.headers.emplace_back("WWW-Authenticate", "Bearer");
@@ -107,12 +108,13 @@ std::optional<std::map<std::string, std::string>> texts_in(const std::string& bo
   strict.max_depth = 4;
   const json::value parsed = json::parse(body, failed, {}, strict);
   if (failed || !parsed.is_object()) {
-    why = failed ? "the body is no JSON: " + failed.message() : "the body is no JSON object";
+    why = failed ? "the body is not valid JSON: " + failed.message()
+                 : "the body is not a JSON object";
     return std::nullopt;
   }
   for (const auto& [key, value] : parsed.get_object()) {
     if (!value.is_string()) {
-      why = "'" + std::string{key} + "' is no text";
+      why = "'" + std::string{key} + "' is not a string";
       return std::nullopt;
     }
     texts.emplace(std::string{key}, std::string{value.get_string()});
@@ -189,8 +191,8 @@ response api::operator()(const request& asked) {
   for (const entry& e : entries) {
     if (asked.path != e.path) continue;
     if (asked.method != e.method) {
-      response no =
-          refusal(405, asked.path + " takes no " + asked.method, "use " + std::string{e.method});
+      response no = refusal(405, asked.path + " does not support " + asked.method,
+                            "use " + std::string{e.method});
       no.headers.emplace_back("Allow", e.method == "GET" ? "GET, HEAD" : "POST");
       return no;
     }
@@ -200,8 +202,8 @@ response api::operator()(const request& asked) {
                      {},
                      who(asked),
                      false,
-                     asked.certificate.empty() ? "no right token"
-                                               : "no admin's certificate and no right token"});
+                     asked.certificate.empty() ? "no valid token"
+                                               : "no admin certificate and no valid token"});
       return not_allowed(asked);
     }
     std::unique_lock lock{impl_->guard, std::defer_lock};
@@ -289,7 +291,7 @@ response api::implementation::kill(const request& asked) {
   if (!texts) return no({}, 400, why, R"(e.g. {"path":"/shop/stock"})");
   const std::string path = value_of(*texts, "path"), whom = value_of(*texts, "node");
   if (path.empty() == whom.empty() || texts->size() != 1)
-    return no(path, 400, "the body names no actor and no node",
+    return no(path, 400, "the body must name either an actor or a node",
               R"({"path":"/shop/stock"} or {"node":"alpha"})");
 
   if (!whom.empty()) {
@@ -355,7 +357,8 @@ response api::implementation::letters(const request& asked) {
   const std::string queue = value_of(asked.query, "queue"), text = value_of(asked.query, "number");
   const auto number = text.empty() ? std::optional<std::uint64_t>{0} : number_in(text);
   if (queue.empty() || !number)
-    return refusal(400, "the query names no queue, or no number", "?queue=hooks&number=17");
+    return refusal(400, "the query needs a queue, and `number` must be valid",
+                   "?queue=hooks&number=17");
   const auto found = node.letters(queue, *number);
   if (!found) return refusal_of(found.error());
   json::array all;
@@ -389,7 +392,7 @@ response api::implementation::change_queue(const request& asked) {
   const bool is_known =
       action == "retry" || action == "drop" || action == "pause" || action == "resume";
   if (texts && (queue.empty() || !is_known || !number))
-    why = "the body names no queue, no action, or no number";
+    why = "the body needs a queue and a known action, and `number` must be valid";
   if (!why.empty()) {
     tell({is_known ? action : "queue", queue, who(asked), true, why});
     return refusal(400, why, R"({"queue":"hooks","action":"retry","number":"17"})");
@@ -460,7 +463,7 @@ response api::implementation::steer(const request& asked, const char* action, co
 
 namespace {
 
-result<void> cannot() { return error{errc::invalid, "this node cannot do that"}; }
+result<void> cannot() { return error{errc::invalid, "this node does not support the operation"}; }
 
 }  // namespace
 

@@ -82,9 +82,9 @@ result<void> exchange::connect() {
   if (failed) return wrong(errc::invalid, "the host is unknown: " + failed.message());
   asio::async_connect(channel_->socket(), found,
                       [&](error_code e, const tcp::endpoint&) { failed = e; });
-  if (!in_time()) return wrong(errc::timeout, "no connection in time");
+  if (!in_time()) return wrong(errc::timeout, "timed out while connecting");
   if (failed == asio::error::connection_refused)
-    return wrong(errc::disconnected, "nobody listens there");
+    return wrong(errc::disconnected, "connection refused");
   if (failed) return wrong(errc::disconnected, "no connection: " + failed.message());
   channel_->socket().set_option(tcp::no_delay{true}, failed);
   return {};
@@ -99,7 +99,7 @@ result<void> exchange::secure() {
   if (!context) return wrong(errc::invalid, to_string(context.error().why()));
   error_code failed;
   channel_->secure(std::move(*context), true, call_.node, [&](error_code e) { failed = e; });
-  if (!in_time()) return wrong(errc::timeout, "TLS was not agreed on in time");
+  if (!in_time()) return wrong(errc::timeout, "the TLS handshake timed out");
   if (failed) return wrong(errc::disconnected, "no connection: " + words(failed));
   return {};
 }
@@ -134,7 +134,7 @@ result<bool> exchange::read() {
       buffer_.consume(used);
       if (failed == bhttp::error::body_limit) return wrong(errc::limit, "the answer is too large");
       if (failed && failed != bhttp::error::need_more)
-        return wrong(errc::disconnected, "the answer is no HTTP: " + failed.message());
+        return wrong(errc::disconnected, "the response is not valid HTTP: " + failed.message());
       if (!failed || used > 0) return !parser_.is_done();
     }
     if (parser_.is_done()) return false;

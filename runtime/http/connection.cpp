@@ -30,11 +30,11 @@ using std::chrono::milliseconds;
 namespace {
 
 constexpr std::size_t most_read = std::size_t{16} * 1024;
-/// How much of what a refused client goes on sending is read, so that the refusal reaches it:
-/// closing with unread bytes resets the connection, and the peer may lose what it had not read.
+/// How much input is drained from a rejected client so that it receives the response. Closing with
+/// unread bytes resets the connection, and the peer may lose unread data.
 constexpr std::size_t most_drained = std::size_t{1024} * 1024;
 constexpr milliseconds drain_time{1'000};
-/// Written at a time, each with a deadline of its own.
+/// The maximum size of one write. Each write has its own deadline.
 constexpr std::size_t most_written = std::size_t{256} * 1024;
 
 std::string_view view_of(beast::string_view text) { return {text.data(), text.size()}; }
@@ -73,7 +73,7 @@ void connection::close() {
 
 void connection::on_tick(clock::time_point now) {
   if (phase_ == phase::streaming && !writing_ && now - last_written_ >= limits().stream_pause) {
-    // Nothing to say: a peer that is gone without a word is found by writing to it.
+    // Keep-alive: only a write detects a peer that disappeared silently.
     const bool events = records_->format() == stream_format::event_stream;
     write_records(events ? ":\n\n" : "\n", false);
   }
@@ -88,10 +88,10 @@ void connection::on_tick(clock::time_point now) {
   home_.counted.timeouts.fetch_add(1, std::memory_order_relaxed);
   if (phase_ == phase::reading) {
     error_code ignored;
-    channel_->socket().cancel(ignored);  // `read` comes back, and refuses
+    channel_->socket().cancel(ignored);  // `read` completes and sends 408
   } else {
     if (home_.tls && certificate_.empty() && phase_ == phase::waiting)
-      home_.tell(peer_ + " was refused: it did not end its TLS handshake in time");
+      home_.tell(peer_ + " was refused: it did not complete its TLS handshake in time");
     close();
   }
 }
@@ -111,7 +111,7 @@ void connection::secure() {
                    (in_the_open ? "it does not speak TLS" : me->channel_->why()));
     if (in_the_open)
       return me->refuse(400, "this port speaks TLS",
-                        "use https, and show a certificate of the cluster");
+                        "use https with a client certificate of the cluster");
     me->home_.counted.refused.fetch_add(1, std::memory_order_relaxed);
     me->drain();
   });
@@ -132,13 +132,13 @@ void connection::expect_request(milliseconds within) {
 
 void connection::read() {
   const std::size_t room = buffer_.max_size() - buffer_.size();
-  if (room == 0) return refuse(400, "this is no HTTP/1.1 request: a line has no end", {});
+  if (room == 0) return refuse(400, "invalid HTTP/1.1 request: a line is too long", {});
   channel_->read(buffer_.prepare(std::min(room, most_read)),
                  [me = shared_from_this()](error_code failed, std::size_t n) {
                    if (me->phase_ == phase::closed) return;
                    if (me->timed_out_)
                      return me->refuse(408, "the request was not complete in time",
-                                       "send it whole, without pauses");
+                                       "send the whole request without pauses");
                    if (failed) return me->close();
                    me->buffer_.commit(n);
                    me->parse();
@@ -201,24 +201,24 @@ void connection::parse() {
       return refuse(413, "the request's body is too large",
                     "at most " + std::to_string(limits().body_bytes) + " bytes");
     if (failed)
-      return refuse(400, "this is no HTTP/1.1 request: " + failed.message(),
+      return refuse(400, "invalid HTTP/1.1 request: " + failed.message(),
                     home_.tls ? "" : "this port speaks plain HTTP");
     if (!header_ && parser_->is_header_done() && !accept_header()) return;
   }
   if (parser_->is_done()) handle_request();
-  else go_on_reading();
+  else continue_reading();
 }
 
-void connection::go_on_reading() {
+void connection::continue_reading() {
   // RFC 9110, 10.1.1: the expectation is ignored in an HTTP/1.0 request.
   const bool expects_continue = !continued_ && header_ && header_->version() >= 11 &&
                                 beast::iequals((*header_)[bhttp::field::expect], "100-continue");
   if (!expects_continue) return read();
   continued_ = true;
   const auto until = deadline_;
-  static constexpr std::string_view go_on = "HTTP/1.1 100 Continue\r\n\r\n";
-  write(go_on, {}, [this] { read(); });
-  deadline_ = until;  // of the whole request
+  static constexpr std::string_view continue_response = "HTTP/1.1 100 Continue\r\n\r\n";
+  write(continue_response, {}, [this] { read(); });
+  deadline_ = until;  // the deadline covers the whole request
 }
 
 // ---- answering
@@ -244,10 +244,9 @@ std::optional<response> connection::check_host() const {
   if (home_.options.for_anyone) return std::nullopt;
   const bool open_to_this_machine = !home_.options.token && !home_.tls && home_.loopback;
   if (open_to_this_machine && hosts == 1 && !names_loopback(host))
-    return refusal(
-        403, "the Host header names '" + std::string{host.substr(0, 256)} + "'",
-        "without a token this server answers as localhost, or by a loopback address such "
-        "as 127.0.0.1, only, so that no page of a foreign site can reach it");
+    return refusal(403, "the Host header names '" + std::string{host.substr(0, 256)} + "'",
+                   "without a token, this server accepts only localhost or a loopback address such "
+                   "as 127.0.0.1, so that pages of other sites cannot reach it");
   return std::nullopt;
 }
 
@@ -258,12 +257,12 @@ std::optional<response> connection::check_method() const {
   if (method != bhttp::verb::get && method != bhttp::verb::head && method != bhttp::verb::post) {
     response no = refusal(
         405, "the method " + std::string{message.method_string()}.substr(0, 32) + " is not served",
-        "GET, HEAD and POST are");
+        "use GET, HEAD or POST");
     no.headers.emplace_back("Allow", "GET, HEAD, POST");
     return no;
   }
-  // A form or a script of a foreign page can send a POST without asking, but not of this type, and
-  // not without telling where it comes from.
+  // A cross-origin form or script can send a POST without a preflight, but not with this content
+  // type and not without an Origin header.
   if (method == bhttp::verb::post) {
     const std::string_view origin = view_of(message[bhttp::field::origin]);
     const std::string_view host = view_of(message[bhttp::field::host]);
@@ -361,7 +360,7 @@ void way_back::operator()(response answer) const {
   });
 }
 
-/// The handler may take as long as it likes; the others are served meanwhile.
+/// The handler may block; other connections are served meanwhile.
 void connection::hand_over(request asked, bool keep, bool with_body) {
   phase_ = phase::handling;
   deadline_ = clock::time_point::max();
@@ -369,7 +368,7 @@ void connection::hand_over(request asked, bool keep, bool with_body) {
                                with_body]() mutable {
     response answer =
         me->home_.ending ? refusal(503, "this node is stopping") : me->home_.answer(asked);
-    // The connection goes along: its end belongs to the other thread.
+    // Move the connection too, because it must be destroyed on the I/O thread.
     auto& back = me->home_.context;
     asio::post(back, [me = std::move(me), answer = std::move(answer), keep, with_body]() mutable {
       me->respond(std::move(answer), keep, with_body);
@@ -424,12 +423,12 @@ void connection::write(std::string_view first, std::string_view second, Then the
 }
 
 void connection::at_work(bool now) noexcept {
-  if (at_work_ == now) return;
-  at_work_ = now;
+  if (busy_ == now) return;
+  busy_ = now;
   home_.at_work += now ? 1 : -1;
 }
 
-/// Whether the client has gone while its answer is made.
+/// Whether the client disconnected while its request was being handled.
 bool connection::has_left() {
   char one = 0;
   const auto got =
@@ -444,7 +443,7 @@ void connection::on_written() {
   if (phase_ == phase::closed) return;
   if (!keep_ || home_.ending) return drain();
   expect_request(limits().idle);
-  if (buffer_.size() > 0) parse();  // the next request came along with this one
+  if (buffer_.size() > 0) parse();  // a pipelined request is already buffered
   else read();
 }
 
@@ -509,7 +508,7 @@ void connection::write_records(std::string records, bool last) {
   });
 }
 
-/// A streaming client has nothing more to say; but its end shall be noticed.
+/// A streaming client sends nothing more; reading detects its disconnect.
 void connection::watch_for_end() {
   channel_->read(asio::buffer(scratch_),
                  [me = shared_from_this()](error_code failed, std::size_t n) {

@@ -17,7 +17,7 @@
 
 namespace coppice::http {
 
-/// One client. Everything here happens on the thread that serves all connections.
+/// One client connection. All members run on the server's I/O thread.
 class connection : public std::enable_shared_from_this<connection> {
  public:
   using clock = std::chrono::steady_clock;
@@ -32,12 +32,12 @@ class connection : public std::enable_shared_from_this<connection> {
 
  private:
   enum class phase : std::uint8_t {
-    waiting,     ///< for a request's first byte; with TLS for the handshake before
+    waiting,     ///< for the TLS handshake or a request's first byte
     reading,     ///< a request
-    handling,    ///< it is with the handler, or waits for it
+    handling,    ///< the request is queued or being handled
     responding,  ///< the response is being written
     streaming,
-    draining,  ///< all is said; what the peer still sends is read and forgotten
+    draining,  ///< output is complete; further input is discarded
     closed,
   };
 
@@ -51,7 +51,7 @@ class connection : public std::enable_shared_from_this<connection> {
   bool skip_empty_lines();
   boost::system::error_code feed_parser();
   bool accept_header();
-  void go_on_reading();
+  void continue_reading();
   void handle_request();
   void hand_over(request asked, bool keep, bool with_body);
   void hand_over_for_later(request asked);
@@ -78,7 +78,7 @@ class connection : public std::enable_shared_from_this<connection> {
   server::implementation& home_;
   const std::shared_ptr<channel> channel_;
   std::string peer_;
-  std::string certificate_;  ///< the name in it; empty without TLS, and before the handshake's end
+  std::string certificate_;  ///< the client's name; empty until a TLS handshake completes
   bool from_this_machine_ = false;
   boost::beast::flat_buffer buffer_;
   std::optional<boost::beast::http::request_parser<boost::beast::http::string_body>> parser_;
@@ -87,12 +87,12 @@ class connection : public std::enable_shared_from_this<connection> {
   phase phase_ = phase::waiting;
   clock::time_point deadline_{};
   bool timed_out_ = false;
-  bool continued_ = false;  ///< the client was told to go on with its body
-  bool chunked_ = true;  ///< HTTP/1.0 knows no chunks: there the end is the connection's
+  bool continued_ = false;  ///< 100 Continue was sent
+  bool chunked_ = true;  ///< false for HTTP/1.0, where closing the connection ends the body
   bool keep_ = false;
   bool with_body_ = true;  ///< the current request is not a HEAD
-  std::uint64_t number_ = 0;  ///< of the last request that is
-  bool at_work_ = false;
+  std::uint64_t number_ = 0;  ///< sequence number of the last deferred request
+  bool busy_ = false;
   std::string head_, body_;  ///< of the response
   std::shared_ptr<stream> records_;
   std::function<void()> afterwards_;

@@ -20,9 +20,10 @@ using std::chrono::steady_clock;
 
 namespace {
 
-/// Of a request: browsers send up to 16 KiB of cookies to some sites.
+/// The limit for request headers. Browsers send up to 16 KiB of cookies to some sites.
 constexpr std::size_t header_bytes = std::size_t{32} * 1024;
-/// Longer than proxies keep a connection: one that closes it first never sends into its end.
+/// Longer than the idle timeout of proxies, so the proxy closes first and never writes to a closed
+/// connection.
 constexpr milliseconds kept_open{75'000};
 
 const door_options& checked(const door_options& o) {
@@ -53,8 +54,8 @@ server_options for_anyone(const door_options& o) {
   return s;
 }
 
-/// How often a door that is told to stop looks whether all are answered.
-constexpr milliseconds look_again{5};
+/// How often a stopping listener checks whether all requests are answered.
+constexpr milliseconds drain_poll_interval{5};
 
 }  // namespace
 
@@ -64,24 +65,27 @@ struct door::arrival {
   steady_clock::time_point until;
 };
 
-/// Where requests arrive. Not in the mailbox: what waits there when an actor stops is lost.
-struct door::hall {
-  std::mutex guard;
+/// Holds incoming requests. The mailbox is not used, because its messages are lost when the actor
+/// stops.
+struct door::request_inbox {
+  std::mutex mutex;
   std::vector<arrival> arrived;
 };
 
 door::door(const door_options& options, ref<request> to)
-    : options_(checked(options)), to_(std::move(to)), hall_(std::make_shared<hall>()) {
-  const auto take = [hall = hall_, here = detail::cell_ptr{cell_}, within = options_.deadline](
-                        request r, way_back back) {
-    std::lock_guard lock{hall->guard};
-    hall->arrived.push_back({std::move(r), std::move(back), steady_clock::now() + within});
-    if (hall->arrived.size() > 1) return;
+    : options_(checked(options)),
+      to_(std::move(to)),
+      request_inbox_(std::make_shared<request_inbox>()) {
+  const auto take = [incoming = request_inbox_, here = detail::cell_ptr{cell_},
+                     within = options_.deadline](request r, way_back back) {
+    std::lock_guard lock{incoming->mutex};
+    incoming->arrived.push_back({std::move(r), std::move(back), steady_clock::now() + within});
+    if (incoming->arrived.size() > 1) return;
     auto* const bell = new detail::event_node<door_bell>({});
     if (here->push(bell) == detail::lane::outcome::put) return;
     detail::destroy(bell);
-    hall->arrived.back().answer(refusal(503, "the service is not there at the moment"));
-    hall->arrived.clear();
+    incoming->arrived.back().answer(refusal(503, "the service is temporarily unavailable"));
+    incoming->arrived.clear();
   };
   server_ = std::make_unique<server>(for_anyone(options_), server::later_handler{take});
   server_->start().value();
@@ -92,29 +96,30 @@ door::~door() = default;
 
 door_state door::on(const look_at_door&) {
   return {server_->address(), server_->counts(), in_hand_,
-          static_cast<std::uint32_t>(line_.size())};
+          static_cast<std::uint32_t>(waiting_requests_.size())};
 }
 
 void door::on(const door_bell&) { serve(); }
 
-/// After a crash nobody hears what has become of the requests in hand: their connections end.
+/// After a crash, requests in flight get no response; their connections are closed.
 task<> door::stopping(const exit_reason& why) {
   server_->refuse_more();
   for (serve(); why.clean() && !server_->all_answered(); serve()) {
-    auto moment = pause(look_again);
+    auto moment = pause(drain_poll_interval);
     co_await moment;
   }
 }
 
 void door::serve() {
   {
-    std::lock_guard lock{hall_->guard};
-    std::move(hall_->arrived.begin(), hall_->arrived.end(), std::back_inserter(line_));
-    hall_->arrived.clear();
+    std::lock_guard lock{request_inbox_->mutex};
+    std::move(request_inbox_->arrived.begin(), request_inbox_->arrived.end(),
+              std::back_inserter(waiting_requests_));
+    request_inbox_->arrived.clear();
   }
-  while (in_hand_ < options_.in_hand && !line_.empty()) {
-    arrival a = std::move(line_.front());
-    line_.pop_front();
+  while (in_hand_ < options_.in_hand && !waiting_requests_.empty()) {
+    arrival a = std::move(waiting_requests_.front());
+    waiting_requests_.pop_front();
     const auto left = std::chrono::duration_cast<milliseconds>(a.until - steady_clock::now());
     if (left <= milliseconds{0} || !a.answer.wanted()) continue;
     ++in_hand_;
@@ -132,13 +137,13 @@ void door::answered(const way_back& to, response with) {
   if (!known)
     known = &cell_->home().metrics.own(
         detail::metric_kind::counter, "coppice_door_answers_total",
-        "What an HTTP door has answered, by the first digit of the status.",
+        "Responses of an HTTP listener, by status class.",
         {{"door", cell_->path()}, {"status", std::to_string(digit) + "xx"}});
   known->add(1);
   to(std::move(with));
 }
 
-/// What clients are told of an error: a handler's own words, and nothing of what is inside.
+/// Maps an error to a response. Clients see a handler's own message, but no internal details.
 response door::refuse(const error& why) {
   switch (why.code()) {
     case errc::failed: return refusal(400, why.why() ? why.why()->what : "the request was refused");
@@ -146,10 +151,10 @@ response door::refuse(const error& why) {
     case errc::expired: return refusal(504, "there was no answer in time");
     default: break;
   }
-  // These say that the service is made wrongly: another try would help nobody.
+  // These codes indicate a bug in the service, so a retry would not help.
   const bool is_wrong = why.code() == errc::unknown_event || why.code() == errc::gone ||
                         why.code() == errc::denied || why.code() == errc::cycle;
-  // By the code alone: an error that a handler passes on keeps its status.
+  // Only the code is used, so an error that a handler forwards keeps its status.
   if (error{why.code()}.not_executed() && !is_wrong) {
     response r = refusal(503, "the service is busy", "try again in a moment");
     r.headers.emplace_back("Retry-After", "1");
@@ -159,8 +164,9 @@ response door::refuse(const error& why) {
   char number[9] = "";
   std::snprintf(number, sizeof number, "%08x", device());
   log(*this, log_level::error, "a request has failed", {{"number", number}, {"why", why}});
-  return refusal(500, "the service has failed",
-                 "whoever runs it finds the cause under the number " + std::string{number});
+  return refusal(
+      500, "the service has failed",
+      "the operator can find the cause in the log under the number " + std::string{number});
 }
 
 }  // namespace coppice::http

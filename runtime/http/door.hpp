@@ -12,7 +12,8 @@
 #include <memory>
 #include <string>
 
-/// HTTP from anyone, as asks: an actor that is asked `http::request` is a web service.
+/// An HTTP listener that turns requests into asks: any actor that handles `http::request` can serve
+/// as a web service.
 ///
 ///     class greeter : public coppice::actor<coppice::http::request> {
 ///      public:
@@ -25,15 +26,15 @@
 ///     top.add<coppice::http::door>({.id = "door", .backoff = {}}, coppice::http::door_options{},
 ///                                  greeters);
 ///
-/// An error is answered for it: `failed` with 400 and the handler's sentence; what was not
-/// executed, `later` too, with 503 and `Retry-After: 1`; what took too long with 504; all others
-/// with 500 and a number, which stands beside the cause in the log.
+/// Errors map to statuses: `failed` to 400 with the handler's message; a request that was not
+/// executed, including `later`, to 503 with `Retry-After: 1`; a timeout to 504; all others to 500
+/// with a number that is logged with the cause.
 ///
-/// Told to stop it takes no more, and ends when those in hand are answered, or its `shutdown` is
-/// over: a service that is replaced node by node loses no request.
+/// On stop, the listener accepts no new requests, and exits when those in flight are answered or
+/// its `shutdown` time expires. A rolling restart therefore loses no request.
 ///
-/// It speaks HTTP/1.1 without encryption. TLS, files, and what else a public site needs, is the
-/// business of a reverse proxy in front of it.
+/// It serves unencrypted HTTP/1.1. Use a reverse proxy for TLS, static files and the other needs of
+/// a public site.
 namespace coppice::detail {
 class metric_series;
 }
@@ -41,15 +42,15 @@ class metric_series;
 namespace coppice::http {
 
 struct door_options {
-  /// `host:port`; port 0 is any free one, see `look_at_door`.
+  /// `host:port`. Port 0 selects a free port; see `look_at_door`.
   std::string address = "127.0.0.1:8080";
-  /// At a time. One more takes the place of an idle one, or is told 503. 1 to 60,000.
+  /// Maximum open connections. A further one replaces an idle one, or gets 503. 1 to 60,000.
   std::size_t connections = 1'000;
-  /// Requests that are asked at a time; the others wait, each on its connection. 1 to 60,000.
+  /// Maximum requests in flight; the others wait on their connections. 1 to 60,000.
   std::uint32_t in_hand = 256;
-  /// A longer body is refused: 413. For each connection so much memory may be used.
+  /// A longer body is rejected with 413. Each connection may use this much memory.
   std::size_t body_bytes = std::size_t{1024} * 1024;
-  /// From a request's first byte to its last, and again until it is answered. 10 ms to 24 h.
+  /// The time limit for receiving a request, and again for answering it. 10 ms to 24 h.
   std::chrono::milliseconds deadline{30'000};
 };
 
@@ -62,12 +63,12 @@ struct look_at_door {
   using reply = door_state;
 };
 
-/// From the thread that serves the connections: there are requests.
+/// Sent by the I/O thread when requests have arrived.
 struct door_bell {};
 
 class door : public actor<look_at_door, door_bell> {
  public:
-  /// Listens; a start that fails says why it cannot.
+  /// Starts listening. If that fails, the actor's start fails with the reason.
   door(const door_options& options, ref<request> to);
   ~door();
 
@@ -77,7 +78,7 @@ class door : public actor<look_at_door, door_bell> {
 
  private:
   struct arrival;
-  struct hall;
+  struct request_inbox;
 
   void serve();
   void answered(const way_back& to, response with);
@@ -85,8 +86,8 @@ class door : public actor<look_at_door, door_bell> {
 
   const door_options options_;
   const ref<request> to_;
-  const std::shared_ptr<hall> hall_;
-  std::deque<arrival> line_;
+  const std::shared_ptr<request_inbox> request_inbox_;
+  std::deque<arrival> waiting_requests_;
   std::uint32_t in_hand_ = 0;
   std::array<detail::metric_series*, 5> answers_{};  ///< by the first digit of the status
   std::unique_ptr<server> server_;

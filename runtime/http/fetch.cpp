@@ -23,16 +23,16 @@ namespace {
 using clock = std::chrono::steady_clock;
 using std::chrono::milliseconds;
 
-/// Requests that have no answer yet.
+/// The maximum number of pending requests.
 constexpr std::size_t most_waiting = 10'000;
-/// Of a request that was sent without waiting for its answer.
+/// The deadline of a request whose sender does not wait for the response.
 constexpr milliseconds unasked_deadline{60'000};
 /// Easy handles that are kept for later requests.
 constexpr std::size_t most_idle = 256;
 
 }  // namespace
 
-/// A thread that has all transfers of one client.
+/// Runs all transfers of one client on a dedicated thread.
 class client::engine {
  public:
   explicit engine(client_options o);
@@ -52,19 +52,19 @@ class client::engine {
     easy handle;
     std::unique_ptr<transfer> what;
   };
-  /// libcurl has one line for all that wait, where those for a host that hangs hold up the others.
-  struct host_line {
-    std::uint32_t under_way = 0;
-    std::list<std::unique_ptr<transfer>> line;
+  /// A wait queue per host. In libcurl's single queue, a hung host would delay all others.
+  struct host_queue {
+    std::uint32_t in_flight = 0;
+    std::list<std::unique_ptr<transfer>> waiting;
   };
 
   void run();
   bool take_arrivals();
-  void line_up(std::unique_ptr<transfer> t);
+  void enqueue(std::unique_ptr<transfer> t);
   void serve(const std::string& host);
   void start(std::unique_ptr<transfer> t);
   void finish(CURL* x, CURLcode how);
-  void end_what_is_late();
+  void expire_transfers();
   int time_left() const;
   entry take_out(CURL* x);
   void forget(transfer& t);
@@ -73,12 +73,12 @@ class client::engine {
   const std::unique_ptr<CURLM, multi_deleter> multi_;
   std::vector<easy> idle_;
   std::unordered_map<CURL*, entry> all_;
-  std::unordered_map<std::string, host_line> hosts_;
+  std::unordered_map<std::string, host_queue> hosts_;
   std::set<std::pair<clock::time_point, transfer*>> due_;
 
-  std::mutex guard_;  ///< of what follows
+  std::mutex mutex_;  ///< protects the following members
   std::vector<std::unique_ptr<transfer>> arrivals_;
-  std::size_t open_ = 0;  ///< arrivals, and what the thread has
+  std::size_t open_ = 0;  ///< arrivals, plus the transfers that the thread owns
   bool ending_ = false;
 
   std::thread thread_;
@@ -93,7 +93,7 @@ client::engine::engine(client_options o)
   curl_multi_setopt(multi_.get(), CURLMOPT_MAX_TOTAL_CONNECTIONS, long{options_.connections});
   curl_multi_setopt(multi_.get(), CURLMOPT_MAXCONNECTS, long{options_.connections});
   curl_multi_setopt(multi_.get(), CURLMOPT_MAX_HOST_CONNECTIONS, long{options_.per_host});
-  // Signals are for the thread that waits for them.
+  // Block all signals in the new thread; a dedicated thread handles them.
   sigset_t every, before;
   sigfillset(&every);
   pthread_sigmask(SIG_BLOCK, &every, &before);
@@ -103,7 +103,7 @@ client::engine::engine(client_options o)
 
 client::engine::~engine() {
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     ending_ = true;
   }
   curl_multi_wakeup(multi_.get());
@@ -111,38 +111,40 @@ client::engine::~engine() {
   while (!all_.empty()) take_out(all_.begin()->first);
 }
 
-void client::engine::line_up(std::unique_ptr<transfer> t) {
+void client::engine::enqueue(std::unique_ptr<transfer> t) {
   const std::string host = t->host;
   due_.emplace(t->until, t.get());
   // A redirected request has already waited for its turn.
-  auto& line = hosts_[host].line;
-  if (t->redirects > 0) line.push_front(std::move(t));
-  else line.push_back(std::move(t));
+  auto& waiting = hosts_[host].waiting;
+  if (t->redirects > 0) waiting.push_front(std::move(t));
+  else waiting.push_back(std::move(t));
   serve(host);
 }
 
 void client::engine::serve(const std::string& name) {
   const auto at = hosts_.find(name);
   if (at == hosts_.end()) return;
-  host_line& h = at->second;
-  while (h.under_way < options_.per_host && !h.line.empty()) {
-    auto next = std::move(h.line.front());
-    h.line.pop_front();
+  host_queue& h = at->second;
+  while (h.in_flight < options_.per_host && !h.waiting.empty()) {
+    auto next = std::move(h.waiting.front());
+    h.waiting.pop_front();
     start(std::move(next));
   }
-  if (h.under_way == 0 && h.line.empty()) hosts_.erase(at);
+  if (h.in_flight == 0 && h.waiting.empty()) hosts_.erase(at);
 }
 
 void client::engine::begin(std::unique_ptr<transfer> t) {
-  const auto line_is_open = [&] {
-    std::lock_guard lock{guard_};
+  const auto try_admit = [&] {
+    std::lock_guard lock{mutex_};
     if (open_ >= most_waiting) return false;
     ++open_;
     arrivals_.push_back(std::move(t));
     return true;
   };
-  if (line_is_open()) curl_multi_wakeup(multi_.get());
-  else t->fail(errc::overloaded, std::to_string(most_waiting) + " requests wait already", false);
+  if (try_admit()) curl_multi_wakeup(multi_.get());
+  else
+    t->fail(errc::overloaded, std::to_string(most_waiting) + " requests are already pending",
+            false);
 }
 
 void client::engine::run() {
@@ -152,7 +154,7 @@ void client::engine::run() {
     int left = 0;
     while (const CURLMsg* const m = curl_multi_info_read(multi_.get(), &left))
       if (m->msg == CURLMSG_DONE) finish(m->easy_handle, m->data.result);
-    end_what_is_late();
+    expire_transfers();
     curl_multi_poll(multi_.get(), nullptr, 0, time_left(), nullptr);
   }
 }
@@ -160,11 +162,11 @@ void client::engine::run() {
 bool client::engine::take_arrivals() {
   std::vector<std::unique_ptr<transfer>> arrived;
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     if (ending_) return false;
     arrived.swap(arrivals_);
   }
-  for (auto& t : arrived) line_up(std::move(t));
+  for (auto& t : arrived) enqueue(std::move(t));
   return true;
 }
 
@@ -183,13 +185,13 @@ void client::engine::start(std::unique_ptr<transfer> t) {
     return forget(*t);
   }
   t->at = x;
-  ++hosts_[t->host].under_way;
+  ++hosts_[t->host].in_flight;
   all_.emplace(x, entry{std::move(handle), std::move(t)});
 }
 
 void client::engine::forget(transfer& t) {
   due_.erase({t.until, &t});
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   --open_;
 }
 
@@ -198,7 +200,7 @@ client::engine::entry client::engine::take_out(CURL* x) {
   entry e = std::move(at->second);
   all_.erase(at);
   curl_multi_remove_handle(multi_.get(), x);
-  --hosts_[e.what->host].under_way;
+  --hosts_[e.what->host].in_flight;
   forget(*e.what);
   return e;
 }
@@ -210,15 +212,15 @@ void client::engine::finish(CURL* x, CURLcode how) {
   if (idle_.size() < most_idle) idle_.push_back(std::move(e.handle));
   if (next) {
     {
-      std::lock_guard lock{guard_};
+      std::lock_guard lock{mutex_};
       ++open_;
     }
-    line_up(std::move(next));
+    enqueue(std::move(next));
   }
   serve(e.what->host);
 }
 
-void client::engine::end_what_is_late() {
+void client::engine::expire_transfers() {
   const auto now = clock::now();
   while (!due_.empty() && due_.begin()->first <= now) {
     transfer& late = *due_.begin()->second;
@@ -229,7 +231,7 @@ void client::engine::end_what_is_late() {
       take_out(late.at);
     } else {
       forget(late);
-      hosts_[host].line.remove_if([&late](const auto& one) { return one.get() == &late; });
+      hosts_[host].waiting.remove_if([&late](const auto& one) { return one.get() == &late; });
     }
     serve(host);
   }
@@ -270,7 +272,7 @@ client::~client() = default;
 
 void client::on(fetch what, reply_slot<response> slot) {
   milliseconds left = unasked_deadline;
-  // A moment less than the asker waits, who so learns what became of it.
+  // Slightly shorter than the caller's deadline, so that the caller receives the specific error.
   if (const detail::request* const x = detail_slot::peek(slot))
     left = milliseconds{std::max<std::int64_t>(x->until - cell_->now() - 2, 0)};
   if (std::string wrong = objection(what); !wrong.empty())

@@ -11,20 +11,20 @@
 #include <utility>
 #include <vector>
 
-/// HTTP to others, as an actor that is asked: nobody's thread waits for the answer.
+/// An HTTP client actor. No thread blocks while waiting for a response.
 ///
 ///     auto web = shop.add<coppice::http::client>("web", coppice::http::client_options{});
 ///     ...
 ///     auto asking = ask(web_, coppice::http::fetch{.url = "https://bank.example/rates"}, 10s);
 ///     auto answer = co_await asking;      // result<response>, of any status
 ///
-/// The ask's deadline is that of the whole exchange. Errors:
-/// - `unreachable`: nobody could be connected with; nothing was sent.
-/// - `disconnected`, `timeout`: the request was sent, or a part of it, and has no answer.
-/// - `denied`: `public_only`, and the name leads to no public address.
-/// - `invalid`: the request itself; the text says what to change.
-/// - `failed`: the answer is larger than `body_bytes`, or a redirect cannot be followed.
-/// - `overloaded`: 10,000 requests wait already.
+/// The ask's deadline covers the whole exchange. Errors:
+/// - `unreachable`: no connection could be made; nothing was sent.
+/// - `disconnected`, `timeout`: the request was sent, at least in part, but no response arrived.
+/// - `denied`: `public_only` is set, and the host has no public address.
+/// - `invalid`: the request is malformed; the message says what to change.
+/// - `failed`: the response is larger than `body_bytes`, or a redirect cannot be followed.
+/// - `overloaded`: 10,000 requests are already pending.
 namespace coppice::http {
 
 struct fetch {
@@ -42,22 +42,21 @@ struct fetch {
 };
 
 struct client_options {
-  /// Connections at a time, and kept for further requests; others wait for one of them.
-  /// 1 to 10,000.
+  /// Maximum open connections, which are kept for reuse. Further requests wait for a free one. 1 to
+  /// 10,000.
   std::uint32_t connections = 256;
-  /// The same to one host and port.
+  /// Maximum connections to one host and port.
   std::uint32_t per_host = 16;
   /// How many redirects of a GET, HEAD or POST are followed, at most 30. With 0 the redirect is the
   /// response. 301, 302 and 303 turn a POST into a GET. Credentials and custom headers are not sent
   /// to another origin.
   std::uint32_t redirects = 0;
-  /// A larger answer is none. At least 1.
+  /// A larger response body fails the request. At least 1.
   std::size_t body_bytes = std::size_t{1024} * 1024;
-  /// For URLs that come from outside: only addresses of the public Internet are connected with,
-  /// whatever name has led there, and no proxy is asked. So nobody reaches what is open to this
-  /// machine or its network only.
+  /// For untrusted URLs: connects only to public Internet addresses, whatever the host name, and
+  /// uses no proxy. This protects services that are open only to this machine or its network.
   bool public_only = false;
-  /// A file with the certificates that are trusted, instead of the system's.
+  /// A file of trusted CA certificates that replaces the system's.
   std::string ca{};
 };
 

@@ -18,7 +18,7 @@ std::optional<char> leading_escape(std::string_view text) {
   return static_cast<char>(byte);
 }
 
-/// Of the first character; 0 if it has to be escaped.
+/// The length of the first character; 0 if it has to be escaped.
 std::size_t printable_length(std::string_view text) {
   const auto first = static_cast<unsigned char>(text.front());
   if (first < 0x20 || first == 0x7f || leading_escape(text)) return 0;

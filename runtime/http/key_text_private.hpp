@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-/// A key is any bytes; JSON and terminals take text.
+/// Converts keys, which are arbitrary bytes, to and from text for JSON and terminals.
 namespace coppice::http {
 
 /// Writes `\xHH` for control characters, for bytes that are not UTF-8, and for a backslash that

@@ -9,7 +9,7 @@ namespace coppice::http {
 
 namespace {
 
-/// All addresses whose first `bits` are the same.
+/// An address prefix of length `bits`.
 template <std::size_t Bytes>
 struct network {
   std::array<std::uint8_t, Bytes> first;
@@ -28,30 +28,30 @@ struct network {
 constexpr network<4> special_v4[] = {
     {{0}, 8},  // this network
     {{10}, 8},  // private
-    {{100, 64}, 10},  // between a provider and its customers
-    {{127}, 8},  // this machine
-    {{168, 63, 129, 16}, 32},  // Azure's host answers its machine there
-    {{169, 254}, 16},  // this link; clouds answer there about their machines
+    {{100, 64}, 10},  // carrier-grade NAT
+    {{127}, 8},  // loopback
+    {{168, 63, 129, 16}, 32},  // Azure's host services
+    {{169, 254}, 16},  // link-local, including cloud metadata services
     {{172, 16}, 12},  // private
-    {{192, 0, 0}, 24},  // protocols
+    {{192, 0, 0}, 24},  // IETF protocol assignments
     {{192, 0, 2}, 24},  // documentation
-    {{192, 88, 99}, 24},  // relays of 6to4
+    {{192, 88, 99}, 24},  // 6to4 relays
     {{192, 168}, 16},  // private
-    {{198, 18}, 15},  // measurements
+    {{198, 18}, 15},  // benchmarking
     {{198, 51, 100}, 24},  // documentation
     {{203, 0, 113}, 24},  // documentation
-    {{224}, 3},  // to many at once, and reserved
+    {{224}, 3},  // multicast and reserved
 };
 
 constexpr network<16> global_v6{{0x20}, 3};
 constexpr network<16> special_v6[] = {
-    {{0x20, 0x01}, 23},  // protocols, Teredo's tunnels among them
+    {{0x20, 0x01}, 23},  // IETF protocol assignments, including Teredo
     {{0x20, 0x01, 0x0d, 0xb8}, 32},  // documentation
     {{0x20, 0x02}, 16},  // 6to4: a tunnel to an IPv4 address
     {{0x3f, 0xff}, 20},  // documentation
 };
 
-/// They contain the IPv4 address in their last four bytes.
+/// Networks whose addresses embed an IPv4 address in their last four bytes.
 constexpr network<16> holds_v4[] = {
     {{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff}, 96}, {{0, 0x64, 0xff, 0x9b}, 96},  // NAT64
 };

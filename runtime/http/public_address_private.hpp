@@ -6,9 +6,9 @@
 
 namespace coppice::http {
 
-/// Whether an IP address, 4 or 16 bytes in network order, is one of the public Internet: none of a
-/// private network, this machine, this link, a test, a tunnel to one of these, or of many at once.
-/// By IANA's registries of special-purpose addresses.
+/// Whether an IP address (4 or 16 bytes, in network order) is public: not private, loopback,
+/// link-local, for testing, a tunnel to one of these, or multicast. Follows IANA's special-purpose
+/// address registries.
 bool is_public_address(std::span<const std::uint8_t> address) noexcept;
 
 }  // namespace coppice::http

@@ -50,7 +50,7 @@ result<tcp::endpoint> server::implementation::where_to_listen() {
   const auto at = split_address(options.address);
   if (!at) return refuse_it("an address is host:port, e.g. 127.0.0.1:8080 or [::1]:8080");
   if (options.token && options.token->empty())
-    return refuse_it("its token is empty; give it one, or none at all");
+    return refuse_it("its token is empty; set a non-empty token or remove it");
   error_code failed;
   tcp::resolver resolver{context};
   const auto found = resolver.resolve(at->host, at->port, tcp::resolver::passive, failed);
@@ -59,8 +59,8 @@ result<tcp::endpoint> server::implementation::where_to_listen() {
   loopback = endpoint.address().is_loopback();
   if (!loopback && !options.token && !options.tls && !options.for_anyone)
     return refuse_it(
-        "whoever reaches this address could stop the node; give it a token or certificates, or "
-        "listen on 127.0.0.1");
+        "any client that reaches this address could stop the node; give it a token or "
+        "certificates, or listen on 127.0.0.1");
   return endpoint;
 }
 
@@ -147,13 +147,13 @@ server::~server() { stop(); }
 
 result<void> server::start() {
   implementation& me = *impl_;
-  if (!me.bound.empty()) return error{errc::invalid, "an HTTP server is started once"};
+  if (!me.bound.empty()) return error{errc::invalid, "an HTTP server can be started only once"};
   const auto where = me.where_to_listen();
   if (!where) return where.error();
   if (me.tls) {
     std::vector<std::string> reports;
     if (auto usable = me.tls->open(reports); !usable)
-      return error{errc::invalid, "HTTP cannot speak TLS", {}, usable.error().why()};
+      return error{errc::invalid, "cannot set up TLS for HTTP", {}, usable.error().why()};
     for (const std::string& one : reports) me.tell(one);
   }
   error_code failed;

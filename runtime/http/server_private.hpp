@@ -23,7 +23,7 @@ namespace coppice::http {
 
 class connection;
 
-/// Where answers from other threads arrive. It is closed when the server ends.
+/// Receives responses from other threads. It is closed when the server stops.
 struct way_back::office {
   std::mutex guard;
   boost::asio::io_context* context = nullptr;
@@ -32,8 +32,8 @@ struct way_back::office {
 /// `address:port`, as in a URL.
 std::string as_text(const boost::asio::ip::tcp::endpoint& at);
 
-/// What a server and its connections share: on the thread that serves them, but for what is atomic
-/// or constant.
+/// State shared by a server and its connections. Only atomic and constant members may be used
+/// outside the I/O thread.
 struct server::implementation {
   using tcp = boost::asio::ip::tcp;
 
@@ -62,7 +62,7 @@ struct server::implementation {
 
   const server_options options;
   const handler handle;
-  later_handler handle_later;  ///< instead of that one
+  later_handler handle_later;  ///< if set, used instead of `handle`
   const std::shared_ptr<way_back::office> office = std::make_shared<way_back::office>();
   wire::socket_options files;
   std::optional<wire::tls_files> tls;
@@ -77,8 +77,8 @@ struct server::implementation {
   std::set<std::shared_ptr<connection>> open;
   counts_now counted;
   std::thread thread;
-  std::unique_ptr<boost::asio::thread_pool> handling;  ///< one thread, that of the handler
-  std::atomic<bool> ending{false};  ///< what waits for the handler is refused
+  std::unique_ptr<boost::asio::thread_pool> handling;  ///< one thread, which runs the handler
+  std::atomic<bool> ending{false};  ///< queued requests are rejected
   std::atomic<int> at_work{0};  ///< connections with a request that is answered later
 };
 

@@ -72,14 +72,14 @@ std::optional<host_and_port> split_address(std::string_view address) {
 
 std::optional<target> parse_target(std::string_view text, std::string& why, bool lenient) {
   if (text.empty() || text.front() != '/') {
-    why = "the request's target is no path that begins with a slash";
+    why = "the request target is not a path that begins with a slash";
     return std::nullopt;
   }
   const auto question = text.find('?');
   target t;
   auto path = decode(text.substr(0, question), false);
   if (!path) {
-    why = "the path has a wrong % escape, a control character, or is not UTF-8";
+    why = "the path has an invalid % escape, a control character, or is not UTF-8";
     return std::nullopt;
   }
   t.path = std::move(*path);
@@ -95,7 +95,7 @@ std::optional<target> parse_target(std::string_view text, std::string& why, bool
     auto value = equals == std::string_view::npos ? std::optional<std::string>{std::string{}}
                                                   : decode(pair.substr(equals + 1), true, lenient);
     if (!key || !value) {
-      why = "the query has a wrong % escape, a control character, or is not UTF-8";
+      why = "the query has an invalid % escape, a control character, or is not UTF-8";
       return std::nullopt;
     }
     if (!t.query.emplace(*key, std::move(*value)).second && !lenient) {

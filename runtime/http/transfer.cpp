@@ -22,7 +22,7 @@ namespace coppice::http {
 
 namespace {
 
-/// Of the answer, all lines together. Browsers and servers allow 8 to 256 KiB.
+/// The limit for all response headers together. Browsers and servers allow 8 to 256 KiB.
 constexpr std::size_t most_header_bytes = std::size_t{256} * 1024;
 
 /// RFC 9110, 8.6: a request with such a method has a Content-Length even if its body is empty.
@@ -31,7 +31,7 @@ bool expects_content(std::string_view method) {
          method != "TRACE" && method != "CONNECT";
 }
 
-/// In an error, which may end in a log.
+/// Clips text for an error message, which may be logged.
 std::string shortened(std::string_view text) { return detail::clipped(text, 100); }
 
 /// Removes the credentials and the query of a URL, which may be malformed.
@@ -106,8 +106,8 @@ std::size_t take_header(char* data, std::size_t, std::size_t size, void* to) {
   return size;
 }
 
-/// libcurl sends again what a kept connection has lost. What may have been handled is not sent
-/// twice unless that does no harm.
+/// libcurl resends a request if a reused connection fails. The server may have handled it, so only
+/// idempotent requests are allowed to be resent.
 int before_it_is_sent(void* of, char*, char*, int, int) {
   auto& t = *static_cast<transfer*>(of);
   const bool again = t.times_sent++ > 0;
@@ -115,10 +115,10 @@ int before_it_is_sent(void* of, char*, char*, int, int) {
   return again && !t.what.idempotent() ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
 }
 
-/// The firewall before this machine may let others reach less of it than itself.
+/// A firewall may block external access to ports that this machine can reach on its own address.
 bool is_own_address(const sockaddr& address) {
   ifaddrs* all = nullptr;
-  if (::getifaddrs(&all) != 0) return true;  // nobody knows
+  if (::getifaddrs(&all) != 0) return true;  // unknown, so assume that it is
   const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> owned{all, &::freeifaddrs};
   const auto bytes = bytes_of(address);
   for (const ifaddrs* one = all; one; one = one->ifa_next) {
@@ -140,19 +140,20 @@ curl_socket_t open_public(void* of, curlsocktype, curl_sockaddr* at) {
 }  // namespace
 
 std::string objection(const fetch& f) {
-  if (!is_token(f.method)) return "the method \"" + shortened(f.method) + "\" is none: write GET";
+  if (!is_token(f.method))
+    return "the method \"" + shortened(f.method) + "\" is invalid: use a method such as GET";
   if (breaks_line(f.url)) return "the URL has a line break or a zero byte: percent-encode it";
   const std::string scheme = small_letters(std::string_view{f.url}.substr(0, f.url.find(':')));
   if (scheme != "http" && scheme != "https")
     return "the URL \"" + redacted_url(f.url) + "\" begins neither with http:// nor https://";
   for (const auto& [name, value] : f.headers) {
     if (!is_token(name))
-      return "no header can be called \"" + shortened(name) + "\": use letters, digits and -";
+      return "invalid header name \"" + shortened(name) + "\": use letters, digits and -";
     if (breaks_line(value))
       return "the header " + name + " has a line break or a zero byte: encode its value";
     const std::string known = small_letters(name);
     if (known == "content-length" || known == "transfer-encoding")
-      return "the header " + name + " follows from the body: leave it out";
+      return "the header " + name + " is derived from the body: leave it out";
   }
   return {};
 }
@@ -179,7 +180,7 @@ void transfer::prepare(CURL* x, const client_options& options) {
   set(CURLOPT_PROTOCOLS_STR, "http,https");
   set(CURLOPT_USERAGENT, "coppice/" COPPICE_VERSION);
   set(CURLOPT_NOSIGNAL, 1L);
-  set(CURLOPT_QUICK_EXIT, 1L);  // a name that nobody resolves holds up nobody's end
+  set(CURLOPT_QUICK_EXIT, 1L);  // a hung DNS lookup must not delay shutdown
   set(CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
   set(CURLOPT_WRITEFUNCTION, &take_body);
   set(CURLOPT_WRITEDATA, this);
@@ -209,13 +210,13 @@ void transfer::prepare(CURL* x, const client_options& options) {
   const auto add = [this](const std::string& line) {
     if (curl_slist* const longer = curl_slist_append(headers, line.c_str())) headers = longer;
   };
-  add("Expect:");  // who asks before it sends waits a second for servers that say nothing
+  add("Expect:");  // 100-continue costs a second if the server ignores it
   bool typed = false;
   for (const auto& [name, value] : what.headers) {
     add(value.empty() ? name + ';' : name + ": " + value);
     typed = typed || small_letters(name) == "content-type";
   }
-  if (!typed) add("Content-Type:");  // or it would be that of a form
+  if (!typed) add("Content-Type:");  // libcurl would default to a form's type
   set(CURLOPT_HTTPHEADER, headers);
 }
 
@@ -256,12 +257,12 @@ std::unique_ptr<transfer> transfer::finish(CURLcode how, const client_options& o
   } else if (!trouble.empty()) {
     fail(errc::failed, trouble, true);
   } else if (!refused.empty() && how == CURLE_COULDNT_CONNECT) {
-    fail(errc::denied, "the URL leads to " + refused + ", which is no public address", sent);
+    fail(errc::denied, "the URL leads to " + refused + ", which is not a public address", sent);
   } else if (how == CURLE_UNSUPPORTED_PROTOCOL && sent) {
-    fail(errc::failed, "whoever listens there does not speak HTTP/1", true);
+    fail(errc::failed, "the server does not speak HTTP/1", true);
   } else if (how == CURLE_URL_MALFORMAT || how == CURLE_UNSUPPORTED_PROTOCOL) {
     fail(sent ? errc::failed : errc::invalid,
-         "the URL \"" + redacted_url(what.url) + "\" is none: " + why, sent);
+         "the URL \"" + redacted_url(what.url) + "\" is invalid: " + why, sent);
   } else if (how == CURLE_ABORTED_BY_CALLBACK) {
     fail(errc::disconnected, "the connection was lost before the answer", true);
   } else {

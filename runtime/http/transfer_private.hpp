@@ -15,10 +15,10 @@
 
 namespace coppice::http {
 
-/// What cannot be sent, in a sentence; empty: nothing is wrong.
+/// Why the request cannot be sent; empty if it is valid.
 std::string objection(const fetch& f);
 
-/// `https://shop.example:8443` of `https://shop.example:8443/a?b`.
+/// Returns `https://shop.example:8443` for `https://shop.example:8443/a?b`.
 std::string host_of(std::string_view url);
 
 /// One request in flight, as libcurl sees it.
@@ -31,21 +31,21 @@ struct transfer {
   transfer(const transfer&) = delete;
   transfer& operator=(const transfer&) = delete;
 
-  /// Tells libcurl all about it.
+  /// Sets the request's options on the easy handle.
   void prepare(CURL* x, const client_options& options);
   /// Called when libcurl has ended the transfer. Either replies to the caller and returns null, or
   /// returns the transfer that follows a redirect, which takes over the reply.
   std::unique_ptr<transfer> finish(CURLcode how, const client_options& options);
   /// Whether a server may have received this request or one that redirected to it.
   bool was_sent() const;
-  /// `sent`: the server may have done what the URL says.
+  /// `sent`: the server may have executed the request.
   void fail(errc code, std::string why, bool sent);
 
   const fetch what;
   reply_slot<response> slot;
   const std::chrono::steady_clock::time_point until;
-  const std::string host = host_of(what.url);  ///< scheme and port too
-  CURL* at = nullptr;  ///< null: it waits for its host
+  const std::string host = host_of(what.url);  ///< including the scheme and port
+  CURL* at = nullptr;  ///< null while queued for its host
   long times_sent = 0;
   std::uint32_t redirects = 0;  ///< followed before this request
   bool follows_redirects = false;
@@ -55,7 +55,7 @@ struct transfer {
   response answer;
   std::size_t header_bytes = 0;
   std::size_t body_limit = 0;
-  std::string trouble;  ///< why we have given it up ourselves
+  std::string trouble;  ///< why the client aborted the transfer
   std::string refused;  ///< an address that is not public
 
  private:

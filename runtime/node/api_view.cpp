@@ -89,7 +89,7 @@ void append(const detail::metric_registry& from, std::vector<metric>& to) {
     to.push_back(std::move(m));
   }
   to.push_back(metric::of("coppice_series_left_out_total",
-                          "Metrics of actors that found no room: a node shows 1000 series.",
+                          "Actor metric series dropped because of the limit of 1000 per node.",
                           metric_type::counter, static_cast<double>(from.left_out())));
 }
 
@@ -103,19 +103,19 @@ void append(const std::vector<group_view>& groups, std::vector<metric>& to) {
     double (*value)(const state&);
   };
   static constexpr row rows[] = {
-      {"coppice_group_copies", "Copies of the group on this node that run.", metric_type::gauge,
+      {"coppice_group_copies", "Running replicas of the group on this node.", metric_type::gauge,
        [](const state& s) { return static_cast<double>(s.running); }},
-      {"coppice_group_in_hand", "Asks that these copies have.", metric_type::gauge,
+      {"coppice_group_in_hand", "Requests in flight at this node's replicas.", metric_type::gauge,
        [](const state& s) { return static_cast<double>(s.in_hand); }},
-      {"coppice_group_elsewhere", "Asks of this node that other nodes have.", metric_type::gauge,
-       [](const state& s) { return static_cast<double>(s.elsewhere); }},
-      {"coppice_group_waiting", "Asks for which no copy is free.", metric_type::gauge,
+      {"coppice_group_elsewhere", "Requests forwarded to other nodes and in flight.",
+       metric_type::gauge, [](const state& s) { return static_cast<double>(s.elsewhere); }},
+      {"coppice_group_waiting", "Requests waiting for a free replica.", metric_type::gauge,
        [](const state& s) { return static_cast<double>(s.waiting); }},
-      {"coppice_group_sent_again_total",
-       "Asks that another node has answered, after the first one was lost.", metric_type::counter,
-       [](const state& s) { return static_cast<double>(s.sent_again); }},
+      {"coppice_group_sent_again_total", "Requests answered by another node after a failover.",
+       metric_type::counter, [](const state& s) { return static_cast<double>(s.sent_again); }},
       {"coppice_group_failover_seconds",
-       "At the last loss of a node: the longest that an ask took from then on.", metric_type::gauge,
+       "Longest time from the last loss of a node to the reply to an affected request.",
+       metric_type::gauge,
        [](const state& s) { return std::chrono::duration<double>(s.last.slowest).count(); }},
   };
   for (const row& r : rows) {
@@ -131,14 +131,16 @@ constexpr http::counter_row<coppice::traffic> traffic_counters[] = {
      &coppice::traffic::events_received},
     {"coppice_asks_sent_total", "Asks sent to other nodes.", &coppice::traffic::asks_sent},
     {"coppice_asks_received_total", "Asks from other nodes.", &coppice::traffic::asks_received},
-    {"coppice_sessions_begun_total", "Sessions with peers.", &coppice::traffic::sessions_begun},
+    {"coppice_sessions_begun_total", "Sessions started with peers.",
+     &coppice::traffic::sessions_begun},
     {"coppice_sessions_ended_total", "Sessions that ended.", &coppice::traffic::sessions_ended},
-    {"coppice_reconnects_total", "Connections that carried a session on.",
+    {"coppice_reconnects_total", "Reconnects that resumed a session.",
      &coppice::traffic::reconnects},
-    {"coppice_denied_total", "Events a peer may not send.", &coppice::traffic::denied},
+    {"coppice_denied_total", "Events denied because the peer lacks permission.",
+     &coppice::traffic::denied},
     {"coppice_malformed_total", "Messages that could not be read.", &coppice::traffic::malformed},
-    {"coppice_refused_total", "Connections not let in.", &coppice::traffic::refused},
-    {"coppice_proxies", "Actors elsewhere that this node knows.", &coppice::traffic::proxies,
+    {"coppice_refused_total", "Connections refused.", &coppice::traffic::refused},
+    {"coppice_proxies", "Proxies of remote actors on this node.", &coppice::traffic::proxies,
      metric_type::gauge},
     {"coppice_pending_asks", "Asks in flight to other nodes.", &coppice::traffic::pending_asks,
      metric_type::gauge},
@@ -154,7 +156,7 @@ http::health_report api_view::health() {
     h.reasons.push_back("the tree has ended: " + why->text());
   else if (!of_.tree->up()) h.reasons.emplace_back("the tree is starting");
   if (!of_.stopping.load() && cluster_shell_access::of(*of_.nodes).hosts().draining())
-    h.reasons.emplace_back("the node is drained: `coppice undrain` ends that");
+    h.reasons.emplace_back("the node is drained: run `coppice undrain` to resume");
   for (std::string& why : of_.log.unready()) h.reasons.push_back(std::move(why));
   if (of_.tree_now())
     for (std::string& why : sentences(of_.tree->missing(), std::not_fn(&is_dispensable)))
@@ -182,8 +184,8 @@ http::node_status api_view::status() {
   if (of_.tree_now()) s.missing = sentences(of_.tree->missing(), &is_dispensable);
   for (const std::string& id : queues_of(*of_.home))
     if (detail::core_of(*of_.home).metrics.value("coppice_queue_paused", {{"queue", id}}) > 0)
-      s.missing.push_back("THE QUEUE " + id + " IS PAUSED: `coppice queue resume " + id +
-                          "` ends that");
+      s.missing.push_back("THE QUEUE " + id + " IS PAUSED: run `coppice queue resume " + id +
+                          "` to resume it");
   add_dependencies(s);
   if (const auto entry = node_named(*of_.options.config, s.name)) {
     s.program = entry->program;
@@ -211,20 +213,20 @@ std::vector<metric> api_view::metrics() {
   all.push_back(gauge("coppice_tree_up", "1 once the whole tree runs.",
                       of_.tree_now() && of_.tree->up() ? 1 : 0));
   all.push_back(
-      gauge("coppice_uptime_seconds", "Since the node's start.",
+      gauge("coppice_uptime_seconds", "Seconds since the node started.",
             std::chrono::duration<double>(std::chrono::steady_clock::now() - of_.since).count()));
-  metric letters{"coppice_dead_letters_total", "Events that nobody handled, by reason."};
+  metric letters{"coppice_dead_letters_total", "Unhandled events, by reason."};
   for (std::size_t i = 0; i < m.dead_letters.size(); ++i)
     letters.samples.push_back({{{"reason", std::string{name(static_cast<dead_letter_reason>(i))}}},
                                static_cast<double>(m.dead_letters[i])});
   all.push_back(std::move(letters));
 
   http::append(traffic_counters, of_.nodes->traffic(), all);
-  metric opinions{"coppice_member_opinion",
-                  "1 for the opinion that this node has of each other node.", metric_type::gauge};
-  metric buffered{"coppice_buffered_bytes", "Sent to a peer and not confirmed.",
+  metric opinions{"coppice_member_opinion", "1 for the status that this node assigns to each peer.",
                   metric_type::gauge};
-  metric silent{"coppice_member_silent_seconds", "Since anything was heard of a peer.",
+  metric buffered{"coppice_buffered_bytes", "Bytes sent to a peer and not acknowledged.",
+                  metric_type::gauge};
+  metric silent{"coppice_member_silent_seconds", "Seconds since anything was received from a peer.",
                 metric_type::gauge};
   for (const coppice::member& x : of_.nodes->members()) {
     if (x.self) continue;
@@ -267,7 +269,7 @@ result<void> api_view::kill(const std::string& path) {
     answer->set_value(std::move(x));
   });
   if (found.wait_for(timeout) != std::future_status::ready)
-    return error{errc::timeout, "nobody has said in time where " + path + " is"};
+    return error{errc::timeout, "timed out while looking up " + path};
   const detail::cell_ptr x = found.get();
   if (!x) return error{errc::not_found, "there is no actor " + path};
   if (!x->parent())
@@ -287,7 +289,8 @@ result<void> api_view::restart() { return end(true); }
 
 result<void> api_view::end(bool to_begin_anew) {
   if (!of_.when_asked_to_stop)
-    return error{errc::invalid, "this node's program does not let itself be stopped from outside"};
+    return error{errc::invalid,
+                 "this node's program does not support being stopped through the API"};
   of_.when_asked_to_stop(to_begin_anew);
   return {};
 }

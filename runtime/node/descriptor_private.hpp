@@ -5,7 +5,7 @@
 
 namespace coppice {
 
-/// A file descriptor, closed with its owner.
+/// Owns a file descriptor and closes it on destruction.
 struct descriptor {
   explicit descriptor(int n) noexcept : number(n) {}
   descriptor(const descriptor&) = delete;

@@ -11,8 +11,8 @@
 
 namespace coppice {
 
-/// Writes to standard error, for half a second at most: a full pipe that nobody reads must not keep
-/// a process from ending. What does not fit by then is left out.
+/// Writes to standard error for at most 500 ms, so that a full, unread pipe cannot prevent the
+/// process from exiting. Text not written by then is dropped.
 inline void last_words(std::string_view text) noexcept {
   using std::chrono::steady_clock;
   const auto until = steady_clock::now() + std::chrono::milliseconds{500};
@@ -23,7 +23,7 @@ inline void last_words(std::string_view text) noexcept {
     pollfd room{STDERR_FILENO, POLLOUT, 0};
     if (::poll(&room, 1, static_cast<int>(left.count())) < 0 && errno == EINTR) continue;
     if (!(room.revents & POLLOUT)) return;
-    // A pipe that can be written to has room for this much, and is not waited for.
+    // A writable pipe accepts PIPE_BUF bytes without blocking.
     const auto written = ::write(STDERR_FILENO, text.data(), text.substr(0, PIPE_BUF).size());
     if (written <= 0) return;
     text.remove_prefix(static_cast<std::size_t>(written));

@@ -19,7 +19,7 @@ namespace coppice::detail {
 
 namespace {
 
-constexpr std::chrono::seconds between_looks{1};
+constexpr std::chrono::seconds path_check_interval{1};
 
 std::string reason(int number) { return std::generic_category().message(number); }
 
@@ -28,8 +28,8 @@ std::string reason(int number) { return std::generic_category().message(number);
 log_file::log_file(std::string path, log_file_bounds bounds)
     : path_(std::move(path)), bounds_(bounds), file_(path_.empty() ? STDERR_FILENO : -1) {
   if (path_.empty()) return;
-  if (const int wrong = open())
-    throw std::runtime_error("cannot open the log file " + path_ + ": " + reason(wrong));
+  if (const int error_number = open())
+    throw std::runtime_error("cannot open the log file " + path_ + ": " + reason(error_number));
 }
 
 log_file::~log_file() {
@@ -37,7 +37,7 @@ log_file::~log_file() {
 }
 
 int log_file::open() {
-  std::error_code ignored;  // then the file cannot be opened either
+  std::error_code ignored;  // on failure, opening the file fails too
   if (const auto folder = std::filesystem::path{path_}.parent_path(); !folder.empty())
     std::filesystem::create_directories(folder, ignored);
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-vararg)
@@ -45,9 +45,9 @@ int log_file::open() {
   if (opened < 0) return errno;
   struct stat found {};
   if (::fstat(opened, &found) != 0) {
-    const int wrong = errno;
+    const int error_number = errno;
     ::close(opened);
-    return wrong;
+    return error_number;
   }
   if (file_ >= 0) ::close(file_);
   file_ = opened;
@@ -61,55 +61,54 @@ int log_file::open() {
 
 void log_file::look(time_point now) {
   if (path_.empty()) return;
-  look_again_ = now + between_looks;
+  next_check_ = now + path_check_interval;
   struct stat found {};
   if (::stat(path_.c_str(), &found) == 0 && found.st_dev == device_ && found.st_ino == inode_) {
     const auto size = static_cast<std::uint64_t>(found.st_size);
     if (regular_ && size < size_) {
-      others_rotate_ = true;
+      rotated_externally_ = true;
       written_ = 0;
     }
     size_ = size;
-    astray_ = false;
+    reopen_failed_ = false;
     return;
   }
-  others_rotate_ = true;
-  // Until it can be opened the records go where they went before: better there than nowhere.
-  const int wrong = open();
-  astray_ = wrong != 0;
-  if (astray_) fail("open", wrong);
+  rotated_externally_ = true;
+  // Until the path can be opened, records go to the previous file so that they are not lost.
+  const int error_number = open();
+  reopen_failed_ = error_number != 0;
+  if (reopen_failed_) fail("open", error_number);
 }
 
 void log_file::rotate() {
   const auto name = [this](std::size_t age) {
     return spdlog::sinks::rotating_file_sink_mt::calc_filename(path_, age);
   };
-  int wrong = 0;
+  int error_number = 0;
   for (std::size_t age = bounds_.old_files; age > 0; --age)
-    wrong = std::rename(name(age - 1).c_str(), name(age).c_str()) == 0 ? 0 : errno;
-  if (wrong == 0 || wrong == ENOENT) wrong = open();
-  if (wrong == 0) return;
-  fail("rotate", wrong);
-  // It grows on up to the greater bound, and is emptied there.
-  if (std::exchange(others_rotate_, true) && ::ftruncate(file_, 0) == 0) size_ = 0;
+    error_number = std::rename(name(age - 1).c_str(), name(age).c_str()) == 0 ? 0 : errno;
+  if (error_number == 0 || error_number == ENOENT) error_number = open();
+  if (error_number == 0) return;
+  fail("rotate", error_number);
+  // The file keeps growing up to the larger bound, and is then truncated.
+  if (std::exchange(rotated_externally_, true) && ::ftruncate(file_, 0) == 0) size_ = 0;
 }
 
 bool log_file::write(std::string_view record, time_point now) {
   const std::uint64_t failures = failures_;
   const auto full = [&] {
-    const auto most = others_rotate_ ? bounds_.rotated_at_beside_others : bounds_.rotated_at;
+    const auto most = rotated_externally_ ? bounds_.rotated_at_beside_others : bounds_.rotated_at;
     return regular_ && written_ == 0 && size_ > 0 && size_ + record.size() > most;
   };
-  // Others may have rotated a full one since the last look: nobody is to do it again.
-  if (now >= look_again_ || full()) look(now);
+  // An external tool may have rotated the full file since the last check; do not rotate it twice.
+  if (now >= next_check_ || full()) look(now);
   if (full()) rotate();
   while (written_ < record.size()) {
     const ssize_t n = ::write(file_, record.data() + written_, record.size() - written_);
     if (n > 0) {
       written_ += static_cast<std::size_t>(n);
       size_ += static_cast<std::uint64_t>(n);
-    } else if (n < 0 &&
-               errno == EAGAIN) {  // whom we share standard error with does not want to wait
+    } else if (n < 0 && errno == EAGAIN) {  // another process made standard error non-blocking
       pollfd room{file_, POLLOUT, 0};
       ::poll(&room, 1, -1);
     } else if (n == 0 || errno != EINTR) {
@@ -118,7 +117,7 @@ bool log_file::write(std::string_view record, time_point now) {
     }
   }
   written_ = 0;
-  if (!astray_ && failures_ == failures) trouble_.clear();
+  if (!reopen_failed_ && failures_ == failures) trouble_.clear();
   return true;
 }
 

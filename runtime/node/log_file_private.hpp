@@ -13,15 +13,14 @@ namespace coppice::detail {
 
 struct log_file_bounds {
   std::uint64_t rotated_at = std::uint64_t{10} << 20;
-  /// As long as others rotate the file it is left to them; but if they stop doing so the disk must
-  /// not fill up.
+  /// The bound while an external tool rotates the file. It protects the disk if that tool stops.
   std::uint64_t rotated_at_beside_others = std::uint64_t{1} << 30;
   std::size_t old_files = 3;
 };
 
-/// Where a log's records go: standard error, or the file of a name. A reader of the log
-/// finds it under that name: a file that was moved away is left, and one that was truncated goes on
-/// from its beginning. Not thread-safe; time is passed in.
+/// The destination of log records: standard error or a named file. It follows the path: after the
+/// file is moved, the path is reopened, and after truncation, writing continues from the start. Not
+/// thread-safe; time is passed in.
 class log_file {
  public:
   using time_point = std::chrono::steady_clock::time_point;
@@ -32,19 +31,19 @@ class log_file {
   log_file(const log_file&) = delete;
   log_file& operator=(const log_file&) = delete;
 
-  /// Waits for as long as the file or its reader makes it wait. False: the record is not there, or
-  /// only its beginning; to be called with the same record again.
+  /// Blocks as long as the file or its reader does. Returns false if the record was not written, or
+  /// only in part; the caller must then retry with the same record.
   bool write(std::string_view record, time_point now);
-  /// Looks whether the name leads elsewhere; `write` does so once a second.
+  /// Reopens the path if it now refers to another file. `write` calls this once a second.
   void look(time_point now);
 
-  /// What does not work at the moment, in a sentence; empty if all does.
+  /// Describes the current failure; empty if there is none.
   const std::string& trouble() const noexcept { return trouble_; }
   /// How many attempts have failed.
   std::uint64_t failures() const noexcept { return failures_; }
 
  private:
-  /// 0, or the error's number.
+  /// Returns 0 or an `errno` value.
   int open();
   void rotate();
   void fail(const char* what, int number);
@@ -55,11 +54,11 @@ class log_file {
   dev_t device_{};
   ino_t inode_{};
   bool regular_ = false;
-  bool others_rotate_ = false;
-  bool astray_ = false;  ///< the name leads to a file that cannot be opened
-  std::uint64_t size_ = 0;  ///< as far as is known
-  std::size_t written_ = 0;  ///< of the record in hand
-  time_point look_again_{};
+  bool rotated_externally_ = false;
+  bool reopen_failed_ = false;  ///< the path cannot be reopened
+  std::uint64_t size_ = 0;  ///< last known size
+  std::size_t written_ = 0;  ///< bytes of the current record
+  time_point next_check_{};
   std::string trouble_;
   std::uint64_t failures_ = 0;
 };

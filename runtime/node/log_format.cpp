@@ -11,7 +11,7 @@ namespace coppice::detail {
 
 namespace {
 
-/// `quoted`: as it stands between quotes in JSON.
+/// `quoted`: also escapes quotes and backslashes, for a JSON string.
 std::string escaped(std::string_view text, bool quoted) {
   constexpr char digits[] = "0123456789abcdef";
   const std::string whole = http::to_utf8(text);
@@ -19,7 +19,7 @@ std::string escaped(std::string_view text, bool quoted) {
   out.reserve(whole.size());
   for (std::size_t i = 0; i < whole.size(); ++i) {
     auto code = static_cast<unsigned char>(whole[i]);
-    // Terminals take U+0080 to U+009F for commands too.
+    // Terminals also interpret U+0080 to U+009F as control codes.
     const bool second_set = code == 0xc2 && static_cast<unsigned char>(whole[i + 1]) < 0xa0;
     if (second_set) code = static_cast<unsigned char>(whole[++i]);
     if (code == '\n') out += "\\n";

@@ -12,21 +12,20 @@
 
 namespace coppice::detail {
 
-/// The longest text that a record has whole; of a longer one the middle is left out, for it begins
-/// with what happened and ends with the first cause. With what stands before it, such a record fits
-/// into what a pipe takes at once (4 KiB), so that those of several processes do not mix.
+/// The maximum length of a record's text. A longer text loses its middle, because it begins with
+/// what happened and ends with the root cause. With its prefix, a record fits in one atomic pipe
+/// write (4 KiB), so records of several processes do not interleave.
 inline constexpr std::size_t longest_log_text = 3'000;
 
-/// One line a record: `TIME LEVEL node=NAME TEXT`, or one JSON object with these as its fields. It
-/// is UTF-8 whatever bytes the text has; control characters are written as in JSON.
+/// Formats one line per record: `TIME LEVEL node=NAME TEXT`, or a JSON object with these fields.
+/// The output is always valid UTF-8; control characters are escaped as in JSON.
 ///
-/// A record whose source location names a function is an actor's. Its length is bounded already,
-/// and that name, no function's, is what `fields_as_json` has made, or empty: it is written behind
-/// TEXT.
+/// An actor's record is marked by a function name in its source location, and is already bounded in
+/// length. That name holds the output of `fields_as_json`, or is empty, and is written after TEXT.
 std::unique_ptr<spdlog::formatter> make_log_formatter(bool json);
 
-/// What JSON has of an actor's record besides its text. The fields have an object of their own, so
-/// that no name of a program's ever meets one of ours.
+/// The JSON members of an actor's record other than its text. User fields are nested in their own
+/// object, so their names cannot collide with built-in ones.
 std::string fields_as_json(const log_record& r, const written_record& as, std::uint64_t left_out);
 
 }  // namespace coppice::detail

@@ -21,10 +21,10 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr auto between_attempts = 1s;
-/// A disk that is full, has room, and is full again is told of once.
+/// A disk that repeatedly fills up is reported only once in this interval.
 constexpr auto between_complaints = 60s;
 
-/// Never waits: who does not read standard error does not hold the log up either.
+/// Never blocks, so an unread standard error cannot stall the log.
 void complain(const std::string& text) noexcept {
   pollfd room{STDERR_FILENO, POLLOUT, 0};
   if (::poll(&room, 1, 0) == 1 && room.revents == POLLOUT) [[maybe_unused]]
@@ -37,47 +37,48 @@ struct log_writer::state {
   state(std::string named, std::string path, log_file_bounds bounds)
       : name(std::move(named)), to_file(!path.empty()), file(std::move(path), bounds) {}
 
-  /// Writes what waits, until it is told to end.
+  /// Writes queued records until shutdown.
   void run() {
     ::pthread_setname_np(::pthread_self(), "coppice-log");
-    std::unique_lock lock{guard};
+    std::unique_lock lock{mutex};
     for (;;) {
       changed.wait(lock, [this] { return ending || reopening || !waiting.empty(); });
       const bool last = ending;
-      const bool well = step(lock);
+      const bool succeeded = step(lock);
       if (given_up) break;
-      if (!well) {
+      if (!succeeded) {
         if (last) break;
-        changed.wait_for(lock, between_attempts, [this] { return ending || reopening || hurried; });
+        changed.wait_for(lock, between_attempts,
+                         [this] { return ending || reopening || flush_requested; });
       } else if (ending && waiting.empty()) {
         break;
       }
     }
     ended = true;
-    told.notify_all();
+    progressed.notify_all();
   }
 
-  /// Writes one record, if there is one. False: it could not.
+  /// Writes one record, if there is one. Returns false if the write failed.
   bool step(std::unique_lock<std::mutex>& lock) {
     const bool again = std::exchange(reopening, false);
-    hurried = false;
-    // What stands at the front stays where it is while others are added behind it.
+    flush_requested = false;
+    // References to the front of the deque stay valid while other threads append.
     const std::string* const first = waiting.empty() ? nullptr : &waiting.front();
-    if (!in_place) lock.unlock();
+    if (!synchronous) lock.unlock();
     const auto now = std::chrono::steady_clock::now();
     if (again) file.look(now);
-    const bool well = !first || file.write(*first, now);
+    const bool succeeded = !first || file.write(*first, now);
     report_trouble(now);
-    if (!in_place) lock.lock();
+    if (!synchronous) lock.lock();
     ++attempts;
-    failing = !well;
-    if (first && well) {
+    failing = !succeeded;
+    if (first && succeeded) {
       bytes -= first->size();
       waiting.pop_front();
       ++written;
     }
-    if (failing || waiting.empty()) told.notify_all();
-    return well;
+    if (failing || waiting.empty()) progressed.notify_all();
+    return succeeded;
   }
 
   void report_trouble(log_file::time_point now) {
@@ -89,28 +90,28 @@ struct log_writer::state {
       complain_again = now + between_complaints;
       if (to_file)
         complain(name + ": " + trouble +
-                 "; it is tried again every second, and records that find no room in memory until "
-                 "then are dropped and counted\n");
+                 "; retrying every second. Records that do not fit in the buffer are dropped and "
+                 "counted\n");
     }
   }
 
   const std::string name;
   const bool to_file;
 
-  std::mutex guard;
-  std::condition_variable changed;  ///< for the thread
-  std::condition_variable told;     ///< for those who wait for it
+  std::mutex mutex;
+  std::condition_variable changed;  ///< wakes the writer thread
+  std::condition_variable progressed;  ///< wakes callers that wait for the writer thread
   std::deque<std::string> waiting;
-  std::size_t bytes = 0;  ///< of those
-  std::uint64_t untold = 0;
+  std::size_t bytes = 0;  ///< total size of `waiting`
+  std::uint64_t unreported_drops = 0;
   std::uint64_t attempts = 0, written = 0;
-  std::optional<std::uint64_t> written_in_vain;  ///< `written` when the last wait ended in vain
-  bool reopening = false, hurried = false, failing = false, ending = false, ended = false;
-  bool given_up = false;  ///< the end did not wait any longer
-  bool in_place = false;
+  std::optional<std::uint64_t> written_at_timeout;  ///< `written` when the last flush timed out
+  bool reopening = false, flush_requested = false, failing = false, ending = false, ended = false;
+  bool given_up = false;  ///< the destructor stopped waiting
+  bool synchronous = false;
   std::thread thread;
 
-  // Only where records are written:
+  // Used only by the thread that writes:
   log_file file;
   bool complained = false;
   log_file::time_point complain_again{};
@@ -120,28 +121,29 @@ struct log_writer::state {
 
 log_writer::log_writer(std::string name, std::string path, log_file_bounds bounds)
     : state_(std::make_shared<state>(std::move(name), std::move(path), bounds)) {
-  // Signals are for the program's threads; that of a reader who has gone ends no process.
+  // Block all signals in the writer thread: they are for the program's threads, and a SIGPIPE must
+  // not terminate the process.
   sigset_t all, before;
   sigfillset(&all);
   pthread_sigmask(SIG_SETMASK, &all, &before);
   try {
     state_->thread = std::thread{[s = state_] { s->run(); }};
   } catch (const std::system_error&) {
-    state_->in_place = true;
+    state_->synchronous = true;
   }
   pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 
 log_writer::~log_writer() {
   state& s = *state_;
-  std::unique_lock lock{s.guard};
+  std::unique_lock lock{s.mutex};
   s.ending = true;
   s.changed.notify_one();
-  if (s.in_place) {
+  if (s.synchronous) {
     while (!s.waiting.empty() && s.step(lock)) continue;
   } else {
-    const bool in_vain = s.written_in_vain == s.written;
-    s.told.wait_for(lock, in_vain ? 0ms : timeout, [&s] { return s.ended; });
+    const bool stalled = s.written_at_timeout == s.written;
+    s.progressed.wait_for(lock, stalled ? 0ms : timeout, [&s] { return s.ended; });
   }
   const std::size_t lost = s.waiting.size();
   const bool ended = s.ended;
@@ -149,54 +151,55 @@ log_writer::~log_writer() {
   lock.unlock();
   if (s.to_file && lost > 0)
     complain(s.name + ": the last " + std::to_string(lost) + " records of the log are lost\n");
-  if (s.in_place) return;
+  if (s.synchronous) return;
   if (ended) s.thread.join();
   else s.thread.detach();
 }
 
 std::optional<std::uint64_t> log_writer::admit() noexcept {
   state& s = *state_;
-  std::lock_guard lock{s.guard};
-  if (s.bytes < (s.untold > 0 ? most_waiting / 2 : most_waiting)) return std::exchange(s.untold, 0);
-  ++s.untold;
+  std::lock_guard lock{s.mutex};
+  if (s.bytes < (s.unreported_drops > 0 ? most_waiting / 2 : most_waiting))
+    return std::exchange(s.unreported_drops, 0);
+  ++s.unreported_drops;
   s.dropped.fetch_add(1, std::memory_order_relaxed);
   return std::nullopt;
 }
 
 void log_writer::add(std::string record) {
   state& s = *state_;
-  std::unique_lock lock{s.guard};
+  std::unique_lock lock{s.mutex};
   s.waiting.push_back(std::move(record));
   s.bytes += s.waiting.back().size();
-  if (!s.in_place) s.changed.notify_one();
+  if (!s.synchronous) s.changed.notify_one();
   else
     while (!s.waiting.empty() && s.step(lock)) continue;
 }
 
 std::uint64_t log_writer::take_dropped() noexcept {
-  std::lock_guard lock{state_->guard};
-  return std::exchange(state_->untold, 0);
+  std::lock_guard lock{state_->mutex};
+  return std::exchange(state_->unreported_drops, 0);
 }
 
 void log_writer::reopen() noexcept {
   state& s = *state_;
-  std::unique_lock lock{s.guard};
+  std::unique_lock lock{s.mutex};
   s.reopening = true;
-  if (s.in_place) s.step(lock);
+  if (s.synchronous) s.step(lock);
   else s.changed.notify_one();
 }
 
 void log_writer::flush() noexcept {
   state& s = *state_;
-  std::unique_lock lock{s.guard};
-  if (s.in_place || s.waiting.empty() || s.written_in_vain == s.written) return;
-  s.hurried = true;
+  std::unique_lock lock{s.mutex};
+  if (s.synchronous || s.waiting.empty() || s.written_at_timeout == s.written) return;
+  s.flush_requested = true;
   s.changed.notify_one();
   const std::uint64_t before = s.attempts;
-  const bool settled = s.told.wait_for(lock, timeout, [&s, before] {
+  const bool settled = s.progressed.wait_for(lock, timeout, [&s, before] {
     return s.waiting.empty() || (s.failing && s.attempts != before);
   });
-  if (!settled) s.written_in_vain = s.written;
+  if (!settled) s.written_at_timeout = s.written;
 }
 
 std::uint64_t log_writer::dropped() const noexcept {

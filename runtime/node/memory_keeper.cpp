@@ -64,7 +64,7 @@ __attribute__((no_sanitize("address", "undefined", "thread"))) int keep(void* wa
 }
 
 error cannot(const char* what) {
-  return error{errc::failed, std::string{"no process to keep the memory: "} + what + ": " +
+  return error{errc::failed, std::string{"cannot start the memory keeper process: "} + what + ": " +
                                  std::generic_category().message(errno)};
 }
 
@@ -121,7 +121,7 @@ memory_keeper::~memory_keeper() {
 
 result<std::shared_ptr<const memory_keeper>> memory_keeper::of_this_process() {
 #if defined(__SANITIZE_THREAD__) || __has_feature(thread_sanitizer)
-  return error{errc::failed, "no process to keep the memory: ThreadSanitizer allows none"};
+  return error{errc::failed, "cannot start the memory keeper process under ThreadSanitizer"};
 #endif
   std::lock_guard lock{only_one};
   if (auto there = the_one.lock(); there && there->owner_ == ::getpid()) return there;

@@ -141,7 +141,7 @@ result<void> node::implementation::serve() {
 }
 
 result<void> node::implementation::plant() {
-  if (tree) return error{errc::invalid, "a node is started once"};
+  if (tree) return error{errc::invalid, "a node can be started only once"};
   try {
     if (auto served = serve(); !served) return served;
     tree.emplace(*home, options.name, build, &log);
@@ -199,10 +199,10 @@ result<void> node::stop(milliseconds deadline) {
   const detail::cell* const here = detail::this_worker.running;
   if (here && &here->home() == &detail::core_of(*impl_->home))
     return error{errc::cycle,
-                 "a node waits for its handlers to return, and one of them stops it: use a "
-                 "stopper, or another thread",
+                 "a handler cannot stop its own node, which waits for all handlers to return: use "
+                 "a stopper, or another thread",
                  here->path()};
-  if (impl_->stopped.exchange(true)) return error{errc::invalid, "a node is stopped once"};
+  if (impl_->stopped.exchange(true)) return error{errc::invalid, "a node can be stopped only once"};
   deadline = detail::bounded_wait(deadline);
   const auto until = std::chrono::steady_clock::now() + deadline;
   const auto left = [&until] {
@@ -227,7 +227,7 @@ result<void> node::stop(milliseconds deadline) {
   impl_->left_behind = true;
   std::string paths;
   for (const std::string& path : stuck) paths += (paths.empty() ? "" : ", ") + path;
-  impl_->log.critical("stuck at the end: " + paths +
+  impl_->log.critical("stuck at shutdown: " + paths +
                       " did not return from a handler within the deadline of " +
                       std::to_string(deadline.count()) + " ms");
   return error{errc::timeout, "did not return from a handler by the deadline: " + paths};

@@ -25,8 +25,7 @@ spdlog::level::level_enum as_spdlog(log_level level) {
   return spdlog::level::info;
 }
 
-/// Leaves the records to the writer, each whole. The base class sees to it that one comes at a
-/// time.
+/// Passes whole records to the writer. The base class serialises the calls.
 class writer_sink final : public spdlog::sinks::base_sink<std::mutex> {
  public:
   explicit writer_sink(detail::log_writer& to) : to_(to) {}
@@ -38,7 +37,7 @@ class writer_sink final : public spdlog::sinks::base_sink<std::mutex> {
     if (*dropped > 0) tell(*dropped, m.logger_name);
     add(m);
   }
-  void flush_() override {}  // nobody shall wait for the writer with the base's lock
+  void flush_() override {}  // must not block while holding the base class's lock
 
  private:
   void tell(std::uint64_t dropped, spdlog::string_view_t name) {
@@ -64,7 +63,7 @@ std::shared_ptr<spdlog::logger> make_logger(const node_options& options, detail:
   auto log = std::make_shared<spdlog::logger>(name_of(options), std::make_shared<writer_sink>(to));
   log->set_formatter(detail::make_log_formatter(options.log.json));
   log->set_level(as_spdlog(options.log.level));
-  log->set_error_handler([](const std::string&) {});  // no memory for a record: no place to say so
+  log->set_error_handler([](const std::string&) {});  // out of memory: cannot be logged
   return log;
 }
 
@@ -72,7 +71,7 @@ std::string left_out_text(std::uint64_t left_out) {
   return left_out ? " (" + std::to_string(left_out) + " like this left out)" : std::string{};
 }
 
-/// The fields of OTP's offender, the supervisor behind them.
+/// The fields of OTP's `offender`, followed by the supervisor.
 std::string offender(const supervisor_report& r) {
   std::string text = "path=" + r.child() + " incarnation=" + std::to_string(r.incarnation);
   text.append(" type=").append(r.child_type());
@@ -84,13 +83,13 @@ std::string offender(const supervisor_report& r) {
   return text + " supervisor=" + r.supervisor();
 }
 
-/// Whether who has ended has said so itself, with its circumstances: an actor of which something
-/// was thrown (`on_crash`), a supervisor that gave up.
-bool told_by_itself(const supervisor_report& r) {
+/// Whether the child has already logged its own termination in detail: an actor that threw
+/// (`on_crash`), or a supervisor that gave up.
+bool logged_by_child(const supervisor_report& r) {
   const cause_ptr& why = r.reason.why();
   if (r.reason.what() == exit_reason::kind::exhausted)
     return r.spec && r.spec->kind == child_kind::supervisor;
-  // By a link or a watch comes the crash of another one.
+  // A link or a watch may have propagated another actor's crash.
   return r.reason.what() == exit_reason::kind::crashed && why &&
          why->incarnation == r.incarnation && why->where == r.child();
 }
@@ -110,12 +109,12 @@ void node_log::count(std::uint64_t node_metrics::*which, std::uint64_t more) noe
 }
 
 std::optional<std::uint64_t> node_log::admit(topic about, std::uint64_t already_left_out) noexcept {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   return admit(limits_[static_cast<std::size_t>(about)], already_left_out);
 }
 
 std::optional<std::uint64_t> node_log::admit(std::string_view actor_class) noexcept {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   return admit(
       class_limits_.try_emplace(actor_class, options_.log.records_per_second).first->second, 0);
 }
@@ -140,7 +139,7 @@ void node_log::on_report(const supervisor_report& r) noexcept {
       if (r.reason.clean()) return;
       count(&node_metrics::crashes);
       if (r.spec && r.spec->restart != restart::temporary) count(&node_metrics::restarts);
-      if (told_by_itself(r)) return;
+      if (logged_by_child(r)) return;
       if (const auto n = admit(topic::crash))
         log_->error("{} child terminated: {}{}", offender(r), r.reason.text(), left_out_text(*n));
       return;
@@ -164,8 +163,8 @@ void node_log::on_report(const supervisor_report& r) noexcept {
   }
 }
 
-/// From the actor itself, before its supervisor knows: what it was at when it crashed. It is the
-/// one record of this crash.
+/// Called by the crashed actor before its supervisor is notified. Writes the only record of the
+/// crash, with what the actor was doing.
 void node_log::on_crash(const crash_report& c) noexcept {
   if (const auto n = admit(topic::crash))
     log_->error(
@@ -185,12 +184,12 @@ void node_log::on_stuck(const std::string& path) noexcept {
   log_->critical(
       "path={} is stuck: it was told to stop, or killed, and has not ended within the stuck "
       "limit; a C++ thread cannot be killed{}",
-      path, options_.exit_when_stuck ? ": leaving the process with code 70" : "");
+      path, options_.exit_when_stuck ? ": exiting with code 70" : "");
   writer_.flush();
   if (options_.exit_when_stuck) std::_Exit(exit_stuck);
 }
 
-/// The first failure of a row is worth a look; those that follow are the same again.
+/// Only the first of consecutive failures is a warning; the others repeat it.
 void node_log::on_backoff(backoff_step step, const missing_child& child) noexcept {
   const auto level = step == backoff_step::parked       ? spdlog::level::err
                      : step == backoff_step::runs_again ? spdlog::level::info
@@ -205,9 +204,9 @@ void node_log::on_backoff(backoff_step step, const missing_child& child) noexcep
 }
 
 void node_log::on_dead_letter(const dead_letter& d) noexcept {
-  if (d.why == dead_letter_reason::crashed) {  // the record of that end has told it
+  if (d.why == dead_letter_reason::crashed) {  // the crash record covers it
     if (d.left_out == 0) return;
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     limits_[static_cast<std::size_t>(topic::dead_letter)].leave_out(d.left_out);
     count(&node_metrics::log_left_out, d.left_out);
     return;
@@ -226,7 +225,7 @@ void node_log::on_stall(const stall& s) noexcept {
 
 void node_log::on_missing_worker(const std::string& why) noexcept {
   if (const auto n = admit(topic::stall))
-    log_->warn("no spare worker beside one that does not return: {}{}", why, left_out_text(*n));
+    log_->warn("cannot start a spare worker for a blocked one: {}{}", why, left_out_text(*n));
 }
 
 void node_log::on_log(const log_record& r) noexcept {
@@ -295,13 +294,13 @@ void node_log::close() noexcept {
                                    "restart after a pause"};
   static_assert(std::size(kinds) == topics);
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     for (std::size_t i = 0; i < topics; ++i)
       if (const auto n = limits_[i].take_left_out())
         log_->warn("{} more of the kind '{}' were left out", n, kinds[i]);
     for (auto& [actor_class, limit] : class_limits_)
       if (const auto n = limit.take_left_out())
-        log_->warn("{} more of what actors of the class {} said were left out", n, actor_class);
+        log_->warn("{} more records from actors of the class {} were left out", n, actor_class);
   }
   unready_.close();
   writer_.flush();

@@ -24,19 +24,18 @@ class logger;
 
 namespace coppice {
 
-/// EX_SOFTWARE: an actor does not come back and the process has to be left without it.
+/// EX_SOFTWARE: the process exits because a handler does not return.
 inline constexpr int exit_stuck = 70;
 
-/// The counters of `node_metrics`, as they are called in metrics.
+/// The exported names of the counters in `node_metrics`.
 inline constexpr http::counter_row<node_metrics> node_counters[] = {
-    {"coppice_crashes_total", "Children that ended by themselves and not cleanly.",
-     &node_metrics::crashes},
+    {"coppice_crashes_total", "Children that terminated abnormally.", &node_metrics::crashes},
     {"coppice_start_errors_total", "Starts of children that failed.", &node_metrics::start_errors},
     {"coppice_shutdown_errors_total", "Children that did not stop as asked.",
      &node_metrics::shutdown_errors},
     {"coppice_exhausted_total", "Supervisors that gave up.", &node_metrics::exhausted},
     {"coppice_restarts_total", "Restarts of children after failures.", &node_metrics::restarts},
-    {"coppice_parked", "Children that are parked: all their tries have failed.",
+    {"coppice_parked", "Children that are parked because all restart attempts failed.",
      &node_metrics::parked, http::metric_type::gauge},
     {"coppice_stalls_total", "Handlers that ran for longer than the stall limit.",
      &node_metrics::stalls},
@@ -49,8 +48,8 @@ inline constexpr http::counter_row<node_metrics> node_counters[] = {
      &node_metrics::log_write_errors},
 };
 
-/// Turns what systems and supervisors report into log records and numbers. No record makes the one
-/// who reports wait: see `detail::log_writer`.
+/// Turns reports from the actor system and supervisors into log records and metrics. Logging never
+/// blocks the reporter; see `detail::log_writer`.
 class node_log final : public observer, public supervision_observer {
  public:
   explicit node_log(const node_options& options);
@@ -66,29 +65,29 @@ class node_log final : public observer, public supervision_observer {
   void on_log(const log_record& r) noexcept override;
   void on_readiness(const readiness& r) noexcept override;
 
-  /// Of the cluster, at a bounded rate; what is no warning leaves room for what is one.
+  /// Logs a cluster event. Warnings have their own rate limit.
   void remark(cluster_options::weight how, const std::string& text) noexcept;
-  /// Of the HTTP server, at a rate of its own: clients make it speak as often as they like.
+  /// Logs an HTTP server event. It has its own rate limit, because clients can trigger it at will.
   void http(const std::string& text) noexcept;
-  /// Who has changed what, at a rate of its own, so that nothing else crowds it out; nor do
-  /// attempts that were not allowed, which clients make as often as they like.
+  /// Logs an administrative action. Allowed and denied actions each have their own rate limit, so
+  /// that neither other records nor denied attempts crowd out the allowed ones.
   void audit(const http::audit_record& a) noexcept;
   void info(const std::string& text);
   void critical(const std::string& text);
-  /// Opens the log's file again, for who has moved it away and sends SIGHUP. From any thread, but
-  /// not from a signal's handler. Does not wait; nothing without a file.
+  /// Reopens the log file after external rotation (SIGHUP). Thread-safe, but not async-signal-safe.
+  /// Does not block, and does nothing without a file.
   void reopen() noexcept;
   /// Waits until all records are written, a second at most.
   void flush() noexcept { writer_.flush(); }
   /// Why the node is not ready although its tree runs: the paths of actors with their reasons.
   std::vector<std::string> unready() { return unready_.reasons(); }
-  /// The last record: tells what was left out and could not be told with a later one. Before the
-  /// actors' system ends.
+  /// Logs the counts of suppressed records that are still unreported. Call it before the actor
+  /// system shuts down.
   void close() noexcept;
   node_metrics metrics() const noexcept;
 
   std::function<void()> when_ended;
-  /// Is called before the process is left for an actor that does not return.
+  /// Called before the process exits because of a stuck actor.
   std::function<void(const std::string& path)> when_stuck;
 
  private:
@@ -110,7 +109,7 @@ class node_log final : public observer, public supervision_observer {
   static constexpr std::size_t topics = 13;
 
   std::optional<std::uint64_t> admit(topic about, std::uint64_t already_left_out = 0) noexcept;
-  /// What the actors of one class say: one that talks much takes the room of no other.
+  /// Each actor class has its own rate limit, so a noisy class does not suppress others.
   std::optional<std::uint64_t> admit(std::string_view actor_class) noexcept;
   std::optional<std::uint64_t> admit(detail::rate_limit& limit, std::uint64_t left_out) noexcept;
 
@@ -120,7 +119,7 @@ class node_log final : public observer, public supervision_observer {
   mutable node_metrics counts_{};  ///< changed and read by `std::atomic_ref`
   detail::log_writer writer_;
   std::shared_ptr<spdlog::logger> log_;
-  std::mutex guard_;
+  std::mutex mutex_;
   std::vector<detail::rate_limit> limits_;  ///< by topic
   std::unordered_map<std::string_view, detail::rate_limit> class_limits_;
   detail::unready_actors unready_;

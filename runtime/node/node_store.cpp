@@ -26,13 +26,13 @@ namespace fs = std::filesystem;
 
 namespace {
 
-/// So long a process that ends may still have the file.
+/// How long to wait for an exiting process to release the file.
 constexpr std::chrono::milliseconds lock_wait{10'000};
 
-void leave_to_successor(const std::string& path) {
+void exit_after_lease_expiry(const std::string& path) {
   last_words(path +
-             " is still in a handler, and the claim by which it ran here is over: another node "
-             "begins with it, so this process ends\n");
+             " is still in a handler, and its lease has expired: another node takes over, so this "
+             "process exits\n");
   std::_Exit(exit_stuck);
 }
 
@@ -97,14 +97,14 @@ void node_store::when_ready(std::function<void()> then) {
 }
 
 store::address node_store::engine() {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{engine_mutex_};
   if (engine_) return engine_;
   engine_ = open();
   open_ = true;
   if (detail::context_of(detail::core_of(home_)).nodes > 1)
     home_.spawn<detail::lease_manager>(
         {.id = detail::lease_manager::id}, engine_, lease_duration.count(), &detail::boot_time,
-        std::make_shared<detail::lease_watchdog>(&leave_to_successor));
+        std::make_shared<detail::lease_watchdog>(&exit_after_lease_expiry));
   return engine_;
 }
 
@@ -126,7 +126,7 @@ store::address node_store::open() {
   if (!objection.empty()) {
     const int there = store::dial(store::socket_of(file_));
     if (there < 0) throw bad_result{error{errc::invalid, objection}};
-    ::close(there);  // one machine with several addresses, or so many stores
+    ::close(there);  // either one machine with several addresses, or one store per machine
     log_(true, objection);
   }
   if (detail::context_of(detail::core_of(home_)).nodes > 1)
@@ -159,7 +159,7 @@ std::optional<store::server_options> store_servers(const cluster_config& config,
                                                    const std::string& node) {
   const store_config& c = config.store;
   if (c.url.empty()) return std::nullopt;
-  // The one on the node's own machine first, so that what cuts others off is no matter.
+  // Prefer a server on the node's own machine, which a network partition cannot cut off.
   const auto me = node_named(config, node);
   const auto at = detail::endpoint_of(me ? me->address : std::string{});
   const std::vector<std::string> all = store::servers_in(c.url).all;
@@ -187,10 +187,9 @@ std::string store_objection(const cluster_config& config) {
       machines.insert(at->host);
   if (machines.size() < 2) return {};
   return "the cluster's nodes are on " + std::to_string(machines.size()) +
-         " machines, and durable actors and singles need a store that all of them reach: write "
-         "`url` in [store] of its file, as in docs/concepts/state.md; or, if all of these "
-         "addresses "
-         "are one machine's, the `file` that they share";
+         " machines, and durable actors and singletons need a store that all of them reach: set "
+         "`url` in [store] of the cluster file (see docs/concepts/state.md), or set `file` if all "
+         "of these addresses belong to one machine";
 }
 
 std::string store_file(const node_options& options) {

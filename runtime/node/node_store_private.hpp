@@ -22,20 +22,20 @@ namespace wire {
 class socket_watch;
 }
 
-/// Where a node's durable actors keep their state: a file, or servers. It is opened when the first
-/// of them is added, so that a node without any has none.
+/// The store of a node's durable actors: a file or servers. It is opened when the first durable
+/// actor is added, so a node without any needs no store.
 class node_store final : public local_store {
  public:
-  /// `servers`: in place of the file. `engines` must outlive this object.
+  /// `servers`, if set, replaces the file. `engines` must outlive this object.
   node_store(coppice::system& home, std::string file, std::optional<store::server_options> servers,
              detail::engine_list engines,
              std::function<void(bool warning, const std::string&)> log);
 
-  /// The engine: this process's own, or for a file that a cluster of several nodes shares that of
-  /// the process which has it. Throws `bad_result` when the file cannot be used.
+  /// Returns the engine of this process or, if several nodes share a file, a client of the store
+  /// process. Throws `bad_result` if the file cannot be used.
   store::address engine();
 
-  // None of these waits.
+  // None of these blocks.
   bool is_open() const noexcept { return open_; }
   const store::health& health() const noexcept { return *health_; }
   /// The file's path, or the servers' URL without a password.
@@ -49,12 +49,12 @@ class node_store final : public local_store {
   bool is_reachable() const override;
   void decide(bool admitted, const std::string& cluster_store) override;
 
-  // In a cluster of several nodes, before the engine is asked for.
+  // In a cluster of several nodes, set these before calling `engine`.
   group_hosts* peers = nullptr;
   std::shared_ptr<wire::socket_watch> watch{};
-  /// Why nodes that share no file and name no servers cannot agree; empty: they can.
+  /// Why the nodes cannot share a store with this configuration; empty if they can.
   std::string objection{};
-  /// How long a single stays where it is while nothing is heard of its node.
+  /// How long a singleton's lease lasts without renewal.
   std::chrono::milliseconds lease_duration{5'000};
 
  private:
@@ -65,11 +65,11 @@ class node_store final : public local_store {
   const std::optional<store::server_options> servers_;
   const detail::engine_list engines_;
   const std::function<void(bool, const std::string&)> log_;
-  std::mutex guard_;
+  std::mutex engine_mutex_;
   store::address engine_;
   const std::shared_ptr<store::health> health_;
   std::atomic<bool> open_{false};
-  mutable std::mutex verdict_mutex_;  ///< of the following
+  mutable std::mutex verdict_mutex_;  ///< protects the following members
   std::string refusal_;
   std::function<void()> when_ready_;
 };
@@ -82,14 +82,15 @@ inline constexpr const char* how_to_migrate =
 
 /// The engine for `url` in [store], with the URL checked. The error is a whole sentence.
 result<const detail::engine*> store_engine(const std::string& url, detail::engine_list listed = {});
-/// Of a cluster whose file names some.
+/// The node's options for the store servers; empty if the cluster file names none.
 std::optional<store::server_options> store_servers(const cluster_config& config,
                                                    const std::string& node);
-/// Of a cluster on several machines that names no servers; empty: nothing is wrong.
+/// The validation error for a cluster on several machines that configures no store; otherwise
+/// empty.
 std::string store_objection(const cluster_config& config);
-/// As the options say; else `<cluster>.db` or `<name>.db` beside the program.
+/// The file from the options; by default `<cluster>.db` or `<name>.db` in the program's directory.
 std::string store_file(const node_options& options);
-/// The same of a cluster: as its file says; else beside that.
+/// `file` in [store]; by default `<cluster>.db` in the directory of the cluster file.
 std::string store_file(const cluster_config& config, const std::string& config_path);
 
 }  // namespace coppice

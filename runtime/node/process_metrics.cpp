@@ -33,16 +33,16 @@ std::optional<double> resident_bytes() {
 
 std::optional<double> open_files(double most) {
   std::error_code why;
-  double count = -1;  // the folder's own
+  double count = -1;  // excludes the iterator's own descriptor
   for (std::filesystem::directory_iterator each{"/proc/self/fd", why}, end; !why && each != end;
        each.increment(why))
     ++count;
-  // Without a free one it cannot be looked, and that is when the number matters.
+  // Listing needs a free descriptor, and exhaustion is when this metric matters most.
   if (why == std::errc::too_many_files_open) return most;
   return why ? std::nullopt : std::optional{count};
 }
 
-/// Since 1970. From the machine's start and what the process's lies behind it: the same each time.
+/// Unix time. Computed from the boot time and the process's start offset, so it is stable.
 std::optional<double> start_seconds() {
   std::ifstream machine{"/proc/stat"};
   std::string word;
@@ -52,7 +52,7 @@ std::optional<double> start_seconds() {
   std::ifstream file{"/proc/self/stat"};
   std::string text;
   std::getline(file, text, '\0');
-  const auto name_end = text.rfind(')');  // a name may hold anything
+  const auto name_end = text.rfind(')');  // the command name may contain any character
   if (name_end == std::string::npos) return std::nullopt;
   std::istringstream fields{text.substr(name_end + 1)};
   for (int field = 3; field < 22; ++field) fields >> word;
@@ -74,10 +74,12 @@ std::vector<http::metric> process_metrics() {
   const auto most = static_cast<double>(files.rlim_cur);
   add("process_cpu_seconds_total", "CPU time that the process has used.", cpu_seconds(),
       http::metric_type::counter);
-  add("process_resident_memory_bytes", "Memory that the process has in use.", resident_bytes());
+  add("process_resident_memory_bytes", "Resident memory of the process, in bytes.",
+      resident_bytes());
   add("process_open_fds", "Open file descriptors.", open_files(most));
-  add("process_max_fds", "File descriptors that may be open.", most);
-  add("process_start_time_seconds", "When the process was started, since 1970.", start_seconds());
+  add("process_max_fds", "Maximum number of open file descriptors.", most);
+  add("process_start_time_seconds", "Start time of the process, in seconds since the Unix epoch.",
+      start_seconds());
   return all;
 }
 

@@ -7,8 +7,8 @@
 
 namespace coppice {
 
-/// What the kernel knows of this process, under the names by which Prometheus' dashboards know it.
-/// What cannot be read is left out.
+/// Process metrics from the kernel, under the standard Prometheus names. Unreadable ones are
+/// omitted.
 std::vector<http::metric> process_metrics();
 
 }  // namespace coppice

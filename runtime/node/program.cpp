@@ -118,15 +118,14 @@ struct program::implementation {
     workers = options.workers;
     stop_deadline_ms = static_cast<std::uint64_t>(options.stop_deadline.count());
     level = levels[static_cast<std::size_t>(options.log.level)];
-    if (free("--config"))
-      app.add_option("--config", config, "file that describes the cluster; needs --node");
+    if (free("--config")) app.add_option("--config", config, "the cluster file; requires --node");
     if (free("--node"))
-      app.add_option("--node", options.node,
-                     "which node this is: its name in logs and the cluster");
+      app.add_option("--node", options.node, "name of this node in logs and in the cluster");
     if (free("--workers"))
-      number("--workers", workers, "worker threads; 0 is one per hardware thread");
+      number("--workers", workers, "number of worker threads; 0: one per hardware thread");
     if (free("--stop-deadline-ms"))
-      number("--stop-deadline-ms", stop_deadline_ms, "milliseconds that a stop may take");
+      number("--stop-deadline-ms", stop_deadline_ms,
+             "time limit for a graceful stop, in milliseconds");
     if (free("--log-level"))
       level_option =
           app.add_option("--log-level", level, "trace, debug, info, warning, error or off")
@@ -135,10 +134,10 @@ struct program::implementation {
       app.add_option("--log-file", options.log.file, "log to this file instead of standard error");
     if (free("--data"))
       app.add_option("--data", options.data,
-                     "file in which durable actors keep their state; default: beside the program");
+                     "store file for durable state; default: in the program's directory");
     if (free("--tree"))
-      app.add_flag("--tree", print_tree, "print the tree before it is stopped, and on SIGUSR1");
-    if (free("--json")) app.add_flag("--json", print_json, "the same as JSON");
+      app.add_flag("--tree", print_tree, "print the supervision tree at shutdown and on SIGUSR1");
+    if (free("--json")) app.add_flag("--json", print_json, "like --tree, but print JSON");
   }
 
   /// CLI11 takes -1, 010 and too large numbers for an unsigned option without a word.
@@ -224,7 +223,7 @@ struct program::implementation {
 
   void print(coppice::node& home) {
     wants_tree = false;
-    const char* const next = waits_for.exchange("somebody to read the tree");
+    const char* const next = waits_for.exchange("its tree output to be read");
     const tree_node snapshot = home.tree();
     const std::string text = print_json ? to_json(snapshot) + '\n' : to_text(snapshot);
     std::fputs(text.c_str(), stdout);
@@ -395,7 +394,7 @@ void program::flag(std::string flag, bool& value, std::string help) {
 }
 node_options& program::node() noexcept { return impl_->options; }
 coppice::cluster& program::cluster() const {
-  detail::require(impl_->running, "a program has a cluster while it runs");
+  detail::require(impl_->running, "program::cluster() may be called only while the program runs");
   return impl_->running->cluster();
 }
 stopper program::end() const noexcept { return impl_->end; }
@@ -421,7 +420,7 @@ int program::run(int argc, char** argv, children::builder build) {
       me.say(e.what());
     }
   } catch (const std::system_error& e) {
-    me.say(std::string{"cannot hear signals: "} + e.what());
+    me.say(std::string{"cannot set up signal handling: "} + e.what());
   }
   me.running = nullptr;
   return code;

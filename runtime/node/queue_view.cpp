@@ -15,8 +15,8 @@ using std::chrono::milliseconds;
 using verb = detail::queue_call::verb;
 
 using detail::queue_lanes;
-/// A lane that has not answered by then is told as missing. To put many letters in again takes
-/// time.
+/// A partition that does not reply in time is reported as missing. Changes get more time, because
+/// retrying many dead letters is slow.
 constexpr milliseconds timeout{1'500}, change_timeout{20'000};
 constexpr const char* office = "coppice.queues";
 
@@ -26,8 +26,8 @@ result<detail::queue_report> api_view::ask_queue(const std::string& queue, verb 
                                                  std::uint64_t number) {
   detail::cell_ptr to = detail::spawned(*of_.home, office);
   if (!to) to = detail::cell_ptr{detail_ref::get(of_.home->spawn<queue_office>({.id = office}))};
-  const bool looks = what == verb::look || what == verb::letters || what == verb::letter;
-  const milliseconds time = looks ? timeout : change_timeout;
+  const bool read_only = what == verb::look || what == verb::letters || what == verb::letter;
+  const milliseconds time = read_only ? timeout : change_timeout;
   // A change that is accepted now would take effect whenever the store is back.
   if (what != verb::look)
     if (const auto usable = check_store_answers(); !usable) return usable.error();
@@ -37,7 +37,7 @@ result<detail::queue_report> api_view::ask_queue(const std::string& queue, verb 
   if (!report || what == verb::look || report->lanes >= asked) return report;
   return error{errc::timeout, std::to_string(asked - report->lanes) +
                                   " of the queue's 32 partitions did not answer" +
-                                  (looks ? "" : ", and may still apply the change") +
+                                  (read_only ? "" : ", and may still apply the change") +
                                   "; check `coppice status` and try again"};
 }
 

@@ -14,7 +14,7 @@ namespace coppice {
 
 namespace {
 
-/// Only before there are other threads.
+/// Reads and unsets an environment variable. Call it only before other threads start.
 std::string taken(const char* name) {
   // NOLINTBEGIN(concurrency-mt-unsafe)
   const char* const found = std::getenv(name);
@@ -38,7 +38,7 @@ void service_manager::tell(std::string_view what) const {
   to.sun_family = AF_UNIX;
   if (socket_.empty() || socket_.size() >= sizeof to.sun_path) return;
   socket_.copy(to.sun_path, socket_.size());
-  if (to.sun_path[0] == '@') to.sun_path[0] = '\0';  // of the abstract kind
+  if (to.sun_path[0] == '@') to.sun_path[0] = '\0';  // abstract socket
   const int from = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + socket_.size());
   ::sendto(from, what.data(), what.size(), MSG_NOSIGNAL | MSG_DONTWAIT,
@@ -55,7 +55,7 @@ void service_manager::stopping() const { tell("STOPPING=1\nSTATUS=stopping"); }
 service_manager::watchdog::watchdog(const service_manager& to, std::function<bool()> lives) {
   if (to.socket_.empty() || to.watchdog_time_.count() <= 0) return;
   thread_ = std::thread{[this, &to, lives = std::move(lives)] {
-    constexpr std::chrono::microseconds glance = std::chrono::milliseconds{100};
+    constexpr std::chrono::microseconds poll_interval = std::chrono::milliseconds{100};
     const auto between = to.watchdog_time_ / 3;
     auto next = std::chrono::steady_clock::now();
     while (!over_) {
@@ -63,7 +63,7 @@ service_manager::watchdog::watchdog(const service_manager& to, std::function<boo
         if (lives()) to.tell("WATCHDOG=1");
         next += between;
       }
-      std::this_thread::sleep_for(std::min(glance, between));
+      std::this_thread::sleep_for(std::min(poll_interval, between));
     }
   }};
 }

@@ -10,11 +10,11 @@
 
 namespace coppice {
 
-/// Tells systemd how this process is, if a unit with `Type=notify` has started it: datagrams on the
-/// socket that $NOTIFY_SOCKET names, as sd_notify(3) has them. Does nothing elsewhere.
+/// Reports the state of this process to systemd if a `Type=notify` unit started it, with datagrams
+/// to $NOTIFY_SOCKET as in sd_notify(3). Otherwise does nothing.
 class service_manager {
  public:
-  /// Takes its variables out of the environment: what this process starts is not the service.
+  /// Removes systemd's variables from the environment, so that child processes do not inherit them.
   service_manager();
   service_manager(const service_manager&) = delete;
   service_manager& operator=(const service_manager&) = delete;
@@ -22,8 +22,8 @@ class service_manager {
   void ready(std::string_view status) const;
   void stopping() const;
 
-  /// If the unit has `WatchdogSec`: says three times within that that the process lives, as long as
-  /// `lives` does, which is called on a thread of its own.
+  /// If the unit sets `WatchdogSec`, sends three keep-alives per interval while `lives` returns
+  /// true. `lives` is called on a dedicated thread.
   class watchdog {
    public:
     watchdog(const service_manager& to, std::function<bool()> lives);

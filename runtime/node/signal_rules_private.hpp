@@ -10,32 +10,32 @@
 
 namespace coppice {
 
-/// What signals mean to a program. Pure: signals and their times in, what is to be done out.
+/// Maps signals and their arrival times to actions. Pure.
 ///
-/// SIGTERM may come as often as it likes: systemd sends it to all processes of a service, and a
-/// `coppice up` among them sends it to its nodes once more. SIGINT is a person's, who loses
-/// patience; but a terminal's Ctrl-C often arrives twice, from its group and from a parent that
-/// passes it on.
+/// SIGTERM may be repeated: systemd sends it to all processes of a service, and a `coppice up`
+/// among them forwards it to its nodes. A second SIGINT means that the user wants an immediate
+/// exit. However, one Ctrl-C often arrives twice: through the process group, and from a parent that
+/// forwards it.
 class signal_rules {
  public:
   using time_point = std::chrono::steady_clock::time_point;
   enum class action : std::uint8_t {
     none,
-    stop,  ///< in order
+    stop,  ///< gracefully
     show_tree,
     reopen_log,
-    leave,  ///< at once, SIGINT has come during a stop
+    leave,  ///< exit immediately: SIGINT arrived during a stop
   };
   struct facts {
-    bool log_file = false;  ///< there is one to be opened again
+    bool log_file = false;  ///< there is a log file to reopen
     bool hangup_ignored = false;  ///< as under `nohup`
-    /// For a whole stop that SIGTERM or SIGHUP has asked for.
+    /// The time limit for a stop requested by SIGTERM or SIGHUP.
     std::chrono::milliseconds stop_deadline{25'000};
   };
 
-  /// What comes sooner after the first SIGINT is the same one again.
+  /// A SIGINT within this time of the first one is a duplicate.
   static constexpr std::chrono::milliseconds echo{500};
-  /// Between the stop's deadline and the end of the process: for naming who is stuck.
+  /// Extra time after the stop deadline to report stuck actors before the process exits.
   static constexpr std::chrono::milliseconds last_words_time{3'000};
 
   explicit signal_rules(facts given) noexcept : facts_(given) {}
@@ -59,9 +59,9 @@ class signal_rules {
     }
   }
 
-  /// Of a stop that has somebody behind it who will end the process by force.
+  /// The deadline of a stop whose requester will eventually kill the process.
   std::optional<time_point> stop_by() const noexcept { return stop_by_; }
-  /// When the process is left whatever it is at.
+  /// When the process exits unconditionally.
   std::optional<time_point> leave_at() const noexcept {
     if (!stop_by_) return std::nullopt;
     return *stop_by_ + last_words_time;

@@ -18,13 +18,13 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 
-constexpr std::array heard{SIGINT, SIGTERM, SIGHUP, SIGUSR1};
+constexpr std::array reported_signals{SIGINT, SIGTERM, SIGHUP, SIGUSR1};
 constexpr std::array handled{SIGINT, SIGTERM, SIGHUP, SIGUSR1, SIGPIPE};
 
-/// In `signal_listener::arrived`; behind the signals the end of the thread that reads.
+/// Bits of `signal_listener::arrived`: one per signal, then one that stops the listener thread.
 constexpr unsigned bit(std::size_t which) { return 1U << which; }
-constexpr unsigned end = bit(heard.size());
-static_assert(std::atomic<unsigned>::is_always_lock_free, "a signal's handler must not wait");
+constexpr unsigned end = bit(reported_signals.size());
+static_assert(std::atomic<unsigned>::is_always_lock_free, "a signal handler must not block");
 
 void tell(signal_listener& x, unsigned what) noexcept {
   x.arrived.fetch_or(what);
@@ -32,24 +32,25 @@ void tell(signal_listener& x, unsigned what) noexcept {
   [[maybe_unused]] const auto written = ::write(x.wake.number, &one, sizeof one);
 }
 
-// Signals are the process's, and so is this. Handlers read the list while others change it: what
-// has been taken off is kept until no handler is at work.
+// Process-wide, like signals. Handlers read the list while other threads change it, so a removed
+// listener stays alive until no handler is running.
 std::atomic<signal_listener*> listeners{nullptr};
-std::atomic<int> at_work{0};
+std::atomic<int> running_signal_handlers{0};
 std::atomic<pid_t> owner{0};
 
 void on_signal(int number) {
   const int errno_before = errno;
   if (::getpid() != owner.load()) {
-    // A fork's copy, whose eventfds are its parent's: it is to end as if it had never had this.
+    // A forked child shares its parent's eventfds, so it falls back to the default action.
     ::signal(number, SIG_DFL);
-    ::raise(number);  // arrives when this returns
+    ::raise(number);  // delivered when this handler returns
   } else if (number != SIGPIPE) {
-    const auto which = std::find(heard.begin(), heard.end(), number) - heard.begin();
-    at_work.fetch_add(1);
+    const auto which = std::find(reported_signals.begin(), reported_signals.end(), number) -
+                       reported_signals.begin();
+    running_signal_handlers.fetch_add(1);
     for (signal_listener* x = listeners.load(); x; x = x->next.load())
       tell(*x, bit(static_cast<std::size_t>(which)));
-    at_work.fetch_sub(1);
+    running_signal_handlers.fetch_sub(1);
   }
   errno = errno_before;
 }
@@ -62,7 +63,7 @@ bool is_ours(int number, struct sigaction& now) noexcept {
   return !(now.sa_flags & SA_SIGINFO) && now.sa_handler == &on_signal;
 }
 
-/// What it does already is right, and what this process starts has it too.
+/// Whether the current disposition is kept. Child processes then inherit it.
 bool stays(int number, const struct sigaction& now, const signal_rules::facts& about) {
   if (number == SIGPIPE) return now.sa_handler != SIG_DFL;
   return number == SIGHUP && now.sa_handler == SIG_IGN && !about.log_file;
@@ -70,9 +71,9 @@ bool stays(int number, const struct sigaction& now, const signal_rules::facts& a
 
 void add(signal_listener& x, const signal_rules::facts& about) {
   std::lock_guard lock{changing};
-  if (owner.exchange(::getpid()) != ::getpid()) {  // what is here is from before a fork
+  if (owner.exchange(::getpid()) != ::getpid()) {  // discard state inherited through fork
     listeners = nullptr;
-    at_work = 0;
+    running_signal_handlers = 0;
   }
   x.next = listeners.load();
   listeners = &x;
@@ -94,7 +95,7 @@ void remove(signal_listener& x) {
   std::atomic<signal_listener*>* at = &listeners;
   while (at->load() != &x) at = &at->load()->next;
   *at = x.next.load();
-  while (at_work.load() != 0) std::this_thread::yield();
+  while (running_signal_handlers.load() != 0) std::this_thread::yield();
   if (listeners.load()) return;
   for (std::size_t i = 0; i < handled.size(); ++i) {
     struct sigaction now {};
@@ -117,7 +118,7 @@ signals::signals(const signal_rules::facts& about, std::function<void(action)> a
       act_(std::move(act)),
       overdue_(std::move(overdue)),
       listener_(make_eventfd()) {
-  // What has been held back until here arrives when there is somebody to hear it.
+  // Block signals until the listener is installed; pending ones are delivered then.
   sigset_t all;
   sigfillset(&all);
   ::pthread_sigmask(SIG_SETMASK, &all, &mask_before_);
@@ -129,7 +130,7 @@ signals::signals(const signal_rules::facts& about, std::function<void(action)> a
     ::pthread_sigmask(SIG_SETMASK, &mask_before_, nullptr);
     throw;
   }
-  // For the threads that this one makes, and what they start.
+  // New threads and child processes inherit this mask.
   sigset_t open = mask_before_;
   for (const int number : handled) sigdelset(&open, number);
   ::pthread_sigmask(SIG_SETMASK, &open, nullptr);
@@ -141,7 +142,7 @@ signals::~signals() {
     tell(listener_, end);
     thread_.join();
   } else {
-    thread_.detach();  // a fork has no thread but its own
+    thread_.detach();  // the thread does not exist in a forked child
   }
   ::pthread_sigmask(SIG_SETMASK, &mask_before_, nullptr);
 }
@@ -155,23 +156,23 @@ bool signals::ignored(int number) {
 }
 
 std::optional<signal_rules::time_point> signals::stop_by() const {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   return rules_.stop_by();
 }
 
 void signals::run() {
   ::pthread_setname_np(::pthread_self(), "coppice-signals");
-  // Whatever the others block: there is one thread that does not.
+  // Ensures that at least one thread accepts these signals.
   sigset_t ours;
   sigemptyset(&ours);
-  for (const int number : heard) sigaddset(&ours, number);
+  for (const int number : reported_signals) sigaddset(&ours, number);
   ::pthread_sigmask(SIG_UNBLOCK, &ours, nullptr);
-  for (unsigned arrived = 0; !(arrived & end); heed(arrived)) {
+  for (unsigned arrived = 0; !(arrived & end); dispatch(arrived)) {
     int wait = -1;
     {
-      std::lock_guard lock{guard_};
+      std::lock_guard lock{mutex_};
       if (const auto at = rules_.leave_at()) {
-        constexpr std::int64_t hour = 3'600'000;  // a poll's time is an `int`
+        constexpr std::int64_t hour = 3'600'000;  // the timeout of `poll` is an `int`
         const auto left = std::chrono::ceil<milliseconds>(*at - steady_clock::now()).count();
         if (left <= 0) overdue_();
         wait = static_cast<int>(std::clamp<std::int64_t>(left, 1, hour));
@@ -185,13 +186,13 @@ void signals::run() {
   }
 }
 
-void signals::heed(unsigned arrived) {
-  for (std::size_t i = 0; i < heard.size(); ++i) {
+void signals::dispatch(unsigned arrived) {
+  for (std::size_t i = 0; i < reported_signals.size(); ++i) {
     if (!(arrived & bit(i))) continue;
     action what;
     {
-      std::lock_guard lock{guard_};
-      what = rules_.on_signal(heard[i], steady_clock::now());
+      std::lock_guard lock{mutex_};
+      what = rules_.on_signal(reported_signals[i], steady_clock::now());
     }
     if (what != action::none) act_(what);
   }

@@ -15,48 +15,49 @@
 
 namespace coppice {
 
-/// What a signal's handler reaches of a program.
+/// The state of a program that the signal handler accesses.
 struct signal_listener {
   explicit signal_listener(int eventfd) noexcept : wake(eventfd) {}
 
   descriptor wake;
-  std::atomic<unsigned> arrived{0};  ///< a bit for each signal, and one for the end
+  std::atomic<unsigned> arrived{0};  ///< one bit per signal, and one for shutdown
   std::atomic<signal_listener*> next{nullptr};
 };
 
-/// Hears SIGINT, SIGTERM, SIGHUP and SIGUSR1 for as long as it lives, whichever thread they arrive
-/// at, and says on a thread of its own what they mean. SIGPIPE ends nothing meanwhile: the write
-/// fails that nobody reads.
+/// Handles SIGINT, SIGTERM, SIGHUP and SIGUSR1 during its lifetime, whichever thread receives them,
+/// and reports the resulting actions on a dedicated thread. SIGPIPE does not terminate the process
+/// meanwhile; the write fails instead.
 ///
-/// It has handlers, because a mask would have to be every thread's, also of those that are older,
-/// and what actors start would inherit it: this way that has a clean mask and every signal's
-/// default. Only a hangup that the process ignores, and nobody here has a use for, stays ignored,
-/// for them too. A fork that goes on without `exec` is ended by signals like any other process.
-/// With the last of these objects the handlers that the process had before are back.
+/// Uses handlers, because a signal mask would have to be set in every thread, including existing
+/// ones, and processes that actors start would inherit it. With handlers, they get a clean mask and
+/// default dispositions. Only an ignored SIGHUP that is not needed here stays ignored, for them
+/// too. A child that forks without `exec` is terminated by signals as usual. Destroying the last
+/// instance restores the previous handlers.
 class signals {
  public:
   using action = signal_rules::action;
 
-  /// `act` has to return soon: meanwhile no signal is heard. `overdue` is to leave the process, see
-  /// `signal_rules::leave_at`. Throws `std::system_error` if there is no descriptor or thread left.
+  /// `act` must return quickly, because no signal is processed meanwhile. `overdue` must exit the
+  /// process; see `signal_rules::leave_at`. Throws `std::system_error` if no descriptor or thread
+  /// is available.
   signals(const signal_rules::facts& about, std::function<void(action)> act,
           std::function<void()> overdue);
-  /// On the thread that made it. In a fork it leaves its parent's signals alone.
+  /// Must run on the constructing thread. In a forked child, it does not affect the parent.
   ~signals();
   signals(const signals&) = delete;
   signals& operator=(const signals&) = delete;
 
-  /// Whether the process ignores it, or did before there were any of these objects.
+  /// Whether the process ignores the signal, or did before the first instance was created.
   static bool ignored(int number);
 
   std::optional<signal_rules::time_point> stop_by() const;
 
  private:
   void run();
-  void heed(unsigned arrived);
+  void dispatch(unsigned arrived);
 
   const pid_t process_;
-  mutable std::mutex guard_;
+  mutable std::mutex mutex_;
   signal_rules rules_;
   const std::function<void(action)> act_;
   const std::function<void()> overdue_;

@@ -12,9 +12,9 @@
 
 namespace coppice {
 
-/// Which handlers only the end of the process can end. A handler that takes long is none of them:
-/// others go on beside it. It is once it keeps the last worker, or once its actor was killed and
-/// its supervisor waits in vain. Pure; the owner locks.
+/// Finds handlers that only a process exit can end. A slow handler alone is not stuck, because
+/// other actors keep running. It is stuck once it occupies the last worker, or once its actor was
+/// killed and its supervisor is still waiting. Pure; the owner provides locking.
 class stuck_handlers {
  public:
   using time_point = std::chrono::steady_clock::time_point;
@@ -24,14 +24,15 @@ class stuck_handlers {
   /// The actor was killed, and has not ended within its supervisor's stuck limit.
   void given_up(const std::string& path, time_point now) { given_up_[path] = now; }
 
-  /// A sentence for each of them. `running`: the handlers beyond the stall limit, of `workers`.
+  /// Returns one message per stuck handler. `running`: the handlers that exceed the stall limit.
+  /// `workers`: the number of worker threads.
   std::vector<std::string> reasons(const std::vector<stall>& running, std::size_t workers,
                                    time_point now) {
     std::vector<std::string> killed, keep_all;
     std::map<std::string, time_point> still;
     for (const stall& s : running) {
       const auto found = given_up_.find(s.path);
-      // The next incarnation may be long at something else.
+      // A later incarnation may be in another slow handler.
       if (found != given_up_.end() && s.running >= now - found->second) {
         still.insert(*found);
         killed.push_back("killed, and does not return from its handler: " + text(s));
