@@ -55,7 +55,7 @@ class actor_base {
   result<void> offer(const ref<Es...>& to, E event) {
     detail::check_accepts<ref<Es...>, E>();
     detail::cell* x = detail_ref::get(to);
-    if (!x) return error{errc::gone, "the ref refers to nobody"};
+    if (!x) return error{errc::gone, "the ref is empty"};
     auto* n = new detail::event_node<E>(std::move(event));
     const auto outcome = x->push(n);
     if (outcome == detail::lane::outcome::put) [[likely]]
@@ -177,14 +177,15 @@ class actor : public actor_base {
   template <class... Rs>
   void watch(const ref<Rs...>& other) {
     static_assert(detail::one_of<ended, detail::bare_t<Es>...>,
-                  "coppice: an actor that watches lists coppice::ended among its events");
+                  "coppice: an actor that watches must list coppice::ended among its events");
     actor_base::watch(other);
   }
 
   /// Exit signals arrive as `exit_signal` events instead of ending this actor.
   void trap_exits(bool on = true) noexcept {
-    static_assert(detail::one_of<exit_signal, detail::bare_t<Es>...>,
-                  "coppice: an actor that traps exits lists coppice::exit_signal among its events");
+    static_assert(
+        detail::one_of<exit_signal, detail::bare_t<Es>...>,
+        "coppice: an actor that traps exits must list coppice::exit_signal among its events");
     cell_->trap_exits(on);
   }
 
@@ -194,7 +195,7 @@ class actor : public actor_base {
             detail::node* (*copy)(const detail::node*)) {
     using event_t = std::remove_cvref_t<E>;
     static_assert(detail::one_of<event_t, detail::bare_t<Es>...>,
-                  "coppice: an actor's timer delivers one of its own events");
+                  "coppice: an actor's timer must deliver one of its own events");
     return cell_->arm_timer(name, delay.count(), period.count(),
                             new detail::event_node<event_t>(std::forward<E>(event)), copy);
   }
@@ -217,7 +218,7 @@ consteval void check_handler() {
     using slot = reply_slot<typename E::reply>;
     using returned = decltype(std::declval<T&>().on(std::declval<E>(), std::declval<slot>()));
     static_assert(std::is_void_v<returned>,
-                  "coppice: a handler with a reply slot returns nothing: the slot is the answer");
+                  "coppice: a handler with a reply slot returns nothing: reply through the slot");
   } else if constexpr (takes_event<T, E>) {
     using returned = decltype(std::declval<T&>().on(std::declval<E>()));
     if constexpr (request_event<E>) {

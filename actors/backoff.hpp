@@ -8,32 +8,32 @@
 #include <cstdint>
 #include <string>
 
-/// Trying again with pauses: three numbers, the same ones wherever something is tried again.
+/// Retries with exponential backoff: three parameters, the same wherever something is retried.
 ///
 ///     shop.add<poller>({.id = "poller", .backoff = {}});                      // the defaults
 ///     shop.add<poller>({.id = "poller", .backoff = {.first = 1s, .tries = 50}});
 ///
-/// Each pause is twice as long as the one before, up to `most`, and is cut by chance to between
-/// half of that and the whole: what has failed together does not come back together.
+/// Each delay is twice the previous one, up to `most`. Jitter then shortens it by up to half, so
+/// that things that failed together do not retry together.
 namespace coppice {
 
 struct backoff {
-  /// The pause after the first failure. 1 ms to 1 h.
+  /// The delay after the first failure. 1 ms to 1 h.
   std::chrono::milliseconds first{100};
-  /// No pause is longer. `first` to 24 h.
+  /// The maximum delay. `first` to 24 h.
   std::chrono::milliseconds most{10'000};
-  /// So many tries may fail in a row; the next failure is one too many. 1 to 1,000,000. With the
-  /// defaults that takes 21 to 43 s of pauses.
+  /// The number of consecutive attempts that may fail; the next failure exceeds the limit. 1 to
+  /// 1,000,000. With the defaults, the delays add up to 21 to 43 s.
   std::uint32_t tries = 10;
 
   bool operator==(const backoff&) const = default;
 };
 
-/// For what is tried again without pauses, or not at all. No valid backoff equals it.
+/// Means that retries are immediate, or that there are none. No valid backoff equals it.
 inline constexpr backoff no_backoff{std::chrono::milliseconds{0}, std::chrono::milliseconds{0}, 0};
 
-/// Success, or `errc::invalid` and a sentence that says what to change. `whose` begins it, as in
-/// `child "poller": the backoff`.
+/// Success, or `errc::invalid` with a message that says what to change. `whose` is the message's
+/// prefix, as in `child "poller": the backoff`.
 inline result<void> validate(const backoff& b, const std::string& whose) {
   constexpr std::chrono::milliseconds longest_first = std::chrono::hours{1};
   constexpr std::chrono::milliseconds longest = std::chrono::hours{24};
@@ -42,11 +42,12 @@ inline result<void> validate(const backoff& b, const std::string& whose) {
     return std::to_string(time.count()) + " ms";
   };
   if (b.first < std::chrono::milliseconds{1} || b.first > longest_first)
-    return error{errc::invalid, whose + " has a first pause of " + ms(b.first) +
+    return error{errc::invalid, whose + " has an initial delay of " + ms(b.first) +
                                     ": choose 1 ms to " + ms(longest_first) + " (1 h)"};
   if (b.most < b.first || b.most > longest)
-    return error{errc::invalid, whose + " has pauses of at most " + ms(b.most) + ": choose " +
-                                    ms(b.first) + ", its first one, to " + ms(longest) + " (24 h)"};
+    return error{errc::invalid, whose + " has a maximum delay of " + ms(b.most) + ": choose " +
+                                    ms(b.first) + " (the initial delay) to " + ms(longest) +
+                                    " (24 h)"};
   if (b.tries < 1 || b.tries > most_tries)
     return error{errc::invalid, whose + " allows " + std::to_string(b.tries) +
                                     " tries: choose 1 to " + std::to_string(most_tries)};
@@ -63,8 +64,8 @@ constexpr std::chrono::milliseconds longest_pause_after(const backoff& b,
   return std::min(whole, b.most);
 }
 
-/// The pause after so many failures in a row, counted from 1. `chance` is any number, drawn anew
-/// for each pause.
+/// The delay after this many consecutive failures, counted from 1. `chance` is a random number,
+/// drawn again for each delay.
 constexpr std::chrono::milliseconds pause_after(const backoff& b, std::uint32_t failures,
                                                 std::uint64_t chance) noexcept {
   const std::int64_t whole = longest_pause_after(b, failures).count();

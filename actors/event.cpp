@@ -8,7 +8,7 @@ std::string unnamed(const event_type& event) {
   const auto colon = type.rfind(':');
   const std::string own{colon == std::string_view::npos ? type : type.substr(colon + 1)};
   return "the event " + own +
-         " has no name to travel under: add a line to its struct, `static constexpr "
+         " has no name, which serialization requires: add a line to its struct, `static constexpr "
          "std::string_view name = \"" +
          own + "\";`";
 }

@@ -84,10 +84,9 @@ consteval bool checked_event() {
     using fields = std::make_index_sequence<field_count<E>>;
     static_assert(no_arrays<E>(fields{}), "coppice: an event has no C array: use std::array");
     if constexpr (no_arrays<E>(fields{}))
-      static_assert(
-          no_pointers<E>(fields{}),
-          "coppice: an event holds no pointers: the one who reads it may run after the pointee "
-          "is gone; send a value, a shared_ptr or a ref");
+      static_assert(no_pointers<E>(fields{}),
+                    "coppice: an event holds no pointers: the receiver may run after the pointee "
+                    "is gone; send a value, a shared_ptr or a ref");
   }
   if constexpr (request_event<E>) {
     static_assert(std::is_class_v<typename E::reply>,

@@ -13,8 +13,8 @@ namespace coppice::detail {
 
 namespace {
 
-/// All texts of a record together. With what stands before and between them it still fits into what
-/// a pipe takes at once (4 KiB), so that records of several processes do not mix.
+/// The limit on all texts of a record together. With its prefix and separators, a record still fits
+/// into one atomic pipe write (4 KiB), so records of several processes do not interleave.
 constexpr std::size_t longest_texts = 2'400;
 constexpr std::size_t longest_name = 40, most_fields = 24;
 
@@ -24,7 +24,7 @@ std::string digits(T x) {
   return {text, std::to_chars(text, text + sizeof text, x).ptr};
 }
 
-/// Microseconds; of what is shorter the nanoseconds.
+/// Microsecond precision; nanoseconds for shorter durations.
 std::string digits(log_field::milliseconds time) {
   const double ms = time.count();
   if (std::abs(ms) >= 1e15) return digits(ms);
@@ -36,7 +36,7 @@ std::string digits(log_field::milliseconds time) {
   return {text, end};
 }
 
-/// What no format takes for anything but a name.
+/// A name that is safe in every log format.
 std::string fit(std::string_view name) {
   std::string text{name.substr(0, longest_name)};
   for (char& c : text) {
@@ -70,8 +70,8 @@ struct value_writer {
   }
 };
 
-/// How long each of these texts may be so that all fit into `room`: what short ones leave is for
-/// the long ones.
+/// The length limit per text at which all fit into `room`; long texts get the space that short ones
+/// leave unused.
 std::size_t fair_share(std::vector<std::size_t> sizes, std::size_t room) {
   std::sort(sizes.begin(), sizes.end());
   std::size_t others = sizes.size();
@@ -83,7 +83,7 @@ std::size_t fair_share(std::vector<std::size_t> sizes, std::size_t room) {
   return std::string::npos;
 }
 
-/// As it is, if nobody takes it for more or less than one value.
+/// Left unquoted if it reads unambiguously as one value.
 std::string in_quotes(std::string_view text) {
   const bool plain = !text.empty() && std::none_of(text.begin(), text.end(), [](unsigned char c) {
     return c <= ' ' || c == '"' || c == '\\' || c == '=' || c == 0x7f;

@@ -16,17 +16,17 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/log_level.hpp>
 
-/// What an actor has to say to those who run it: one record in its node's log, with its path and
+/// Logging for actors: each call writes one record to the node's log, with the actor's path and
 /// incarnation.
 ///
 ///     log(*this, "delivered", {{"hook", h.id}, {"took", now(*this) - begun}});
 ///     log(*this, coppice::log_level::warning, "the printer is out of paper");
 ///
-/// A call whose level is off costs no more than the check: what a field refers to becomes a text
-/// only for a record that is written. So what varies belongs into fields, not into the sentence.
+/// A call at a disabled level costs only the level check: fields are formatted only for records
+/// that are written. Put variable data into fields, not into the message.
 ///
-/// The records go to the `observer` of the actor's system: in a node to its log; in a system that
-/// has none, or one that does not listen, nowhere.
+/// Records go to the `observer` of the actor's system, which in a node is its log. They are
+/// discarded if there is no observer or it ignores them.
 namespace coppice {
 
 namespace detail {
@@ -41,8 +41,8 @@ concept log_text = std::convertible_to<const T&, std::string_view>;
 
 }  // namespace detail
 
-/// A name and a value: a text, a number, a bool, a duration or a `coppice::error`. Refers to both,
-/// and lives as long as the call. Names have letters, digits, `_`, `-` and `.`.
+/// A name and a value: a string, a number, a bool, a duration or a `coppice::error`. It refers to
+/// both and is valid only during the call. Names consist of letters, digits, `_`, `-` and `.`.
 struct log_field {
   using milliseconds = std::chrono::duration<double, std::milli>;
   using value_type = std::variant<std::string_view, bool, std::int64_t, std::uint64_t, float,
@@ -70,7 +70,7 @@ struct log_field {
     else {
       static_assert(detail::log_text<T>,
                     "coppice: a log field is a text, a number, a bool, a duration or a "
-                    "coppice::error; make one of these of what else there is");
+                    "coppice::error; convert other types to one of these");
       if constexpr (detail::log_text<T>) return static_cast<std::string_view>(x);
       else return false;
     }
@@ -79,7 +79,7 @@ struct log_field {
 
 namespace detail {
 
-/// One call of `log`, for an `observer`. As light as its receiver wants it; valid during the call.
+/// One call of `log`, for an `observer`, which pays only for what it reads. Valid during the call.
 class log_record {
  public:
   log_record(const cell& of, log_level how, std::string_view what,
@@ -102,7 +102,8 @@ class log_record {
 /// One line, e.g. `warning /shop/printer#2 out of paper left=0`.
 std::string to_string(const log_record& r);
 
-/// A record as it is written: of bounded length, names fit for any format, each key once.
+/// A record prepared for output: its length is bounded, its names are valid in any format, and its
+/// keys are unique.
 struct written_record {
   enum class kind : std::uint8_t { text, number, milliseconds };
   struct field {
@@ -110,7 +111,7 @@ struct written_record {
     std::string value;
     kind what;
 
-    /// The name that tells the unit as well, for formats whose numbers have none.
+    /// The name including the unit, for formats whose numbers have no unit.
     std::string key() const { return what == kind::milliseconds ? name + "_ms" : name; }
   };
   std::string text;
@@ -118,8 +119,8 @@ struct written_record {
 };
 written_record written(const log_record& r);
 
-/// The text and behind it the fields, as `delivered hook=17 took=1.5ms`; a value that has spaces,
-/// quotes or the like stands in quotes.
+/// The text followed by the fields, as in `delivered hook=17 took=1.5ms`. A value with spaces,
+/// quotes or similar characters is quoted.
 std::string to_string(const written_record& r);
 
 inline bool listens(const cell& here, log_level level) noexcept {

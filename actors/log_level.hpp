@@ -5,7 +5,7 @@
 
 namespace coppice {
 
-/// How much a log record matters. `off` is no record's level: it switches all of them off.
+/// The severity of a log record. `off` is not a record's level: it disables all records.
 enum class log_level : std::uint8_t { trace, debug, info, warning, error, off };
 
 }  // namespace coppice

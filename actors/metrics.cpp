@@ -16,8 +16,8 @@ detail::metric_series* series_of(detail::metric_kind kind, std::string_view name
   const detail::cell* const maker = detail::this_worker.running;
   if (!maker || maker->state() != detail::cell_state::starting)
     throw std::logic_error{"the metric " + std::string{name} +
-                           " is not made while an actor is: make it a member of the actor that "
-                           "counts"};
+                           " was created outside an actor's construction: make it a member of the "
+                           "actor that updates it"};
   const auto found = maker->home().metrics.find(kind, name, help, fixed);
   if (!found) throw std::invalid_argument{found.error().why()->what};
   return *found;

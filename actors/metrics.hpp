@@ -8,8 +8,8 @@
 #include <string_view>
 #include <utility>
 
-/// Numbers of a service for its dashboards and alerts: members of an actor, which its node shows to
-/// Prometheus.
+/// Application metrics for dashboards and alerts. They are members of an actor, and its node
+/// exports them to Prometheus.
 ///
 ///     coppice::metrics::counter full_{"gate_refused_total", "Refused.", {{"why", "full"}}};
 ///     coppice::metrics::gauge inside_{"gate_inside", "Visitors inside."};
@@ -17,13 +17,13 @@
 ///     ...
 ///     full_.add();
 ///
-/// A name and its labels are one *series*. It goes on over restarts, and all actors that name it
-/// share it. A node keeps 1,000 of them: members beyond that work and are not shown, which
-/// `coppice_series_left_out_total` counts.
+/// A name and its labels identify a *series*. It survives restarts and is shared by all actors that
+/// name it. A node keeps 1,000 series; further metrics work but are not exported, and are counted
+/// in `coppice_series_left_out_total`.
 ///
-/// They are made when their actor is: elsewhere they throw `std::logic_error`. A name, label or
-/// help that breaks a rule throws `std::invalid_argument`, so that the actor's start fails with a
-/// sentence that tells the rule and what to write. Any thread may add for as long as the actor
+/// Metrics must be constructed with their actor; elsewhere they throw `std::logic_error`. An
+/// invalid name, label or help text throws `std::invalid_argument`, so the actor fails to start
+/// with a message that gives the rule and the fix. Any thread may update a metric while the actor
 /// lives.
 namespace coppice {
 
@@ -35,26 +35,26 @@ class metric_series;
 
 namespace metrics {
 
-/// Up to 8, each with a fixed value: `{{"why", "full"}}`. Each value makes another series, so it is
-/// one of a few, and never an id.
+/// Up to 8 labels, each with a fixed value: `{{"why", "full"}}`. Each value creates another series,
+/// so use a small set of values and never an id.
 using labels = std::initializer_list<std::pair<std::string_view, std::string_view>>;
 
-/// How often something has happened, or how much of it: only grows, and its name ends in `_total`.
+/// A count or total that only increases. Its name ends in `_total`.
 class counter {
  public:
   counter(std::string_view name, std::string_view help, labels fixed = {});
   counter(const counter&) = delete;
   counter& operator=(const counter&) = delete;
 
-  /// What is below zero, or no number, is not added.
+  /// Negative values and NaN are ignored.
   void add(double amount = 1) noexcept;
 
  private:
-  detail::metric_series* series_;  ///< null: there was no room
+  detail::metric_series* series_;  ///< null: the series limit was reached
 };
 
-/// How much there is of something now. What is shown is the sum over all actors that live, so that
-/// each tells its own part only, and what a crashed one had told is gone with it.
+/// A current amount. The exported value is the sum over all live actors, so each actor reports only
+/// its own part, and the part of a crashed actor is removed.
 class gauge {
  public:
   gauge(std::string_view name, std::string_view help, labels fixed = {});
@@ -63,15 +63,15 @@ class gauge {
   gauge& operator=(const gauge&) = delete;
 
   void set(double value) noexcept;
-  void add(double amount) noexcept;  ///< below zero: takes away
+  void add(double amount) noexcept;  ///< a negative value subtracts
 
  private:
   detail::metric_series* series_;
   std::atomic<double> mine_{0};
 };
 
-/// How long something takes: how many took up to 100 us, 250 us, 500 us, 1 ms and so on to 100 s,
-/// and their sum. Other numbers than durations may be added, too; the buckets end at 0.0001 to 100.
+/// A distribution of durations: how many took up to 100 us, 250 us, 500 us, 1 ms and so on to 100
+/// s, and their sum. Other numbers may be added too; the bucket bounds are 0.0001 to 100.
 class histogram {
  public:
   histogram(std::string_view name, std::string_view help, labels fixed = {});
@@ -88,8 +88,8 @@ class histogram {
   detail::metric_series* series_;
 };
 
-/// For tests: what Prometheus would show under this name; of a histogram that is
-/// `gate_check_seconds_count` or `_sum`. Nothing: there is no such series.
+/// For tests: the value that Prometheus would show for this name. For a histogram, use
+/// `gate_check_seconds_count` or `_sum`. Empty if there is no such series.
 ///
 ///     CHECK(coppice::metrics::value(run.system(), "gate_refused_total", {{"why", "full"}}) == 3);
 std::optional<double> value(system& of, std::string_view name, labels fixed = {});

@@ -43,7 +43,7 @@ request* outside_wait::ask(cell* to, request* x, std::int64_t ms, bool overtake)
   s.owners.store(2, std::memory_order_relaxed);
   x->from(&s);
   if (!to) {
-    answer_failed(x, errc::gone, make_cause("the ref refers to nobody"));
+    answer_failed(x, errc::gone, make_cause("the ref is empty"));
   } else {
     x->until = to->deadline_in(ms);
     overtake ? to->probe(x) : to->ask(x);

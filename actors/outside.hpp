@@ -51,7 +51,7 @@ class outside {
   result<void> offer(const ref<Es...>& to, E event) {
     detail::check_accepts<ref<Es...>, E>();
     detail::cell* x = detail_ref::get(to);
-    if (!x) return error{errc::gone, "the ref refers to nobody"};
+    if (!x) return error{errc::gone, "the ref is empty"};
     auto* n = new detail::event_node<E>(std::move(event));
     const auto outcome = x->push(n);
     if (outcome == detail::lane::outcome::put) return {};

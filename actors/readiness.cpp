@@ -30,8 +30,8 @@ bool lives(const cell& x, std::uint32_t incarnation) noexcept {
 
 }  // namespace
 
-// What leaves the table is destroyed without the lock: with the last reference to a cell its
-// constructor's arguments go, which are a program's own.
+// Removed entries are destroyed outside the lock: the last reference to a cell destroys its
+// constructor arguments, which runs user code.
 
 std::vector<cell_ptr> unready_actors::take_ended() {
   std::vector<cell_ptr> ended;
@@ -47,7 +47,7 @@ std::vector<cell_ptr> unready_actors::take_ended() {
 
 bool unready_actors::note(const readiness& said) {
   std::vector<cell_ptr> ended;
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   if (closed_) return false;
   const auto found = all_.find(&said.here);
   if (said.ready) {
@@ -74,7 +74,7 @@ std::vector<std::string> unready_actors::reasons() {
   std::vector<cell_ptr> ended;
   std::vector<std::string> texts;
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     ended = take_ended();
     texts.reserve(all_.size());
     for (const auto& [x, e] : all_)
@@ -91,7 +91,7 @@ std::vector<std::string> unready_actors::reasons() {
 
 void unready_actors::close() noexcept {
   std::unordered_map<const cell*, entry> all;
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   closed_ = true;
   all.swap(all_);
 }

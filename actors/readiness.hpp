@@ -7,8 +7,8 @@
 
 #include <coppice/actors/actor.hpp>
 
-/// Whether an actor can do its work. One that cannot yet says so, and its node answers
-/// `/health/ready` with 503, the actor's path and the reason: load balancers send nobody there.
+/// Readiness of an actor. While an actor reports that it is not ready, its node answers
+/// `/health/ready` with 503, the actor's path and the reason, so load balancers avoid the node.
 ///
 ///     void started() {
 ///       ready(*this, false, "fills its cache");
@@ -17,8 +17,8 @@
 ///     void on(const filled&) { ready(*this); }
 namespace coppice {
 
-/// Holds until the actor says otherwise or this incarnation ends; each one begins ready. May be
-/// called from other threads, too, while the actor lives.
+/// Applies until the next call or the end of this incarnation; each incarnation starts ready. May
+/// also be called from other threads while the actor lives.
 void ready(const actor_base& here, bool is_ready = true, std::string_view why = {}) noexcept;
 
 namespace detail {

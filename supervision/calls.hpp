@@ -48,7 +48,7 @@ struct wire<shutdown, wire_kind::integer> : wire_value {
   static bool get(reader& r, shutdown& x) {
     std::int64_t ms = 0;
     if (!r.integer(ms)) return false;
-    if (ms < -2) return r.fail("a shutdown rule that there is not");
+    if (ms < -2) return r.fail("an unknown shutdown rule");
     x = ms >= 0 ? shutdown{std::chrono::milliseconds{ms}} : ms == -1 ? brutal_kill : infinity;
     return true;
   }

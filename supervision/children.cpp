@@ -263,10 +263,10 @@ detail::cell* children::add_guard(const detail::actor_type& type, const guard_sp
                                   const ref<>& to) {
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
   if (!to)
-    throw bad_result{error{
-        errc::invalid,
-        "guard \"" + spec.id + "\": the ref refers to nobody: give it that of the actor to ask",
-        parent_.path()}};
+    throw bad_result{
+        error{errc::invalid,
+              "guard \"" + spec.id + "\": the ref is empty: pass the ref of the target actor",
+              parent_.path()}};
   detail::factory<detail::guard, ref<>, guard_spec> factory{{to, spec}};
   // What is in its mailbox is passed on at once; the target's is the bound.
   const child_spec own{.id = spec.id, .capacity = detail::lane::max_capacity};
@@ -301,9 +301,9 @@ dynamic_spec children::keyed_spec(const group_spec& spec) const {
                                               "\": a keyed group has one actor for each key; "
                                               "`copies` and `in_hand` are for replicas"}};
   if (spec.child.own_thread && spec.most > 1)
-    throw bad_result{error{errc::invalid, "group \"" + spec.id +
-                                              "\": a keyed group's actors are many, and have no "
-                                              "threads of their own"}};
+    throw bad_result{error{
+        errc::invalid,
+        "group \"" + spec.id + "\": a keyed group's actors cannot have threads of their own"}};
   return {.own = {.id = spec.id,
                   .capacity = detail::lane::max_capacity,
                   .mailbox_bytes = spec.child.mailbox_bytes},
@@ -353,7 +353,7 @@ void children::end_subtree() {
 
 void children::repeat(detail::blueprint& built) {
   if (!built.complete)
-    throw bad_result{error{errc::invalid, "what builds this subtree has thrown"}};
+    throw bad_result{error{errc::invalid, "the builder of this subtree threw an exception"}};
   spec_ = built.spec;
   ignored_ = built.ignored;
   for (detail::blueprint::child& each : built.children) {
@@ -382,12 +382,12 @@ void children::refuse_if_it_dangles(std::string_view id, const void* captures,
     std::uintptr_t captured = 0;
     std::memcpy(&captured, static_cast<const std::byte*>(captures) + i, sizeof captured);
     if (captured > here && captured < number(outermost_))
-      throw bad_result{error{errc::invalid,
-                             "the builder of '" + std::string{id} +
-                                 "' refers to a variable of the function around it, which has "
-                                 "returned when it runs: capture by value, or add it with "
-                                 "children::subtree, which runs it at once",
-                             parent_.path()}};
+      throw bad_result{error{
+          errc::invalid,
+          "the builder of '" + std::string{id} +
+              "' captures a local variable by reference, and runs after the enclosing function has "
+              "returned: capture by value, or add it with children::subtree, which runs it at once",
+          parent_.path()}};
   }
 }
 

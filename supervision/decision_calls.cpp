@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/decision.hpp>
 
-/// What a supervisor's decision makes of calls.
+/// How a supervisor's decision logic handles calls.
 namespace coppice {
 
 void decision::start_added(child_index child, call_id call, actions& out, bool stays) {
@@ -30,7 +30,7 @@ void decision::terminate_child(child_index child, call_id call, actions& out) {
         remove(child, exit_reason::shutdown(), out);
         return;
       }
-      // Those that its group's restart had not come to stay as they are: nobody starts them now.
+      // Children that the group restart had not reached stay as they are: they are not started now.
       for (child_index c = first_; c != no_child; c = next(c))
         if (children_[c].state == child_state::stopped) hold(c, out);
       return;
@@ -107,7 +107,7 @@ void decision::answer(call_id call, child_index child, errc code, actions& out) 
     out.push_back({.what = action::kind::answer, .code = code, .child = child, .call = call});
 }
 
-/// Answers all calls that wait for this child to have started, or to be down.
+/// Answers all calls that wait for this child to start or to stop.
 void decision::answer_all(record& r, bool for_start, const action& how, actions& out) {
   for (std::uint32_t* link = &r.calls; *link != none;) {
     const std::uint32_t at = *link;

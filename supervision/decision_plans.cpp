@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/decision.hpp>
 
-/// Plans: the ordered start, a group's restart, the ordered stop; and what is judged behind them.
+/// Plans: the ordered start, group restarts, the ordered stop, and failures deferred until a plan
+/// ends.
 namespace coppice {
 
 void decision::drop_plan() {
@@ -12,16 +13,16 @@ void decision::drop_plan() {
   resting_ = false;
 }
 
-/// The others of the child's group are to stop, in reverse order. The group is everybody, or, under
-/// `rest_for_one`, the child and those behind it.
+/// Stops the other children of the group in reverse order. The group is all children or, under
+/// `rest_for_one`, this child and those after it.
 void decision::plan_group_stop(child_index child) {
   const child_index from = group_of(child);
   for (child_index c = last_; c != no_child; c = c == from ? no_child : children_[c].previous)
     if (c != child) plan_.then(plan::stop, c);
 }
 
-/// Stops the others of the group, then starts all of it in order, also those that had been stopped
-/// before; temporary ones lose their spec on the way.
+/// Stops the rest of the group, then starts the whole group in order, including children that were
+/// already stopped. Temporary children lose their spec.
 void decision::regroup(child_index child, time now, actions& out) {
   phase_ = phase::regrouping;
   set(children_[child], child_state::stopped);
@@ -47,7 +48,7 @@ void decision::stop_all(time now, actions& out) {
   advance(now, out);
 }
 
-/// Whether the plan that runs, if one does, has something in store for the child.
+/// Whether the running plan, if any, still has a step for the child.
 bool decision::in_plan(child_index child) const noexcept {
   for (plan::step_id i = 0; i < plan_.size(); ++i)
     if (plan_[i].child == child) return true;
@@ -59,7 +60,7 @@ void decision::finish_step(record& r) {
   plan_.done(std::exchange(r.step, none), ready_);
 }
 
-/// Takes a step of the plan. True: it is done already.
+/// Executes a step of the plan. True: it completed immediately.
 bool decision::take(plan::step_id step, actions& out) {
   const auto [what, child] = plan_[step];
   record& r = children_[child];
@@ -94,7 +95,7 @@ bool decision::take(plan::step_id step, actions& out) {
   return false;
 }
 
-/// Takes the steps that are ready; what does not fit into this batch is left to `go_on`.
+/// Executes the ready steps; those that do not fit into this batch are left to `go_on`.
 void decision::advance(time now, actions& out) {
   while (taken_ < ready_.size()) {
     if (resting_) return;
@@ -131,7 +132,7 @@ void decision::judge_waiting(time now, actions& out) {
     const notice n = waiting_[judged_++];
     record* r = current(n.child, n.incarnation);
     if (!r) continue;
-    if (r->state == child_state::ended) {  // else a plan has absorbed it
+    if (r->state == child_state::ended) {  // otherwise a plan has absorbed it
       const exit_reason reason = trouble_of(*r).last;
       verdict_on(n.child, reason, now, out);
     } else if (r->state == child_state::restarting && r->armed == deadline_kind::none &&

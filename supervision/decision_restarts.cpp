@@ -3,7 +3,7 @@
 
 #include <coppice/supervision/verdict.hpp>
 
-/// What follows when a child has failed: its restart, at once or after a pause, or the end.
+/// Handles a child's failure: an immediate restart, a restart after a backoff, or giving up.
 namespace coppice {
 
 namespace {
@@ -13,7 +13,7 @@ std::string more_than(const intensity& limit) {
          std::to_string(limit.period.count()) + " ms";
 }
 
-/// Numbers that look drawn by chance, one for each `n` (Steele, Lea and Flood 2014: SplitMix).
+/// A pseudo-random number for each `n` (Steele, Lea and Flood 2014: SplitMix).
 std::uint64_t drawn(std::uint64_t seed, std::uint64_t n) noexcept {
   std::uint64_t x = seed + (n + 1) * 0x9e37'79b9'7f4a'7c15;
   x = (x ^ (x >> 30)) * 0xbf58'476d'1ce4'e5b9;
@@ -35,7 +35,7 @@ void decision::start_broke(child_index child, const exit_reason& reason, time no
                 .incarnation = r.incarnation,
                 .reason = reason},
                out);
-    if (in_plan(child)) return;  // that comes by and finds it down
+    if (in_plan(child)) return;  // the plan will reach it and find it down
     if (by == started_by::start_call) remove(child, reason, out);
     else if (backs_off(r) && row_of(r).parked) begin_pause(child, now, out);
     else hold(child, out);
@@ -58,7 +58,7 @@ void decision::start_broke(child_index child, const exit_reason& reason, time no
     stop_all(now, out);
     return;
   }
-  if (!planned && phase_ != phase::up) {  // the plan that runs comes by and finds it down
+  if (!planned && phase_ != phase::up) {  // the running plan will reach it and find it down
     set(r, child_state::stopped);
     return;
   }
@@ -70,8 +70,9 @@ void decision::start_broke(child_index child, const exit_reason& reason, time no
   judge_waiting(now, out);
 }
 
-/// A child with a backoff could not be started in its turn. Alone it is left out for now; else
-/// those behind it wait for it. The supervisor is up in any case: no call waits for a pause.
+/// A child with a backoff failed to start in its turn. An independent child is skipped for now;
+/// otherwise later children wait for it. The supervisor is up either way: no call waits for a
+/// backoff.
 void decision::leave_plan(child_index child, const exit_reason& reason, time now, actions& out) {
   if (alone()) {
     recover(child, reason, now, out);
@@ -117,12 +118,12 @@ void decision::verdict_on(child_index child, const exit_reason& reason, time now
   stop_all(now, out);
 }
 
-/// A failure that calls for a restart, of a child that has ended or could not be started, is
-/// counted: then it is started again, at once or after a pause, or it was one too many.
+/// Counts the failure of a child that ended or could not start and needs a restart. The child is
+/// restarted immediately or after a backoff, unless the failure exceeds a limit.
 void decision::recover(child_index child, const exit_reason& reason, time now, actions& out) {
   record& r = children_[child];
   const bool pauses = backs_off(r);
-  // One that is parked fails for as long as it takes: others' failures are worth more.
+  // A parked child may keep failing indefinitely, so other children's failures matter more.
   if (!pauses || !row_of(r).parked) remember(child, reason);
   if (auto why = pauses ? out_of_tries(child, reason) : overspent(child, reason, now)) {
     set(r, child_state::stopped);
@@ -144,7 +145,7 @@ void decision::start_again(child_index child, time now, actions& out) {
   }
 }
 
-/// Null while there is something left in both budgets; else which one is used up, and by what.
+/// Null while both budgets have restarts left; otherwise which one is exhausted, and by what.
 cause_ptr decision::overspent(child_index child, const exit_reason& reason, time now) {
   trouble& t = trouble_of(children_[child]);
   if (spec_.per_child && !t.own.spend(now, *spec_.per_child, spec_.window))
@@ -177,7 +178,7 @@ void decision::remember(child_index child, const exit_reason& reason) {
   oldest_ = (oldest_ + 1) % history_length;
 }
 
-// ---- pauses ---------------------------------------------------------------------------------
+// ---- backoff --------------------------------------------------------------------------------
 
 detail::failure_row& decision::row_of(record& r) {
   auto& row = trouble_of(r).row;
@@ -185,7 +186,7 @@ detail::failure_row& decision::row_of(record& r) {
   return *row;
 }
 
-/// Null while the child may be tried again, or is parked.
+/// Null while the child may be retried, or is parked.
 cause_ptr decision::out_of_tries(child_index child, const exit_reason& reason) {
   const child_spec& spec = policy(children_[child]);
   detail::failure_row& row = row_of(children_[child]);
@@ -198,8 +199,8 @@ cause_ptr decision::out_of_tries(child_index child, const exit_reason& reason) {
                     {}, 0, as_cause(child, reason));
 }
 
-/// The rest of its group is stopped at once, and the pause begins when that is down: else a child
-/// that takes long to stop would use it up.
+/// The rest of its group is stopped immediately, and the backoff starts once that is down.
+/// Otherwise a child that is slow to stop would use up the delay.
 void decision::put_off(child_index child, time now, actions& out) {
   if (alone()) {
     begin_pause(child, now, out);
@@ -240,7 +241,7 @@ void decision::begin_pause(child_index child, time now, actions& out) {
   a.after = pause;
 }
 
-/// While a plan runs that is kept, and judged behind it: the plan may take the child along.
+/// While a plan runs, this is deferred until the plan ends, because the plan may start the child.
 void decision::pause_over(child_index child, time now, actions& out) {
   if (phase_ == phase::up) start_again(child, now, out);
   else if (phase_ != phase::stopping) waiting_.push_back({child, children_[child].incarnation});

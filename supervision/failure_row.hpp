@@ -9,17 +9,18 @@
 
 namespace coppice::detail {
 
-/// The failures in a row of one child with a backoff, and what has become of it since the last.
+/// The consecutive failures of one child with a backoff, and its state since the last one.
 struct failure_row {
   std::uint32_t length = 0;
-  bool parked = false;  ///< its tries are used up, and it has not run since
-  bool away = false;  ///< it waits for its restart, is parked, or such a start is under way
-  std::chrono::milliseconds since{0};  ///< when it went away
+  bool parked = false;  ///< its attempts are exhausted, and it has not run since
+  bool away = false;  ///< it awaits a restart, is parked, or is being restarted
+  std::chrono::milliseconds since{0};  ///< when it became unavailable
   std::chrono::milliseconds next{0};  ///< when its next start is due
   std::uint64_t handled = 0;  ///< events of all its incarnations, at the last end
 
-  /// An incarnation that had run for `up` has ended. One that was of use begins a new row. What it
-  /// had in hand when it ended by itself does not count: that may be what it failed of.
+  /// An incarnation has ended after running for `up`. One that did useful work resets the failure
+  /// count. The event that it was handling when it ended by itself does not count as work, because
+  /// it may have caused the failure.
   void ended(const backoff& b, std::chrono::milliseconds up, const exit_reason& why,
              std::uint64_t handled_in_all) noexcept {
     const std::uint64_t more = handled_in_all - handled;
@@ -27,14 +28,14 @@ struct failure_row {
     handled = handled_in_all;
     if (more > suspected || up >= b.most) length = 0;
   }
-  /// One more failure. False: it is one too many.
+  /// Counts a failure. False: it exceeds the limit.
   bool add(const backoff& b) noexcept { return ++length <= b.tries; }
   void waits(std::chrono::milliseconds now, std::chrono::milliseconds pause) noexcept {
     if (!away) since = now;
     away = true;
     next = now + pause;
   }
-  /// It runs, or nobody tries to start it any more.
+  /// The child runs, or no further start will be attempted.
   void settled() noexcept { away = parked = false; }
 };
 

@@ -102,14 +102,12 @@ result<void> validate(const child_spec& spec) {
         ", coppice::infinity or coppice::brutal_kill");
   if (spec.backoff == no_backoff) {
     if (!spec.park) return {};
-    return invalid(child +
-                   "it is to be parked, but only a child with a backoff is: give it one, as in "
-                   ".backoff = {}");
+    return invalid(child + "`park` requires a backoff: add one, as in .backoff = {}");
   }
   if (spec.restart == restart::temporary)
     return invalid(child +
-                   "a temporary child has no backoff, for it is never restarted: leave that out, "
-                   "or make it permanent or transient");
+                   "a temporary child has no backoff, because it is never restarted: remove the "
+                   "backoff, or make the child permanent or transient");
   return validate(spec.backoff, child + "its backoff");
 }
 
@@ -118,8 +116,8 @@ result<void> validate(const child_spec& spec, const supervisor_spec& of) {
   if (spec.park && of.strategy != strategy::one_for_one &&
       of.strategy != strategy::simple_one_for_one)
     return invalid(child() + "under " + std::string{name(of.strategy)} +
-                   " others stand on a child, so it cannot be parked: leave park out, and park "
-                   "their supervisor, which may have a backoff too");
+                   " other children depend on a child, so it cannot be parked: remove `park`, and "
+                   "park their supervisor, which may have a backoff too");
   if (!spec.significant) return {};
   if (of.auto_shutdown == auto_shutdown::never)
     return invalid(child() +
@@ -127,8 +125,8 @@ result<void> validate(const child_spec& spec, const supervisor_spec& of) {
                    "any_significant or all_significant");
   if (spec.restart == restart::permanent)
     return invalid(child() +
-                   "a permanent child cannot be significant, for it never ends for good: make it "
-                   "transient or temporary");
+                   "a permanent child cannot be significant, because it is always restarted: make "
+                   "it transient or temporary");
   return {};
 }
 
@@ -160,7 +158,7 @@ result<void> validate(const group_spec& spec) {
     return invalid(group + std::to_string(spec.copies) + " copies: choose 1 to " +
                    std::to_string(most_copies));
   if (spec.in_hand > largest_capacity)
-    return invalid(group + "a copy is given " + std::to_string(spec.in_hand) +
+    return invalid(group + "a replica is given " + std::to_string(spec.in_hand) +
                    " asks at a time: choose 1 to " + std::to_string(largest_capacity) +
                    ", or 0 for any number");
   constexpr std::uint32_t most_actors = 1'000'000;
@@ -171,13 +169,13 @@ result<void> validate(const group_spec& spec) {
     return invalid(group + range("the idle time", spec.idle, milliseconds{100}));
   if (spec.child.restart == restart::temporary)
     return invalid(group +
-                   "its copies are temporary, but a copy that has ended is started again: make "
+                   "its replicas are temporary, but a replica that ends is always restarted: make "
                    "them permanent or transient");
   const child_spec first = detail::copy_spec(spec, 1);
   if (auto like = validate(first); !like)
-    return invalid(group + "of its copies, " + like.error().why()->what);
+    return invalid(group + "for its replicas, " + like.error().why()->what);
   if (auto like = validate(first, supervisor_spec{}); !like)
-    return invalid(group + "of its copies, " + like.error().why()->what);
+    return invalid(group + "for its replicas, " + like.error().why()->what);
   return {};
 }
 
@@ -190,10 +188,10 @@ result<void> validate(const guard_spec& spec) {
   if (spec.breaker != no_backoff)
     if (auto breaker = validate(spec.breaker, guard + "its breaker"); !breaker) return breaker;
   if (spec.each != milliseconds{0} && !within(spec.each, milliseconds{1}))
-    return invalid(range(guard + "the time for each try", spec.each, milliseconds{1}) +
-                   ", or 0 for what the asker's deadline leaves");
+    return invalid(range(guard + "the attempt timeout (`each`)", spec.each, milliseconds{1}) +
+                   ", or 0 to use the rest of the caller's deadline");
   if (spec.in_hand > largest_capacity)
-    return invalid(guard + std::to_string(spec.in_hand) + " asks under way: choose 1 to " +
+    return invalid(guard + std::to_string(spec.in_hand) + " asks in flight: choose 1 to " +
                    std::to_string(largest_capacity) + ", or 0 for any number");
   if (spec.per_second > most_per_second)
     return invalid(guard + std::to_string(spec.per_second) + " asks a second: choose 1 to " +
@@ -214,7 +212,7 @@ result<void> validate(const queue_spec& spec) {
                    " ms: choose 1000 ms to " + std::to_string(longest_life.count()) +
                    " ms (10 years)");
   if (spec.in_hand < 1 || spec.in_hand > largest_capacity)
-    return invalid(queue + std::to_string(spec.in_hand) + " events with consumers: choose 1 to " +
+    return invalid(queue + std::to_string(spec.in_hand) + " events in flight: choose 1 to " +
                    std::to_string(largest_capacity));
   if (spec.most < lanes || spec.most > most_events)
     return invalid(queue + "at most " + std::to_string(spec.most) + " events: choose " +

@@ -120,12 +120,12 @@ supervisor::~supervisor() {
   for (const detail::open_call& c : calls_)
     if (c.waiting)
       detail::answer_failed(c.waiting, errc::crashed,
-                            make_cause("the supervisor ended with the call in hand: " +
+                            make_cause("the supervisor ended while handling the call: " +
                                            std::string{coppice::name(why_.what())},
                                        path(), incarnation(), why_.why()));
   for (listing& l : listings_)
     l.slot.answer(
-        error{errc::crashed, "the supervisor ended with the call in hand", path(), why_.why()});
+        error{errc::crashed, "the supervisor ended while handling the call", path(), why_.why()});
   if (mind_) end_added(why_);
   scope_->forget_missing(cell_);
 }
@@ -154,7 +154,7 @@ void supervisor::build() {
                            path()}};
   for (const child_spec& spec : all.specs_)
     if (const auto valid = validate(spec, all.spec_); !valid) throw bad_result{valid.error()};
-  book.end_former(exit_reason::shutdown("left out by its supervisor's restart"));
+  book.end_former(exit_reason::shutdown("omitted after its supervisor's restart"));
   if (all.ignored_) {
     book.end_cells(exit_reason::normal());
     ignore();

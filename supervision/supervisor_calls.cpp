@@ -77,12 +77,13 @@ error supervisor::refusal(errc code, std::string_view id) const {
           error{code, child + " is being started, stopped or restarted: ask again, or terminate it",
                 path()});
     case errc::already_present:
-      return error{code, child + " is there and does not run: restart or delete it", path()};
-    case errc::already_started: return error{code, child + " is there already and runs", path()};
+      return error{code, child + " exists but is not running: restart or delete it", path()};
+    case errc::already_started:
+      return error{code, child + " already exists and is running", path()};
     default:
       return error{code,
-                   "a dynamic supervisor's children are started by the event it is asked with, and "
-                   "go when they end",
+                   "a dynamic supervisor's children are started by asking it with its start event, "
+                   "and are removed when they end",
                    path()};
   }
 }

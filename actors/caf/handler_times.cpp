@@ -10,13 +10,13 @@ caf::resumable::resume_result handler_times::timed(caf::resumable& job, caf::exe
   auto* const x = dynamic_cast<shell*>(&job);
   if (!x) return job.resume(&unit, budget);
   x->time_next_event();
-  metric_series& times = of(x->type());  // it may be gone afterwards
+  metric_series& times = of(x->type());  // the job may be destroyed afterwards
   const auto begin = std::chrono::steady_clock::now();
   auto outcome = x->run_slice(1);
   const std::uint32_t handled = this_worker.handled;
   if (handled)
     times.observe(std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count());
-  // A job that is put back with events left wakes another worker, which then takes it.
+  // A job that is requeued with events left wakes another worker, which then takes it.
   if (outcome == caf::resumable::resume_later) {
     outcome = x->run_slice(shell::events_per_slice - 1);
     this_worker.handled += handled;
@@ -28,8 +28,7 @@ metric_series& handler_times::of(const actor_type& type) {
   metric_series*& known = known_[&type];
   if (!known)
     known = &home_.metrics.own(metric_kind::histogram, "coppice_handler_seconds",
-                               "How long handlers run, by class of actor; of a few events only.",
-                               {{"class", type.name}});
+                               "Handler run time by actor class, sampled.", {{"class", type.name}});
   return *known;
 }
 

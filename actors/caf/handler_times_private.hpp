@@ -12,10 +12,10 @@
 
 namespace coppice::detail {
 
-/// How long the handlers of each class of actors run: `coppice_handler_seconds`. Each thread that
-/// runs actors has one. It times a single event in a millisecond at most, so that all the others
-/// cost nothing; a handler that waits in between counts as several. The actor that it times also
-/// times how long the next event waits for its turn: `coppice_waiting_seconds`.
+/// Measures handler run time per actor class: `coppice_handler_seconds`. Each thread that runs
+/// actors has one. It samples at most one event per millisecond, so the other events cost nothing;
+/// a handler that suspends counts as several. The sampled actor also measures how long its next
+/// event waits for its turn: `coppice_waiting_seconds`.
 class handler_times {
  public:
   explicit handler_times(core& home) noexcept : home_(home) {}

@@ -133,7 +133,7 @@ class caf_child : public actor<Es..., detail::caf_child_ended> {
 
   void started() {
     child_ = spawn_(detail::caf_system_of(*this->cell_));
-    if (!child_) throw std::logic_error{"the function of a caf_child has spawned no actor"};
+    if (!child_) throw std::logic_error{"the function of a caf_child did not spawn an actor"};
     // A notice, so that a full mailbox does not hide it and the next incarnation does not see it.
     child_->attach_functor([me = detail::cell_ptr{this->cell_}, mine = this->incarnation(),
                             ended = child_ended_](const caf::error& why) {

@@ -12,12 +12,12 @@ namespace coppice::detail {
 
 namespace {
 
-/// So long an actor's own thread looks for the next event before it sleeps, see `busy_wait`.
+/// How long a dedicated thread spins for the next event before it sleeps; see `busy_wait`.
 constexpr std::chrono::microseconds own_thread_look{50};
 
 }  // namespace
 
-// With a single processor, who is waited for could not run meanwhile.
+// With a single processor, spinning would keep the sender from running.
 scheduler::own_thread::own_thread(scheduler& owner)
     : execution_unit(&owner.system()),
       owner_(owner),
@@ -57,7 +57,7 @@ void scheduler::own_thread::quit() noexcept {
 
 void scheduler::own_thread::run() {
   for (;;) {
-    // What was scheduled before the end is still run: it may be the cell's own end.
+    // Work scheduled before the stop still runs: it may be the cell's own termination.
     if (!wanted_.exchange(false)) {
       if (quitting_.load()) return;
       wait_for_next();
@@ -76,16 +76,16 @@ void scheduler::own_thread::wait_for_next() noexcept {
   using clock = std::chrono::steady_clock;
   const auto since = clock::now();
   for (const auto look = how_.now(); !park_.is_woken() && clock::now() - since < look;)
-    ::sched_yield();  // threads that have something to do go first
+    ::sched_yield();  // runnable threads go first
   park_.wait(nullptr);
   how_.came_after(clock::now() - since);
 }
 
-// ---- which the scheduler has --------------------------------------------------------------------
+// ---- the scheduler's dedicated threads ----------------------------------------------------------
 
 cell_ptr scheduler::make_with_own_thread(const std::function<cell_ptr()>& make) {
-  // Destroyed without the lock: an actor's arguments go with it, and may send to one that has a
-  // thread to itself.
+  // Destroyed outside the lock: an actor's arguments are destroyed with it, and may send to an
+  // actor that has a dedicated thread.
   std::vector<std::unique_ptr<own_thread>> ended;
   std::lock_guard lock{own_guard_};
   for (auto at = own_threads_.begin(); at != own_threads_.end();) {
@@ -97,13 +97,14 @@ cell_ptr scheduler::make_with_own_thread(const std::function<cell_ptr()>& make) 
     }
   }
   if (own_threads_.size() >= options_.own_threads)
-    throw bad_result{error{errc::limit,
-                           "all threads for actors of their own are in use; more can be had by "
-                           "system_options::own_threads, in a cluster's file actors.own_threads"}};
+    throw bad_result{
+        error{errc::limit,
+              "all dedicated actor threads are in use; raise system_options::own_threads, or "
+              "actors.own_threads in the cluster file"}};
   auto thread = std::make_unique<own_thread>(*this);
   if (auto begun = thread->begin(); !begun)
     throw bad_result{
-        error{errc::limit, "the actor was to have a thread of its own", {}, begun.error().why()}};
+        error{errc::limit, "the actor could not get a dedicated thread", {}, begun.error().why()}};
   cell_ptr x = make();
   thread->adopt(x);
   own_threads_.emplace(x.get(), std::move(thread));
@@ -111,7 +112,7 @@ cell_ptr scheduler::make_with_own_thread(const std::function<cell_ptr()>& make) 
 }
 
 void scheduler::run_on_own_thread(cell& x) {
-  if (stopping_.load()) {  // its thread may have gone; `stop` runs what is left
+  if (stopping_.load()) {  // its thread may have exited; `stop` runs what is left
     inject(&shell::of(x));
     return;
   }

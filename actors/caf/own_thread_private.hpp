@@ -9,14 +9,14 @@
 
 namespace coppice::detail {
 
-/// A thread that one cell has to itself, so that its handlers may block.
+/// A thread dedicated to one cell, so that its handlers may block.
 class scheduler::own_thread final : public caf::execution_unit {
  public:
   explicit own_thread(scheduler& owner);
   ~own_thread() override;
 
   result<void> begin();
-  /// Before the first `wake`.
+  /// Call before the first `wake`.
   void adopt(cell_ptr x) noexcept { cell_ = std::move(x); }
 
   void exec_later(caf::resumable* job) override { owner_.inject(job); }
@@ -35,7 +35,7 @@ class scheduler::own_thread final : public caf::execution_unit {
   scheduler& owner_;
   handler_times times_;
   busy_wait how_;
-  cell_ptr cell_;  ///< its address, the key to this thread, is not used again while this lives
+  cell_ptr cell_;  ///< keeps its address, the key to this thread, from being reused
   parker park_;
   std::atomic<bool> wanted_{false};
   std::atomic<bool> quitting_{false};

@@ -87,7 +87,7 @@ result<void> scheduler::add_worker() {
     return {};
   }
   const std::size_t n = count_.load();
-  if (n == max_workers) return error{errc::limit, "there are 64 workers, which is the most"};
+  if (n == max_workers) return error{errc::limit, "the limit of 64 workers is reached"};
   auto w = std::make_unique<worker>(*this, n);
   // Before it begins: others may wake it at once.
   workers_[n].store(w.get(), std::memory_order_release);

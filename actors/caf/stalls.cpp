@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// Which handlers do not return, and which run.
+// Detects stalled handlers, and lists the running ones.
 #include <coppice/actors/caf/own_thread_private.hpp>
 #include <coppice/actors/caf/worker_private.hpp>
 
@@ -9,7 +9,7 @@ namespace coppice::detail {
 
 namespace {
 
-/// The cell in a slice, how many steps it has made, and whether it was seen in this one before.
+/// The cell in a slice, its step count, and whether it was already seen in this slice.
 struct glance {
   const cell* in;
   std::uint64_t steps;
@@ -29,8 +29,8 @@ stall stall_of(const slice_mark& mark, const cell& in, tick running, bool on_wor
 
 }  // namespace
 
-/// Calls `look(runner, mark, number of the slice, watched)` for each thread that is in a slice.
-/// While it does no cell's memory is given back.
+/// Calls `look(runner, mark, number of the slice, watched)` for each thread that is in a slice. No
+/// cell's memory is freed during the call.
 template <class F>
 void scheduler::each_slice(F look) {
   std::lock_guard own_lock{own_guard_};
@@ -50,11 +50,11 @@ void scheduler::each_slice(F look) {
   inspection::under_way.fetch_sub(1, std::memory_order_seq_cst);
 }
 
-/// Nobody reads a clock for each event: a handler is stuck if its thread has made no step between
-/// two looks.
+/// To avoid reading the clock for each event, a handler counts as stuck if its thread has made no
+/// step between two checks.
 void scheduler::look_for_stalls() {
   std::vector<stall> late;
-  const tick now = home_.clock.read();  // before the looks, or it would be too late for them
+  const tick now = home_.clock.read();  // must precede the checks to affect them
   each_slice([&](runner by, const slice_mark& mark, std::uint64_t slice, handler_watch& watched) {
     const glance seen{mark, slice, watched};
     if (!seen.same) {

@@ -162,7 +162,7 @@ system::~system() {
     }
     std::fprintf(stderr, "coppice: actors did not return from a handler:");
     for (const std::string& path : impl_->stuck) std::fprintf(stderr, " %s", path.c_str());
-    std::fprintf(stderr, "\ncoppice: a C++ thread cannot be killed: leaving the process\n");
+    std::fprintf(stderr, "\ncoppice: a C++ thread cannot be killed: exiting the process\n");
     std::_Exit(EXIT_FAILURE);
   };
   detail::apart(end);

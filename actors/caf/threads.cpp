@@ -43,8 +43,8 @@ result<void> start_thread(std::thread& into, std::function<void()> body) {
   } catch (const std::exception& e) {
     return error{errc::limit,
                  "no thread could be started (" + std::string{e.what()} +
-                     "): let this process have more threads (ulimit -u, TasksMax of its service, "
-                     "pids.max of its container) or more memory, or let it use fewer"};
+                     "): raise the process's thread limit (ulimit -u, TasksMax of its service, "
+                     "pids.max of its container) or memory limit, or use fewer threads"};
   }
 }
 

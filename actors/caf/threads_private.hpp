@@ -9,16 +9,16 @@
 
 #include <coppice/actors/result.hpp>
 
-/// What the scheduler's threads have in common.
+/// Utilities shared by the scheduler's threads.
 namespace coppice::detail {
 
-/// Sleeps until somebody wakes it; a wake that comes first is not lost.
+/// Sleeps until another thread wakes it; a wake that precedes the wait is not lost.
 class parker {
  public:
-  /// False: the time was up. Null: without a limit.
+  /// Returns false on timeout. Null means no timeout.
   bool wait(const std::chrono::nanoseconds* limit) noexcept;
   void wake() noexcept;
-  /// Whether somebody has, and no `wait` has returned for it.
+  /// Whether a wake is pending that no `wait` has consumed.
   bool is_woken() const noexcept { return token_.load(std::memory_order_relaxed) == woken; }
 
  private:
@@ -26,7 +26,7 @@ class parker {
   std::atomic<std::uint32_t> token_{none};
 };
 
-/// `limit` if the system gives the process no further thread.
+/// Fails with `limit` if the operating system refuses another thread.
 result<void> start_thread(std::thread& into, std::function<void()> body);
 
 }  // namespace coppice::detail

@@ -10,19 +10,18 @@ namespace coppice::detail {
 
 namespace {
 
-/// A worker serves its own slot for at most this many events in a row before it looks at its
-/// ring: with a slice's 64 beside it, others wait for at most 256 events of a busy pair.
+/// A worker serves its own slot for at most this many consecutive events before it checks its ring.
+/// Together with a slice's 64, other jobs wait for at most 256 events of a busy pair.
 constexpr std::uint32_t slot_streak = 192;
-/// Every so many events a worker looks at the injection queue although it has work of its own;
-/// more than a slice's, so that its own work has its turns too.
+/// A worker checks the injection queue at this interval, in events, even if it has local work. The
+/// interval exceeds a slice, so that local work runs too.
 constexpr std::uint32_t injection_interval = 128;
-/// So often a worker without work looks at the others' before it sleeps: some 30 us, about what a
-/// sleep and being woken cost. A supervisor that stops 100,000 children hands out 512 at a time:
-/// with a quarter of the rounds the worker that helps it slept in between, and that took a tenth
-/// longer.
+/// How often an idle worker tries to steal work before it sleeps: about 30 us, roughly the cost of
+/// sleeping and waking. A supervisor that stops 100,000 children schedules 512 at a time; with a
+/// quarter of the rounds, the helping worker slept in between and the stop took 10% longer.
 constexpr int search_rounds = 128;
-/// A job that goes on alone puts off what belongs to the end of a slice for so many of them: what
-/// it sends to another node leaves in larger pieces.
+/// A job that runs alone defers its end-of-slice work for this many slices, so that its sends to
+/// another node leave in larger batches.
 constexpr std::uint32_t most_put_off = 8;
 
 void relax() noexcept {
@@ -51,8 +50,8 @@ result<void> scheduler::worker::begin() {
 
 void scheduler::worker::exec_later(caf::resumable* job) {
   if (caf::resumable* displaced = queue.put_next(job)) {
-    // A single job in the ring is mostly run by this worker before another has woken up: `run`
-    // wakes one if not, or the watchdog if this job does not return.
+    // This worker usually runs a single job in the ring before another worker could wake up.
+    // Otherwise `run` wakes one, or the watchdog does if the current job does not return.
     const bool alone = queue.ring_empty();
     if (!queue.push(displaced)) owner_.inject(displaced);
     else if (!alone) owner_.wake_one();
@@ -67,7 +66,7 @@ void scheduler::worker::share(caf::resumable* job) {
 
 void scheduler::worker::run() {
   while (caf::resumable* job = next()) {
-    // Only now: mostly the next job is the one that waited, and nobody need be woken for it.
+    // Deferred until now: the next job is usually the one that waited, and needs no other worker.
     if (queue.ring_empty()) passed_over_ = 0;
     else if (++passed_over_ > 1) owner_.wake_one();
     epoch.store(epoch.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
@@ -77,7 +76,7 @@ void scheduler::worker::run() {
       const auto outcome = times_.resume(*job, *this, owner_.max_throughput());
       streak_ += this_worker.handled;
       since_injected_ += this_worker.handled;
-      // Alone in the world it goes on; nobody else would have to be woken for it.
+      // With no other work the job continues, and no other worker needs to be woken.
       const bool goes_on = outcome == caf::resumable::resume_later && queue.empty() &&
                            !owner_.injected_count_.load(std::memory_order_relaxed) &&
                            !owner_.stopping_.load(std::memory_order_relaxed) && !abandoned.load();
@@ -100,7 +99,7 @@ void scheduler::worker::run() {
   }
   while (caf::resumable* job = queue.take_next()) owner_.inject(job);
   while (caf::resumable* job = queue.pop()) owner_.inject(job);
-  // The thread that woke this worker before it left needs another one.
+  // The thread that woke this worker before it left needs another worker.
   if (owner_.injected_count_.load(std::memory_order_seq_cst)) owner_.wake_one();
 }
 
@@ -134,19 +133,19 @@ caf::resumable* scheduler::worker::search() {
       for (int i = 0; i < 16; ++i) relax();
   }
   const bool last = owner_.searching_.fetch_sub(1, std::memory_order_seq_cst) == 1;
-  // Who made work while we searched woke nobody: if more is left, wake the next one.
+  // Threads that added work during the search woke no worker: if work is left, wake the next one.
   if (job && last && (!queue.ring_empty() || owner_.injected_count_.load())) owner_.wake_one();
   return job;
 }
 
-/// Parks until somebody wakes this worker. A job found at the last look is returned.
+/// Parks until this worker is woken. Returns a job if the final check finds one.
 caf::resumable* scheduler::worker::sleep() {
   const std::uint64_t bit = std::uint64_t{1} << id_;
   owner_.sleepers_.fetch_or(bit, std::memory_order_seq_cst);
   caf::resumable* job = steal();
   if (!job) job = take_injected();
   if (job || owner_.stopping_.load(std::memory_order_seq_cst)) {
-    // If our bit is gone already a wake is pending: take it.
+    // If our bit is already cleared, a wake is pending: consume it.
     if (!(owner_.sleepers_.fetch_and(~bit, std::memory_order_seq_cst) & bit)) park.wait(nullptr);
     return job;
   }

@@ -6,14 +6,14 @@
 
 namespace coppice::detail {
 
-/// A thread that runs whatever has something to do: first its own jobs, then others'.
+/// A thread that runs ready jobs: first its own, then jobs stolen from other workers.
 class scheduler::worker final : public caf::execution_unit {
  public:
   worker(scheduler& owner, std::size_t id)
       : execution_unit(&owner.system()), owner_(owner), id_(id), times_(owner.home_) {}
 
   result<void> begin();
-  /// Of the running job: the newcomer runs next, the one before goes to the ring.
+  /// Called by the running job: the new job runs next, and the one it displaces goes to the ring.
   void exec_later(caf::resumable* job) override;
   std::thread& thread() { return thread_; }
 
@@ -25,7 +25,7 @@ class scheduler::worker final : public caf::execution_unit {
   std::atomic<bool> ended{false};
   parker park, finished;
 
-  // Of the clock thread: when it first saw which epoch.
+  // Used by the clock thread: the last epoch that it saw, and when it first saw it.
   std::uint64_t seen_epoch = 0;
   tick seen_at = 0;
   handler_watch watched;

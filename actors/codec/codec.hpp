@@ -233,14 +233,14 @@ template <class T, class... X>
 bool insert_arrived(reader& r, T& into, X&&... x) {
   const std::size_t before = into.size();
   const auto place = into.emplace_hint(into.end(), std::forward<X>(x)...);
-  if (into.size() == before) return r.fail("a key stands there twice");
+  if (into.size() == before) return r.fail("a key is duplicated");
   if constexpr (requires { into.bucket_count(); }) {
     if (into.size() > max_in_bucket) {
       std::size_t bucket = 0;
       if constexpr (map_container<T>) bucket = into.bucket(place->first);
       else bucket = into.bucket(*place);
       if (into.bucket_size(bucket) > max_in_bucket)
-        return r.fail("too many keys fall into one place of a hash table");
+        return r.fail("too many keys collide in one hash table bucket");
     }
   }
   return true;
@@ -517,7 +517,7 @@ bool decode(reader& from, T& x) noexcept {
       return wire<T>::get(from, x);
     } catch (...) {
       // A type of the user's own, or memory that could not be had although the budget allows it.
-      return from.fail("it could not be built: there is no memory, or a constructor threw");
+      return from.fail("the value could not be constructed: out of memory, or a constructor threw");
     }
   return false;
 }

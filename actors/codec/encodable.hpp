@@ -275,7 +275,7 @@ consteval bool checked_itself() {
                 "coppice: a smart pointer cannot leave the process: send what it points to, in a "
                 "std::optional if it may be null");
   static_assert(Why != obstacle::function,
-                "coppice: a function cannot leave the process: send what it needs to know");
+                "coppice: a function cannot leave the process: send the data that it needs");
   static_assert(Why != obstacle::any,
                 "coppice: a std::any cannot leave the process, the other side would not know "
                 "what is in it: use a std::variant");

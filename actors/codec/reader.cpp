@@ -15,7 +15,7 @@ bool reader::wrong(const char* expected) noexcept {
   return fail(at_ == end_ ? "it ends too early" : expected);
 }
 
-bool reader::too_many() noexcept { return fail("a count is larger than what is left"); }
+bool reader::too_many() noexcept { return fail("a count exceeds the remaining input"); }
 
 bool reader::nil() noexcept {
   if (!next_is_nil()) return wrong("nil was expected");
@@ -116,7 +116,7 @@ bool reader::skip() noexcept {
     const unsigned first = tag();
     std::uint64_t content = 0, values = 0;
     if (first == no_tag) {
-      return fail("a byte that begins no value");
+      return fail("an invalid type byte");
     } else if (first < 0x80 || first >= 0xe0 || (first & 0xfc) == 0xc0) {
       ++at_;  // fixint; nil, false, true
     } else if (first < 0x90) {  // fixmap

@@ -90,7 +90,7 @@ class reader {
   bool next_is_nil() const noexcept { return at_ != end_ && tag() == 0xc0; }
   /// Takes `bytes` from the budget; fails when it holds fewer. To be asked before building.
   bool spend(std::size_t bytes) noexcept {
-    if (bytes > budget_) return fail("what it describes would take more memory than is allowed");
+    if (bytes > budget_) return fail("the decoded value would exceed the memory limit");
     budget_ -= bytes;
     return true;
   }

@@ -22,7 +22,7 @@ struct wire<ref<Es...>, wire_kind::address> {
   static bool get(reader& r, ref<Es...>& x) {
     x = {};
     if (r.next_is_nil()) return r.nil();
-    if (!r.refs()) return r.fail("a ref came to where none can be found");
+    if (!r.refs()) return r.fail("a ref cannot be resolved in this context");
     const cell_ptr target = r.refs()->read(r);
     if (r.ok()) x = detail_ref::make<ref<Es...>>(target.get());
     return r.ok();

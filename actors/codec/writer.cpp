@@ -21,7 +21,7 @@ std::byte* writer::append(std::byte* at, std::span<const std::byte> x) {
 
 std::byte* writer::long_head(std::byte* at, unsigned tag_of_16, std::size_t n) noexcept {
   if (n <= 0xffff) return big_endian(at, tag_of_16, static_cast<std::uint16_t>(n));
-  if (n > 0xffff'ffff) why_ = "a text or a container is longer than MessagePack can tell, 4 GiB";
+  if (n > 0xffff'ffff) why_ = "a string or container exceeds the MessagePack limit of 4 GiB";
   return big_endian(at, tag_of_16 + 1, static_cast<std::uint32_t>(n));
 }
 

@@ -24,7 +24,7 @@ bool thread_ends() noexcept {
 
 namespace {
 
-/// At the end of the main thread it would be too late to begin.
+/// Initializing this when the main thread exits would be too late.
 [[maybe_unused]] const bool main_thread_is_marked = !thread_ends();
 
 }  // namespace

@@ -5,16 +5,15 @@
 #include <system_error>
 #include <thread>
 
-/// A thread has objects of its own, `thread_local` ones: CAF's, ours, those of any library. What a
-/// global owns is destroyed on the main thread when all of these have ended, and whatever uses them
-/// then uses freed memory.
+/// CAF, Coppice and other libraries keep `thread_local` objects. An object owned by a global is
+/// destroyed on the main thread after all of them, so using them then would access freed memory.
 namespace coppice::detail {
 
 /// The `thread_local` objects of this thread have been destroyed, or are about to be.
 bool thread_ends() noexcept;
 
-/// Runs `f` on a thread that lives no longer than it, and waits. Passes on what `f` throws. If no
-/// thread can be started `f` runs here.
+/// Runs `f` on a temporary thread and waits for it. Rethrows what `f` throws. If no thread can be
+/// started, `f` runs on the calling thread.
 template <class F>
 void on_new_thread(const F& f) {
   std::exception_ptr thrown;
@@ -35,7 +34,7 @@ void on_new_thread(const F& f) {
   if (thrown) std::rethrow_exception(thrown);
 }
 
-/// Runs `f` where `thread_local` objects live: here, unless this thread ends.
+/// Runs `f` where `thread_local` objects are alive: on the calling thread, unless that is exiting.
 template <class F>
 void apart(const F& f) {
   if (thread_ends()) on_new_thread(f);

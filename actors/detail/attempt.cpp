@@ -10,7 +10,7 @@ namespace coppice::detail {
 
 namespace {
 
-/// For another node to report a handler that started at the last moment.
+/// Time for another node to report a handler that started at the last moment.
 constexpr tick start_report_ms = 500;
 
 }  // namespace
@@ -68,7 +68,7 @@ request* attempt_timer::prepare(cell& sender, cell* to, request* x, waiting& w,
   request* const ready = sender.prepare_ask(to, x, w, first_check);
   if (!ready) return nullptr;
   ready->until = start_by;
-  ready->held = false;  // the sender goes on, so the consumer may ask it
+  ready->held = false;  // the sender is not blocked, so the consumer may ask it
   put_mark(*ready, mark);
   return ready;
 }

@@ -25,7 +25,7 @@ struct waiting;
 struct delivery_progress {
   /// The partition's lowest number that may still be delivered. 0: the sender did not say.
   std::uint64_t floor = 0;
-  /// The first number of a dead letter that is being retried. 0: this is no retried dead letter.
+  /// The first number of a dead letter that is being retried. 0: this is not a retried dead letter.
   std::uint64_t origin = 0;
   /// The highest earlier number with the same key that may still be delivered. 0: there is none.
   std::uint64_t previous = 0;
@@ -85,7 +85,7 @@ class attempt {
   std::atomic<bool> started_{false}, abandoned_{false};
 };
 
-/// The attempt that `x` belongs to. Null: it is no delivery.
+/// The attempt that `x` belongs to. Null: `x` is not a delivery.
 inline attempt* attempt_of(const request& x) noexcept {
   const call_mark* const mark = x.mark();
   return mark ? mark->delivery.get() : nullptr;
@@ -106,7 +106,7 @@ class attempt_timer {
   /// started by `start_by`.
   request* prepare(cell& sender, cell* to, request* x, waiting& w, const call_mark& mark,
                    tick start_by);
-  /// To be called when `w` resumes. True: there is no reply yet and time is left, so `w` waits on.
+  /// Call when `w` resumes. True: there is no reply yet and time is left, so `w` keeps waiting.
   bool extend(waiting& w);
   /// After `extend` has returned false without a reply: no handler was running.
   bool expired_waiting() const noexcept { return expired_waiting_; }

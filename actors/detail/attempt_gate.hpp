@@ -30,7 +30,7 @@ class attempt_gate {
   void count(slot queue, int change) noexcept { active_[queue] += change; }
   /// No attempt of that queue may start on this node.
   bool is_closed(slot queue) const noexcept { return (closed_ >> queue & 1) != 0; }
-  /// The attempts that are still running have had their time.
+  /// The grace period of the running attempts is over.
   bool has_expired() const noexcept { return expired_; }
 
   /// To be called every few milliseconds until it returns true: all queues are closed and idle.

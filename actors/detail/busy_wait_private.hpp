@@ -5,20 +5,20 @@
 
 namespace coppice::detail {
 
-/// Whether a thread that waits looks for a while before it sleeps: to be woken takes longer than a
-/// short message does, and on another core several times as long. It looks where what came last
-/// came within that while, so each wait in vain costs one while, and a link that is quiet, or
-/// slower than that, none. (Competitive spinning: Karlin, Li, Manasse, Owicki 1991.)
+/// Decides whether a waiting thread spins before it sleeps. A wake-up takes longer than a short
+/// message, and several times as long on another core. The thread spins only if the previous wait
+/// ended within the spin time, so an unsuccessful spin costs that time once, and a quiet or slower
+/// connection costs nothing. (Competitive spinning: Karlin, Li, Manasse, Owicki 1991.)
 class busy_wait {
  public:
   using duration = std::chrono::steady_clock::duration;
 
-  /// Zero: it always sleeps.
+  /// Zero: the thread never spins.
   explicit busy_wait(duration longest) noexcept : longest_(longest) {}
 
-  /// How long to look this time.
+  /// How long to spin this time.
   duration now() const noexcept { return pays_ ? longest_ : duration::zero(); }
-  /// What was waited for came so long after the wait had begun.
+  /// Records how long the last wait took.
   void came_after(duration waited) noexcept { pays_ = waited < longest_; }
 
  private:

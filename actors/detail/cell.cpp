@@ -142,19 +142,16 @@ void cell::refused(request* x, lane::outcome why) noexcept {
 cause_ptr refusal(const cell& to, lane::outcome why) {
   const char* text = "the address has ended";
   switch (why) {
-    case lane::outcome::full:
-      text = "the mailbox is full: as many events wait as its `capacity` allows";
-      break;
+    case lane::outcome::full: text = "the mailbox is full: its `capacity` is reached"; break;
     case lane::outcome::heavy:
       text =
-          "the mailbox is full: its events take as many bytes as `mailbox_bytes` allows; that is "
-          "in the actor's spec, and for all in system_options and in the cluster's file, "
-          "actors.mailbox_bytes";
+          "the mailbox is full: its `mailbox_bytes` limit is reached; set it in the actor's spec, "
+          "or for all actors in system_options or as actors.mailbox_bytes in the cluster file";
       break;
     case lane::outcome::stopped: text = "the actor is not running"; break;
     case lane::outcome::restarting: text = "the actor is being restarted"; break;
     case lane::outcome::parked:
-      text = "the actor could not be started and is parked: it is tried at long intervals";
+      text = "the actor could not be started and is parked: the start is retried at long intervals";
       break;
     default: break;
   }
@@ -317,7 +314,7 @@ node* cell::event_behind(node* arrival) noexcept {
   home()
       .metrics
       .own(metric_kind::histogram, "coppice_waiting_seconds",
-           "How long events waited for their turn, by class of actor; of a few events only.",
+           "Time that events waited in the mailbox by actor class, sampled.",
            {{"class", type_->name}})
       .observe(waited.count());
   return next_event();

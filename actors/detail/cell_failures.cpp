@@ -9,19 +9,19 @@
 #include <typeinfo>
 #include <utility>
 
-/// From what a handler has thrown to the reason of its actor's end. Libraries throw whatever they
-/// like: what has no text, or too much of it, or is no exception at all, is a crash like any other.
+/// Converts what a handler has thrown into its actor's exit reason. Libraries can throw anything: a
+/// value with no text or too much text, or one that is not an exception, is an ordinary crash.
 namespace coppice::detail {
 
 namespace {
 
-/// More of a text helps nobody, and it is copied to each log, watcher and asker.
+/// A longer text is of no use, and it is copied to each log, watcher and caller.
 constexpr std::size_t longest_text = 4'096, longest_type = 512;
 
-/// Thrown in the place of a thread's end.
+/// Thrown instead of terminating the thread.
 struct thread_ended {};
 
-/// Cut between two characters, if it is UTF-8.
+/// Truncates at a character boundary if the text is UTF-8.
 std::string cut(std::string_view text, std::size_t most) {
   if (text.size() <= most) return std::string{text};
   std::size_t n = most;
@@ -29,7 +29,7 @@ std::string cut(std::string_view text, std::size_t most) {
   return std::string{text.substr(0, n)} + "... (" + std::to_string(text.size()) + " bytes)";
 }
 
-/// A type's name for people. Crashes come in series: the last one is remembered.
+/// A type's readable name. Crashes tend to repeat, so the last name is cached.
 const std::string& readable(const std::type_info& type) {
   thread_local const std::type_info* last = nullptr;
   thread_local std::string text;
@@ -82,16 +82,15 @@ cause_ptr cause_at(const std::exception_ptr& thrown, std::string where, std::uin
   } catch (int e) {
     text = "int: " + std::to_string(e);
   } catch (const thread_ended&) {
-    text =
-        "it ended the thread that it ran on (pthread_exit, pthread_cancel), which is not its own";
+    text = "the actor terminated a thread that it does not own (pthread_exit, pthread_cancel)";
   } catch (...) {
     const std::type_info* type = abi::__cxa_current_exception_type();
-    text = (type ? readable(*type) : std::string{"something"}) + ", which is no std::exception";
+    text = (type ? readable(*type) : std::string{"something"}) + ", which is not a std::exception";
   }
   return make_cause(std::move(text), std::move(where), incarnation);
 }
 
-/// The beginning of the C++ ABI's record of what a thread has thrown and caught.
+/// The first fields of the C++ ABI's per-thread record of thrown and caught exceptions.
 struct exception_globals {
   void* caught;
   unsigned uncaught;
@@ -101,8 +100,8 @@ struct exception_globals {
 
 std::exception_ptr caught() noexcept {
   if (std::exception_ptr thrown = std::current_exception()) return thrown;
-  // What unwinds is no exception. At the end of the `catch` it would be deleted, and for the C
-  // library that ends the process; what nobody knows to be caught is not.
+  // The object being unwound is not an exception. The end of the `catch` would delete it, and the C
+  // library would then abort the process. It is not deleted unless it is recorded as caught.
   reinterpret_cast<exception_globals*>(abi::__cxa_get_globals())->caught = nullptr;
   return std::make_exception_ptr(thread_ended{});
 }

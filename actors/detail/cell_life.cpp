@@ -379,7 +379,9 @@ void cell::go_on_later() noexcept {
 namespace coppice {
 
 actor_base::actor_base() : cell_(detail::under_construction) {
-  if (!cell_) throw std::logic_error{"an actor is made by its supervisor or by spawn, not by hand"};
+  if (!cell_)
+    throw std::logic_error{
+        "an actor must be created by its supervisor or by spawn, not constructed directly"};
 }
 
 result<void> actor_base::offer_refused(detail::cell& to, detail::node* event,

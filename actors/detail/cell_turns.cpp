@@ -256,14 +256,14 @@ request* cell::prepare_ask(cell* to, request* x, waiting& w, std::int64_t ms) {
   const bool room_left = waits() < home().pending_asks;
   expect(w, until);
   if (!to) {
-    answer_failed(x, errc::gone, make_cause("the ref refers to nobody"));
+    answer_failed(x, errc::gone, make_cause("the ref is empty"));
     return nullptr;
   }
   if (!room_left) [[unlikely]] {
     answer_failed(x, errc::limit,
                   make_cause("the actor waits for " + std::to_string(home().pending_asks) +
-                                 " answers already, as many as system_options::pending_asks "
-                                 "allows; in a cluster's file that is actors.pending_asks",
+                                 " replies already, the limit set by system_options::pending_asks "
+                                 "(actors.pending_asks in the cluster file)",
                              path()));
     return nullptr;
   }

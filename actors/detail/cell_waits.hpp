@@ -9,9 +9,9 @@
 
 #include <coppice/actors/detail/cell.hpp>
 
-/// What an actor waits for, when that is much. A few waits lie in one list of their cell, which is
-/// searched; beyond `few` each one is found by its number in a table, so that an answer among
-/// 100,000 is found at once. Pure: time is passed in, and no wait is owned.
+/// An actor's pending waits, when there are many. Up to `few` waits are kept in one list of their
+/// cell and searched linearly. Beyond that, a table indexes them by number, so that a reply is
+/// matched among 100,000 in constant time. Pure: time is passed in, and no wait is owned.
 namespace coppice::detail {
 
 /// Puts `w` at the head of a list.
@@ -24,10 +24,10 @@ inline void enlist(waiting& w, waiting*& first) noexcept {
 
 class wait_shelves {
  public:
-  /// So many waits are searched in one list at no cost worth a shelf.
+  /// Up to this many waits, a linear search is cheap enough that no index is needed.
   static constexpr std::uint32_t few = 32;
 
-  /// `count`: of all waits of the actor, with this one.
+  /// `count`: the number of the actor's waits, including this one.
   void add(waiting& w, std::uint32_t count) {
     if (shelves_.size() * few / 4 < count) grow();
     put(w);
@@ -40,7 +40,7 @@ class wait_shelves {
     return w;
   }
 
-  /// Moves what has fallen due by `at` to the list `into`.
+  /// Moves the waits that are due by `at` to the list `into`.
   void take_due(tick at, waiting*& into) noexcept {
     for (shelf& s : shelves_) {
       if (s.earliest > at) continue;
@@ -58,15 +58,15 @@ class wait_shelves {
     }
   }
 
-  /// Not later than the first deadline; zero: there is none. It may be that of a wait that is
-  /// over, until `take_due` has looked.
+  /// No later than the first deadline; zero: there is none. It may belong to a finished wait until
+  /// the next `take_due`.
   tick next() const noexcept {
     tick first = never;
     for (const shelf& s : shelves_) first = s.earliest < first ? s.earliest : first;
     return first == never ? 0 : first;
   }
 
-  /// Moves all to the list `into`.
+  /// Moves all waits to the list `into`.
   void clear(waiting*& into) noexcept {
     for (shelf& s : shelves_)
       while (waiting* w = s.first) {
@@ -94,7 +94,7 @@ class wait_shelves {
   }
 
   void put(waiting& w) noexcept {
-    // A pause has no number, and is never looked for.
+    // A pause has no number and is never looked up.
     const std::size_t key = w.seq ? w.seq : reinterpret_cast<std::uintptr_t>(&w) / 64;
     shelf& s = shelves_[key & (shelves_.size() - 1)];
     enlist(w, s.first);

@@ -7,8 +7,8 @@
 
 namespace coppice::detail {
 
-/// Of a text longer than `most` bytes the middle is left out, between two characters if it is
-/// UTF-8: it begins with what happened and ends with the first cause.
+/// Omits the middle of a text longer than `most` bytes, at character boundaries if it is UTF-8. The
+/// ends are kept because an error begins with what happened and ends with the root cause.
 std::string clipped(std::string_view text, std::size_t most);
 
 }  // namespace coppice::detail

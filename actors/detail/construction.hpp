@@ -5,7 +5,7 @@ namespace coppice::detail {
 
 class cell;
 
-/// While one lives, an actor that is constructed on this thread is that cell's.
+/// While this scope exists, an actor constructed on this thread belongs to the given cell.
 class construction {
  public:
   explicit construction(cell& of) noexcept;

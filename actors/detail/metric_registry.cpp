@@ -19,7 +19,7 @@ std::string_view type_name(metric_kind kind) noexcept {
 
 bool letter(char c) noexcept { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); }
 
-/// With what is neither letter nor digit as `_`, and from the first letter on.
+/// Replaces characters other than letters and digits with `_`, and starts at the first letter.
 std::string as_word(std::string_view text) {
   std::string word;
   for (const char c : text.substr(0, metric_registry::longest_name))
@@ -38,8 +38,8 @@ bool drop_suffix(std::string& word, const std::string_view (&suffixes)[N]) {
   return false;
 }
 
-/// What a metric with this name has to be called. Prometheus gives the endings a meaning: that of a
-/// counter, and of the series that make up a histogram.
+/// The valid form of this metric name. Prometheus reserves the suffixes of counters and of the
+/// series that make up a histogram.
 std::string right_name(metric_kind kind, std::string_view given) {
   static constexpr std::string_view endings[] = {"_total", "_count", "_sum", "_bucket"};
   std::string word = as_word(given);
@@ -64,7 +64,7 @@ std::string right_label(std::string_view given) {
 
 error wrong(std::string text) { return error{errc::invalid, std::move(text)}; }
 
-/// In one order. One without a value is none: so says Prometheus.
+/// Sorts the labels. As in Prometheus, a label with an empty value counts as absent.
 metric_labels sorted(metric_label_list labels) {
   metric_labels all;
   for (const auto& [label, value] : labels)
@@ -86,10 +86,10 @@ result<void> check(metric_kind kind, std::string_view given, std::string_view he
                  "; write \"" + right + '"');
   if (help.empty() || help.size() > metric_registry::longest_text)
     return wrong("the metric " + metric +
-                 " needs a help text of 1 to 1000 bytes: write a sentence for who reads its curve");
+                 " needs a help text of 1 to 1000 bytes: describe what it measures");
   if (labels.size() > metric_registry::most_labels)
     return wrong("the metric " + metric + " has " + std::to_string(labels.size()) +
-                 " labels: 8 are the most; write the others into its name, or leave them out");
+                 " labels: the maximum is 8; move the others into its name, or remove them");
   for (auto each = labels.begin(); each != labels.end(); ++each) {
     const std::string_view label = each->first, value = each->second;
     if (const std::string right = right_label(label); right != label)
@@ -101,8 +101,7 @@ result<void> check(metric_kind kind, std::string_view given, std::string_view he
     if (value.size() > metric_registry::longest_text)
       return wrong(
           "the label " + std::string{label} + " of the metric " + metric +
-          " is longer than 1000 bytes: write one of a few short values, and the whole into "
-          "the log");
+          " is longer than 1000 bytes: use one of a few short values, and log the full text");
     if (std::any_of(labels.begin(), each, [&](const auto& x) { return x.first == label; }))
       return wrong("the metric " + metric + " has the label " + std::string{label} +
                    " twice: write it once");
@@ -120,17 +119,17 @@ void metric_series::observe(double seconds) noexcept {
 }
 
 void metric_series::put_in(const std::atomic<double>& part) {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   parts_.insert(&part);
 }
 
 void metric_series::take_out(const std::atomic<double>& part) noexcept {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   parts_.erase(&part);
 }
 
 double metric_series::sum() const noexcept {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   double all = value.load(std::memory_order_relaxed);
   for (const std::atomic<double>* const part : parts_) all += part->load(std::memory_order_relaxed);
   return all;
@@ -140,7 +139,7 @@ result<metric_series*> metric_registry::find(metric_kind kind, std::string_view 
                                              std::string_view help, metric_label_list labels) {
   if (const auto fine = check(kind, name, help, labels); !fine) return fine.error();
   metric_labels sorted_labels = sorted(labels);
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   auto found = families_.find(name);
   if (found != families_.end()) {
     const family& there = found->second;
@@ -166,7 +165,7 @@ result<metric_series*> metric_registry::find(metric_kind kind, std::string_view 
 
 metric_series& metric_registry::own(metric_kind kind, std::string_view name, std::string_view help,
                                     metric_label_list labels) {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   auto found = families_.find(name);
   if (found == families_.end())
     found = families_.emplace(name, family{kind, std::string{help}}).first;
@@ -179,7 +178,7 @@ std::optional<double> metric_registry::value(std::string_view name,
                                              metric_label_list labels) const {
   const bool sum = name.ends_with("_sum"), count = name.ends_with("_count");
   if (sum || count) name = name.substr(0, name.rfind('_'));
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   const auto found = families_.find(name);
   if (found == families_.end() || (found->second.kind == metric_kind::histogram) != (sum || count))
     return std::nullopt;
@@ -192,7 +191,7 @@ std::optional<double> metric_registry::value(std::string_view name,
 
 std::vector<metric_reading> metric_registry::read() const {
   std::vector<metric_reading> all;
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   for (const auto& [name, of] : families_) {
     metric_reading& one = all.emplace_back(metric_reading{name, of.help, of.kind, {}});
     for (const auto& [labels, series] : of.series) {

@@ -30,7 +30,7 @@ std::string text_of(const std::filesystem::path& file) {
   return text.str();
 }
 
-/// Whether `list`, of names with commas between them, has `name` among them.
+/// Whether the comma-separated `list` contains `name`.
 bool names(std::string_view list, std::string_view name) noexcept {
   while (!list.empty()) {
     const std::size_t end = std::min(list.find(','), list.size());

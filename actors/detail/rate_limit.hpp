@@ -8,13 +8,13 @@
 
 namespace coppice::detail {
 
-/// So many a second; the others are counted. Pure: time is passed in.
+/// Admits a fixed number of items per second and counts the others. Pure: time is passed in.
 class rate_limit {
  public:
   explicit rate_limit(std::uint32_t per_second) noexcept : per_second_(per_second) {}
 
-  /// Nothing: this one is left out. Else how many were left out before it. `already_left_out`
-  /// went missing before they came here, and are counted with it.
+  /// Empty if this item is suppressed; otherwise the number suppressed before it.
+  /// `already_left_out` items were dropped upstream, and are included in the count.
   std::optional<std::uint64_t> admit(std::chrono::milliseconds now,
                                      std::uint64_t already_left_out = 0) noexcept {
     left_out_ += already_left_out;
@@ -30,10 +30,10 @@ class rate_limit {
     return take_left_out();
   }
 
-  /// What went missing before it came here; the next one that is admitted tells it.
+  /// Counts items dropped upstream; the next admitted item reports them.
   void leave_out(std::uint64_t count) noexcept { left_out_ += count; }
 
-  /// What was left out since this was last told; from now on it counts as told.
+  /// Returns the number of items suppressed since the last report, and resets it.
   std::uint64_t take_left_out() noexcept { return std::exchange(left_out_, 0); }
 
  private:

@@ -12,17 +12,18 @@
 
 namespace coppice::detail {
 
-/// The actors that have said that they are not ready. Nobody has to tell it of their end: it looks
-/// whether the incarnation still lives, when it is read, and when it has twice as many entries as
-/// the last look has left. An entry keeps the memory of its actor, also when that has ended: of
-/// such there are at most as many as there were others at the last look, or one. Any thread.
+/// The actors that have reported that they are not ready. It needs no notice when one ends: it
+/// removes dead incarnations when it is read, and when it has doubled in size since the last sweep.
+/// An entry keeps its actor's memory even after the actor has ended; there are at most as many such
+/// entries as there were live ones at the last sweep, or one. Thread-safe.
 class unready_actors {
  public:
-  /// True: that is news.
+  /// True: the state has changed.
   bool note(const readiness& said);
-  /// `/shop/cache is not ready: fills its cache`, sorted; of very many the first ones and a number.
+  /// Sorted lines such as `/shop/cache is not ready: fills its cache`. A long list is truncated and
+  /// ends with a count.
   std::vector<std::string> reasons();
-  /// Lets go of all actors permanently. Before their system ends.
+  /// Releases all actors permanently. Call it before their system ends.
   void close() noexcept;
 
  private:
@@ -34,9 +35,9 @@ class unready_actors {
 
   std::vector<cell_ptr> take_ended();
 
-  std::mutex guard_;
+  std::mutex mutex_;
   std::unordered_map<const cell*, entry> all_;
-  std::size_t look_at_ = 1;  ///< at so many entries
+  std::size_t look_at_ = 1;  ///< a number of entries
   bool closed_ = false;
 };
 

@@ -13,15 +13,15 @@
 #include <coppice/actors/codec/encodable.hpp>
 #include <coppice/actors/event.hpp>
 
-/// What an event takes of memory, so that a mailbox is bounded by more than a number of events:
-/// 10,000 of 100 kB each would be a gigabyte.
+/// Estimates an event's memory use, so that a mailbox is bounded by size as well as by count:
+/// 10,000 events of 100 kB each would take a gigabyte.
 ///
-/// Whole KiB count. What is lighter weighs nothing: there the number of events is bound enough, and
-/// an event without texts and containers costs nothing here. What an event refers to (a pointer
-/// of any kind, a ref) is not its own and does not count.
+/// Only whole KiB count. A smaller event weighs nothing, because the count limit is sufficient for
+/// it, and an event without strings and containers costs nothing to weigh. Data that an event only
+/// refers to, through a pointer of any kind or a ref, does not count.
 namespace coppice::detail {
 
-/// A container of the standard library's kind, which owns its elements.
+/// A standard-style container that owns its elements.
 template <class T>
 concept owning_container = !std::is_trivially_destructible_v<T> && requires(const T& x) {
   typename T::value_type;
@@ -31,8 +31,8 @@ concept owning_container = !std::is_trivially_destructible_v<T> && requires(cons
   static_cast<std::size_t>(x.size());
 };
 
-/// An anonymous union or struct, a GNU extension, has no name to bind. An unnamed one with a named
-/// member is taken for one, too.
+/// An anonymous union or struct, a GNU extension, has no name to bind. An unnamed type with a named
+/// member is treated the same way.
 template <class U>
 constexpr bool may_be_anonymous() {
   constexpr std::string_view name = pretty_name<U>();
@@ -57,22 +57,22 @@ constexpr bool all_named(std::index_sequence<I...>) {
   return (!takes_anonymous<T>(std::make_index_sequence<I>{}) && ...);
 }
 
-/// Whether an aggregate comes apart into its fields. One inside of an event that stays at home may
-/// hold anything: an anonymous union, say, has no name to bind.
+/// Whether an aggregate can be decomposed into its fields. One inside a local-only event may hold
+/// anything, such as an anonymous union, which has no name to bind.
 template <class T>
 consteval bool comes_apart() {
   constexpr bool moves = std::is_move_constructible_v<T> && std::is_move_assignable_v<T>;
   if constexpr (std::is_class_v<T> && std::is_aggregate_v<T> && !std::is_polymorphic_v<T>)
     if constexpr ((std::is_copy_constructible_v<T> || moves) && !has_base<T>)
       if constexpr (field_count<T> > 0 && field_count<T> <= max_fields)
-        // With g++ an anonymous union ends the count: it stands right behind.
+        // With g++ an anonymous union ends the count: it is the next field.
         return no_arrays<T>(std::make_index_sequence<field_count<T>>{}) &&
                all_named<T>(std::make_index_sequence<field_count<T> + 1>{});
   return false;
 }
 
-/// The sum of `f` over the fields. Up to twelve are bound here: to constants, so that a bit-field
-/// may be among them, which Boost.PFR does not take.
+/// The sum of `f` over the fields. Up to twelve are bound here, as constants, to allow bit-fields,
+/// which Boost.PFR does not support.
 template <class T, class F>
 std::size_t sum_of_fields(const T& x, F f) {
   constexpr std::size_t n = field_count<T>;
@@ -120,14 +120,13 @@ std::size_t sum_of_fields(const T& x, F f) {
   }
 }
 
-/// Levels that are looked into: an event that holds its own kind may be nested without end.
+/// The maximum depth that is inspected: a recursive event may be nested without limit.
 inline constexpr int levels_weighed = 400;
-/// Elements of containers that are looked into on each level; the others count as much as these on
-/// average. An event that holds a million texts is moved at once, and to weigh it must not take
-/// longer.
+/// The number of container elements sampled on each level; the rest are estimated from their
+/// average. Moving an event with a million strings takes constant time, and so must weighing it.
 inline constexpr std::size_t elements_weighed = 1'000;
 
-/// The bytes that `x` holds beside itself, about.
+/// The approximate number of bytes that `x` owns outside its own storage.
 template <class T>
 std::size_t held_by(const T& x, int levels = levels_weighed,
                     std::size_t elements = elements_weighed) {
@@ -137,7 +136,7 @@ std::size_t held_by(const T& x, int levels = levels_weighed,
   };
   if (levels == 0) return 0;
   if constexpr (std::is_trivially_destructible_v<T>) {
-    // Nothing but itself.
+    // Owns no other memory.
   } else if constexpr (kind == wire_kind::optional) {
     return x ? inside(*x) : 0;
   } else if constexpr (kind == wire_kind::variant) {
@@ -148,7 +147,7 @@ std::size_t held_by(const T& x, int levels = levels_weighed,
   } else if constexpr (owning_container<T>) {
     using element = typename T::value_type;
     std::size_t all = 0;
-    if constexpr (kind == wire_kind::array) all = 0;  // they lie in `x` itself
+    if constexpr (kind == wire_kind::array) all = 0;  // they are stored inside `x`
     else if constexpr (std::is_same_v<element, bool>) all = x.size() / 8;
     else if constexpr (requires { x.capacity(); })
       all = x.capacity() * sizeof(element);  // NOLINT(bugprone-sizeof-expression): pointers, too
@@ -186,7 +185,7 @@ template <class E>
 consteval bool can_weigh() {
   if constexpr (sizeof(E) >= 1'024) return true;
   else if constexpr (!std::is_trivially_destructible_v<E>)
-    if constexpr (comes_apart<E>())  // else it weighs nothing, or `event.hpp` refuses it
+    if constexpr (comes_apart<E>())  // otherwise it weighs nothing, or `event.hpp` rejects it
       return any_may_hold_more<E>(std::make_index_sequence<field_count<E>>{});
   return false;
 }
@@ -196,8 +195,8 @@ constexpr std::uint32_t in_kib(std::uint64_t bytes) noexcept {
   return static_cast<std::uint32_t>(std::min(bytes / 1'024, most));
 }
 
-/// An event's weight in KiB, kept beside it: the consumer that takes it out of a mailbox takes off
-/// what was put on.
+/// An event's weight in KiB, stored with it so that dequeuing subtracts exactly what enqueuing
+/// added.
 template <class E, bool = can_weigh<E>()>
 struct kept_weight {
   explicit kept_weight(const E& event) noexcept : kib(in_kib(sizeof(E) + held_by(event))) {}

@@ -101,7 +101,7 @@ std::shared_ptr<detail::test_wait> executor::send_question(detail::cell* to, det
     x->until = to->deadline_in(ms);
     to->ask(x);
   } else {
-    detail::answer_failed(x, errc::gone, make_cause("the ref refers to nobody"));
+    detail::answer_failed(x, errc::gone, make_cause("the ref is empty"));
   }
   return wait;
 }

@@ -61,8 +61,8 @@ result<detail::cell_ptr> cluster::reach(std::string_view place,
     detail::request* answered =
         wait.ask(x->get(), new question({events}), std::max<std::int64_t>(left().count(), 1));
     if (!answered)
-      return told.value_or(
-          error{errc::timeout, "nobody has said by the deadline who is there", std::string{place}});
+      return told.value_or(error{
+          errc::timeout, "the member list did not arrive within the deadline", std::string{place}});
     std::unique_ptr<question> r{static_cast<question*>(answered)};
     const auto outcome = r->outcome();
     if (outcome) return x;

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-/// Links and sessions: what comes in, and what the associations want done with them.
+/// Connections and sessions: handles incoming data and executes the associations' commands.
 namespace coppice {
 
 using weight = cluster_options::weight;
@@ -13,7 +13,7 @@ using wire::frame_kind;
 
 namespace {
 
-/// A gossip frame fits into one frame.
+/// A gossip message fits into one frame.
 constexpr std::size_t longest_config = std::size_t{24} * 1'024;
 
 node_incarnation from_wire(const wire::incarnation_id& x) { return {x.high, x.low}; }
@@ -43,7 +43,7 @@ void cluster_shell::on_open(const wire::link_ptr& opened) {
   }
   peer* p = find(info.dialled);
   if (!p) {
-    opened->close("nobody asked for it");
+    opened->close("the connection was not requested");
     return;
   }
   c->of = p;
@@ -84,7 +84,7 @@ void cluster_shell::on_bytes(wire::link& from, std::span<const std::byte> bytes)
   from.close(why);
 }
 
-/// False: nothing more is taken from that link.
+/// False: stop reading from that link.
 bool cluster_shell::on_frame(connection& c, frame_kind kind, std::span<const std::byte> payload) {
   if (kind == frame_kind::user || kind == frame_kind::bulk) {
     const bool bulk = kind == frame_kind::bulk;
@@ -191,7 +191,7 @@ void cluster_shell::acknowledge_if_due(peer& p, time_point at) {
   p.session->control(frame_kind::ack, wire::write_ack(p.arrivals->ack(at)));
 }
 
-// ---- what the association wants ---------------------------------------------------------------
+// ---- commands of the association --------------------------------------------------------------
 
 void cluster_shell::carry_out(peer& p) {
   bool any = false;
@@ -202,7 +202,7 @@ void cluster_shell::carry_out(peer& p) {
         carry_out(p, todo[i]);
         continue;
       }
-      // `ready` opens the link at the other end: no worker may write before it.
+      // `ready` opens the link at the other end, so no worker may write before it.
       const bool more = i + 1 < todo.size() && todo[i + 1].by_session;
       attach(p, todo[i], more ? &todo[i + 1] : nullptr);
       if (more) ++i;
@@ -229,7 +229,8 @@ void cluster_shell::carry_out(peer& p, association_action& a) {
         p.session->control(a.frame, a.payload());
       } else if (c) {
         const std::span<const std::byte> bytes{a.bytes};
-        if (c->link->write({&bytes, 1}) < bytes.size()) c->link->close("it takes no bytes");
+        if (c->link->write({&bytes, 1}) < bytes.size())
+          c->link->close("the connection accepts no data");
       }
       break;
     case kind::close:
@@ -271,7 +272,7 @@ void cluster_shell::attach(peer& p, const association_action& a, const associati
   if (c == connections_.end() || !p.session->attach(c->second->link, a.by_peer, ready)) {
     p.machine->end(wire::session_end::violation, "it claims to have received what was never sent",
                    at);
-    return;  // the loop carries out what that means
+    return;  // the loop executes the resulting commands
   }
   {
     std::lock_guard lock{p.guard};

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// What actors and operators are told of a cluster's nodes.
+// Reports cluster membership to actors and operators.
 #include <coppice/runtime/cluster/cluster_peer_private.hpp>
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// What liveness decides, carried out; and what nodes tell each other about third ones and about
-// their configurations.
+// Executes the failure detector's decisions, and exchanges gossip about other nodes and about
+// configurations.
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/runtime/cluster/cluster_peer_private.hpp>
 #include <coppice/runtime/config/config.hpp>
@@ -46,15 +46,14 @@ void cluster_shell::carry_out(detail::liveness_actions& todo) {
       note(p, bad ? weight::warning : weight::info,
            "node " + change.peer + " is " + std::string{name(change.to)} + ": " + change.reason);
       tell({change.peer, to_string(change.incarnation), change.from, change.to, change.reason});
-      // The peer hangs, or the network swallows what is sent: no end of the connection would ever
-      // be read. From now on it counts as lost, the session's limit runs, and another is tried.
+      // The peer hangs or the network drops packets, so the connection would never report its end.
+      // Treat it as lost: the session limit starts to run, and another connection is attempted.
       if (silent) silent->close("node " + change.peer + " has been silent for too long");
       if (change.to == opinion::unreachable &&
           detail::context_of(detail::core_of(home_)).rules.fail_over_from_silent)
         actors_->give_back(*p.actors, change.reason);
     } else if (auto* d = std::get_if<detail::tell_doubt>(&each)) {
-      // Who has no peers judges none. On a busy machine a moment without a processor is nothing
-      // to report.
+      // A node without peers judges none. A short pause on a busy machine is not worth reporting.
       if (d->doubting) hosts_->starved();
       if (!peers_.empty()) log_.say(d->late < 1s ? weight::debug : weight::warning, d->reason);
     }

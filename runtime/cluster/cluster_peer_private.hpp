@@ -9,14 +9,14 @@
 #include <optional>
 #include <string>
 
-/// What a cluster's shell keeps of each link and of each other node.
+/// The state that a cluster's shell keeps for each link and each peer.
 namespace coppice {
 
 struct cluster_shell::connection {
   wire::link_id id;
   wire::link_ptr link;
   wire::frame_reader reader;
-  peer* of = nullptr;  ///< whose association knows it
+  peer* of = nullptr;  ///< the peer whose association knows this link
   bool carries = false;  ///< the session
 };
 
@@ -27,27 +27,27 @@ struct cluster_shell::peer {
         entry(e),
         violations(log.limit("what node " + e.name + " has sent", lines_per_second)),
         notes(log.limit("node " + e.name, 2 * lines_per_second)),
-        losses(log.limit("what cannot arrive at node " + e.name, lines_per_second)) {}
+        losses(log.limit("undeliverable messages for node " + e.name, lines_per_second)) {}
 
   const std::uint32_t index;  ///< in the list of `liveness`
   const cluster_options::entry& entry;
   wire::counterpart* actors = nullptr;
 
-  // Of the carrier's thread.
+  // Used by the carrier's thread.
   std::optional<wire::association> machine;
   std::optional<wire::arrivals> arrivals;
   std::optional<wire::incarnation_id> met;  ///< in the last session
-  bool tell_config = false;  ///< its own differs: once there is a link
-  bool config_comes = false;  ///< for the same reason, once
-  detail::cluster_log::subject& violations;  ///< lines about what it has done
-  detail::cluster_log::subject& notes;  ///< about what has become of it
-  detail::cluster_log::subject& losses;  ///< and about what actors here send it in vain
-  time_point::duration silent{0};  ///< so long has this node run and heard nothing over the link
-  node_incarnation linked{};  ///< whose the last link was
+  bool tell_config = false;  ///< its configuration differs; waits for a link
+  bool config_comes = false;  ///< its configuration is expected, and is compared once
+  detail::cluster_log::subject& violations;  ///< log lines about the peer's behaviour
+  detail::cluster_log::subject& notes;  ///< about its status
+  detail::cluster_log::subject& losses;  ///< and about undeliverable messages to it
+  time_point::duration silent{0};  ///< how long this node has run without receiving on the link
+  node_incarnation linked{};  ///< the peer incarnation of the last link
 
   const std::shared_ptr<wire::peer_session> session = std::make_shared<wire::peer_session>();
 
-  std::mutex guard;  ///< of what others see
+  std::mutex guard;  ///< guards the state that other threads read
   detail::peer_view seen{};
   std::string reason;
   time_point heard{};

@@ -88,7 +88,7 @@ cluster_shell::cluster_shell(system& home, cluster_options options,
     exchange.peers.push_back(e.name);
     names.push_back(e.name);
   }
-  detail::require(own_, "a node is one of its cluster's");
+  detail::require(own_, "the node is not a member of its cluster");
   actors_.emplace(home, directory_, std::move(exchange));
   for (const auto& p : peers_) {
     p->actors = actors_->peer(p->entry.name);
@@ -228,8 +228,8 @@ void cluster_shell::give_up_the_overrun(time_point at) {
     if (!p->session->overrun()) continue;
     p->machine->end(wire::session_end::unreachable,
                     "node " + p->entry.name +
-                        " does not take what it is owed: answers and notices "
-                        "for it have filled twice limits.send_buffer_bytes",
+                        " is not reading: replies and notices queued for it have reached twice "
+                        "limits.send_buffer_bytes",
                     at);
     carry_out(*p);
   }
@@ -252,16 +252,15 @@ void cluster_shell::give_up_the_silent(time_point::duration ran, time_point at) 
     if (p->silent < limit && !swallows) continue;
     p->silent = {};
     if (swallows) {
-      p->machine->end(
-          wire::session_end::violation,
-          "node " + p->entry.name + " has confirmed nothing of what it was sent for " + so_long(),
-          at);
+      p->machine->end(wire::session_end::violation,
+                      "node " + p->entry.name + " has not acknowledged any data for " + so_long(),
+                      at);
       carry_out(*p);
       continue;
     }
     p->machine->end(wire::session_end::unreachable,
-                    "over a link that takes everything nothing was heard of node " + p->entry.name +
-                        " for " + so_long(),
+                    "the connection accepts data, but nothing was received from node " +
+                        p->entry.name + " for " + so_long(),
                     at);
     carry_out(*p);
   }

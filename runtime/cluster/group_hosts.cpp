@@ -19,9 +19,9 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// Whether the node is ready is looked at so often, and told when it changes.
+/// The interval at which the node's readiness is checked. Changes are announced.
 constexpr auto glance = 100ms;
-/// What has been lost on the way is told again.
+/// Announcements are repeated in case one was lost.
 constexpr auto period = 1s;
 
 /// How long a starting node waits for a silent peer before it uses its store.
@@ -34,7 +34,7 @@ struct store_reached {
 
 }  // namespace
 
-/// What the actor needs of the cluster, for as long as that is there.
+/// The actor's access to the cluster, for as long as the cluster exists.
 struct group_hosts::others {
   struct node {
     std::string name;
@@ -63,7 +63,7 @@ struct group_hosts::others {
   std::vector<node> nodes;  ///< in the config's order
   std::string self;
   std::atomic<bool> leaving{false}, left{false}, starved{false};
-  std::atomic<bool> runs_any{false};  ///< copies of a group
+  std::atomic<bool> runs_any{false};  ///< replicas of a group
   std::mutex guard;
   wire::exchange* actors = nullptr;
   std::function<bool()> ready;
@@ -93,7 +93,8 @@ class group_hosts::teller final
   }
   void on(const ended& e) {
     const auto found = groups_.find(e.path);
-    if (found == groups_.end() || !e.of(found->second.who)) return;  // the next one says so itself
+    // The next one announces itself.
+    if (found == groups_.end() || !e.of(found->second.who)) return;
     groups_.erase(found);
     publish_served();
     if (groups_.empty()) cancel("again");
@@ -123,7 +124,7 @@ class group_hosts::teller final
     p->opinion = m.to;
     if (m.to == opinion::up) {
       if (!groups_.empty()) tell_node(*p);
-    } else if (m.to != opinion::suspect) {  // its next life tells anew what it runs
+    } else if (m.to != opinion::suspect) {  // its next incarnation announces its groups again
       p->said = {};
       agreement_.lose(index_of(*p));
       apply_agreement();
@@ -132,8 +133,8 @@ class group_hosts::teller final
     tell_groups();
     answer_if_left();
   }
-  /// Answered when the groups here know it, so that a node that leaves knows when it is asked no
-  /// more.
+  /// Replies once the local groups are updated, so that a leaving node knows when it gets no more
+  /// requests.
   void on(hosting h, reply_slot<hosting_heard> slot) {
     struct last_one {
       explicit last_one(reply_slot<hosting_heard> s) : to(std::move(s)) {}
@@ -175,7 +176,7 @@ class group_hosts::teller final
     tell_groups();
     if (!l.leaving) {
       for (auto& waits : std::exchange(left_, {}))
-        waits.answer(error{errc::failed, "the node is to stay: it was undrained meanwhile"});
+        waits.answer(error{errc::failed, "the drain was cancelled: the node was undrained"});
       return slot.answer(done{});
     }
     left_.push_back(std::move(slot));
@@ -205,11 +206,11 @@ class group_hosts::teller final
     bool durable = false, singleton = false, queue = false;
     start_failures failures{};
     bool answers = false;  ///< it has started
-    bool empty = false;  ///< while this node leaves: nobody elsewhere waits for it
+    bool empty = false;  ///< while this node leaves: no other node waits for it
   };
   struct told {
     hosting what{};
-    /// Has no copies if the node does not run the group.
+    /// Has no replicas if the node does not run the group.
     hosted_group group(const std::string& path) const {
       const auto found = std::find_if(what.groups.begin(), what.groups.end(),
                                       [&](const hosted_group& g) { return g.path == path; });
@@ -317,7 +318,7 @@ class group_hosts::teller final
           if (p && heard) agreement_.hear(index_of(*p), heard->store);
           if (p && proposes) agreement_.settle(index_of(*p));
           apply_agreement();
-          // A build that knows no groups has none to ask us.
+          // A build without groups sends us no group requests.
           if (!p || !leaving || (!heard && !heard.error().not_executed())) return;
           p->knows = true;
           answer_if_left();
@@ -388,9 +389,9 @@ class group_hosts::teller final
   bool has_store_;  ///< groups that need the store can work on this node
   std::vector<peer> peers_;  ///< as `others::nodes`
   std::map<std::string, hosted> groups_;  ///< of this node, by path
-  bool ready_ = false;  ///< at the last look
+  bool ready_ = false;  ///< at the last check
   std::uint32_t glances_ = 0;
-  std::vector<reply_slot<done>> left_;  ///< of those who wait until this node has left
+  std::vector<reply_slot<done>> left_;  ///< of the callers that wait until this node has left
 };
 
 group_hosts::group_hosts(system& home, const cluster_options& options, wire::exchange& actors)
@@ -432,7 +433,8 @@ result<void> group_hosts::leave(std::chrono::milliseconds deadline) {
   if (left) return {};
   if (left.error().code() == errc::failed) return left.error();
   return error{errc::timeout,
-               "others still wait for answers of the groups here; nothing new is sent here"};
+               "other nodes still wait for replies from this node's groups; no new requests are "
+               "routed here"};
 }
 
 void group_hosts::drain(bool on) {

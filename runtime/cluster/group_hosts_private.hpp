@@ -23,21 +23,21 @@ struct cluster_options;
 struct hosted_group {
   std::string path;
   std::uint32_t copies = 0;
-  std::uint64_t rank = 0;  ///< of a singleton, see `start_failures`
-  bool may_be_queue = true;  ///< an older node does not say
+  std::uint64_t rank = 0;  ///< for a singleton; see `start_failures`
+  bool may_be_queue = true;  ///< an older node does not send it
 
   bool operator==(const hosted_group&) const = default;
 };
 struct hosting_heard {
   store_announcement store{};
 };
-/// What one node tells the others: all that it runs. Fields may be appended.
+/// A node's announcement of all groups that it runs. Fields may be appended.
 struct hosting {
   static constexpr std::string_view name = "coppice.hosting";
   std::string node;
   std::vector<hosted_group> groups;
-  bool leaving = false;  ///< it is drained: nobody shall ask it
-  bool ready = true;  ///< false: only if no other can be asked
+  bool leaving = false;  ///< the node is drained and must get no requests
+  bool ready = true;  ///< false: route to it only as a last resort
   store_announcement store{};
   using reply = hosting_heard;
 
@@ -68,11 +68,11 @@ struct group_view {
   std::vector<place> elsewhere;
 };
 
-/// Which groups run on which nodes. An actor of each node, `/coppice.groups`, tells it the others
-/// and hears it of them, and tells the groups of its own node where else they run.
+/// Tracks which groups run on which nodes. On each node, the actor `/coppice.groups` exchanges
+/// announcements with its peers and tells the local groups where else they run.
 class group_hosts {
  public:
-  /// Asked of the actor; answered when this node has left.
+  /// A request to the actor; answered when this node has left.
   struct leave_all {
     bool leaving;
     using reply = done;
@@ -87,25 +87,24 @@ class group_hosts {
   group_hosts(system& home, const cluster_options& options, wire::exchange& actors);
   ~group_hosts();
 
-  /// Wants to know what is thought of the nodes.
+  /// Subscribes to changes of the peers' status.
   const ref<member_changed>& follower() const noexcept { return follower_; }
-  /// This node has starved: others should rather be asked, for a moment.
+  /// This node was starved of CPU time: prefer other nodes for a short while.
   void starved() noexcept;
   /// The node has reached the store with this identity; see `store_agreement`.
   void propose_store(std::string id);
   /// The ids of the queues that this node or a running peer serves, and of an older peer's groups.
   std::set<std::string> served_queues() const;
 
-  // Not in a handler: they wait.
-  /// As `drain`, and waits until nobody elsewhere waits for an answer of a group here. `timeout`:
-  /// somebody still does.
+  // These functions block, so do not call them in a handler. Like `drain`, but also waits until no
+  // other node awaits a reply from a local group. `timeout`: one still does.
   result<void> leave(std::chrono::milliseconds deadline);
   std::vector<group_view> views(std::chrono::milliseconds deadline);
 
-  /// Others are asked from now on, or this node again.
+  /// Routes requests to other nodes from now on, or to this node again.
   void drain(bool on);
   bool draining() const noexcept;
-  /// Draining, and it is done.
+  /// The drain is complete.
   bool has_left() const noexcept;
 
  private:

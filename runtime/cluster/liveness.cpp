@@ -63,14 +63,14 @@ void liveness::connected(peer_index peer, const node_incarnation& incarnation, t
   if (r.what != opinion::unknown && r.incarnation != incarnation) {
     if (r.what == opinion::up || r.what == opinion::suspect)
       change(peer, opinion::unreachable,
-             full_name(r) + " is over: " + self_ + " has met its next life, " +
+             full_name(r) + " is over: " + self_ + " has connected to its next incarnation, " +
                  short_form(incarnation),
              out);
     r.what = opinion::unknown;
   }
   if (r.what == opinion::unknown) {
     begin(r, incarnation);
-    change(peer, opinion::up, self_ + " has met " + full_name(r), out);
+    change(peer, opinion::up, self_ + " has connected to " + full_name(r), out);
     return;
   }
   if (r.what == opinion::left) {
@@ -101,14 +101,16 @@ void liveness::refused(peer_index peer, time_point now, liveness_actions& out) {
   if (r.what != opinion::up && r.what != opinion::suspect) return;
   r.refused = true;
   change(peer, opinion::unreachable,
-         self_ + " finds " + full_name(r) + " unreachable: nobody listens at its address", out);
+         self_ + " finds " + full_name(r) + " unreachable: nothing is listening at its address",
+         out);
 }
 
 void liveness::left(peer_index peer, time_point now, liveness_actions& out) {
   pass(now, out);
   record& r = of(peer);
   if (r.what == opinion::unknown || r.what == opinion::left) return;
-  change(peer, opinion::left, full_name(r) + " has left: it said goodbye to " + self_, out);
+  change(peer, opinion::left, full_name(r) + " has left: it announced its shutdown to " + self_,
+         out);
 }
 
 void liveness::asked(peer_index by, const liveness_question& what, time_point now,
@@ -213,9 +215,9 @@ void liveness::pass(time_point now, liveness_actions& out) {
   if (doubting_ && last_ >= doubting_until_) {
     doubting_ = false;
     out.emplace_back(tell_doubt{.doubting = false,
-                                .reason = self_ + " has run in time again for " +
+                                .reason = self_ + " has run without pauses for " +
                                           to_text(options_.doubt_for) +
-                                          " and trusts its own judgement"});
+                                          " and resumes failure detection"});
   }
 }
 
@@ -225,8 +227,8 @@ void liveness::starve(time_point now, span missed, liveness_actions& out) {
   out.emplace_back(tell_doubt{.doubting = true,
                               .late = duration_cast<milliseconds>(missed),
                               .reason = self_ + " did not run for " + to_text(missed) +
-                                        ": it judges nobody by that time, and for " +
-                                        to_text(options_.doubt_for) + " accuses nobody"});
+                                        ": the pause does not count as peer silence, and for " +
+                                        to_text(options_.doubt_for) + " it accuses no peer"});
 }
 
 /// Not while it doubts; but longer than it may the node does not abstain.
@@ -281,7 +283,7 @@ void liveness::judge(peer_index peer, liveness_actions& out) {
     change(peer, opinion::suspect,
            self_ + " suspects " + full_name(r) + ": silent for " + to_text(clock_ - r.heard) +
                ", phi " + to_text_phi(phi(r)) +
-               (helpers.empty() ? "; there is nobody to ask" : "; asked " + names(helpers)),
+               (helpers.empty() ? "; there is no other peer to ask" : "; asked " + names(helpers)),
            out);
   } else if (r.what == opinion::suspect && clock_ >= unreachable_at(r)) {
     change(peer, opinion::unreachable,
@@ -340,7 +342,7 @@ void liveness::change(peer_index peer, opinion to, std::string why, liveness_act
   record& r = of(peer);
   const bool accuses = to == opinion::suspect || to == opinion::unreachable;
   const bool alone = accuses && !r.refused && cut_off();
-  if (alone) why += "; all its peers fell silent at once: I may be cut off";
+  if (alone) why += "; all its peers fell silent at once: this node may be cut off";
   r.reason = why;
   const bool partly = accuses && partly_reachable(r);
   tell_opinion told{peer,
@@ -406,7 +408,7 @@ std::string liveness::what_others_say(const record& r) const {
     text += (text.empty() ? "" : ", ") + names(r.deaf) +
             (r.deaf.size() == 1 ? " does not hear it" : " do not hear it") +
             (text.empty() ? " either" : "");
-  return text.empty() ? "nobody else could tell" : text;
+  return text.empty() ? "no other peer could tell" : text;
 }
 
 }  // namespace coppice::detail

@@ -71,7 +71,7 @@ result<std::string> from_file(const std::string& path, std::string* warning) {
   text = without_what_editors_add(detail::in_utf8(text));
   if (text.empty()) return refused("a secret is missing: " + file + " is empty");
   if (warning && (about.st_mode & (S_IRGRP | S_IROTH)))
-    *warning = file + " holds a secret and may be read by others; chmod 600 makes it its owner's";
+    *warning = file + " holds a secret and may be read by others; restrict it with chmod 600";
   return text;
 }
 
@@ -83,7 +83,7 @@ result<std::string> resolve(const secret& where, std::string* warning) {
     case secret::source::file: return from_file(where.of, warning);
     case secret::source::none: break;
   }
-  return refused("a secret is missing: the cluster file says nothing of it");
+  return refused("a secret is missing: it is not configured in the cluster file");
 }
 
 }  // namespace coppice

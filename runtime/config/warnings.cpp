@@ -21,7 +21,7 @@ using detail::endpoint;
 using detail::endpoint_of;
 using detail::in_quotes;
 
-/// Of the nodes that a sentence is about: the others are as many as they are.
+/// The number of nodes that a warning names; the others are only counted.
 constexpr std::size_t most_named = 5;
 /// A resolver that does not answer takes some seconds for each name.
 constexpr std::chrono::seconds time_for_names{3};
@@ -47,8 +47,8 @@ bool is_name(const endpoint& at) {
          at.host.find_first_not_of("0123456789.") != std::string::npos;
 }
 
-/// The address by which a name leads back to the machine that asks; empty: it leads to others. A
-/// node listens at the first that is found.
+/// The loopback address that a name resolves to; empty: it resolves to another address. A node
+/// listens on the first address found.
 std::string own_machine(const std::vector<std::string>& addresses) {
   if (addresses.empty()) return {};
   const endpoint first{.host = addresses.front(), .port = 0, .unix_path = {}};
@@ -98,8 +98,8 @@ std::vector<std::string> config_warnings(const cluster_config& config, const hos
     const std::string number = own_machine(look_up ? look_up(host) : ask_system(host));
     if (number.empty()) continue;
     out.push_back(nodes_of(nodes) + ": the host " + in_quotes(host) + " is " + number +
-                  " on this machine, as /etc/hosts has it, so that a node here listens to nobody "
-                  "else; expected the address that other machines reach, or listen = "
+                  " on this machine, according to /etc/hosts, so a node here accepts only local "
+                  "connections; expected the address that other machines reach, or listen = "
                   "\"0.0.0.0:PORT\" beside this one");
   }
   if (not_asked > 0)

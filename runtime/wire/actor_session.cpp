@@ -13,21 +13,22 @@ using detail::request;
 
 namespace {
 
-/// What is built of one message may take this many times its bytes, and this much more: an empty
+/// A decoded message may use this multiple of its wire size, plus a fixed allowance: an empty
 /// string takes one byte on the wire and 32 in memory.
 constexpr std::size_t growth = 64;
 constexpr std::size_t allowance = std::size_t{64} * 1'024;
-/// But of a long one not that much: this many times `limits::message_bytes`, which is what a long
-/// list of small integers takes.
+/// For long messages the budget is capped at this multiple of `limits::message_bytes`, which is
+/// what a long list of small integers needs.
 constexpr std::size_t most_growth = 8;
 
-/// A longer message takes milliseconds to be decoded, in which the thread that reads would hear no
-/// heartbeats: a worker does that.
+/// A longer message takes milliseconds to decode, during which the reading thread would miss
+/// heartbeats, so a worker decodes it.
 constexpr std::size_t long_message = std::size_t{256} * 1'024;
-/// A worker decodes so many in a row; then others have their turn.
+/// A worker decodes this many messages before it yields.
 constexpr std::size_t most_in_a_row = 64;
 
-/// Their node is lost. In the order in which they were asked: some are sent elsewhere.
+/// Fails requests whose node is lost, in the order in which they were sent: some are retried
+/// elsewhere.
 void give_up(std::vector<std::pair<std::uint32_t, request*>> all, const cause_ptr& because) {
   std::sort(all.begin(), all.end());
   for (const auto& [number, x] : all) {
@@ -36,10 +37,10 @@ void give_up(std::vector<std::pair<std::uint32_t, request*>> all, const cause_pt
   }
 }
 
-/// An answer that is late by more than this is nobody's any more.
+/// A reply that is later than this is no longer awaited.
 constexpr tick late_ms = 1'000;
 
-/// What this thread's slice has sent leaves when the slice has ended, or when it is many.
+/// The sends of this thread's slice are flushed when the slice ends, or when there are many.
 class flusher final : public detail::after_slice {
  public:
   void note(const std::shared_ptr<outlet>& way, const detail::clockwork& clock) {
@@ -57,17 +58,17 @@ class flusher final : public detail::after_slice {
   }
 
  private:
-  /// The peer has something to do meanwhile.
+  /// Lets the peer start working in the meantime.
   static constexpr std::uint32_t many = 256;
 
   std::vector<std::shared_ptr<outlet>> ways_;
-  std::uint32_t messages_ = 0;  ///< since something left
+  std::uint32_t messages_ = 0;  ///< since the last flush
 };
 
-/// Decodes on a worker what an actor session tells it to.
+/// Decodes an actor session's backlog on a worker.
 class decoder final : public actor_base {
  public:
-  /// The actor session's events, or its own wish to go on.
+  /// A signal from the actor session, or from the decoder itself to continue.
   void hear(detail::control_node& c) {
     if (c.type == &proxy_event::type_record) with_ = std::move(static_cast<proxy_event&>(c).with);
     if (!with_) return;
@@ -76,7 +77,7 @@ class decoder final : public actor_base {
   }
 
  private:
-  actor_session_ptr with_;  ///< while something waits there
+  actor_session_ptr with_;  ///< set while the backlog is not empty
 };
 
 constexpr detail::actor_type describe_decoder() {
@@ -140,7 +141,7 @@ void actor_session::flush_soon() noexcept {
   here.note(outlet_, with_.home.clock);
 }
 
-/// A request of the peer's, which keeps this until it is answered.
+/// A request from the peer keeps this object alive until it is answered.
 void actor_session::await_answer(lane on, request& x) noexcept {
   intrusive_ptr_add_ref(this);
   x.from(&answers_[static_cast<std::size_t>(on)]);
@@ -154,7 +155,7 @@ void actor_session::answer(lane on, request* x) noexcept {
       refuse(on, x->seq, x->status,
              event ? event->wire->failure(x) : static_cast<const detail::credit_node*>(x)->why,
              x->stage);
-    // The session ends by that, and its asker is told `disconnected`.
+    // This ends the session, and the caller gets `disconnected`.
     else if (reply(on, *x) == outlet::outcome::full && event)
       with_.home.dead(dead_letter_reason::overflow, event, nullptr);
     flush_soon();
@@ -188,25 +189,25 @@ void actor_session::refuse(lane on, std::uint32_t correlation, errc code, const 
 }
 
 std::uint32_t actor_session::next_correlation() noexcept {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   do ++last_correlation_;
   while (last_correlation_ == 0 || pending_.contains(last_correlation_));
   return last_correlation_;
 }
 
 bool actor_session::await(std::uint32_t correlation, request* x) noexcept {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   if (closed() || pending_.size() >= with_.options.limits.pending_asks) return false;
   return pending_.emplace(correlation, x).second;
 }
 
 request* actor_session::withdraw(std::uint32_t correlation) noexcept {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   const auto found = pending_.extract(correlation);
   return found.empty() ? nullptr : found.mapped();
 }
 
-// ---- what comes in ----------------------------------------------------------------------------
+// ---- incoming messages ------------------------------------------------------------------------
 
 void actor_session::message(lane on, std::span<const std::byte> bytes) {
   if (closed()) return;
@@ -218,7 +219,7 @@ void actor_session::message(lane on, std::span<const std::byte> bytes) {
     n->with = this;
     tell(*decoder_, n);
   }
-  // More than that is not kept: this thread does it then, and reads nothing meanwhile.
+  // The backlog is bounded: beyond the limit this thread decodes it, and stops reading meanwhile.
   if (backlog_.bytes() > 2 * with_.options.limits.message_bytes)
     backlog_.take_all([this](lane l, auto message) { decode(l, message); });
 }
@@ -235,11 +236,12 @@ void actor_session::decode(lane on, std::span<const std::byte> bytes) {
   if (get_number(from, kind) && handle(static_cast<message_kind>(kind), on, from)) return;
   with_.counts.malformed.fetch_add(1, std::memory_order_relaxed);
   std::string text = "a message of kind " + std::to_string(kind) + " that cannot be read: ";
-  text += from.failure() ? from.failure() : "it makes no sense";
+  text += from.failure() ? from.failure() : "it is malformed";
   with_.violation(text);
 }
 
-/// False: it is not what its kind says. A kind that is not known is of a newer node: passed over.
+/// False: the message is malformed for its kind. An unknown kind comes from a newer node and is
+/// skipped.
 bool actor_session::handle(message_kind what, lane on, reader& from) {
   switch (what) {
     case message_kind::event: return on_event(from);
@@ -266,7 +268,7 @@ bool actor_session::target(std::uint32_t to, std::uint32_t index, errc& code, co
   if (to != 0 && to == recent_.handle && index == recent_.index) [[likely]]
     return true;
   recent_ = {};
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   const handle_table::entry* e = handles_.find(to);
   if (!e) {
     code = errc::gone;
@@ -332,13 +334,14 @@ bool actor_session::on_request(lane on, reader& from) {
   const event_type* const event = recent_.event;
   if (!known || !event->wire->decode_request) {
     if (code == errc::denied) with_.counts.denied.fetch_add(1, std::memory_order_relaxed);
-    if (known) code = errc::unknown_event, why = "the event is no request there";
+    if (known) code = errc::unknown_event, why = "the event is not a request on the receiving node";
     refuse(on, correlation, code, make_cause(why, who ? who->path() : std::string{}));
     flush_soon();
     if (code != errc::gone) with_.violation(why);
     return true;
   }
-  // The chain stands before the event, but the envelope is made of the event: read it aside.
+  // The chain precedes the event, but the envelope is built from the event: read the chain into a
+  // temporary.
   detail::chain_link* chain = nullptr;
   std::size_t length = 0;
   bool good = from.array(length);
@@ -359,7 +362,7 @@ bool actor_session::on_request(lane on, reader& from) {
     with_.home.dead(dead_letter_reason::malformed, event, who);
     refuse(on, correlation, errc::invalid,
            make_cause(std::string{"the event cannot be read: "} +
-                          (from.failure() ? from.failure() : "it makes no sense"),
+                          (from.failure() ? from.failure() : "it is malformed"),
                       who->path()));
     flush_soon();
     return false;
@@ -378,13 +381,13 @@ bool actor_session::on_reply(reader& from) {
   std::uint32_t correlation = 0;
   if (!get_number(from, correlation)) return false;
   request* x = withdraw(correlation);
-  if (!x) return true;  // too late: it has been given up
+  if (!x) return true;  // too late: the request was abandoned
   if (!x->type->event) {
     x->type = &detail::credit_node::as_reply;
   } else if (!x->type->event->wire->decode_reply(x, from)) {
     x->type->fail(x, errc::crashed,
                   make_cause(std::string{"the reply cannot be read: "} +
-                             (from.failure() ? from.failure() : "it makes no sense")));
+                             (from.failure() ? from.failure() : "it is malformed")));
     detail::answer(x);
     return false;
   }
@@ -423,7 +426,7 @@ bool actor_session::on_credit(lane on, reader& from) {
   // They wait in the mailbox beyond its capacity.
   if (credits_.load(std::memory_order_relaxed) >= with_.options.limits.pending_asks) {
     refuse(on, correlation, errc::overloaded,
-           make_cause("too many wait for room: limits.pending_asks"));
+           make_cause("too many senders are waiting for mailbox space: limits.pending_asks"));
     flush_soon();
     return true;
   }
@@ -439,12 +442,12 @@ bool actor_session::may(std::string_view path, std::string_view what) const {
   return !with_.options.allowed || with_.options.allowed(with_.name, path, what);
 }
 
-// ---- its end ----------------------------------------------------------------------------------
+// ---- end of the session -----------------------------------------------------------------------
 
 void actor_session::unconfirmed(std::span<const std::byte> bytes) {
   reader from{bytes, 0};
   std::uint8_t kind = 0;
-  // Asks are told by their own failure; of the rest only events count.
+  // Asks report their own failure; of the other messages, only events are counted.
   if (!get_number(from, kind) || static_cast<message_kind>(kind) != message_kind::event) return;
   with_.home.dead(dead_letter_reason::unconfirmed, nullptr, nullptr);
 }
@@ -454,12 +457,12 @@ void actor_session::close(std::string_view why) {
   std::unordered_map<std::uint32_t, sought> resolving;
   handle_table handles{0};
   watch_table watches{0};
-  // What has arrived has been confirmed, and counts.
+  // Messages that have arrived were acknowledged, so they are processed.
   backlog_.take_all([this](lane l, auto message) { decode(l, message); });
   if (decoder_) decoder_->stop(exit_reason::normal(), 0, true);
   recent_ = {};
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     if (closed_.exchange(true, std::memory_order_acq_rel)) return;
     pending.swap(pending_);
     resolving.swap(resolving_);
@@ -478,7 +481,7 @@ void actor_session::close(std::string_view why) {
 void actor_session::give_back(std::string_view why) {
   std::vector<std::pair<std::uint32_t, request*>> lost;
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     std::erase_if(pending_, [&](const auto& p) {
       const detail::answer_sink* const sink = p.second->sink();
       if (!sink || !sink->sends_again(*p.second)) return false;
@@ -490,11 +493,11 @@ void actor_session::give_back(std::string_view why) {
 }
 
 void actor_session::time(tick now) {
-  if (backlog_.empty()) recent_ = {};  // it may have ended, and keep others
+  if (backlog_.empty()) recent_ = {};  // it may have ended, and keep others alive
   std::vector<late_end> ends;
   std::vector<request*> late;
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     const bool waits = !late_ends_.empty() && with_.anything_waits();
     std::erase_if(late_ends_, [&](const late_end& e) {
       if (waits && e.until > now) return false;
@@ -515,7 +518,7 @@ void actor_session::time(tick now) {
 }
 
 std::size_t actor_session::pending() const {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   return pending_.size();
 }
 

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-/// How each side calls the other's actors: refs in events, handles, and who has a path.
+/// How each side names the other's actors: refs in events, handles, and lookups by path.
 namespace coppice::wire {
 
 using detail::reader;
@@ -12,22 +12,22 @@ using detail::writer;
 
 namespace {
 
-/// How a ref is written, seen from its writer.
+/// How a ref is encoded, from its writer's point of view.
 enum class ref_kind : std::uint8_t {
   ours = 0,    ///< an actor of the writer's node
-  yours = 1,   ///< an actor of the reader's node, by the handle it has given
+  yours = 1,   ///< an actor of the reader's node, by the handle that the reader issued
   theirs = 2,  ///< an actor of a third node, or one that has no handle yet
 };
 
 constexpr std::size_t longest_table = 1'024;
-/// Of one peer at a time: all peers together stay far below what the directory's actor may wait
-/// for.
+/// Concurrent lookups per peer: all peers together stay far below the limit on pending asks of the
+/// directory's actor.
 constexpr std::size_t most_look_ups = 32;
-/// So long the end of an actor may wait for what it has sent before.
+/// How long an actor's end notice may wait for the messages that it sent earlier.
 constexpr tick longest_wait_ms = 1'000;
 
-/// `code` is one of the first release's: that takes any other for `stopped`, which would be safe to
-/// send again.
+/// `code` must exist in the first release, which reads any other code as `stopped` and would
+/// consider a retry safe.
 void put_unresolved(writer& to, std::uint32_t correlation, errc code, std::string_view why) {
   to.unsigned_integer(correlation);
   to.unsigned_integer(static_cast<std::uint64_t>(code));
@@ -37,13 +37,13 @@ void put_unresolved(writer& to, std::uint32_t correlation, errc code, std::strin
 }  // namespace
 
 std::uint32_t actor_session::export_handle(cell* x, const std::vector<bool>* allowed) {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   if (closed()) return 0;
   return handles_.tell_of(x, allowed);
 }
 
 cell_ptr actor_session::exported(std::uint32_t handle) const {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   const handle_table::entry* e = handles_.find(handle);
   return e ? e->who : cell_ptr{};
 }
@@ -110,35 +110,35 @@ cell_ptr actor_session::read(reader& from) {
   return {};
 }
 
-/// What a ref of the peer's leads to here. `node` empty: to an actor of its own. Empty, and told:
-/// nowhere.
+/// Resolves a ref from the peer. `node` empty: the ref names one of the peer's own actors. If it
+/// cannot be resolved, reports that and returns an empty ref.
 cell_ptr actor_session::found_for(std::string_view node, std::string_view path,
                                   std::uint64_t number, bool pinned, std::uint32_t handle) {
   cell_ptr found;
   if (pinned && number == 0) {
-    with_.violation("a ref to one actor for ever does not say which");
+    with_.violation("a pinned ref does not identify its actor");
     return {};
   }
   if (counterpart* const at = node.empty() ? &with_ : with_.space.peer(node)) {
     found = at->proxy_for(path, number, pinned, &with_);
     if (found && handle) (*address_of(*found))->told(number_, handle);
   } else if (node != with_.options.node) {
-    with_.violation("a ref leads to a node that the file of this one does not have");
+    with_.violation("a ref names a node that is not in this node's cluster file");
     return {};
   } else if (auto here = exchange_access::own(with_.space, path, number, &with_)) {
     found = std::move(*here);
   }
   if (!found)
     with_.violation(
-        "a ref leads nowhere: too many addresses are known, or too many that one path has had "
+        "a ref cannot be resolved: too many addresses are known, in total or for one path "
         "(limits.remote_addresses; half of it for refs to third nodes)");
   return found;
 }
 
-// ---- who has a path ---------------------------------------------------------------------------
+// ---- lookups by path --------------------------------------------------------------------------
 
 std::uint32_t actor_session::await_resolved(cell_ptr who) {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   if (closed() || resolving_.size() >= with_.options.limits.remote_addresses) return 0;
   do ++last_correlation_;
   while (last_correlation_ == 0 || resolving_.contains(last_correlation_));
@@ -147,7 +147,7 @@ std::uint32_t actor_session::await_resolved(cell_ptr who) {
 }
 
 void actor_session::withdraw_resolve(std::uint32_t correlation) noexcept {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   resolving_.erase(correlation);
 }
 
@@ -164,7 +164,7 @@ bool actor_session::on_resolve(lane on, reader& from) {
     return true;
   }
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     if (wanted_.size() < with_.options.limits.remote_addresses) {
       wanted_.push_back({on, correlation, number, std::string{path}});
       correlation = 0;
@@ -172,15 +172,15 @@ bool actor_session::on_resolve(lane on, reader& from) {
   }
   if (correlation)
     say_unresolved(on, correlation, errc::limit,
-                   "as many actors are looked for already as limits.remote_addresses");
+                   "too many actor lookups are pending: limits.remote_addresses");
   else look_up();
   return true;
 }
 
-/// So many at a time, for all lookups go through the same supervisors, and those of one peer must
-/// not fill their mailboxes. An answer may come at once, and calls this from within.
+/// Limits concurrent lookups: all pass through the same supervisors, and one peer must not fill
+/// their mailboxes. A reply may arrive immediately and call this function recursively.
 void actor_session::look_up() {
-  std::unique_lock lock{guard_};
+  std::unique_lock lock{mutex_};
   if (std::exchange(looking_, true)) return;
   while (!wanted_.empty() && looked_for_ < most_look_ups) {
     ++looked_for_;
@@ -198,24 +198,25 @@ void actor_session::look_up() {
 
 void actor_session::looked_up(const wanted& x, const cell_ptr& found, bool sure) {
   if (found && (x.number == 0 || found->number() == x.number)) announce(x.on, x.correlation, found);
-  // Another actor has the path now: the address that is meant has ended.
+  // Another actor has the path now: the requested address has ended.
   else if (x.number != 0 && (found || sure)) say_ended(x.correlation);
   else
     say_unresolved(x.on, x.correlation, errc::stopped,
                    "there is no such actor at the moment: " + x.path);
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     --looked_for_;
   }
   look_up();
 }
 
-/// What it has sent before its end may still wait here, for a session or for room: that goes first.
+/// Messages that it sent before it ended may still wait here for a session or for space. They go
+/// first.
 void actor_session::say_ended(std::uint32_t correlation) {
   const tick now = with_.home.clock.now();
   {
-    std::lock_guard lock{guard_};
-    // To look costs something, hence once in a millisecond; the others are told by `time`.
+    std::lock_guard lock{mutex_};
+    // The check is costly, so it runs at most once per millisecond; `time` notifies the rest.
     const bool looks = std::exchange(looked_at_, now) != now;
     if (late_ends_.size() < with_.options.limits.remote_addresses &&
         (!looks || with_.anything_waits())) {
@@ -226,7 +227,7 @@ void actor_session::say_ended(std::uint32_t correlation) {
   say_gone(correlation);
 }
 
-/// Actors that watch it there are told by this, and what it has sent them may be in either lane.
+/// This notifies its remote watchers, and its earlier messages to them may be in either lane.
 void actor_session::say_gone(std::uint32_t correlation) {
   draft to{message_kind::unresolved, this};
   put_unresolved(to, correlation, errc::gone, "the address has ended");
@@ -242,8 +243,8 @@ void actor_session::say_unresolved(lane on, std::uint32_t correlation, errc code
   flush_soon();
 }
 
-/// Tells the peer all it needs to address an actor: its handle and its table of events. What it may
-/// send is kept in one step with the handle, which the peer can give back at any time.
+/// Sends the peer what it needs to address an actor: its handle and its table of events. The peer's
+/// permissions are stored atomically with the handle, which the peer can release at any time.
 void actor_session::announce(lane on, std::uint32_t correlation, const cell_ptr& who) {
   const std::string path = who->path();
   const auto table = who->type().events;
@@ -303,7 +304,7 @@ bool actor_session::on_resolved(reader& from) {
   }
   cell_ptr who;
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     if (const auto asked = resolving_.extract(correlation); !asked.empty())
       who = std::move(asked.mapped().who);
   }
@@ -312,7 +313,7 @@ bool actor_session::on_resolved(reader& from) {
     return good;
   }
   remote_address& at = **address_of(*who);
-  std::uint64_t unknown = 0;  // an actor that was asked for by its number has no other
+  std::uint64_t unknown = 0;  // an actor that was looked up by its number has no other
   at.number.compare_exchange_strong(unknown, number, std::memory_order_relaxed);
   at.told(number_, handle);
   tell(*who, n);
@@ -326,10 +327,10 @@ bool actor_session::on_unresolved(reader& from) {
   if (!get_number(from, correlation) || !get_number(from, code) || !from.text(text)) return false;
   cell_ptr who;
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     const auto asked = resolving_.find(correlation);
     if (asked == resolving_.end()) return true;
-    // That it is gone comes over both lanes, behind what it has sent.
+    // The notice that it is gone arrives on both lanes, after the messages that it sent.
     if (static_cast<errc>(code) == errc::gone && !std::exchange(asked->second.told_gone, true))
       return true;
     who = std::move(asked->second.who);
@@ -343,14 +344,14 @@ bool actor_session::on_unresolved(reader& from) {
   return true;
 }
 
-/// The peer gives back a handle, as often as it had been told of it; over each lane once.
+/// The peer releases a handle as many times as it received it, once on each lane.
 bool actor_session::on_release(lane on, reader& from) {
   std::uint32_t handle = 0;
   std::uint64_t uses = 0;
   if (!get_number(from, handle) || !from.unsigned_integer(uses)) return false;
   if (handle == recent_.handle) recent_ = {};
-  cell_ptr last;  // it may end with this, and not under the lock
-  std::lock_guard lock{guard_};
+  cell_ptr last;  // this may destroy it, which must not happen under the lock
+  std::lock_guard lock{mutex_};
   last = handles_.give_back(handle, on, uses);
   return true;
 }

@@ -32,34 +32,35 @@ class actor_session final : public detail::ref_port {
 
   // Any thread.
   outlet::outcome send(lane on, std::span<const std::byte> message) noexcept;
-  /// What must not be lost for lack of room.
+  /// For messages that must not be dropped when the buffer is full.
   outlet::outcome send_owed(lane on, std::span<const std::byte> message) noexcept;
-  /// What must come behind all that has been sent by now: the peer takes it when it has it by both.
+  /// For messages that must follow everything sent so far: the peer processes one when it has
+  /// arrived on both lanes.
   void send_owed_by_both(std::span<const std::byte> message) noexcept;
   void flush() noexcept { outlet_->flush(); }
-  /// Flushes at the end of the slice, or now when none runs.
+  /// Flushes at the end of the slice, or immediately outside a slice.
   void flush_soon() noexcept;
   void write(detail::writer& to, cell* x) override;
   cell_ptr read(detail::reader& from) override;
 
-  /// A number for an ask that is about to be written.
+  /// Allocates an id for an ask that is about to be written.
   std::uint32_t next_correlation() noexcept;
-  /// Takes `x`, of which all has been read that is needed: from now on another thread may answer
-  /// it. False: too many are awaited, or the session has ended; `x` stays the caller's.
+  /// Takes ownership of `x`. The caller must have finished reading it, because another thread may
+  /// now answer it. False: too many are pending, or the session has ended; the caller keeps `x`.
   bool await(std::uint32_t correlation, detail::request* x) noexcept;
-  /// Gives it back: it could not be sent.
+  /// Returns a request that could not be sent to the caller.
   detail::request* withdraw(std::uint32_t correlation) noexcept;
   std::uint32_t await_resolved(cell_ptr who);
   void withdraw_resolve(std::uint32_t correlation) noexcept;
-  /// How this node's actor is named to the peer; zero: too many are. `allowed`: which events of its
-  /// table the peer may send from now on.
+  /// The handle by which the peer names this local actor; zero: there are too many handles.
+  /// `allowed`: which events of its table the peer may send from now on.
   std::uint32_t export_handle(cell* x, const std::vector<bool>* allowed = nullptr);
-  /// The watch of this node's actor by the one behind the proxy `watcher`; nothing: there is none.
+  /// The watch on this local actor by the actor behind the proxy `watcher`; empty: there is none.
   std::optional<watch_table::watch> watching(const cell& watcher, std::uint64_t watched,
                                              bool no_more);
   cell_ptr give_up_watch(const cell& watcher, std::uint64_t watched, bool pinned);
-  /// What `proxy` represents is watched by an actor of this node, which calls its incarnation so:
-  /// from now on the peer may tell of its ends, and once that it is gone.
+  /// Records that a local actor, with the given incarnation, watches the target of `proxy`. The
+  /// peer may then send end notices for it, and one notice that it is gone.
   void expect_ends(const cell& watcher, std::uint32_t incarnation, const cell& proxy);
   void expect_no_ends(const cell& watcher, const cell& proxy) noexcept;
 
@@ -69,16 +70,16 @@ class actor_session final : public detail::ref_port {
   // The receiving thread only.
   void message(lane on, std::span<const std::byte> bytes);
   void close(std::string_view why);
-  /// The peer may be lost: requests that can be sent elsewhere go back to who gave them.
+  /// The peer may be lost: requests that can be retried elsewhere return to their senders.
   void give_back(std::string_view why);
   void unconfirmed(std::span<const std::byte> bytes);
   void time(tick now);
   std::size_t pending() const;
-  /// On a worker: some of what waits behind a long message. False: nothing is left.
+  /// Decodes part of the backlog on a worker. False: the backlog is empty.
   bool decode_some();
 
  private:
-  /// Where the answers to requests go that have come over one lane: back over the same.
+  /// Sends replies back on the lane on which their requests arrived.
   struct answers final : detail::answer_sink {
     answers(actor_session& c, lane l) : of(c), on(l) {}
     void answered(detail::request* x) noexcept override {
@@ -88,13 +89,14 @@ class actor_session final : public detail::ref_port {
     actor_session& of;
     const lane on;
   };
-  /// Where credits go that stand in mailboxes behind notices of the peer's: those are handled.
+  /// Receives the credits queued in mailboxes behind the peer's notices, which shows that those
+  /// notices have been handled.
   struct handled_notices final : detail::answer_sink {
     explicit handled_notices(actor_session& c) : of(c) {}
     void answered(detail::request* x) noexcept override;
     actor_session& of;
   };
-  /// An actor that the peer asks for by its path.
+  /// The peer's lookup of an actor by path.
   struct wanted {
     lane on;
     std::uint32_t correlation;
@@ -105,7 +107,8 @@ class actor_session final : public detail::ref_port {
     cell_ptr who;
     bool told_gone = false;  ///< over one of the lanes
   };
-  /// To be told that what it asks for has ended, when what that has sent before is in flight.
+  /// A lookup whose target has ended; it is answered once the target's earlier messages are in
+  /// flight.
   struct late_end {
     std::uint32_t correlation;
     tick until;
@@ -118,7 +121,7 @@ class actor_session final : public detail::ref_port {
   }
   ~actor_session();
 
-  /// The actor here that the peer calls so; empty: none.
+  /// The local actor with this handle; empty: none.
   cell_ptr exported(std::uint32_t handle) const;
   void decode(lane on, std::span<const std::byte> bytes);
   bool handle(message_kind what, lane on, detail::reader& from);
@@ -141,8 +144,8 @@ class actor_session final : public detail::ref_port {
                      bool pinned, std::uint32_t handle);
   void look_up();
   void looked_up(const wanted& x, const cell_ptr& found, bool sure);
-  /// Leaves in `recent_` the actor and the event that an incoming message is for, as far as they
-  /// are known. False: it has to be refused.
+  /// Stores the target actor and event type of an incoming message in `recent_`, as far as they are
+  /// known. False: the message must be refused.
   bool target(std::uint32_t to, std::uint32_t index, errc& code, const char*& why);
   void await_answer(lane on, detail::request& x) noexcept;
   void answer(lane on, detail::request* x) noexcept;
@@ -168,15 +171,15 @@ class actor_session final : public detail::ref_port {
   const std::uint32_t number_;
   std::atomic<std::uint32_t> references_{0};
   std::atomic<bool> closed_{false};
-  std::atomic<std::uint32_t> credits_{0};  ///< of the peer's, that wait for room here
+  std::atomic<std::uint32_t> credits_{0};  ///< the peer's senders that wait for mailbox space
   std::array<answers, 2> answers_{answers{*this, lane::user}, answers{*this, lane::bulk}};
-  std::atomic<std::uint32_t> notices_{0};  ///< of the peer's, that wait in mailboxes here
+  std::atomic<std::uint32_t> notices_{0};  ///< the peer's notices in local mailboxes
   handled_notices handled_notices_{*this};
 
   backlog backlog_;
-  cell_ptr decoder_;  ///< takes from it on a worker; null until something long comes
-  /// Whom the last message was for, because most come in runs. The receiving thread only: the one
-  /// that reads, or the worker that takes from the backlog.
+  cell_ptr decoder_;  ///< drains the backlog on a worker; null until needed
+  /// The target of the last message, cached because most messages come in runs. Used only by the
+  /// receiving thread: the one that reads, or the worker that drains the backlog.
   struct {
     std::uint32_t handle = 0;  ///< zero: the message was refused
     std::uint32_t index = 0;
@@ -184,18 +187,19 @@ class actor_session final : public detail::ref_port {
     const event_type* event = nullptr;
   } recent_;
 
-  mutable std::mutex guard_;
+  mutable std::mutex mutex_;
   std::uint32_t last_correlation_ = 0;
   std::unordered_map<std::uint32_t, detail::request*> pending_;
   std::unordered_map<std::uint32_t, sought> resolving_;
   std::deque<wanted> wanted_;
-  std::size_t looked_for_ = 0;  ///< taken from it, not answered yet
-  bool looking_ = false;  ///< somebody takes from it
+  std::size_t looked_for_ = 0;  ///< lookups taken from `wanted_`, not answered yet
+  bool looking_ = false;  ///< a thread is taking from `wanted_`
   std::vector<late_end> late_ends_;
-  tick looked_at_ = -1;  ///< whether anything waits
+  tick looked_at_ = -1;  ///< the last check for waiting messages
   handle_table handles_;
   watch_table watches_;
-  /// The other way: by the numbers of a watcher of this node and of a proxy, its incarnation.
+  /// The other direction: maps the numbers of a local watcher and a proxy to the watcher's
+  /// incarnation.
   std::map<std::pair<std::uint64_t, std::uint64_t>, std::uint32_t> watched_there_;
 };
 

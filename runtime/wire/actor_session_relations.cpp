@@ -13,7 +13,8 @@ using detail::request;
 
 namespace {
 
-/// Of the actor that a proxy represents: there may be two for one, by path and by ref.
+/// Identifies the actor that a proxy represents. One actor may have two proxies, by path and by
+/// ref.
 std::uint64_t number_there(const cell& proxy) {
   return (*address_of(proxy))->number.load(std::memory_order_relaxed);
 }
@@ -22,24 +23,24 @@ std::uint64_t number_there(const cell& proxy) {
 
 std::optional<watch_table::watch> actor_session::watching(const cell& watcher,
                                                           std::uint64_t watched, bool no_more) {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   const std::uint64_t number = number_there(watcher);
   return no_more ? watches_.take(number, watched) : watches_.find(number, watched);
 }
 
-/// Under one of its addresses. Who was the watcher, if that was the last of them.
+/// Removes the watch under one of its addresses. Returns the watcher if that was the last one.
 cell_ptr actor_session::give_up_watch(const cell& watcher, std::uint64_t watched, bool pinned) {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   return watches_.give_up(number_there(watcher), watched, pinned);
 }
 
 void actor_session::expect_ends(const cell& watcher, std::uint32_t incarnation, const cell& proxy) {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   if (!closed()) watched_there_[{watcher.number(), proxy.number()}] = incarnation;
 }
 
 void actor_session::expect_no_ends(const cell& watcher, const cell& proxy) noexcept {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   watched_there_.erase({watcher.number(), proxy.number()});
 }
 
@@ -53,7 +54,7 @@ bool actor_session::on_relation(message_kind what, reader& from) {
   if ((what == message_kind::watch || what == message_kind::unwatch) && !from.boolean(pinned))
     return false;
   const auto* remote = other ? address_of(*other) : nullptr;
-  if (!remote || (*remote)->peer != &with_) return from.fail("a relation to an actor of nobody's");
+  if (!remote || (*remote)->peer != &with_) return from.fail("a watch or link has no source actor");
   const cell_ptr who = exported(to);
   if (!who) return true;
   if (what == message_kind::watch) {
@@ -67,7 +68,7 @@ bool actor_session::on_relation(message_kind what, reader& from) {
   return true;
 }
 
-/// Why an actor of the peer's cannot have a relation to `whom`; null: it can.
+/// Why the peer's actor may not watch or link to `whom`; null: it may.
 const char* actor_session::obstacle(const cell& whom, std::string_view permission) {
   if (!may(whom.path(), permission)) {
     with_.counts.denied.fetch_add(1, std::memory_order_relaxed);
@@ -75,7 +76,8 @@ const char* actor_session::obstacle(const cell& whom, std::string_view permissio
                                                   : "it may not watch this actor");
     return "a node may watch an actor, and link to it, if it may send it anything: [[allow]]";
   }
-  return may_notify(whom) ? nullptr : "too much of that node's waits: limits.remote_addresses";
+  return may_notify(whom) ? nullptr
+                          : "too many notices from that node are pending: limits.remote_addresses";
 }
 
 void actor_session::begin_watch(const cell_ptr& watcher, const cell_ptr& watched,
@@ -84,14 +86,14 @@ void actor_session::begin_watch(const cell_ptr& watcher, const cell_ptr& watched
   added how = added::again;
   const char* why = obstacle(*watched, watch_permission);
   if (!why) {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     how = watches_.add(number_there(*watcher), watcher, watched, incarnation, pinned);
   }
   if (how == added::too_many) why = "too many actors are watched: limits.remote_addresses";
   if (why) return refuse_watch(**address_of(*watcher), *watched, incarnation, why);
   if (how != added::fresh) return;
   if (watched->tell(control::watch, {}, watcher.get())) return watched->probe(counted());
-  // Nothing tells of an end that has been: this says it in its place.
+  // An end that has already happened produces no notice, so this sends one.
   auto* n = new notice_node<ended>(
       {watched->path(), watched->number(), watched->incarnation(),
        exit_reason{exit_reason::kind::noproc, make_cause("the address had ended")}, true},
@@ -99,7 +101,7 @@ void actor_session::begin_watch(const cell_ptr& watcher, const cell_ptr& watched
   if (watcher->push(n) != detail::lane::outcome::put) detail::destroy(n);
 }
 
-/// The watcher is told as when the session ends: from now on nobody will tell it.
+/// The watcher is notified as if the session had ended, because it will get no further notices.
 void actor_session::refuse_watch(const remote_address& watcher, const cell& watched,
                                  std::uint32_t incarnation, const char* why) {
   const std::uint64_t known = watcher.handle.load(std::memory_order_acquire);
@@ -121,7 +123,7 @@ void actor_session::change_link(const cell_ptr& other, const cell_ptr& here, boo
                      true);
     return;
   }
-  // To end one is not refused, unless somebody does nothing else: the link would stay here alone.
+  // Removing a relation is refused only under a flood, because the link would remain on this side.
   if (!begins && !may_notify(*here, 2)) return;
   auto* n = new proxy_event{begins ? proxy_event::about::add_link : proxy_event::about::drop_link};
   n->from = here;
@@ -144,11 +146,11 @@ bool actor_session::on_signal(reader& from) {
   if (!get_number(from, to) || !from.unsigned_integer(number) || !get_path(from, path) ||
       !get_reason(from, why) || !from.boolean(linked))
     return false;
-  if (number == 0) return from.fail("an exit signal of nobody's");
+  if (number == 0) return from.fail("an exit signal has no source actor");
   const cell_ptr who = exported(to);
   if (!who) return true;
   if (linked) {
-    // The one that is linked passes it on: by the actor's path, or by a ref.
+    // The linked proxy forwards it: the one for the actor's path, or the one for a ref.
     for (const cell_ptr& of : with_.known_proxies(path, number)) {
       auto* n = new proxy_event{proxy_event::about::signal};
       n->from = who;
@@ -169,8 +171,8 @@ bool actor_session::on_signal(reader& from) {
   return true;
 }
 
-/// An actor there has ended that one here watches. Notices go beyond a mailbox's capacity: that it
-/// is gone is taken once of each watch, and of its incarnations' ends only so many may wait.
+/// A remote actor that a local actor watches has ended. Notices bypass the mailbox capacity, so a
+/// `gone` notice is accepted once per watch, and pending incarnation ends are limited.
 bool actor_session::on_ended(reader& from) {
   std::uint32_t to = 0, incarnation = 0, watcher = 0;
   std::uint64_t number = 0;
@@ -186,7 +188,7 @@ bool actor_session::on_ended(reader& from) {
   const cell_ptr who = exported(to);
   if (!who) return true;
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     for (const cell_ptr& of : all) {
       const auto found = watched_there_.find({who->number(), of->number()});
       if (found == watched_there_.end() || found->second != watcher) continue;
@@ -211,19 +213,19 @@ bool actor_session::on_ended(reader& from) {
   return true;
 }
 
-/// Whether one more may wait in an actor of what a peer can send as often as it likes, and what
-/// does not count against the mailbox's capacity: ends, exit signals, changes of relations.
+/// Whether another notice may be queued. Applies to what a peer can send at will and what bypasses
+/// the mailbox capacity: end notices, exit signals, and changes of watches and links.
 bool actor_session::may_notify(const cell& whom, std::uint32_t times) {
   if (notices_.load(std::memory_order_relaxed) < times * with_.options.limits.remote_addresses)
     return true;
   with_.home.dead(dead_letter_reason::overflow, nullptr, &whom);
   with_.violation(
-      "more of its end notices, exit signals and relations wait than limits.remote_addresses");
+      "its pending end notices, exit signals, watches and links exceed limits.remote_addresses");
   return false;
 }
 
-/// To be put behind what an actor has just been told, by the same way: counts it until it has been
-/// handled.
+/// Queue this credit behind the notice just sent to an actor, by the same path. It counts the
+/// notice until that has been handled.
 request* actor_session::counted() {
   notices_.fetch_add(1, std::memory_order_relaxed);
   auto* behind = new detail::credit_node;

@@ -93,7 +93,7 @@ bool actor_session::on_progress(detail::reader& from) {
   if (!get_number(from, correlation) || !from.boolean(running)) return false;
   std::shared_ptr<detail::attempt> reported;
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     const auto found = pending_.find(correlation);
     if (found == pending_.end() || !attempt_of(*found->second)) return true;
     detail::request& x = *found->second;

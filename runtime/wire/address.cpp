@@ -17,7 +17,7 @@ constexpr std::size_t most_addresses = 4;
 constexpr std::string_view unix_prefix = "unix:";
 
 error bad(const std::string& address, const std::string& why) {
-  return error{errc::invalid, "'" + address + "' is no address: " + why};
+  return error{errc::invalid, "'" + address + "' is not a valid address: " + why};
 }
 
 bool valid_port(const std::string& port) {
@@ -33,20 +33,20 @@ result<place> parse_place(const std::string& address) {
   if (address.starts_with(unix_prefix)) {
     found.path = address.substr(unix_prefix.size());
     if (found.path.empty() || found.path.front() != '/')
-      return bad(address, "unix: is followed by an absolute path");
+      return bad(address, "unix: must be followed by an absolute path");
     if (found.path.size() >= sizeof(sockaddr_un::sun_path))
       return bad(address, "the path of a Unix socket has at most " +
                               std::to_string(sizeof(sockaddr_un::sun_path) - 1) + " characters");
     return found;
   }
   const auto colon = address.rfind(':');
-  if (colon == address.npos) return bad(address, "it is written host:port or unix:/path");
+  if (colon == address.npos) return bad(address, "expected host:port or unix:/path");
   found.host = address.substr(0, colon);
   found.port = address.substr(colon + 1);
   if (found.host.size() > 2 && found.host.front() == '[' && found.host.back() == ']')
     found.host = found.host.substr(1, found.host.size() - 2);
   else if (found.host.find(':') != found.host.npos)
-    return bad(address, "an IPv6 address stands in brackets before the port");
+    return bad(address, "an IPv6 address must be in brackets before the port");
   if (found.host.empty()) return bad(address, "the host is missing");
   if (!valid_port(found.port)) return bad(address, "a port is a number up to 65535");
   return found;

@@ -121,7 +121,7 @@ void association::dial_lost(bool refused, std::string_view why, time_point now) 
   // Where nobody listens no process is, unless it has just said hello.
   if (refused && link_ == no_link && !welcoming()) {
     end_session(session_end::refused,
-                "nobody listens at node " + peer_ + "'s address: " + printable(why, 200));
+                "nothing is listening at node " + peer_ + "'s address: " + printable(why, 200));
     short_lived_ = 0;  // its process had ended, which says nothing of links to the next one
   } else if (!refused && in_session_ && attempts_ <= most_cut_off) {
     // A process that ends takes down what it has just accepted. The next dial finds nobody, and
@@ -137,7 +137,7 @@ void association::link_opened(link_id link, bool outgoing, std::string_view cert
   if (!outgoing) {
     start(now);
     if (accepted_.size() == most_accepted) {
-      close(accepted_.front().link, "newer links have come");
+      close(accepted_.front().link, "newer connections have replaced it");
       accepted_.erase(accepted_.begin());
     }
     accepted_.push_back({.link = link,
@@ -149,7 +149,7 @@ void association::link_opened(link_id link, bool outgoing, std::string_view cert
   if (!wants_link()) {
     close(link, "it is not needed any more");
   } else if (!certificate_name.empty() && certificate_name != peer_) {
-    note("node " + me_.node + " has dialled node " + peer_ + ", and who answers has the " +
+    note("node " + me_.node + " has dialled node " + peer_ + ", but the peer presents the " +
          "certificate of \"" + printable(certificate_name) + '"');
     close(link, "the certificate is another node's");
     attempts_ = std::max(attempts_, 8u);
@@ -231,7 +231,7 @@ std::optional<refuse> association::refusal_of(const hello& said,
     return refuse{refusal::busy, "node " + me_.node + " has dialled itself"};
   if (link_ != no_link &&
       std::find(replaced_.begin(), replaced_.end(), said.incarnation) != replaced_.end())
-    return refuse{refusal::replaced, "another process is node " + peer_ +
+    return refuse{refusal::replaced, "another process runs as node " + peer_ +
                                          " now: two of them must not run at the same time"};
   return std::nullopt;
 }
@@ -284,7 +284,7 @@ void association::on_ready(const accepted& from, std::span<const std::byte> payl
   } else if (phase_ != phase::running) {
     close(from.link, "this node is stopping");
   } else if (knows(from.peer.incarnation) && number_ > from.session) {
-    close(from.link, "the session it was for has ended meanwhile");
+    close(from.link, "its session ended during the handshake");
   } else {
     attach(from.link, from.peer, from.session, from.by_peer, from.told, now);
   }
@@ -303,7 +303,7 @@ void association::on_welcome(std::span<const std::byte> payload, time_point now)
   }
   const bool known = knows(said->incarnation);
   if (known && number_ > said->session)
-    return give_up_dial("the session it was for has ended meanwhile", now);
+    return give_up_dial("its session ended during the handshake", now);
   const dialled from = std::exchange(dialled_, {});
   const bool told = from.to == said->incarnation && from.session == said->session;
   if (attach(from.link, facts(*said), said->session, said->has, told ? from.told : received{}, now))
@@ -332,7 +332,7 @@ void association::on_goodbye(std::span<const std::byte> payload, time_point now)
   const auto said = read_goodbye(payload);
   const link_id link = link_;
   detach();
-  close(link, "the peer said goodbye");
+  close(link, "the peer shut down");
   end_session(session_end::peer_stopped,
               "node " + peer_ + " has stopped" +
                   (said && !said->text.empty() ? ": " + printable(said->text, 200) : ""));

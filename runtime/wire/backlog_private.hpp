@@ -12,35 +12,34 @@
 
 namespace coppice::wire {
 
-/// Messages of one session that have arrived and are not decoded yet: a long one, and all that has
-/// come behind it, of both lanes. One thread adds; any takes, one at a time, in the order in which
-/// they came.
+/// A session's messages that have arrived but are not decoded yet: a long one and all later ones,
+/// from both lanes. One thread adds. Any thread may take, one at a time, in arrival order.
 class backlog {
  public:
-  /// For the thread that adds: once it is true nobody decodes any more.
+  /// For the thread that adds: once this is true, no thread is decoding.
   bool empty() const noexcept { return count_.load(std::memory_order_acquire) == 0; }
 
-  /// True: it was empty, and somebody has to be sent for it.
+  /// True: the backlog was empty, so the caller must schedule a decoder.
   bool add(lane on, std::span<const std::byte> arrived) {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     waiting_.push_back({on, {arrived.begin(), arrived.end()}});
     bytes_ += arrived.size() + sizeof(message);
     return count_.fetch_add(1, std::memory_order_relaxed) == 0;
   }
-  /// What waits takes so many, at least: of short messages most is not what has arrived.
+  /// A lower bound on the memory in use, which for short messages is mostly overhead.
   std::size_t bytes() const {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     return bytes_;
   }
 
-  /// Gives up to `most` messages to `decode`; none while another thread is at it. False: none is
-  /// left.
+  /// Passes up to `most` messages to `decode`; none while another thread is decoding. False: none
+  /// is left.
   template <class F>
   bool take_some(std::size_t most, F&& decode) {
     const std::unique_lock turn{taking_, std::try_to_lock};
     return !turn || take(most, decode);
   }
-  /// Gives all, and waits first for the thread that is at it.
+  /// Passes all messages, after waiting for any thread that is decoding.
   template <class F>
   void take_all(F&& decode) {
     const std::lock_guard turn{taking_};
@@ -58,12 +57,12 @@ class backlog {
     for (; most > 0; --most) {
       const message* next = nullptr;
       {
-        std::lock_guard lock{guard_};
+        std::lock_guard lock{mutex_};
         if (waiting_.empty()) return false;
-        next = &waiting_.front();  // stays in its place while others are added
+        next = &waiting_.front();  // not moved when others are added
       }
       decode(next->on, std::span<const std::byte>{next->bytes});
-      std::lock_guard lock{guard_};
+      std::lock_guard lock{mutex_};
       bytes_ -= next->bytes.size() + sizeof(message);
       waiting_.pop_front();
       count_.fetch_sub(1, std::memory_order_release);
@@ -72,7 +71,7 @@ class backlog {
   }
 
   std::mutex taking_;
-  mutable std::mutex guard_;  ///< of what follows
+  mutable std::mutex mutex_;  ///< guards the members below
   std::deque<message> waiting_;
   std::size_t bytes_ = 0;
   std::atomic<std::size_t> count_{0};

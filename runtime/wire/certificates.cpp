@@ -34,7 +34,7 @@ struct period {
 error broken(const std::string& what) { return error{errc::failed, what + ": " + openssl_error()}; }
 
 error bad_name(const char* whose, const std::string& name) {
-  return error{errc::invalid, std::string{"'"} + name + "' is no name for a " + whose +
+  return error{errc::invalid, std::string{"'"} + name + "' is not a valid name for a " + whose +
                                   ": it takes letters, digits and '-', 1 to 63 of them"};
 }
 
@@ -108,7 +108,7 @@ result<void> store(const issued_certificate& where, X509* certificate, EVP_PKEY*
       std::error_code ignored;
       if (std::filesystem::exists(std::filesystem::symlink_status(*path, ignored)))
         return error{errc::invalid,
-                     path->string() + " is there already and is not overwritten unless told to"};
+                     path->string() + " already exists and is not overwritten by default"};
     }
   }
   std::string secret = text_of(secret_text.get());
@@ -157,10 +157,10 @@ result<authority> read_authority(const std::filesystem::path& folder) {
   if (!valid_name(read.cluster))
     return error{errc::failed, certificate_path.string() +
                                    " was not made for a cluster: its common name is '" +
-                                   read.cluster + "', which is no cluster's name"};
+                                   read.cluster + "', which is not a valid cluster name"};
   std::tm end{};
   if (ASN1_TIME_to_tm(X509_get0_notAfter(read.certificate.get()), &end) != 1)
-    return broken(certificate_path.string() + " does not say until when it is valid");
+    return broken(certificate_path.string() + " has no valid expiry date");
   read.valid_until = system_clock::from_time_t(::timegm(&end));
   if (read.valid_until <= system_clock::now())
     return error{errc::failed, "The authority itself expired on " +
@@ -182,8 +182,8 @@ result<std::string> names_of(const std::string& node, const std::vector<std::str
     };
     if (!numeric && (host.empty() || !std::all_of(host.begin(), host.end(), fits)))
       return error{errc::invalid, "'" + host +
-                                      "' is no host: write its name or number, without a port, as "
-                                      "in 10.0.0.1"};
+                                      "' is not a valid host: use a host name or IP address, "
+                                      "without a port, as in 10.0.0.1"};
     all += (numeric ? ",IP:" : ",DNS:") + host;
   }
   return all;
@@ -198,7 +198,7 @@ result<issued_certificate> create_authority(const std::filesystem::path& folder,
   if (auto ready = make_private_folder(folder); !ready) return ready.error();
   const period valid = validity(options, 10 * year);
   const key_ptr key{EVP_EC_gen("P-256")};
-  if (!key) return broken("No key can be made");
+  if (!key) return broken("Cannot generate a key");
   const certificate_ptr made = unsigned_certificate(cluster, key.get(), valid);
   X509* const own = made.get();
   const bool good = own && X509_set_issuer_name(own, X509_get_subject_name(own)) == 1 &&
@@ -206,7 +206,7 @@ result<issued_certificate> create_authority(const std::filesystem::path& folder,
                     add(own, own, NID_key_usage, "critical,keyCertSign,cRLSign") &&
                     add(own, own, NID_subject_key_identifier, "hash") &&
                     X509_sign(own, key.get(), EVP_sha256()) > 0;
-  if (!good) return broken("No certificate can be made");
+  if (!good) return broken("Cannot create a certificate");
   issued_certificate issued{folder / "ca.crt", folder / "ca.key", valid.until};
   if (auto stored = store(issued, own, key.get(), options.overwrite); !stored)
     return stored.error();
@@ -227,7 +227,7 @@ result<issued_certificate> issue_certificate(const std::filesystem::path& folder
   period valid = validity(options, year);
   valid.until = std::min(valid.until, by->valid_until);
   const key_ptr key{EVP_EC_gen("P-256")};
-  if (!key) return broken("No key can be made");
+  if (!key) return broken("Cannot generate a key");
   const certificate_ptr made = unsigned_certificate(node, key.get(), valid);
   X509* const own = made.get();
   X509* const issuer = by->certificate.get();
@@ -239,7 +239,7 @@ result<issued_certificate> issue_certificate(const std::filesystem::path& folder
                     add(own, issuer, NID_authority_key_identifier, "keyid:always") &&
                     add(own, issuer, NID_subject_alt_name, *names) &&
                     X509_sign(own, by->key.get(), EVP_sha256()) > 0;
-  if (!good) return broken("No certificate can be made");
+  if (!good) return broken("Cannot create a certificate");
   issued_certificate issued{folder / (node + ".crt"), folder / (node + ".key"), valid.until};
   if (auto stored = store(issued, own, key.get(), options.overwrite); !stored)
     return stored.error();

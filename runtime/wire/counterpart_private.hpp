@@ -19,28 +19,29 @@ class counterpart {
   counterpart(exchange& space, detail::core& home, const exchange_options& options,
               std::string name);
 
-  /// The proxy for an actor there. `number` zero: whichever is found under the path. Empty: there
-  /// are too many. `by`: who has named it; what third nodes name may take half of the table.
+  /// The proxy for a remote actor. `number` zero: whichever actor has the path. Empty: there are
+  /// too many proxies. `by`: the node that named it; refs from third nodes may fill half of the
+  /// table.
   cell_ptr proxy_for(std::string_view path, std::uint64_t number, bool pinned,
                      const counterpart* by = nullptr);
-  /// The number that the address has, or from now on has only by its node's answer.
+  /// Returns the address's number. If it has none yet, only its node's reply may now set it.
   std::uint64_t begin_asking(remote_address& at);
-  /// Those that exist: one by path, say, and one by a ref.
+  /// The existing proxies, such as one by path and one by ref.
   std::vector<cell_ptr> known_proxies(std::string_view path, std::uint64_t number) const;
-  /// `who` is told when there is room in the send buffer. It has to try once more after this call:
-  /// there may be by now.
+  /// Notifies `who` when the send buffer has space. It must try once more after this call, because
+  /// space may have been freed meanwhile.
   void wait_for_room(cell_ptr who);
-  /// `who` is told with the next `time`.
+  /// Notifies `who` at the next call of `time`.
   void wait_for_time(cell_ptr who);
   void tell_those_who_wait_for_room();
   void time(tick now);
-  /// Lets go of the proxies that nobody refers to; those that do nothing are asked to.
+  /// Releases unreferenced proxies; idle ones are asked to release themselves.
   void sweep();
   void tell_all(proxy_event::about what, const actor_session_ptr& with, std::string_view text);
   void renew(proxy_event::about what, const actor_session_ptr& with, std::string_view text);
   static void tell_each(const std::vector<cell_ptr>& whom, proxy_event::about what,
                         const actor_session_ptr& with, std::string_view text);
-  /// A proxy that nobody refers to leaves the table. False: somebody does.
+  /// Removes an unreferenced proxy from the table. False: it is still referenced.
   bool let_go(cell& of);
   /// A proxy whose address has ended.
   void forget(const cell& of);
@@ -52,11 +53,11 @@ class counterpart {
   };
   state now() const;
   void violation(std::string_view what);
-  /// Something that an actor here sends there is lost, for a reason that its sender is not told.
+  /// Reports that a message to the peer was lost for a reason that its sender does not learn.
   void remark(std::string_view what);
   /// The other proxy for the same actor, by path or by ref, if anything waits in it.
   cell_ptr other_that_waits(const cell& proxy) const;
-  /// Whether anything that was sent there may wait in a proxy.
+  /// Whether any message to the peer may be waiting in a proxy.
   bool anything_waits() const;
 
   exchange& space;
@@ -76,7 +77,7 @@ class counterpart {
   std::vector<cell_ptr> waiting_for_room, waiting_for_time;
   std::uint32_t rounds = 0;  ///< of `time`
   std::size_t added = 0;  ///< proxies since the last sweep
-  bool crowded = false;  ///< one more had no room
+  bool crowded = false;  ///< a new proxy did not fit
 };
 
 }  // namespace coppice::wire

@@ -187,7 +187,7 @@ void dialler::missed(attempt& a, int code) {
   const bool refused =
       code == ECONNREFUSED || (code == ENOENT && a.candidates[a.next].family() == AF_UNIX);
   a.refused &= refused;
-  a.why = refused ? "nobody listens at " + to
+  a.why = refused ? "nothing is listening at " + to
                   : "no connection to " + to + ": " + std::generic_category().message(code);
   ++a.next;
 }

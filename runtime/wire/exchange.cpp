@@ -84,9 +84,9 @@ result<cell_ptr> exchange::address(std::string_view place) {
     return no_such_place(place, "the path does not begin with '/'");
   if (counterpart* there = peer(node)) {
     if (cell_ptr x = there->proxy_for(path, 0, false)) return x;
-    return error{errc::limit, "too many addresses on node " + std::string{node} +
-                                  " are known (limits.remote_addresses), or too many that this "
-                                  "path has had"};
+    return error{errc::limit,
+                 "too many addresses on node " + std::string{node} +
+                     " are known (limits.remote_addresses), in total or for this path"};
   }
   if (node != impl_->options.node) {
     std::string known = impl_->options.node;

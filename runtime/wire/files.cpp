@@ -88,14 +88,14 @@ result<void> write_whole(const std::filesystem::path& path, std::string_view con
                              : rename_to_new(*temporary, path.string());
   if (code != 0) {
     ::unlink(temporary->c_str());
-    return failed("Cannot put in place", path, code);
+    return failed("Cannot move the new file to", path, code);
   }
   // The name reaches the disk with its folder.
   const std::filesystem::path parent = path.parent_path();
   const file folder{
       ::open(parent.empty() ? "." : parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
   if (folder.descriptor < 0 || ::fsync(folder.descriptor) != 0)
-    return failed("Cannot bring to the disk the folder of", path, errno);
+    return failed("Cannot sync the directory of", path, errno);
   return {};
 }
 

@@ -26,7 +26,7 @@ template <class T>
 std::vector<std::byte> frame_of(frame_kind kind, const T& x) {
   const auto payload = payload_of(x);
   coppice::detail::require(payload.size() <= max_handshake,
-                           "what this node says of itself does not fit into a handshake");
+                           "this node's identity does not fit into a handshake frame");
   return whole_frame(kind, payload);
 }
 
@@ -114,7 +114,7 @@ std::optional<refuse> objection(const hello& from, const identity& me,
     return no(refusal::malformed, "a hello cannot be read: it names no incarnation");
   constexpr std::uint64_t far = std::uint64_t{1} << 62;
   if (from.session > far && from.to_incarnation == me.incarnation)
-    return no(refusal::malformed, "a hello cannot be read: there are not so many sessions");
+    return no(refusal::malformed, "a hello cannot be read: its session number is out of range");
   return std::nullopt;
 }
 
@@ -178,7 +178,7 @@ std::optional<reception::closing> reception::opened(link_id link, std::string ce
                                                     time_point now) {
   std::optional<closing> out;
   if (guests_.size() == most_) {
-    out = closing{guests_.front().link, "too many links do not say who they are"};
+    out = closing{guests_.front().link, "too many connections have not identified themselves"};
     guests_.erase(guests_.begin());
   }
   guests_.push_back({link, now + timeout_, std::move(certificate_name)});
@@ -192,7 +192,7 @@ void reception::closed(link_id link) {
 std::vector<reception::closing> reception::time(time_point now) {
   std::vector<closing> out;
   while (!guests_.empty() && guests_.front().deadline <= now) {
-    out.push_back({guests_.front().link, "no hello has come in time"});
+    out.push_back({guests_.front().link, "no hello arrived in time"});
     guests_.erase(guests_.begin());
   }
   return out;
@@ -208,7 +208,7 @@ reception::verdict reception::said_hello(link_id link, std::span<const std::byte
   const auto at =
       std::find_if(guests_.begin(), guests_.end(), [&](const guest& g) { return g.link == link; });
   if (at == guests_.end()) {
-    v.why = "a hello comes from a link that is not waited for";
+    v.why = "a hello arrived on an unexpected connection";
     return v;
   }
   v.certificate_name = std::move(at->certificate_name);

@@ -40,7 +40,7 @@ errc known_code(std::uint8_t code) noexcept {
 
 bool get_path(reader& from, std::string_view& path) {
   if (!from.text(path)) return false;
-  return (path.size() <= longest_path && path.starts_with('/')) || from.fail("a path that is none");
+  return (path.size() <= longest_path && path.starts_with('/')) || from.fail("an invalid path");
 }
 
 /// An array of [what, where, incarnation]. Where it happened on this node, the node's name is put

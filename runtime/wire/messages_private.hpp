@@ -16,10 +16,10 @@
 #include <string_view>
 #include <vector>
 
-/// What nodes tell each other of their actors: kinds of messages, and the parts that several have.
+/// The actor protocol between nodes: message kinds and the parts that they share.
 namespace coppice::wire {
 
-/// The first byte of each message. Written down in docs/internals/wire.md; never renumbered.
+/// The first byte of each message. Documented in docs/internals/wire.md; never renumbered.
 enum class message_kind : std::uint8_t {
   event = 1,
   request = 2,
@@ -39,13 +39,12 @@ enum class message_kind : std::uint8_t {
   progress = 16,
 };
 
-/// Names of what is no event and yet needs a permission.
+/// Names of operations that are not events but need a permission.
 inline constexpr std::string_view watch_permission = "coppice.watch";
 inline constexpr std::string_view link_permission = "coppice.link";
 inline constexpr std::string_view exit_permission = "coppice.exit";
 
-/// A message that is being written, in memory that its thread keeps for the next one: there is one
-/// at a time.
+/// A message being written, in a reused per-thread buffer. A thread writes one at a time.
 class draft : public detail::writer {
  public:
   draft(message_kind what, detail::ref_port* refs) : writer(blank(), refs) {
@@ -65,8 +64,8 @@ void put_causes(detail::writer& to, const cause_ptr& chain, std::string_view nod
 bool get_causes(detail::reader& from, cause_ptr& chain);
 void put_reason(detail::writer& to, const exit_reason& why, std::string_view node);
 bool get_reason(detail::reader& from, exit_reason& why);
-/// What becomes of an actor of `node`, for the watcher that the peer knows by `handle` and that
-/// calls its incarnation `watcher`.
+/// Sends the end notices of an actor of `node` to the watcher that the peer knows by `handle` and
+/// whose incarnation is `watcher`.
 void put_ended(detail::writer& to, std::uint32_t handle, const ended& e, std::uint32_t watcher,
                std::string_view node);
 
@@ -79,23 +78,22 @@ struct route {
   bool present = false;
   bool sent_on = false;  ///< of a one-way event
   detail::call_mark mark{};  ///< of a request, without `delivery` and `original`
-  detail::tick timeout = 0;  ///< of a delivery; 0: it is none
+  detail::tick timeout = 0;  ///< of a delivery; 0: it is not one
   detail::delivery_progress progress{};
   std::optional<event_schema> schema{};
 };
 
-/// Behind an event that a group has sent on: that it has, and which call it is.
+/// Follows an event that a group has forwarded: marks it as forwarded and carries its request id.
 void put_route(detail::writer& to, const detail::node& x,
                const std::optional<event_schema>& schema = {});
-/// Reads the same, if there is any. Texts are views into the message.
+/// Reads the route, if there is one. Strings are views into the message.
 bool get_route(detail::reader& from, bool of_request, route& into);
 /// Marks `x`, which the node `peer` has sent, as the route says.
 void apply_route(route& found, detail::node& x, std::string_view peer);
 
-/// What a newer build has appended.
+/// Fields that a newer build has appended.
 bool skip_rest(detail::reader& from, std::size_t fields);
-/// Of a code that a newer build has added nothing is known, least of all that the event may be sent
-/// again: it is read as `crashed`.
+/// An error code from a newer build is read as `crashed`, because a retry cannot be assumed safe.
 errc known_code(std::uint8_t code) noexcept;
 /// A path as a peer may name it.
 bool get_path(detail::reader& from, std::string_view& path);

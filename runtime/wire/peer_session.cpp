@@ -5,7 +5,7 @@
 
 namespace coppice::wire {
 
-/// Knows which session it is of: what comes too late goes nowhere.
+/// Bound to one session: writes after that has ended are discarded.
 class peer_session::session_outlet final : public outlet {
  public:
   session_outlet(std::shared_ptr<peer_session> to, std::uint64_t generation, const limits& bounds)
@@ -15,7 +15,7 @@ class peer_session::session_outlet final : public outlet {
         reserve_bytes_(bounds.send_buffer_bytes) {}
 
   outcome send(lane on, std::span<const std::byte> message, room in) noexcept override {
-    std::lock_guard lock{to_->guard_};
+    std::lock_guard lock{to_->mutex_};
     if (to_->generation_ != generation_ || !to_->session_) return outcome::closed;
     if (to_->session_->send(on, message, in == room::reserve ? reserve_bytes_ : 0))
       return outcome::taken;
@@ -34,7 +34,7 @@ class peer_session::session_outlet final : public outlet {
 };
 
 std::shared_ptr<outlet> peer_session::begin(const limits& bounds) {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   session_ = std::make_shared<session>(bounds);
   wants_room_ = {};
   owes_too_much_ = false;
@@ -44,7 +44,7 @@ std::shared_ptr<outlet> peer_session::begin(const limits& bounds) {
 
 bool peer_session::attach(link_ptr carrier, const received& by_peer,
                           const association_action* ready) {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   if (!session_ || !session_->attach(by_peer)) return false;
   if (ready) session_->control(ready->frame, ready->payload());
   link_ = std::move(carrier);
@@ -53,14 +53,14 @@ bool peer_session::attach(link_ptr carrier, const received& by_peer,
 }
 
 void peer_session::detach() {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   link_ = nullptr;
   blocked_ = false;
   if (session_) session_->detach();
 }
 
 std::shared_ptr<session> peer_session::end() {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   link_ = nullptr;
   blocked_ = false;
   ++generation_;
@@ -68,7 +68,7 @@ std::shared_ptr<session> peer_session::end() {
 }
 
 peer_session::acknowledgement peer_session::acknowledged(const received& by_peer) {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   if (!session_) return acknowledgement::taken;
   if (!session_->acknowledged(by_peer)) return acknowledgement::invalid;
   bool again = false;
@@ -83,7 +83,7 @@ peer_session::acknowledgement peer_session::acknowledged(const received& by_peer
 
 void peer_session::writable(const wire::link& which) {
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     if (link_.get() != &which) return;
     blocked_ = false;
     writable_ = true;
@@ -92,12 +92,12 @@ void peer_session::writable(const wire::link& which) {
 }
 
 bool peer_session::overrun() {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   return std::exchange(owes_too_much_, false);
 }
 
 peer_session::duration peer_session::still_unconfirmed(duration ran) {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   if (!session_ || session_->buffered() == 0 || session_->peer_has() != confirmed_)
     unconfirmed_ = {};
   else unconfirmed_ += ran;
@@ -107,14 +107,14 @@ peer_session::duration peer_session::still_unconfirmed(duration ran) {
 
 void peer_session::control(frame_kind kind, std::span<const std::byte> payload) {
   {
-    std::lock_guard lock{guard_};
+    std::lock_guard lock{mutex_};
     if (session_) session_->control(kind, payload);
   }
   flush();
 }
 
 void peer_session::flush() noexcept {
-  std::unique_lock lock{guard_};
+  std::unique_lock lock{mutex_};
   if (writing_ || blocked_ || !link_) return;
   writing_ = true;
   std::array<std::span<const std::byte>, 32> pieces;
@@ -129,19 +129,19 @@ void peer_session::flush() noexcept {
     const std::size_t taken = to->write(std::span{pieces}.first(n));
     lock.lock();
     from->wrote(taken);
-    // Unless `writable` was faster than this thread.
+    // Unless `writable` was called first.
     if (to == link_ && taken < offered && !writable_) blocked_ = true;
   }
   writing_ = false;
 }
 
 link_ptr peer_session::link() const {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   return link_;
 }
 
 std::optional<std::size_t> peer_session::buffered() const {
-  std::lock_guard lock{guard_};
+  std::lock_guard lock{mutex_};
   if (!session_) return std::nullopt;
   return session_->buffered();
 }

@@ -17,57 +17,57 @@
 
 namespace coppice::wire {
 
-/// The session with one peer, if there is one, and the link that carries it, if one does: what
-/// workers write to while the carrier's thread changes both. Any thread, unless it says otherwise.
+/// The session with one peer and the link that carries it; either may be absent. Workers write to
+/// it while the carrier's thread replaces both. Thread-safe unless stated otherwise.
 class peer_session : public std::enable_shared_from_this<peer_session> {
  public:
   using duration = std::chrono::steady_clock::duration;
 
   // ---- of the carrier's thread --------------------------------------------------------------
-  /// A new session. What it returns leads to the peer for as long as it lasts.
+  /// Starts a session. The result writes to the peer for as long as that session lasts.
   std::shared_ptr<outlet> begin(const limits& bounds);
-  /// The link carries it from now on, from what the peer has; `ready`, if it is given, goes first,
-  /// for it opens the link at the other end. False: the peer claims what was never sent.
+  /// Attaches the link, resuming from what the peer has received. `ready`, if given, is sent first
+  /// because it opens the link at the other end. False: the peer acknowledges unsent data.
   bool attach(link_ptr carrier, const received& by_peer, const association_action* ready);
   void detach();
-  /// What has been sent is in what comes of it; null: there was none.
+  /// The result holds the messages that were sent; null: there was no session.
   std::shared_ptr<session> end();
 
   enum class acknowledgement : std::uint8_t { taken, room_again, invalid };
-  /// `room_again`: those who found no room in the buffer are to be told.
+  /// `room_again`: senders that found the buffer full must be notified.
   acknowledgement acknowledged(const received& by_peer);
-  /// The link takes bytes again.
+  /// The link is writable again.
   void writable(const wire::link& which);
-  /// Whether something has been lost, for lack of room, that the peer must know; told once.
+  /// Whether a message that the peer must receive was dropped for lack of space. Reported once.
   bool overrun();
-  /// For how long the peer has confirmed nothing although there is something to confirm, when the
-  /// time in which this node has run since it was asked last is `ran`.
+  /// How long the peer has acknowledged nothing while data is outstanding. `ran`: how long this
+  /// node has run since the previous call.
   duration still_unconfirmed(duration ran);
 
   // ---- any thread ---------------------------------------------------------------------------
   /// A frame that is lost if no link carries the session.
   void control(frame_kind kind, std::span<const std::byte> payload);
-  /// Writes what waits, until the link takes no more. One thread at a time; what others add
-  /// meanwhile it takes along.
+  /// Writes queued data until the link is full. One thread writes at a time, and it also writes
+  /// what other threads add meanwhile.
   void flush() noexcept;
-  /// Null: none carries it.
+  /// Null: no link carries the session.
   link_ptr link() const;
-  /// Bytes that the peer has not confirmed; nothing: there is no session.
+  /// Bytes that the peer has not acknowledged; empty: there is no session.
   std::optional<std::size_t> buffered() const;
 
  private:
   class session_outlet;
 
-  mutable std::mutex guard_;
+  mutable std::mutex mutex_;
   std::shared_ptr<session> session_;
   std::uint64_t generation_ = 0;  ///< of the session
   link_ptr link_;
   bool writing_ = false;
-  bool blocked_ = false;  ///< `writable` comes
-  bool writable_ = false;  ///< it has come since the last write began
+  bool blocked_ = false;  ///< waiting for `writable`
+  bool writable_ = false;  ///< it was called since the last write began
   std::array<bool, 2> wants_room_{};  ///< by lane
   bool owes_too_much_ = false;
-  received confirmed_{};  ///< by the peer, when it was looked at last
+  received confirmed_{};  ///< by the peer, at the last check
   duration unconfirmed_{0};
 };
 

@@ -286,7 +286,8 @@ bool proxy::forward_event(node* x) {
   if (awaited && !with_->await(correlation, static_cast<request*>(x))) {
     if (with_->closed()) return false;  // just now: what comes of that decides
     refuse(x, {errc::limit, dead_letter_reason::overflow,
-               "as many asks wait for node " + at_->node + " as limits.pending_asks allows"});
+               "too many asks are waiting for node " + at_->node +
+                   ": limits.pending_asks is reached"});
     return true;
   }
   const auto outcome = to.ok() ? try_send(to.bytes()) : outlet::outcome::too_large;
@@ -322,7 +323,8 @@ bool proxy::forward_credit(request* x) {
   if (!with_->await(correlation, x)) {
     if (with_->closed()) return false;
     refuse(x, {errc::limit, dead_letter_reason::overflow,
-               "as many asks wait for node " + at_->node + " as limits.pending_asks allows"});
+               "too many asks are waiting for node " + at_->node +
+                   ": limits.pending_asks is reached"});
     return true;
   }
   if (send(to.bytes())) return true;

@@ -13,7 +13,7 @@ using detail::request;
 
 namespace {
 
-/// A target that was not there is asked for again at most so often.
+/// The minimum interval between lookups of a target that was not found.
 constexpr tick retry_ms = 100;
 /// Exit signals that wait until the target is known.
 constexpr std::size_t most_signals = 1'000;
@@ -26,7 +26,7 @@ void tell(cell& whom, proxy_event* what) noexcept {
   if (!whom.push_system(what)) detail::destroy(what);
 }
 
-/// Nothing but this exchange makes proxies.
+/// Only this exchange creates proxies.
 const std::shared_ptr<remote_address>* address_of(const cell& x) noexcept {
   return x.type().proxy ? &static_cast<const seed*>(x.arguments())->at : nullptr;
 }
@@ -68,7 +68,7 @@ bool proxy_base::taken_back(detail::node* x, const std::string& why) noexcept {
 void proxy_base::become_absent(refusal why) {
   state_ = state::absent;
   absence_ = std::move(why);
-  signals_.clear();  // nobody is there to be told
+  signals_.clear();  // there is no actor to notify
   retry_at_ = now() + retry_ms;
 }
 

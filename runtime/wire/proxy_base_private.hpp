@@ -10,21 +10,21 @@
 #include <utility>
 #include <vector>
 
-/// What an actor that represents another one has, wherever that is: proxy.cpp for one on another
-/// node, own_proxy.cpp for one of this very node that was named by its address.
+/// The common base of proxies: proxy.cpp for an actor on another node, own_proxy.cpp for a local
+/// actor that was named by its address.
 namespace coppice::wire {
 
-/// Passes on what it receives, in its order; what cannot be passed on yet waits, and everything
-/// behind it. Knows who has a relation to the other actor by this address.
+/// Forwards messages in order; one that cannot be forwarded yet blocks all later ones. Tracks the
+/// actors that watch or link to the target through this address.
 class proxy_base : public actor_base {
  protected:
-  /// Why nothing is passed on.
+  /// Why forwarding is blocked.
   struct refusal {
     errc code{};
     dead_letter_reason letter{};
     std::string why;
   };
-  /// What is known of the other actor.
+  /// What is known about the target.
   enum class state : std::uint8_t { unknown, asked, ready, absent };
   struct watcher {
     cell_ptr who;
@@ -44,7 +44,7 @@ class proxy_base : public actor_base {
   static bool is_reach(const detail::node* x) noexcept {
     return x->type == &detail::request_node<detail_wire::reach>::as_request;
   }
-  /// The answer to a `reach`; `why` null: it may be sent to.
+  /// The reply to a `reach`; `why` null: the target accepts messages.
   static const std::vector<const event_type*>& events_of(const detail::node* reach) noexcept;
   void answer_reach(detail::node* x, const refusal* why) const;
 
@@ -52,27 +52,27 @@ class proxy_base : public actor_base {
     held_ = x;
     cell_->listen(detail::listening::to_none);
   }
-  /// What has been held, if anything is; the caller passes it on, or holds it again.
+  /// The held message, if any. The caller forwards it or holds it again.
   detail::node* take_held() {
     cell_->listen(detail::listening::to_all);
     return std::exchange(held_, nullptr);
   }
   void refuse(detail::node* x, const refusal& why) noexcept;
-  /// Whether it was a request that can be sent elsewhere, and its sender has it again.
+  /// Whether it was a request that can be retried elsewhere and has been returned to its sender.
   static bool taken_back(detail::node* x, const std::string& why) noexcept;
 
-  /// Nobody was there a moment ago, or will be again.
+  /// The target was not found a moment ago, or has ended permanently.
   bool is_absent() const { return state_ == state::absent && now() < retry_at_; }
-  /// The actor there will be asked for again after a while.
+  /// The target will be looked up again after a delay.
   void become_absent(refusal why);
   bool is_gone() const { return at_->gone.load(std::memory_order_relaxed); }
-  /// From now on it refuses, permanently.
+  /// Rejects all messages from now on.
   void become_absent_for_good();
   bool wants_target() const {
     return held_ || !watchers_.empty() || !links_.empty() || !signals_.empty();
   }
 
-  /// Of those that wait until the target is known. False: there are too many.
+  /// Adds to the exit signals that wait until the target is known. False: there are too many.
   bool keep_signal(const detail::control_node& c);
   bool drop_watcher(const cell_ptr& who);
   void add_link(const cell_ptr& who);
@@ -81,8 +81,8 @@ class proxy_base : public actor_base {
   void tell_watcher(const watcher& w, std::uint32_t incarnation, const exit_reason& why, bool gone);
   void tell_watchers(std::uint32_t incarnation, const exit_reason& why, bool gone);
   void tell_links(const exit_reason& why);
-  /// Actors with a relation to the actor there are told that nobody knows about it any more, or
-  /// that it has ended permanently.
+  /// Notifies the target's watchers and linked actors that its state is unknown, or that it has
+  /// ended permanently.
   void lose(const exit_reason& why, bool gone);
 
   tick now() const { return cell_->now(); }
@@ -101,7 +101,7 @@ class proxy_base : public actor_base {
 
 // ---- as a cell --------------------------------------------------------------------------------
 
-/// What the cell of a proxy is made of, each time.
+/// The parameters shared by the cells of all proxies.
 struct seed {
   std::shared_ptr<remote_address> at;
 };
@@ -126,7 +126,7 @@ constexpr detail::actor_type describe_proxy() {
   t.align = alignof(Actor);
   t.destroy = [](void* object) noexcept { static_cast<Actor*>(object)->~Actor(); };
   t.dispatch = [](void* object, detail::node* x, cell& here) {
-    here.detach_in_hand();  // from now on it is the proxy's
+    here.detach_in_hand();  // the proxy owns it from now on
     static_cast<Actor*>(object)->handle(x);
     return detail::dispatch_result::kept;
   };

@@ -12,7 +12,7 @@
 
 #include <boost/smart_ptr/intrusive_ptr.hpp>
 
-/// Actors of other nodes, as those of this one see them.
+/// Local proxies for actors of other nodes.
 namespace coppice::wire {
 
 using detail::cell;
@@ -24,7 +24,7 @@ void intrusive_ptr_add_ref(actor_session* x) noexcept;
 void intrusive_ptr_release(actor_session* x) noexcept;
 using actor_session_ptr = boost::intrusive_ptr<actor_session>;
 
-/// An event as the table of a remote actor has it.
+/// An entry in a remote actor's table of events.
 struct table_entry {
   std::string name;
   std::string shape;
@@ -36,19 +36,20 @@ struct table_entry {
 /// The actor that a proxy represents. Shared by the proxy's cell, permanently, and by writers of
 /// refs to it.
 struct remote_address {
-  counterpart* peer;  ///< null: an actor of this very node, looked up when it is needed
+  counterpart* peer;  ///< null: a local actor, looked up on demand
   exchange* space;
   std::string node;
   std::string path;
   bool pinned;  ///< ends with its node's incarnation
-  /// What goes there: all of it, for order holds within a lane. It follows from the path alone, so
-  /// that two proxies for one actor, and those of its next incarnation, have the same.
+  /// The lane for all messages to the actor, because order holds only within a lane. It depends
+  /// only on the path, so all proxies for an actor and its later incarnations use the same one.
   lane on = lane::user;
   std::atomic<std::uint64_t> number{0};  ///< of the address on its node; zero: not known yet
-  /// The actor that has the path is being asked for: which number that is only the answer tells.
+  /// A lookup by path is in flight; only its reply determines the number.
   std::atomic<bool> asked{false};
-  /// Under which handle, of which actor session, its node knows it, and how often it has said so:
-  /// that many are given back with it, for more may be in flight, or told to another proxy.
+  /// The actor's handle, the actor session that it belongs to, and how often the peer has sent it.
+  /// That count is released with the handle, because more may be in flight or held by another
+  /// proxy.
   std::atomic<std::uint64_t> handle{0}, uses{0};
 
   /// The receiving thread only.
@@ -58,7 +59,7 @@ struct remote_address {
     uses.store(same ? uses.load(std::memory_order_relaxed) + 1 : 1, std::memory_order_relaxed);
     handle.store(now, std::memory_order_release);
   }
-  /// What it represented has ended, and it represents nobody until its node is started again.
+  /// Its target has ended, and it has no target until the target's node restarts.
   std::atomic<bool> gone{false};
 
   std::string place() const { return node + ':' + path; }
@@ -70,11 +71,11 @@ const std::shared_ptr<remote_address>* address_of(const cell& x) noexcept;
 cell_ptr make_proxy(detail::core& home, std::shared_ptr<remote_address> at);
 cell_ptr make_own_proxy(detail::core& home, std::shared_ptr<remote_address> at);
 
-/// What a proxy is told. Travels in its system list.
+/// A control message for a proxy, delivered through its system list.
 struct proxy_event : detail::control_node {
   enum class about : std::uint8_t {
     began,
-    reborn,  ///< what begins now is with another incarnation than the last one
+    reborn,  ///< the new session is with a different incarnation
     ended,
     restarted,
     unreachable,
@@ -89,8 +90,8 @@ struct proxy_event : detail::control_node {
     drop_link,
     signal,  ///< for `from`, through its link
     drop_watcher,
-    silent,  ///< the node may be lost, and the session goes on
-    message  ///< to an actor session's decoder: something waits
+    silent,  ///< the node may be lost, but the session continues
+    message  ///< to an actor session's decoder: the backlog is not empty
   };
 
   explicit proxy_event(about a) noexcept : control_node{detail::control::report}, what_about(a) {

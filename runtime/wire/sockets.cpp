@@ -66,8 +66,8 @@ result<void> socket_core::start(const std::string& listen, link_events& events) 
   if (!options_.tls.insecure) {
     if (options_.tls.ca.empty() || options_.tls.certificate.empty() || options_.tls.key.empty())
       return error{errc::invalid,
-                   "TLS needs the files tls.ca, tls.certificate and tls.key; for links that anyone "
-                   "can read and make say tls.insecure = true"};
+                   "TLS needs the files tls.ca, tls.certificate and tls.key; for unencrypted, "
+                   "unauthenticated connections set tls.insecure = true"};
     if (auto opened = files_.open(reports); !opened)
       return error{errc::failed, "TLS cannot be used", {}, opened.error().why()};
   }

@@ -42,8 +42,8 @@ std::string chain_refusal(int code, const X509* certificate, int depth) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
       return whose + " expired on " + to_text(X509_get0_notAfter(certificate));
     case X509_V_ERR_CERT_NOT_YET_VALID:
-      return whose + " is not yet valid, only from " + to_text(X509_get0_notBefore(certificate)) +
-             " on: compare the clocks";
+      return whose + " is not yet valid; it is valid from " +
+             to_text(X509_get0_notBefore(certificate)) + ": compare the clocks";
     case X509_V_ERR_INVALID_PURPOSE:
       return "its certificate may not be used on both sides of a connection: its extended key "
              "usage has to allow server and client authentication";
@@ -91,7 +91,7 @@ std::string error_text(unsigned long code) {
       return "it does not speak TLS 1.3";
   }
   const char* const words = ERR_reason_error_string(code);
-  return std::string{"its bytes are not good TLS: "} + (words ? words : "no reason given");
+  return std::string{"it sent invalid TLS data: "} + (words ? words : "no reason given");
 }
 
 /// To be called before what may ask for more bytes: `SSL_get_error` takes any older error of this
@@ -207,7 +207,7 @@ std::string tls_stream::failure(int result) {
   ERR_clear_error();
   if (!refusal_.empty()) return refusal_;
   if (kind == SSL_ERROR_ZERO_RETURN) return "it closed the connection";
-  if (output().size() > most_output) return "it does not read what TLS has to answer";
+  if (output().size() > most_output) return "it does not read TLS responses";
   return code == 0 ? "its TLS broke off" : error_text(code);
 }
 
@@ -237,7 +237,7 @@ tls_stream::progress tls_stream::settle() {
   const std::ptrdiff_t got = read({&first, 1});
   if (got == 0) return progress::more;
   if (got < 0) return progress::failed;
-  if (first != accepted) return failed("it speaks TLS but is no node of this protocol");
+  if (first != accepted) return failed("it speaks TLS but not the Coppice protocol");
   return progress::done;
 }
 

@@ -188,7 +188,7 @@ result<std::string> node_named_by(const X509* certificate, std::string_view clus
   if (!found.empty()) return found;
   if (other.empty()) return unusable("its certificate names no node: there is no DNS name in it");
   return unusable("its certificate is for '" + readable(other) +
-                  "', which is no node of the cluster '" + std::string{cluster} + "'");
+                  "', which is not a node of the cluster '" + std::string{cluster} + "'");
 }
 
 result<std::shared_ptr<const tls_context>> tls_context::load(const socket_options& options,
@@ -240,7 +240,7 @@ std::shared_ptr<const tls_context> tls_files::current(std::vector<std::string>& 
     // Tried again with each connection, because the reason may have been a lack of descriptors.
     reported_ = std::move(look);
     reports.push_back(
-        "The TLS files have changed and cannot be used, those read before stay in use: " +
+        "The TLS files have changed and cannot be used; the previous ones stay in use: " +
         to_string(loaded.error().why()));
   }
   return context_;
