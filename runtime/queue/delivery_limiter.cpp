@@ -82,7 +82,7 @@ delivery_limiter::entry delivery_limiter::enter(waiter& s, tick now) {
       ++used_;
     }
     switch (breaker_->enter(now)) {
-      case guard_rules::entry::open: return entry::open;
+      case guard_rules::entry::allowed: return entry::open;
       case guard_rules::entry::probe: return entry::probe;
       default: break;
     }
@@ -115,10 +115,10 @@ void delivery_limiter::leave(tick now, bool succeeded, bool probe, std::uint64_t
   std::vector<cell_ptr> to_wake;
   {
     std::lock_guard lock{mutex_};
-    const bool was_tripped = breaker_->is_shut();
+    const bool was_tripped = breaker_->is_breaker_open();
     breaker_->ended(now, succeeded, probe, random);
     to_wake.push_back(release_permit());
-    if (was_tripped && !breaker_->is_shut()) {
+    if (was_tripped && !breaker_->is_breaker_open()) {
       for (waiter* const s : std::exchange(suspended_waiters_, {})) {
         s->awaits_breaker = false;
         to_wake.push_back(s->who);

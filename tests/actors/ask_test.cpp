@@ -574,7 +574,7 @@ TEST_CASE("an actor waits for as many answers at a time as the system allows") {
       for (int i = 0; i < 1'010; ++i)
         ask(o.from, reserve{"nails", 1}, 200ms).then([this](result<reserved> a) {
           ++(a ? answered : a.error().code() == errc::limit ? refused : other);
-          if (!a) CHECK(a.error().message().find("1000 answers") != std::string::npos);
+          if (!a) CHECK(a.error().message().find("1000 replies") != std::string::npos);
           if (!a) CHECK(a.error().message().find("pending_asks") != std::string::npos);
           if (answered + refused + other == 1'010)
             seen.add(std::to_string(answered) + ' ' + std::to_string(refused));

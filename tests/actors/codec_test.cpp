@@ -313,7 +313,7 @@ TEST_CASE("a variant's alternative is known or refused") {
 }
 
 TEST_CASE("a key that stands there twice is refused") {
-  constexpr const char* twice = "a key stands there twice";
+  constexpr const char* twice = "a key is duplicated";
   CHECK(refusal<std::set<int>>("92 02 01").empty());
   CHECK(refusal<std::set<int>>("92 01 01") == twice);
   CHECK(refusal<std::map<int, bool>>("82 01c2 01c3") == twice);
@@ -334,7 +334,7 @@ TEST_CASE("keys that were chosen to fall into one place of a hash table are refu
   CHECK(table(4096).empty());
   std::unordered_set<std::uint64_t> as_large;
   for (std::uint64_t i = 0; i < 20'000; ++i) as_large.insert(i);
-  CHECK(table(as_large.bucket_count()) == "too many keys fall into one place of a hash table");
+  CHECK(table(as_large.bucket_count()) == "too many keys collide in one hash table bucket");
 
   std::unordered_set<int, careless> x;
   for (int i = 0; i < 128; ++i) x.insert(i);
@@ -342,7 +342,7 @@ TEST_CASE("keys that were chosen to fall into one place of a hash table are refu
 }
 
 TEST_CASE("what an event may occupy is decided before it is built") {
-  constexpr const char* too_much = "what it describes would take more memory than is allowed";
+  constexpr const char* too_much = "the decoded value would exceed the memory limit";
   const std::string a_hundred = "d964" + nested("61", 100, "");
   CHECK(refusal<std::string>(a_hundred, 200).empty());
   CHECK(refusal<std::string>(a_hundred, 99) == too_much);
@@ -354,7 +354,7 @@ TEST_CASE("what an event may occupy is decided before it is built") {
   CHECK(refusal<std::map<int, int>>("82 0101 0202", 60) == too_much);
   CHECK(refusal<holder>("91 93 a0 a0 a0", 2 * sizeof(std::string)) == too_much);
   // A count alone builds nothing.
-  CHECK(refusal<holder>("91 dd00ffffff a0") == "a count is larger than what is left");
+  CHECK(refusal<holder>("91 dd00ffffff a0") == "a count exceeds the remaining input");
 }
 
 TEST_CASE("an event may be nested 400 levels deep, a comment with its replies 200") {
@@ -395,7 +395,7 @@ TEST_CASE("what would be refused for its depth is not written") {
 TEST_CASE("a type that throws while it is built is refused, not thrown through") {
   CHECK(refusal<narrow>("920102").empty());
   CHECK(refusal<narrow>("93010203") ==
-        "it could not be built: there is no memory, or a constructor threw");
+        "the value could not be constructed: out of memory, or a constructor threw");
 }
 
 TEST_CASE("after the event its reader goes on with what follows") {
@@ -559,7 +559,7 @@ TEST_CASE("without a session a ref travels as nobody, and none can arrive") {
   letter back;
   CHECK(decoded(all, back).empty());
   CHECK_FALSE(back.from);
-  CHECK(refusal<letter>("94a16101c090") == "a ref came to where none can be found");
+  CHECK(refusal<letter>("94a16101c090") == "a ref cannot be resolved in this context");
 }
 
 TEST_CASE("a variant that a throw has left empty is refused where it arrives, and is one value") {

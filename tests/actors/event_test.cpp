@@ -97,6 +97,6 @@ TEST_CASE("interleaved marks an event without being another one") {
 
 TEST_CASE("an event without a name tells how to give it one") {
   const std::string text = detail::unnamed(detail::event_type_of<opened>);
-  CHECK(text.starts_with("the event opened has no name to travel under"));
+  CHECK(text.starts_with("the event opened has no name, which serialization requires"));
   CHECK(text.find("`static constexpr std::string_view name = \"opened\";`") != std::string::npos);
 }

@@ -87,7 +87,7 @@ TEST_CASE("whatever a handler throws ends its actor with a reason that can be re
   CHECK(answer_to([] { throw "a literal"; }) == "char const*: a literal");
   CHECK(answer_to([] { throw std::string{"a text"}; }) == "std::string: a text");
   CHECK(answer_to([] { throw nullptr; }).ends_with(": without a text"));
-  CHECK(answer_to([] { throw own_class{}; }).ends_with("own_class, which is no std::exception"));
+  CHECK(answer_to([] { throw own_class{}; }).ends_with("own_class, which is not a std::exception"));
   CHECK(answer_to([] { throw std::make_error_code(std::errc::no_space_on_device); }) ==
         "std::error_code: No space left on device");
   CHECK(answer_to([] { throw std::make_exception_ptr(std::runtime_error{"kept"}); }) ==
@@ -127,5 +127,5 @@ TEST_CASE("a handler that ends its thread ends its actor; the thread goes on") {
   }};
   worker.join();
   CHECK(went_on);
-  CHECK(told.starts_with("it ended the thread that it ran on"));
+  CHECK(told.starts_with("the actor terminated a thread that it does not own"));
 }

@@ -98,7 +98,7 @@ TEST_CASE("a wrong name is refused with the rule, and with one that is right") {
 }
 
 TEST_CASE("wrong labels and a missing help are refused with what to write") {
-  CHECK(refusal(counter, "x_total", "").ends_with("write a sentence for who reads its curve"));
+  CHECK(refusal(counter, "x_total", "").ends_with("describe what it measures"));
   CHECK(refusal(counter, "x_total", std::string(1'000, 'x')) == "fine");
   CHECK(refusal(counter, "x_total", std::string(1'001, 'x')) != "fine");
   CHECK(refusal(counter, "x_total", "X.", {{"a-b", "1"}}) ==
@@ -129,7 +129,7 @@ TEST_CASE("wrong labels and a missing help are refused with what to write") {
                  {"g", "1"},
                  {"h", "1"},
                  {"i", "1"}})
-            .starts_with("the metric x_total has 9 labels: 8 are the most"));
+            .starts_with("the metric x_total has 9 labels: the maximum is 8"));
 }
 
 TEST_CASE("one name has one type and one help") {

@@ -172,8 +172,8 @@ TEST_CASE("a wrong name fails the start of the actor with what to write") {
 
 TEST_CASE("a metric is made with its actor only") {
   const std::string said =
-      "the metric late_total is not made while an actor is: make it a member of the actor that "
-      "counts";
+      "the metric late_total was created outside an actor's construction: make it a member "
+      "of the actor that updates it";
   CHECK_THROWS_WITH_AS((metrics::counter{"late_total", "Late."}), said.c_str(), std::logic_error);
   testing::executor run{1};
   const auto one = run.system().spawn<latecomer>({.id = "one"});

@@ -77,7 +77,7 @@ struct missing : coppice::observer {
 TEST_CASE("a system that gets no threads says so when it is made, and what to do") {
   const no_threads more;
   for (int round = 0; round < 3; ++round)
-    CHECK_THROWS_WITH_AS(coppice::system{}, doctest::Contains("let this process have more threads"),
+    CHECK_THROWS_WITH_AS(coppice::system{}, doctest::Contains("raise the process's thread limit"),
                          coppice::bad_result);
 }
 
@@ -114,7 +114,7 @@ TEST_CASE("an actor that gets no thread of its own fails its start with a senten
   {
     const no_threads more;
     CHECK_THROWS_WITH_AS(system.spawn<clerk>(own),
-                         doctest::Contains("was to have a thread of its own, because no thread "
+                         doctest::Contains("could not get a dedicated thread, because no thread "
                                            "could be started"),
                          coppice::bad_result);
   }

@@ -190,8 +190,8 @@ TEST_CASE("the number of own threads is bounded, with an error that says so") {
   const auto a = system.spawn<resident>(on_own_thread("a"));
   const auto b = system.spawn<resident>(on_own_thread("b"));
   CHECK_THROWS_WITH_AS(system.spawn<resident>(on_own_thread("c")),
-                       doctest::Contains("threads for actors of their own are in use; more can be "
-                                         "had by system_options::own_threads"),
+                       doctest::Contains("dedicated actor threads are in use; "
+                                         "raise system_options::own_threads"),
                        coppice::bad_result);
   CHECK(from_outside.ask(a, question{1}, hang));
   CHECK(from_outside.ask(b, question{1}, hang));

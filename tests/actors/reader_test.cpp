@@ -59,7 +59,7 @@ std::string repeated(std::string_view x, int times) {
 
 constexpr const char* early = "it ends too early";
 constexpr const char* out_of_range = "an integer is out of range";
-constexpr const char* too_many = "a count is larger than what is left";
+constexpr const char* too_many = "a count exceeds the remaining input";
 
 }  // namespace
 
@@ -251,8 +251,8 @@ TEST_CASE("each kind of value is skipped whole") {
   CHECK(skipped("df00000001"
                 "01c0"
                 "00") == "7");
-  CHECK(skipped("c1") == "a byte that begins no value");
-  CHECK(skipped("91c1") == "a byte that begins no value");
+  CHECK(skipped("c1") == "an invalid type byte");
+  CHECK(skipped("91c1") == "an invalid type byte");
 }
 
 TEST_CASE("what is nested without end is skipped in constant memory, or refused by its counts") {
@@ -272,7 +272,7 @@ TEST_CASE("a budget is taken from until it is used up, and overflow does not ref
   CHECK(from.spend(4, 10));
   CHECK(from.spend(0));
   CHECK_FALSE(from.spend(1));
-  CHECK(from.failure() == std::string("what it describes would take more memory than is allowed"));
+  CHECK(from.failure() == std::string("the decoded value would exceed the memory limit"));
   reader other{all, 100};
   CHECK_FALSE(other.spend(std::size_t{1} << 62, 8));
 }

@@ -308,7 +308,7 @@ std::vector<offence> nonsense() {
                w.boolean(false);
              }),
        unread},
-      {"a path that is none",
+      {"an invalid path",
        just(pieces(message(message_kind::resolve, {1, 0, 0}, [](auto& w) { w.text("store"); }))),
        unread},
       {"a path of 20,000 characters",
@@ -441,8 +441,8 @@ TEST_CASE("a node that lives and confirms nothing loses its session at the limit
     one->say(frame(frame_kind::heartbeat));
     return t.alpha->cluster->traffic().sessions_ended == 1;
   }));
-  CHECK(t.said("node gamma has confirmed nothing of what it was sent for 3000 ms").size() == 1);
-  CHECK(t.said("nothing was heard of node gamma").empty());
+  CHECK(t.said("node gamma has not acknowledged any data for 3000 ms").size() == 1);
+  CHECK(t.said("nothing was received from node gamma").empty());
 }
 
 TEST_CASE("a configuration that nobody has to tell, or tells twice, is not compared") {

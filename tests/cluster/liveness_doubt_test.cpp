@@ -21,8 +21,8 @@ TEST_CASE("a node that did not run judges nobody by that time") {
   REQUIRE(doubts.size() == 1);
   CHECK(doubts[0].late == 19'800ms);  // it was to come after a heartbeat
   CHECK(doubts[0].reason ==
-        "alpha#000000a1 did not run for 19800 ms: it judges nobody by that time, and for 2000 ms "
-        "accuses nobody");
+        "alpha#000000a1 did not run for 19800 ms: the pause does not count as peer silence, and "
+        "for 2000 ms it accuses no peer");
   b.run(1'999ms, {beta});
   CHECK(b.changes().empty());
   CHECK(b.mind.doubting());
@@ -30,7 +30,7 @@ TEST_CASE("a node that did not run judges nobody by that time") {
   b.run(1ms);
   CHECK_FALSE(b.mind.doubting());
   CHECK(b.told() ==
-        "alpha#000000a1 has run in time again for 2000 ms and trusts its own judgement\n");
+        "alpha#000000a1 has run without pauses for 2000 ms and resumes failure detection\n");
 }
 
 TEST_CASE(
@@ -215,7 +215,7 @@ TEST_CASE("when all of three peers fall silent at once, it may be this node that
   REQUIRE(all.size() == 6);
   for (const opinion_change& c : all) {
     CHECK(c.cut_off);
-    CHECK(c.reason.ends_with("; all its peers fell silent at once: I may be cut off"));
+    CHECK(c.reason.ends_with("; all its peers fell silent at once: this node may be cut off"));
   }
   CHECK(b.of(delta) == opinion::unreachable);
 }

@@ -140,7 +140,7 @@ TEST_CASE("of several answers the one that heard it last counts, whichever comes
   b.todo.clear();
   b.run(4s, {delta, zeta});
   CHECK(b.told() ==
-        "alpha#000000a1 finds beta#000000b1 unreachable: silent for 5000 ms; nobody else could "
+        "alpha#000000a1 finds beta#000000b1 unreachable: silent for 5000 ms; no other peer could "
         "tell\n");
 }
 

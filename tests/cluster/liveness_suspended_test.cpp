@@ -33,7 +33,7 @@ TEST_CASE("a node whose machine was suspended knows it, and does not blame its p
   local::cluster c{2, on.adjust};
   REQUIRE(c.all_up());
   on.slept = 3'600s;
-  CHECK(eventually([&] { return c[0].logged("it judges nobody by that time"); }));
+  CHECK(eventually([&] { return c[0].logged("the pause does not count as peer silence"); }));
   CHECK(c.all_up());
   CHECK_FALSE(c[0].logged("node beta is unreachable"));
 }
@@ -50,7 +50,7 @@ TEST_CASE("a node whose machine was suspended goes on looking for its peers") {
   local::node alpha{elsewhere, "alpha", on.adjust};
   alpha.shell().start().value();
   on.slept = 3'600s;
-  REQUIRE(eventually([&] { return alpha.logged("it judges nobody by that time"); }));
+  REQUIRE(eventually([&] { return alpha.logged("the pause does not count as peer silence"); }));
   local::node beta{seen, "beta", {}};
   beta.shell().start().value();
   CHECK(eventually([&] { return alpha.opinion_of("beta") == opinion::up; }));

@@ -32,7 +32,7 @@ TEST_CASE("a peer that is connected is up, and stays so for as long as anything 
   CHECK(met.incarnation == life(0xb1));
   CHECK(met.from == opinion::unknown);
   CHECK(met.to == opinion::up);
-  CHECK(met.reason == "alpha#000000a1 has met beta#000000b1");
+  CHECK(met.reason == "alpha#000000a1 has connected to beta#000000b1");
 }
 
 TEST_CASE("a peer falls silent: suspect after 1 s and unreachable after 5 s, to the millisecond") {
@@ -59,9 +59,10 @@ TEST_CASE("a peer falls silent: suspect after 1 s and unreachable after 5 s, to 
   CHECK(all[1].silent_for == 5'000ms);
   CHECK(all[1].phi == phi_detector::most);
   CHECK(b.told() ==
-        "alpha#000000a1 suspects beta#000000b1: silent for 1000 ms, phi 57.1; there is nobody to "
+        "alpha#000000a1 suspects beta#000000b1: silent for 1000 ms, phi 57.1; there is no other "
+        "peer to "
         "ask\n"
-        "alpha#000000a1 finds beta#000000b1 unreachable: silent for 5000 ms; nobody else could "
+        "alpha#000000a1 finds beta#000000b1 unreachable: silent for 5000 ms; no other peer could "
         "tell\n");
 }
 
@@ -126,7 +127,7 @@ TEST_CASE("a peer whose machine says that nobody listens is unreachable at once"
   CHECK(b.of(beta) == opinion::unreachable);
   CHECK(b.changes().back().from == opinion::up);
   CHECK(b.changes().back().reason ==
-        "alpha#000000a1 finds beta#000000b1 unreachable: nobody listens at its address");
+        "alpha#000000a1 finds beta#000000b1 unreachable: nothing is listening at its address");
   b.run(1'500ms, {beta});
   REQUIRE(b.of(delta) == opinion::suspect);
   b.mind.refused(delta, b.now, b.todo);
@@ -148,7 +149,7 @@ TEST_CASE("a peer that says goodbye has left, which is no failure, and its silen
   b.mind.left(beta, b.now, b.todo);
   b.run(1min);
   CHECK(b.of(beta) == opinion::left);
-  CHECK(b.told() == "beta#000000b1 has left: it said goodbye to alpha#000000a1\n");
+  CHECK(b.told() == "beta#000000b1 has left: it announced its shutdown to alpha#000000a1\n");
   b.connect(beta, 0xb2);
   CHECK(b.of(beta) == opinion::up);
   CHECK(b.changes().back().from == opinion::unknown);
@@ -181,7 +182,8 @@ TEST_CASE("a peer that is killed and restarted within one heartbeat is its next 
   CHECK(all[0].incarnation == life(0xb1));
   CHECK(all[0].from == opinion::up);
   CHECK(all[0].to == opinion::unreachable);
-  CHECK(all[0].reason == "beta#000000b1 is over: alpha#000000a1 has met its next life, 000000b2");
+  CHECK(all[0].reason ==
+        "beta#000000b1 is over: alpha#000000a1 has connected to its next incarnation, 000000b2");
   CHECK(all[1].incarnation == life(0xb2));
   CHECK(all[1].from == opinion::unknown);
   CHECK(all[1].to == opinion::up);
@@ -196,7 +198,7 @@ TEST_CASE("a next life of a peer that was found unreachable just begins") {
   b.mind.refused(beta, b.now, b.todo);
   b.todo.clear();
   b.connect(beta, 0xb2);
-  CHECK(b.told() == "alpha#000000a1 has met beta#000000b2\n");
+  CHECK(b.told() == "alpha#000000a1 has connected to beta#000000b2\n");
 }
 
 TEST_CASE("a new link of the same life changes nothing of a peer that is up") {

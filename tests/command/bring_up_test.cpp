@@ -107,7 +107,7 @@ TEST_CASE("a node that has outlived its killed `up` is stopped before the next o
   killed.signal(SIGKILL);
   CHECK(killed.exit_code() == -2);
   auto next = up({file, "--node", "alpha"});
-  REQUIRE(next.printed(" is left of an `up` that was killed; it is stopped first\n"));
+  REQUIRE(next.printed(" is left over from an `up` that was killed; stopping it first\n"));
   REQUIRE(next.printed("alpha | ready"));
   CHECK(std::filesystem::exists(f.path + "/closed"));
   next.signal(SIGTERM);

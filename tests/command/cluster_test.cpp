@@ -43,7 +43,7 @@ TEST_CASE("a node's HTTP is called where it listens, or where others reach it") 
   CHECK(address("0.0.0.0:81", "10.0.0.1:71") == "10.0.0.1:81");
   CHECK(address("[::]:81", "[fd00::1]:71") == "[fd00::1]:81");
   CHECK(address("0.0.0.0:81", "unix:/run/alpha") == "127.0.0.1:81");
-  CHECK(address("", "10.0.0.1:71").find("has no HTTP: give it a line") != std::string::npos);
+  CHECK(address("", "10.0.0.1:71").find("has no HTTP address: add the line") != std::string::npos);
 }
 
 TEST_CASE("a node's token is fetched from where the file says it is") {
@@ -150,7 +150,7 @@ TEST_CASE("what a node answers is read with suspicion") {
   for (const char* wrong : {"[]", "{}", "1", R"({"node":1})"}) {
     const auto read = read_members(wrong);
     REQUIRE(!read);
-    CHECK(read.error().message().starts_with("failed: its answer is none of a node's: "));
+    CHECK(read.error().message().starts_with("failed: the response is not from a Coppice node: "));
   }
 }
 

@@ -145,13 +145,14 @@ TEST_CASE("certificates are made, and not replaced unless told to") {
   const std::string certs = f.path + "/certs";
   const auto made = tools::coppice({"cert", "init", certs, "--cluster", "shop"});
   CHECK_MESSAGE(made.code == 0, made.err);
-  CHECK(contains(made.out, certs + "/ca.key: can make any node: keep it off the nodes\n"));
+  CHECK(contains(made.out,
+                 certs + "/ca.key: can issue a certificate for any node: keep it off the nodes\n"));
   const auto issued = tools::coppice({"cert", "issue", certs, "alpha", "beta", "--days", "30"});
   CHECK_MESSAGE(issued.code == 0, issued.err);
   CHECK(std::filesystem::exists(certs + "/beta.key"));
   const auto again = tools::coppice({"cert", "issue", certs, "alpha"});
   CHECK(again.code == 1);
-  CHECK(contains(again.err, "is there already"));
+  CHECK(contains(again.err, "already exists"));
   CHECK(tools::coppice({"cert", "issue", certs, "alpha", "--replace"}).code == 0);
   CHECK(tools::coppice({"cert", "init", certs}).code == 2);
 }

@@ -41,5 +41,5 @@ TEST_CASE("a cluster without groups says so, and an answer of something else is 
   CHECK(read_groups(answer_of_beta("")));
   const auto wrong = read_groups(R"({"node":"beta"})");
   REQUIRE_FALSE(wrong);
-  CHECK(sentence(wrong.error()).starts_with("its answer is none of a node's"));
+  CHECK(sentence(wrong.error()).starts_with("the response is not from a Coppice node"));
 }

@@ -215,7 +215,8 @@ TEST_CASE_FIXTURE(scene,
                   "a node with a wrong command line or config is told once, the others go on") {
   begin();
   CHECK(ends(alpha, {.code = 2}) ==
-        "alpha: exit code 2: its command line or its config is wrong; it is not started again\n");
+        "alpha: exit code 2: its command line or configuration is invalid; it is not started "
+        "again\n");
   CHECK(!l.next());
   CHECK(ends(beta, {.code = 1}) ==
         "beta: exit code 1: it could not start, or its tree gave up; again in 0.1 s\n");
@@ -327,7 +328,7 @@ TEST_CASE_FIXTURE(scene, "what cannot even be killed is named and left behind") 
   do wait();
   while (look().find("killing") == std::string::npos);
   CHECK(wait() == 5s);
-  CHECK(look() == "not even killed: alpha; left behind\n");
+  CHECK(look() == "still running after SIGKILL: alpha; left behind\n");
   CHECK(l.finished());
   CHECK(l.exit_code() == 1);
 }
@@ -373,11 +374,11 @@ TEST_CASE("a node that was stopped is started again when somebody wants it") {
   s.l.start_again(scene::beta, s.now);  // it ends just now
   CHECK(s.look() == "");
   CHECK(s.ends(scene::beta, {}) ==
-        "beta: has stopped\nbeta: is started, as it was asked to be\nbeta: start\n");
+        "beta: has stopped\nbeta: is started, as requested\nbeta: start\n");
   s.l.stop(scene::beta, s.now);
   s.ends(scene::beta, {});
   s.l.start_again(scene::beta, s.now);
-  CHECK(s.look() == "beta: is started, as it was asked to be\nbeta: start\n");
+  CHECK(s.look() == "beta: is started, as requested\nbeta: start\n");
   CHECK(s.ends(scene::beta, {.signal = SIGKILL}) == "beta: killed by SIGKILL; again in 0.1 s\n");
 }
 
@@ -385,10 +386,9 @@ TEST_CASE("a node that ends to be restarted is started at once, unless it does n
   scene s;
   s.begin();
   s.now += 2s;
+  CHECK(s.ends(scene::beta, {.code = 75}) == "beta: is started again, as requested\nbeta: start\n");
   CHECK(s.ends(scene::beta, {.code = 75}) ==
-        "beta: is started again, as it was asked to be\nbeta: start\n");
-  CHECK(s.ends(scene::beta, {.code = 75}) ==
-        "beta: exit code 75: it is to be started again; again in 0.1 s\n");
+        "beta: exit code 75: it asked to be restarted; again in 0.1 s\n");
 }
 
 TEST_CASE("how a process ended is said in words") {

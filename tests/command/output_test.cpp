@@ -83,15 +83,16 @@ TEST_CASE(
     out.flush();
   }
   all += p.read_now();
-  CHECK(all.find("left out") == std::string::npos);
+  CHECK(all.find("dropped") == std::string::npos);
   const auto lines = all.size() / 1'000;
   CHECK(lines > 1'000);
   CHECK(lines < 1'200);
   out.put("next\n");
   out.flush();
-  CHECK(p.read_now() == "(" + std::to_string(2'000 - lines) +
-                            " lines were left out here: they came faster than they were read)\n"
-                            "next\n");
+  CHECK(p.read_now() ==
+        "(" + std::to_string(2'000 - lines) +
+            " lines were dropped here: they were written faster than they were read)\n"
+            "next\n");
 }
 
 TEST_CASE("a console leaves the flags of what it was given alone") {

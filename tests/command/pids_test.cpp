@@ -104,7 +104,7 @@ TEST_CASE("a process of somebody else may not be signalled, which is not to have
   }};
   CHECK(other.exit_code() == 0);
   CHECK(other.output() == "denied: process " + std::to_string(id->number) +
-                              " runs, and belongs to somebody else: you may not signal it\n");
+                              " is running as another user: no permission to signal it\n");
 }
 
 TEST_CASE("the end of a process can be waited for") {

@@ -20,8 +20,8 @@ TEST_CASE("queues are shown with what waits, and what an operator has to know") 
         "QUEUE  WAITING  ASIDE  IN HAND  DEAD  OLDEST     EVENTS/S\n"
         "hooks  1200     1      64       3     1 min 1 s  2.5\n"
         "mail   0        0      0        0     -          0.0\n"
-        "hooks IS PAUSED: `coppice queue resume hooks` ends that\n"
-        "hooks: 2 of its 32 lanes have not answered, and are not counted\n");
+        "hooks IS PAUSED: run `coppice queue resume hooks` to resume it\n"
+        "hooks: 2 of its 32 partitions did not answer and are not counted\n");
   CHECK(*queues_table(R"({"queues":[]})") == "no queues\n");
   CHECK_FALSE(queues_table("{}"));
 }

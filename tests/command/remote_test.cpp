@@ -181,7 +181,7 @@ TEST_CASE_FIXTURE(two_nodes, "a node that is not ready, or does not answer, make
   const auto silent = tools::coppice({"status", file});
   CHECK(silent.code == 1);
   CHECK(contains(silent.out, "\nalpha  ready  "));
-  CHECK(contains(silent.out, "\nbeta   no answer\n  " + nowhere + ": nobody listens there\n"));
+  CHECK(contains(silent.out, "\nbeta   no answer\n  " + nowhere + ": connection refused\n"));
 }
 
 TEST_CASE_FIXTURE(two_nodes, "a node that answers for another one is found out") {
@@ -198,8 +198,8 @@ TEST_CASE_FIXTURE(two_nodes, "status as JSON is one object a node, also of those
   const auto s = tools::coppice({"status", file, "--json"});
   CHECK(s.code == 1);
   CHECK(s.out.starts_with("{\"ready\":true,"));
-  CHECK(s.out.ends_with("\n{\"node\":\"beta\",\"error\":\"" + nowhere +
-                        ": nobody listens there\"}\n"));
+  CHECK(
+      s.out.ends_with("\n{\"node\":\"beta\",\"error\":\"" + nowhere + ": connection refused\"}\n"));
 }
 
 TEST_CASE_FIXTURE(two_nodes, "trees are shown of all nodes, or of one, or from a path on") {
@@ -349,22 +349,24 @@ TEST_CASE_FIXTURE(two_nodes_with_tls, "without an admin's certificate one may lo
   const auto no = tools::coppice({"stop", "--config", cluster, "alpha"});
   CHECK(no.code == 1);
   CHECK(no.err ==
-        "alpha: the certificate of 'beta' is that of no admin; show that of a node with the role "
-        "admin, or this node's HTTP token besides\n");
+        "alpha: the certificate of 'beta' does not have the admin role; use the certificate of a "
+        "node with the "
+        "admin role, or also send this node's HTTP token\n");
   CHECK(!alpha->stopped);
   std::filesystem::remove(path + "/certs/beta.key");
   const auto none = tools::coppice({"tree", "--config", cluster, "alpha:/shop"});
   CHECK(none.code == 1);
-  CHECK(none.err ==
-        "alpha: wants a certificate, and no node's certificate and key can be read here: name "
-        "others with --certificate and --key\n");
+  CHECK(
+      none.err ==
+      "alpha: requires a client certificate, and no node's certificate and key are readable here: "
+      "use --certificate and --key\n");
 }
 
 TEST_CASE_FIXTURE(two_nodes_with_tls, "a certificate may be chosen, with its key") {
   CHECK(tools::coppice(as("carol", {"tree", "alpha:/shop"})).out == to_text(alpha->top));
   const auto no = tools::coppice(as("carol", {"kill", "alpha:/shop/stock"}));
   CHECK(no.code == 1);
-  CHECK(contains(no.err, "alpha: the certificate of 'carol' is that of no admin"));
+  CHECK(contains(no.err, "alpha: the certificate of 'carol' does not have the admin role"));
   CHECK(alpha->killed.empty());
   CHECK(tools::coppice(as("alpha", {"kill", "beta:/shop/stock"})).code == 0);
   CHECK(beta->killed == "/shop/stock");
@@ -403,6 +405,6 @@ TEST_CASE("trees are followed: as they are, what changes, and on when a node is 
     }
     alpha.reset();
     REQUIRE(p.printed("; trying again\n"));
-    REQUIRE(p.printed("nobody listens there; trying again\n"));
+    REQUIRE(p.printed("connection refused; trying again\n"));
   }
 }

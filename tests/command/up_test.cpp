@@ -93,7 +93,7 @@ TEST_CASE("a wrong config and a missing program are told once, and the others go
                script("gamma", orderly)});
   REQUIRE(p.printed("gamma | ready"));
   REQUIRE(
-      p.printed("alpha | exit code 2: its command line or its config is wrong; it is not "
+      p.printed("alpha | exit code 2: its command line or configuration is invalid; it is not "
                 "started again\n"));
   REQUIRE(
       p.printed("beta  | could not be started: /nowhere/program: No such file or directory; it "
@@ -224,7 +224,7 @@ TEST_CASE("a node that prints while nobody reads goes on all the same") {
                           f.path + "/done; " + orderly)});
   CHECK(eventually([&] { return std::filesystem::exists(f.path + "/done"); }));
   p.signal(SIGTERM);
-  CHECK(p.printed("lines were left out here"));
+  CHECK(p.printed("lines were dropped here"));
   CHECK(p.exit_code() == 0);
 }
 

@@ -96,7 +96,8 @@ TEST_CASE_FIXTURE(whole_nodes,
   CHECK(nodes[1]->metrics().restarts == 1);
 
   // Who may is passed on to the node, whose program here is this test.
-  CHECK(contains(tools::coppice(as("beta", {"stop", "alpha"})).err, "is that of no admin"));
+  CHECK(
+      contains(tools::coppice(as("beta", {"stop", "alpha"})).err, "does not have the admin role"));
   CHECK(tools::coppice(as("alpha", {"stop", "beta"})).err ==
-        "beta: this node's program does not let itself be stopped from outside\n");
+        "beta: this node's program does not support being stopped through the API\n");
 }

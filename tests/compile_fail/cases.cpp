@@ -199,25 +199,25 @@ struct mistake : actor<opened> {
 };
 
 #elif CASE == 20
-// expect: an actor that watches lists coppice::ended among its events
+// expect: an actor that watches must list coppice::ended among its events
 struct mistake : actor<opened> {
   void on(const opened&) { watch(self()); }
 };
 
 #elif CASE == 21
-// expect: an actor that traps exits lists coppice::exit_signal among its events
+// expect: an actor that traps exits must list coppice::exit_signal among its events
 struct mistake : actor<opened> {
   void on(const opened&) { trap_exits(); }
 };
 
 #elif CASE == 22
-// expect: an actor's timer delivers one of its own events
+// expect: an actor's timer must deliver one of its own events
 struct mistake : actor<opened> {
   void on(const opened&) { send_after(1s, closed{}); }
 };
 
 #elif CASE == 23
-// expect: an actor's timer delivers one of its own events
+// expect: an actor's timer must deliver one of its own events
 struct mistake : actor<opened> {
   void on(const opened&) { send_every("beat", 1s, closed{}); }
 };
@@ -458,14 +458,14 @@ struct wrong : actor<closed> {
 };
 
 #elif CASE == 51
-// expect: none of this actor's events says which one it is for
+// expect: none of this keyed actor's events has a key
 struct wrong : actor<closed> {
   void on(const closed&) {}
 };
 void build(children& all) { all.keyed<wrong>("shops"); }
 
 #elif CASE == 52
-// expect: the key of an event is a std::string or an integer
+// expect: the key of an event must be a std::string or an integer
 struct move_in {
   double street;
   static constexpr auto key = &move_in::street;
@@ -524,7 +524,7 @@ ref<shipped> build(children& all, const ref<shipped, closed>& mailer) {
 }
 
 #elif CASE == 57
-// expect only: none of this actor's events says which one it is for
+// expect only: none of this keyed actor's events has a key
 struct count_state {
   int count = 0;
 };

@@ -59,7 +59,7 @@ TEST_CASE("a secret's file that others may read brings a warning, one of its own
     warning.clear();
     REQUIRE(::chmod(path.c_str(), mode) == 0);
     CHECK(resolve(in_file(path), &warning));
-    CHECK(warning.find("may be read by others; chmod 600") != std::string::npos);
+    CHECK(warning.find("may be read by others; restrict it with chmod 600") != std::string::npos);
     CHECK(warning.find(path.string()) != std::string::npos);
     CHECK(warning.find("hunter2") == std::string::npos);
   }
@@ -79,7 +79,8 @@ TEST_CASE("a secret's file that cannot be one is refused with the reason") {
   tools::write_file(path, std::string(4'096, 'x'));
   CHECK(resolve(in_file(path)));
   CHECK(text_of(resolve(in_file(here.path()))).ends_with("is no plain file"));
-  CHECK(text_of(resolve(secret{})) == "a secret is missing: the cluster file says nothing of it");
+  CHECK(text_of(resolve(secret{})) ==
+        "a secret is missing: it is not configured in the cluster file");
   const auto pipe = here.path() / "pipe";
   REQUIRE(::mkfifo(pipe.c_str(), 0600) == 0);
   CHECK(text_of(resolve(in_file(pipe))).ends_with("is no plain file"));

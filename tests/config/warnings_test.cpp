@@ -42,11 +42,12 @@ TEST_CASE("addresses that other machines cannot reach are warned of") {
 
 TEST_CASE("a host name that leads to its own machine is warned of, unless the node says listen") {
   cluster_config config = nodes_at({"Willow:7101", "oak:7101", "both:7101", "unknown:7101"});
-  CHECK(config_warnings(config, on_willow) ==
-        std::vector<std::string>{
-            "node n1: the host \"willow\" is 127.0.1.1 on this machine, as /etc/hosts has it, so "
-            "that a node here listens to nobody else; expected the address that other machines "
-            "reach, or listen = \"0.0.0.0:PORT\" beside this one"});
+  CHECK(
+      config_warnings(config, on_willow) ==
+      std::vector<std::string>{
+          "node n1: the host \"willow\" is 127.0.1.1 on this machine, according to /etc/hosts, so "
+          "a node here accepts only local connections; expected the address that other machines "
+          "reach, or listen = \"0.0.0.0:PORT\" beside this one"});
   config.nodes[0].listen = "0.0.0.0:7101";
   CHECK(config_warnings(config, on_willow).empty());
 }

@@ -81,7 +81,7 @@ class delivery_model {
       book_.end(number);
       letters_.push_back(number);
     } else {
-      book_.put_aside(number, now_ + 1 + static_cast<tick>(random_() % 300));
+      book_.retry_at(number, now_ + 1 + static_cast<tick>(random_() % 300));
     }
   }
 

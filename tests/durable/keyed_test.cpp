@@ -171,10 +171,10 @@ TEST_CASE("a keyed group that cannot be is refused") {
   says(refusal({.id = "a", .copies = 2}), "`copies` and `in_hand` are for replicas");
   says(refusal({.id = "a", .idle = 1ms}), "the idle time");
   says(refusal({.id = "a", .most = 0}), "choose 1 to 1000000");
-  says(refusal({.id = "a", .child = {.own_thread = true}}), "no threads of their own");
+  says(refusal({.id = "a", .child = {.own_thread = true}}), "cannot have threads of their own");
   says(refusal({.id = "a"}, 3),
        "group \"a\": its actors are spread over the nodes, and the event knock has no name");
-  says(refusal({.id = "a"}, 1, false), "there is no store here: a node has one");
+  says(refusal({.id = "a"}, 1, false), "this actor system has no store: run them in a node");
 }
 
 TEST_CASE("the state of two groups is not mixed up") {
@@ -197,7 +197,7 @@ TEST_CASE("a durable actor that is none of a keyed group does not start") {
   s.tree.emplace(s.run.system(), "site", [](coppice::children& all) { all.add<one>("one"); });
   s.run.run_until_idle();
   REQUIRE(s.tree->ended());
-  CHECK(s.tree->ended()->text().find("add it by children::keyed") != std::string::npos);
+  CHECK(s.tree->ended()->text().find("add it with children::keyed") != std::string::npos);
 }
 
 TEST_CASE("an actor that has ended itself leaves room for others") {

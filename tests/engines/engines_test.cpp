@@ -234,7 +234,7 @@ TEST_CASE("what is wrong with the servers is said in a sentence") {
     to = options_of(one);
     opened(to);
     one.sql("DROP TABLE coppice_records, coppice_stores");
-    says(to, "it is another store than before");
+    says(to, "its identity has changed");
     to.id.clear();  // as a node that is started again
     opened(to);
     one.sql("UPDATE coppice_stores SET format = 2");

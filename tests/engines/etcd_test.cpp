@@ -94,7 +94,7 @@ TEST_CASE("etcd with users wants a password, and an empty one is not the store t
 
   one.begin_anew();
   to.url = one.url();
-  says("it is another store than before");
+  says("its identity has changed");
 }
 
 TEST_CASE("a backup of etcd that is put back under a node answers nothing old") {

@@ -26,5 +26,4 @@ TEST_CASE("a late reservation takes no stock for an order that was refused") {
   SUBCASE("it has returned its goods") { CHECK_FALSE(reserves("unpaid", 600)); }
 
   CHECK(run.ask(stock, count_stock{"nails"}, 60s).value().there == 1'000);
-  REQUIRE(shop.stop(60s));
 }

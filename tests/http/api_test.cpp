@@ -340,8 +340,8 @@ TEST_CASE_FIXTURE(fixture, "who is not authorised is told the health and nothing
   CHECK(ask("POST", "/api/stop", "{}", {}, false).status == 401);
   CHECK(node.killed.empty());
   CHECK(node.stops == 0);
-  CHECK(told == std::vector<std::string>{"127.0.0.1:9 may not kill : no right token",
-                                         "127.0.0.1:9 may not stop : no right token"});
+  CHECK(told == std::vector<std::string>{"127.0.0.1:9 may not kill : no valid token",
+                                         "127.0.0.1:9 may not stop : no valid token"});
 }
 
 TEST_CASE_FIXTURE(fixture, "with certificates the audit says whose, and who is no admin is told") {
@@ -354,16 +354,17 @@ TEST_CASE_FIXTURE(fixture, "with certificates the audit says whose, and who is n
   const auto no = api(r);
   CHECK(no.status == 403);
   CHECK(no.body ==
-        "{\"error\":\"the certificate of 'clerk' is that of no admin\",\"hint\":\"show that of a "
+        "{\"error\":\"the certificate of 'clerk' does not have the admin role\",\"hint\":\"use the "
+        "certificate of a "
         "node "
-        "with the role admin, or this node's HTTP token besides\"}\n");
+        "with the admin role, or also send this node's HTTP token\"}\n");
   CHECK(node.killed.empty());
   r.certificate = "boss";
   r.authorised = true;
   CHECK(api(r).status == 200);
   CHECK(told == std::vector<std::string>{
-                    "127.0.0.1:9 with the certificate of clerk may not kill : no admin's "
-                    "certificate and no right token",
+                    "127.0.0.1:9 with the certificate of clerk may not kill : no admin "
+                    "certificate and no valid token",
                     "127.0.0.1:9 with the certificate of boss may kill /shop/stock: done"});
 }
 

@@ -90,7 +90,7 @@ TEST_CASE("an address where nobody listens, or that is none, is told at once") {
   { address = scripted_server{""}.address; }
   const auto refused = http::get({.address = address, .path = "/"});
   REQUIRE(!refused);
-  CHECK(refused.error().message() == "disconnected: " + address + ": nobody listens there");
+  CHECK(refused.error().message() == "disconnected: " + address + ": connection refused");
   const auto wrong = http::get({.address = "here", .path = "/"});
   REQUIRE(!wrong);
   CHECK(wrong.error().code() == errc::invalid);

@@ -243,9 +243,9 @@ TEST_CASE("a client refuses what cannot be sent, and says what to change") {
   service s;
   CHECK(s.say({.url = "file:///etc/passwd"}).find("begins neither with http://") !=
         std::string::npos);
-  CHECK(s.say({.method = "GET /", .url = s.url("/a")}).find("is none: write GET") !=
+  CHECK(s.say({.method = "GET /", .url = s.url("/a")}).find("is invalid: use a method") !=
         std::string::npos);
-  CHECK(s.say({.url = s.url("/a"), .headers = {{"a b", "1"}}}).find("no header can be called") !=
+  CHECK(s.say({.url = s.url("/a"), .headers = {{"a b", "1"}}}).find("invalid header name") !=
         std::string::npos);
   CHECK(s.say({.url = s.url("/a"), .headers = {{"Content-Length", "1"}}}).find("leave it out") !=
         std::string::npos);
@@ -279,7 +279,7 @@ TEST_CASE("a client follows so many redirections, and takes so long an answer, a
 
 TEST_CASE("with public_only nobody is connected with at an address that is not public") {
   service s{{}, {.public_only = true}};
-  CHECK(s.page("/a") == "denied: the URL leads to 127.0.0.1, which is no public address");
+  CHECK(s.page("/a") == "denied: the URL leads to 127.0.0.1, which is not a public address");
   const std::string port = s.address.substr(s.address.find(':'));
   CHECK(s.say({.url = "http://localhost" + port}).starts_with("denied: the URL leads to "));
   CHECK(s.talk.ask(s.front, http::look_at_door{}, 5s)->counted.connections == 0);

@@ -109,7 +109,7 @@ TEST_CASE("what is no HTTP is refused with a sentence") {
         post + "Content-Length: 2\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
         post + "Transfer-Encoding: chunked\r\n\r\nxyz\r\n"}) {
     CAPTURE(garbage);
-    CHECK(refused(said_to(*s, garbage), 400, "this is no HTTP/1.1 request"));
+    CHECK(refused(said_to(*s, garbage), 400, "invalid HTTP/1.1 request"));
   }
   CHECK(still_serves(*s));
 }

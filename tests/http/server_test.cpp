@@ -223,12 +223,13 @@ TEST_CASE("with a token only who shows it is authorised, also on this machine") 
 
 TEST_CASE("an address that others can reach needs a token") {
   CHECK(why_not({.address = "0.0.0.0:0"}) ==
-        "invalid: HTTP cannot listen on '0.0.0.0:0': whoever reaches this address could stop the "
+        "invalid: HTTP cannot listen on '0.0.0.0:0': any client that reaches this address could "
+        "stop the "
         "node; give it a token or certificates, or listen on 127.0.0.1");
   CHECK(why_not({.address = "[::]:0"}).find("give it a token") != std::string::npos);
   CHECK(why_not({.address = "0.0.0.0:0", .token = ""}) ==
-        "invalid: HTTP cannot listen on '0.0.0.0:0': its token is empty; give it one, or none at "
-        "all");
+        "invalid: HTTP cannot listen on '0.0.0.0:0': its token is empty; set a non-empty token or "
+        "remove it");
   const auto s = serve({.address = "0.0.0.0:0", .token = "s3cret"});
   const std::string port = s->address().substr(s->address().rfind(':'));
   const auto answer = http::get({.address = "127.0.0.1" + port, .path = "/", .token = "s3cret"});
@@ -250,7 +251,7 @@ TEST_CASE("without a token a Host header of another site is refused: its name ma
   const auto s = serve();
   peer p{s->address()};
   p.send("GET / HTTP/1.1\r\nHost: evil.example\r\n\r\n");
-  CHECK(p.received("without a token this server answers as localhost"));
+  CHECK(p.received("without a token, this server accepts only localhost"));
   CHECK(p.text().starts_with("HTTP/1.1 403 Forbidden"));
   const auto guarded = serve({.token = "s3cret"});
   peer q{guarded->address()};

@@ -192,7 +192,7 @@ TEST_CASE("a certificate that names no node of the cluster, or is for one side o
   CHECK(curl("stranger").find("alert") != std::string::npos);
   CHECK(curl("half").find("alert") != std::string::npos);
   s.stop();
-  CHECK(reports.find("its certificate is for 'clerk.bazaar', which is no node of the cluster "
+  CHECK(reports.find("its certificate is for 'clerk.bazaar', which is not a node of the cluster "
                      "'shop'") != std::string::npos);
   CHECK(reports.find("its certificate may not be used on both sides") != std::string::npos);
   CHECK(s.counts().requests == 1);
@@ -214,7 +214,7 @@ TEST_CASE("who speaks plain HTTP to a port with TLS is told so in the open") {
   REQUIRE(no);
   CHECK(no->status == 400);
   CHECK(no->body ==
-        "{\"error\":\"this port speaks TLS\",\"hint\":\"use https, and show a certificate of the "
+        "{\"error\":\"this port speaks TLS\",\"hint\":\"use https with a client certificate of the "
         "cluster\"}\n");
   CHECK(s.reported(" was refused: it does not speak TLS"));
   CHECK(s.server->counts().requests == 0);
@@ -274,7 +274,7 @@ TEST_CASE("a handshake is ended when it takes longer than a request may, however
   CHECK(silent.ended());
   CHECK(begun.ended());
   CHECK(s.server->counts().timeouts == 2);
-  CHECK(s.reported(" was refused: it did not end its TLS handshake in time"));
+  CHECK(s.reported(" was refused: it did not complete its TLS handshake in time"));
   CHECK(said(http::get(s.call("clerk"))) == "200 GET /x by clerk\n");
 }
 
@@ -286,7 +286,7 @@ TEST_CASE("connections in their handshake make room for others, and bytes that a
   peer noise{s.server->address()};
   noise.send("\x16\x03\x01\x00\x04" + std::string(64, '\xff'));
   CHECK(noise.ended());
-  CHECK(s.reported(" was refused: its bytes are not good TLS: "));
+  CHECK(s.reported(" was refused: it sent invalid TLS data: "));
 }
 
 TEST_CASE("new files are taken into use by the next connection, and bad ones leave those before") {
@@ -294,7 +294,7 @@ TEST_CASE("new files are taken into use by the next connection, and bad ones lea
   const std::string key = s.at.path / "stock.key", certificate = s.at.path / "stock.crt";
   std::ofstream{key, std::ios::trunc} << "no key";
   CHECK(said(http::get(s.call("clerk"))) == "200 GET /x by clerk\n");
-  CHECK(s.reported("The TLS files have changed and cannot be used, those read before stay in use"));
+  CHECK(s.reported("The TLS files have changed and cannot be used; the previous ones stay in use"));
   const tools::folder fresh;
   const tools::odd_authority authority;
   authority.issue(fresh.path, "stock");
@@ -320,7 +320,7 @@ TEST_CASE(
   http::server bad{{.tls = files}, echo};
   const auto up = bad.start();
   REQUIRE(!up);
-  CHECK(up.error().message().find("HTTP cannot speak TLS") != std::string::npos);
+  CHECK(up.error().message().find("cannot set up TLS for HTTP") != std::string::npos);
   CHECK(to_string(up.error().why()).find("none.key") != std::string::npos);
   auto call = s.call("boss");
   call.tls = files;

@@ -108,7 +108,7 @@ TEST_CASE("a client tells what is wrong with an answer") {
   CHECK(s.get(liar{head + "\r\nuntil the end"}.url()) == "200 until the end");
   CHECK(s.get(liar{head + "Content-Length: 10\r\n\r\nabc"}.url()).starts_with("disconnected: "));
   CHECK(s.get(liar{""}.url()).starts_with("disconnected: "));
-  CHECK(s.get(liar{"SSH-2.0-OpenSSH\r\n"}.url()).starts_with("failed: whoever listens there "));
+  CHECK(s.get(liar{"SSH-2.0-OpenSSH\r\n"}.url()).starts_with("failed: the server does not speak "));
   std::string long_head = head;
   for (int i = 0; i < 300; ++i) long_head += "X: " + std::string(1'000, 'x') + "\r\n";
   CHECK(s.get(liar{long_head}.url()).starts_with("failed: the answer's header has more than "));

@@ -138,11 +138,11 @@ TEST_CASE("what cannot be read is a dead letter") {
   std::string why;
   SUBCASE("no event") {
     s.source->next.events = {{3, false, "hello"}};
-    why = "it cannot be read: it is no event of this queue";
+    why = "it cannot be read: it is not an event of this queue";
   }
   SUBCASE("a text of somebody else") {
     s.source->next.events = {{3, false, "\xa5hello"}};
-    why = "it cannot be read: it is no event of this queue";
+    why = "it cannot be read: it is not an event of this queue";
   }
   SUBCASE("another one") {
     s.source->next.events = {{3, false, "\xa3{s}\x91\xa5hello"}};

@@ -43,7 +43,7 @@ TEST_CASE("one that has failed waits, and the next of its key behind it") {
   book.add(2, 7);
   book.add(3, 8);
   CHECK(taken(book) == "1 3");
-  book.put_aside(1, 50);
+  book.retry_at(1, 50);
   CHECK(book.next_due() == 50);
   CHECK(book.aside() == 1);
   CHECK(taken(book, 49).empty());
@@ -90,7 +90,7 @@ TEST_CASE("a lane hands out each event in the order of its key until it is over"
           book.end(*at);
           open.erase(*at);
         } else {
-          book.put_aside(*at, due[*at] = now + static_cast<tick>(random() % 9) + 1);
+          book.retry_at(*at, due[*at] = now + static_cast<tick>(random() % 9) + 1);
         }
         in_hand.erase(at);
       }

@@ -189,7 +189,7 @@ TEST_CASE("a class that logs too much is cut short and counted, and takes no roo
     CHECK(rings.size() + left_out >= 1'000);
     CHECK(left_out > 0);
     CHECK(lines(file, "sleeps").size() == 1);
-    const auto end = lines(file, "more of what actors of the class post::courier said");
+    const auto end = lines(file, "more records from actors of the class post::courier");
     CHECK(end.size() == 1);
   }
 }

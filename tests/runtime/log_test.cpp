@@ -267,7 +267,7 @@ TEST_CASE("a record says what to do about it where that is known") {
                           "give it a name\n") != std::string::npos,
                 text);
   CHECK(text.find(" dead letter: gone event=order (3 like this left out)\n") != std::string::npos);
-  CHECK(text.find(" no spare worker beside one that does not return: no memory\n") !=
+  CHECK(text.find(" cannot start a spare worker for a blocked one: no memory\n") !=
         std::string::npos);
 }
 
@@ -368,7 +368,7 @@ http = ")" + address + "\"\n");
     if (text.find(" audit: kill /shop/fragile asked for by 127.0.0.1:") != std::string::npos &&
         text.ends_with(": done"))
       ++done;
-    if (text.find(": not allowed: no right token") != std::string::npos) ++refused;
+    if (text.find(": not allowed: no valid token") != std::string::npos) ++refused;
   }
   CHECK(done == 1);
   CHECK(refused > 0);

@@ -23,11 +23,10 @@ TEST_CASE("a full disk is told of once on standard error, and counted") {
     return log.write_errors() >= 3 ? 0 : 2;
   }};
   CHECK(child.exit_code() == 0);
-  CHECK(
-      child.output() ==
-      "shop: cannot write the log file /dev/full: No space left on device; it is tried again every "
-      "second, and records that find no room in memory until then are dropped and counted\n"
-      "shop: the last 3 records of the log are lost\n");
+  CHECK(child.output() ==
+        "shop: cannot write the log file /dev/full: No space left on device; retrying every "
+        "second. Records that do not fit in the buffer are dropped and counted\n"
+        "shop: the last 3 records of the log are lost\n");
 }
 
 TEST_CASE("standard error whose reader has gone does not end the process") {

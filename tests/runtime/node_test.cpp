@@ -128,9 +128,9 @@ TEST_CASE("a node starts its tree, answers, and stops it") {
 TEST_CASE("a node is started once and stopped once") {
   node shop{quiet(), [](children& c) { c.add<calculator>("calculator"); }};
   REQUIRE(shop.start());
-  CHECK(shop.start().error().message() == "invalid: a node is started once");
+  CHECK(shop.start().error().message() == "invalid: a node can be started only once");
   CHECK(shop.stop(10s));
-  CHECK(shop.stop(10s).error().message() == "invalid: a node is stopped once");
+  CHECK(shop.stop(10s).error().message() == "invalid: a node can be stopped only once");
 }
 
 // On the thread of the node's links it would have been an abort.
@@ -153,7 +153,8 @@ TEST_CASE("a handler that stops its own node is refused, and the node goes on") 
   for (int i = 0; i < 2; ++i) {
     const auto said = shop->outside().ask(at, stop_it{}, 10s);
     REQUIRE(said);
-    CHECK_MESSAGE(said->outcome.starts_with("cycle: a node waits for its handlers"), said->outcome);
+    CHECK_MESSAGE(said->outcome.starts_with("cycle: a handler cannot stop its own node"),
+                  said->outcome);
   }
   CHECK(shop->stop(10s));
 }
@@ -405,7 +406,7 @@ TEST_CASE("stop returns within its deadline although a handler blocks, and names
   CHECK_MESSAGE(said.find("timeout: did not return from a handler by the deadline: /shop/printer\n"
                           "in time\n") != std::string::npos,
                 said);
-  CHECK_MESSAGE(said.find("stuck at the end: /shop/printer did not return from a handler within "
+  CHECK_MESSAGE(said.find("stuck at shutdown: /shop/printer did not return from a handler within "
                           "the deadline of 2000 ms") != std::string::npos,
                 said);
 }
@@ -460,9 +461,9 @@ TEST_CASE("a child that outlasts its kill by the stuck limit ends the process wi
     return 0;
   }};
   CHECK(child.exit_code() == 70);
-  CHECK_MESSAGE(child.output().find("path=/shop/printer is stuck: it was told to stop, or "
-                                    "killed, and has not ended within the stuck limit; a C++ "
-                                    "thread cannot be killed: leaving the process with code 70") !=
-                    std::string::npos,
-                child.output());
+  CHECK_MESSAGE(
+      child.output().find("path=/shop/printer is stuck: it was told to stop, or "
+                          "killed, and has not ended within the stuck limit; a C++ "
+                          "thread cannot be killed: exiting with code 70") != std::string::npos,
+      child.output());
 }

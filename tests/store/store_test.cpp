@@ -186,7 +186,7 @@ TEST_CASE("a file that is in use, or is none of ours, is refused and left as it 
   }
   SUBCASE("a text") {
     std::ofstream{here.file()} << std::string(5'000, 'x');
-    CHECK(refusal(here.file()).find("is damaged, or no store") != std::string::npos);
+    CHECK(refusal(here.file()).find("is damaged or is not a store") != std::string::npos);
     CHECK(text_of(here.file()) == std::string(5'000, 'x'));
   }
   SUBCASE("a newer format") {

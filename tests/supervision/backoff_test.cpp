@@ -523,26 +523,28 @@ TEST_CASE("a backoff that cannot be meant is refused with what to change") {
   CHECK(spec({1ms, 1ms, 1}) == "");
   CHECK(spec({1h, 24h, 1'000'000}) == "");
   CHECK(spec({.first = 0ms}) ==
-        "invalid: child \"a\": its backoff has a first pause of 0 ms: choose 1 ms to 3600000 ms "
+        "invalid: child \"a\": its backoff has an initial delay of 0 ms: choose 1 ms to 3600000 ms "
         "(1 h)");
-  CHECK(spec({.first = 2h, .most = 3h}).find("a first pause of 7200000 ms") != std::string::npos);
+  CHECK(spec({.first = 2h, .most = 3h}).find("an initial delay of 7200000 ms") !=
+        std::string::npos);
   CHECK(spec({.most = 99ms}) ==
-        "invalid: child \"a\": its backoff has pauses of at most 99 ms: choose 100 ms, its first "
-        "one, to 86400000 ms (24 h)");
+        "invalid: child \"a\": its backoff has a maximum delay of 99 ms: choose 100 ms (the "
+        "initial delay) to 86400000 ms (24 h)");
   CHECK(spec({.tries = 0}) ==
         "invalid: child \"a\": its backoff allows 0 tries: choose 1 to 1000000");
   CHECK(sentence(validate(child_spec{.id = "a", .restart = temporary, .backoff = {}})) ==
-        "invalid: child \"a\": a temporary child has no backoff, for it is never restarted: leave "
-        "that out, or make it permanent or transient");
+        "invalid: child \"a\": a temporary child has no backoff, because it is never restarted: "
+        "remove the backoff, or make the child permanent or transient");
   CHECK(sentence(validate(child_spec{.id = "a", .park = true})) ==
-        "invalid: child \"a\": it is to be parked, but only a child with a backoff is: give it "
+        "invalid: child \"a\": `park` requires a backoff: add "
         "one, as in .backoff = {}");
   const child_spec parks{.id = "a", .backoff = {}, .park = true};
   CHECK(validate(parks, supervisor_spec{}));
   for (const auto how : {one_for_all, rest_for_one})
     CHECK(sentence(validate(parks, supervisor_spec{.strategy = how})) ==
           "invalid: child \"a\": under " + std::string{name(how)} +
-              " others stand on a child, so it cannot be parked: leave park out, and park their "
+              " other children depend on a child, so it cannot be parked: remove `park`, and park "
+              "their "
               "supervisor, which may have a backoff too");
 }
 

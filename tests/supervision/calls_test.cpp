@@ -459,9 +459,9 @@ TEST_CASE("what is refused says why and what to do next") {
   CHECK(refusal(restart_child{"a"}) == "running: child 'a' runs: terminate it first (at /shop)");
   CHECK(refusal(delete_child{"a"}) == "running: child 'a' runs: terminate it first (at /shop)");
   CHECK(refusal(w.hiring({.id = "a"})) ==
-        "already_started: child 'a' is there already and runs (at /shop)");
+        "already_started: child 'a' already exists and is running (at /shop)");
   CHECK(refusal(w.hiring({.id = "b"})) ==
-        "already_present: child 'b' is there and does not run: restart or delete it (at /shop)");
+        "already_present: child 'b' exists but is not running: restart or delete it (at /shop)");
 }
 
 TEST_CASE("a long list is written in slices; what comes and goes meanwhile is no trouble") {

@@ -180,7 +180,7 @@ TEST_CASE("a child on a thread of its own is refused when none is left") {
   const auto up = tree.wait_until_up(hang);
   REQUIRE_FALSE(up);
   CHECK(up.error().message().starts_with(
-      "failed: " + unbuilt + "limit, because all threads for actors of their own are in use; "));
+      "failed: " + unbuilt + "limit, because all dedicated actor threads are in use; "));
 }
 
 TEST_CASE("a child's mailbox holds as many bytes as its spec says") {

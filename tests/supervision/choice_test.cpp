@@ -42,7 +42,7 @@ std::string broken(const candidates& all, std::size_t chosen) {
   candidates peers;
   for (const candidate& c : all) {
     if (!may(c)) continue;
-    if (c.how == condition::well && it.how == condition::doubtful) return "another one is well";
+    if (c.how == condition::healthy && it.how == condition::doubtful) return "another one is well";
     if (c.how != it.how) continue;
     if (c.where < it.where) return "another one is nearer";
     if (c.where == it.where) peers.push_back(c);

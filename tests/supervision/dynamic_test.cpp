@@ -329,8 +329,8 @@ TEST_CASE("restart, delete and start by spec are refused by a dynamic supervisor
     crew w{1, spec};
     const address a = w.add("a");
     const char* why =
-        "simple_one_for_one: a dynamic supervisor's children are started by the event it is asked "
-        "with, and go when they end (at /shop/staff)";
+        "simple_one_for_one: a dynamic supervisor's children are started by asking it with its "
+        "start event, and are removed when they end (at /shop/staff)";
     CHECK(w.run.ask(w.staff, restart_child{"1"}).error().message() == why);
     CHECK(w.run.ask(w.staff, delete_child{.child = a}).error().message() == why);
     CHECK(w.run.ask(w.staff, start_child<worker>({.id = "b"}, w.of("b"))).error().message() == why);

@@ -148,9 +148,9 @@ TEST_CASE("who has waited in vain learns why") {
   const auto r = asked.take();
   REQUIRE_FALSE(r);
   CHECK(r.error().code() == errc::expired);
-  CHECK(
-      r.error().message().find("no copy was free within the deadline: of 2 copies here 2 run, with "
-                               "as many asks in hand as `in_hand` allows, 1") != std::string::npos);
+  CHECK(r.error().message().find("no replica was free within the deadline: of 2 local replicas, "
+                                 "2 are running, with an `in_hand` limit of 1") !=
+        std::string::npos);
 }
 
 TEST_CASE("at most 10,000 asks wait in line") {
@@ -211,7 +211,7 @@ TEST_CASE("asks wait while no copy runs, and are answered when one is back") {
   CHECK_FALSE(patient.answered());
   const auto r = hasty.take();
   REQUIRE_FALSE(r);
-  CHECK(r.error().message().find("of 2 copies here 0 run") != std::string::npos);
+  CHECK(r.error().message().find("of 2 local replicas, 0 are running") != std::string::npos);
   w.paper.broken = {"1"};
   w.run.advance(20s);
   CHECK(pool::said(patient) == "2");
@@ -257,7 +257,7 @@ TEST_CASE("its copies can be stopped and started by hand, and no other child is 
   CHECK(w.states() == "1 running#2, 2 running#1");
   const auto added = w.run.ask(w.group(), start_child<copy_>({.id = "3"}, &w.paper));
   REQUIRE_FALSE(added);
-  CHECK(added.error().message().find("as many copies as its spec says: add '3' beside it") !=
+  CHECK(added.error().message().find("number of replicas: add '3' outside the group") !=
         std::string::npos);
 }
 
@@ -396,8 +396,9 @@ TEST_CASE("a wrong spec is refused with what to change") {
   CHECK(refusal({.id = "pool", .copies = 1'001}).find("choose 1 to 1000") != std::string::npos);
   CHECK(refusal({.id = "pool", .in_hand = 60'001}).find("or 0 for any number") !=
         std::string::npos);
-  CHECK(refusal({.id = "pool", .child = {.restart = temporary}}).find("its copies are temporary") !=
-        std::string::npos);
+  CHECK(
+      refusal({.id = "pool", .child = {.restart = temporary}}).find("its replicas are temporary") !=
+      std::string::npos);
   CHECK(refusal({.id = "pool", .child = {.capacity = 0}}).find("the capacity is 0") !=
         std::string::npos);
   CHECK(refusal({.id = "pool", .child = {.restart = transient, .significant = true}})

@@ -18,13 +18,13 @@ using entry = guard_rules::entry;
 
 std::string verdict(errc code, bool begun, bool idempotent) {
   const outcome_verdict v = judge_outcome(code, begun, idempotent);
-  return std::string{v.well ? "well" : "ill"} + (v.again ? ", again" : "");
+  return std::string{v.healthy ? "well" : "ill"} + (v.again ? ", again" : "");
 }
 
 /// Lets tries in and fails them until the breaker is open.
 void fail_until_shut(guard_rules& rules, tick now) {
-  while (!rules.is_shut()) {
-    REQUIRE(rules.enter(now) == entry::open);
+  while (!rules.is_breaker_open()) {
+    REQUIRE(rules.enter(now) == entry::allowed);
     rules.ended(now, false, false, 0);
   }
 }
@@ -56,12 +56,12 @@ TEST_CASE(
 
 TEST_CASE("no more tries are under way than may be") {
   guard_rules rules{{.id = "g", .in_hand = 2}};
-  CHECK(rules.enter(0) == entry::open);
-  CHECK(rules.enter(0) == entry::open);
+  CHECK(rules.enter(0) == entry::allowed);
+  CHECK(rules.enter(0) == entry::allowed);
   CHECK(rules.enter(0) == entry::wait);
   CHECK(rules.next_entry() == 0);
   rules.ended(5, true, false, 0);
-  CHECK(rules.enter(5) == entry::open);
+  CHECK(rules.enter(5) == entry::allowed);
   CHECK(rules.enter(5) == entry::wait);
 }
 
@@ -70,7 +70,7 @@ TEST_CASE("no more tries begin within any second than may") {
   guard_rules rules{{.id = "g", .per_second = 20}};
   std::vector<tick> begun;
   for (tick now = 0; now < 20'000; now += static_cast<tick>(random() % 30)) {
-    if (rules.enter(now) == entry::open) {
+    if (rules.enter(now) == entry::allowed) {
       begun.push_back(now);
       rules.ended(now, true, false, 0);
     } else {
@@ -85,30 +85,30 @@ TEST_CASE("no more tries begin within any second than may") {
 TEST_CASE("the breaker opens when one more has failed in a row than may, and a probe closes it") {
   guard_rules rules{{.id = "g", .breaker = {.first = 1s, .most = 4s, .tries = 3}}};
   for (int i = 0; i < 3; ++i) {
-    CHECK(rules.enter(0) == entry::open);
+    CHECK(rules.enter(0) == entry::allowed);
     rules.ended(0, false, false, 0);
   }
-  CHECK_FALSE(rules.is_shut());
-  CHECK(rules.enter(0) == entry::open);
-  CHECK(rules.enter(0) == entry::open);
+  CHECK_FALSE(rules.is_breaker_open());
+  CHECK(rules.enter(0) == entry::allowed);
+  CHECK(rules.enter(0) == entry::allowed);
   rules.ended(0, false, false, 0);
-  CHECK(rules.is_shut());
-  CHECK(rules.enter(0) == entry::shut);
+  CHECK(rules.is_breaker_open());
+  CHECK(rules.enter(0) == entry::breaker_open);
   const tick first = rules.next_probe();
   CHECK(first >= 500);
   CHECK(first <= 1'000);
   rules.ended(first - 1, false, false, 0);  // one that was under way when it opened
   CHECK(rules.next_probe() == first);
   CHECK(rules.enter(first) == entry::probe);
-  CHECK(rules.enter(first) == entry::shut);
+  CHECK(rules.enter(first) == entry::breaker_open);
   rules.ended(first, false, true, 0);
   CHECK(rules.next_probe() - first >= 1'000);
   CHECK(rules.next_probe() - first <= 2'000);
   const tick second = rules.next_probe();
   CHECK(rules.enter(second) == entry::probe);
   rules.ended(second, true, true, 0);
-  CHECK_FALSE(rules.is_shut());
-  CHECK(rules.enter(second) == entry::open);
+  CHECK_FALSE(rules.is_breaker_open());
+  CHECK(rules.enter(second) == entry::allowed);
 }
 
 TEST_CASE("a probe that never ends does not keep the breaker open for ever") {
@@ -116,7 +116,7 @@ TEST_CASE("a probe that never ends does not keep the breaker open for ever") {
   fail_until_shut(rules, 0);
   const tick first = rules.next_probe();
   REQUIRE(rules.enter(first) == entry::probe);
-  CHECK(rules.enter(first + 3'999) == entry::shut);
+  CHECK(rules.enter(first + 3'999) == entry::breaker_open);
   CHECK(rules.enter(first + 4'000) == entry::probe);
 }
 

@@ -208,7 +208,7 @@ TEST_CASE("a try that takes too long is given up, and the next one may be quick"
   w.papers.next = {how::hangs};
   CHECK(w.ask(look_up{1}) == "receipt 1");
   w.papers.next = {how::hangs};
-  CHECK(w.ask(charge{2}) == "timeout: no answer within the deadline of the try");
+  CHECK(w.ask(charge{2}) == "timeout: no reply within the attempt timeout");
   CHECK(w.papers.log.take() == "1, 1, 2");
 }
 
@@ -218,7 +218,7 @@ TEST_CASE("while all fail asks are refused at once, and one is let through now a
   for (int i = 0; i < 3; ++i) CHECK(w.code() == "crashed");
   w.papers.log.take();
   const std::string refused = w.ask(charge{1});
-  CHECK(refused.starts_with("parked: the breaker is open: 3 tries in a row have failed; "));
+  CHECK(refused.starts_with("parked: the breaker is open: 3 consecutive attempts have failed; "));
   CHECK(w.papers.log.take().empty());
   const auto is_open = [&w] {
     return metrics::value(w.run.system(), "coppice_guard_open", {{"guard", "/shop/guard"}});
@@ -442,17 +442,18 @@ TEST_CASE("a guard's spec that makes no sense is refused with what to change") {
   CHECK(refusal({.id = "g"}).empty());
   CHECK(refusal({.id = "g", .retry = no_backoff, .breaker = no_backoff}).empty());
   CHECK(refusal({}).find("has no id") != std::string::npos);
-  CHECK(refusal({.id = "g", .retry = {.first = 0ms}}).find("guard \"g\": its retry has a first") !=
-        std::string::npos);
+  CHECK(
+      refusal({.id = "g", .retry = {.first = 0ms}}).find("guard \"g\": its retry has an initial") !=
+      std::string::npos);
   CHECK(refusal({.id = "g", .breaker = {.tries = 0}}).find("its breaker allows 0 tries") !=
         std::string::npos);
-  CHECK(refusal({.id = "g", .each = -1ms}).find("the time for each try is -1 ms: choose 1 ms") !=
-        std::string::npos);
-  CHECK(refusal({.id = "g", .in_hand = 70'000}).find("70000 asks under way: choose 1 to 60000") !=
+  CHECK(refusal({.id = "g", .each = -1ms})
+            .find("the attempt timeout (`each`) is -1 ms: choose 1 ms") != std::string::npos);
+  CHECK(refusal({.id = "g", .in_hand = 70'000}).find("70000 asks in flight: choose 1 to 60000") !=
         std::string::npos);
   CHECK(refusal({.id = "g", .per_second = 200'000}).find("choose 1 to 100000") !=
         std::string::npos);
   world w;
   w.open([](children& s) { s.guard("guard", ref<charge>{}); });
-  CHECK(w.ended().find("the ref refers to nobody") != std::string::npos);
+  CHECK(w.ended().find("the ref is empty") != std::string::npos);
 }

@@ -64,10 +64,10 @@ TEST_CASE("what a significant child's supervisor does not allow is refused with 
   CHECK(validate(plain, any));
   CHECK(validate(transient_one, any));
   CHECK(validate(temporary_one, any));
-  CHECK(
-      said(validate(permanent_one, any)) ==
-      "invalid: child \"a\": a permanent child cannot be significant, for it never ends for good: "
-      "make it transient or temporary");
+  CHECK(said(validate(permanent_one, any)) ==
+        "invalid: child \"a\": a permanent child cannot be significant, because it is always "
+        "restarted: "
+        "make it transient or temporary");
   for (const child_spec& spec : {permanent_one, transient_one, temporary_one})
     CHECK(said(validate(spec, never)) ==
           "invalid: child \"a\": it is significant, but its supervisor's auto_shutdown is never: "

@@ -272,14 +272,15 @@ TEST_CASE("a subtree whose builder throws fails the start, also if somebody catc
           } catch (const std::runtime_error&) {
             s.intensity(1, 1s);
           }
-        }).find("what builds this subtree has thrown") != std::string::npos);
+        }).find("the builder of this subtree threw an exception") != std::string::npos);
 }
 
 TEST_CASE("a builder that refers to a variable of the function around it is refused") {
   const std::string why =
       "start_failed: the children could not be built (at /shop#1), because invalid, because the "
-      "builder of 'workers' refers to a variable of the function around it, which has returned "
-      "when it runs: capture by value, or add it with children::subtree, which runs it at once "
+      "builder of 'workers' captures a local variable by reference, and runs after the "
+      "enclosing function has returned: capture by value, or add it with children::subtree, which "
+      "runs it at once "
       "(at /shop)";
   const auto h = std::make_shared<habit>();
   CHECK(failure([h](children& s) {
@@ -302,7 +303,7 @@ TEST_CASE("a builder that refers to a variable of the function around it is refu
             int starts = 0;
             d.supervise("workers", [&starts](children&) { ++starts; });
           });
-        }).find("the builder of 'workers' refers to") != std::string::npos);
+        }).find("the builder of 'workers' captures") != std::string::npos);
 }
 
 TEST_CASE("a builder that is an empty function is refused wherever one is taken") {

@@ -189,11 +189,12 @@ TEST_CASE("an old link of a dead incarnation that comes late replaces nothing") 
   REQUIRE(p.beta.a.link() == 3);
   p.beta.opened(4, false);
   CHECK(p.beta.hears(4, late) ==
-        strings{"note node beta refuses node alpha (replaced): another process is node alpha now: "
-                "two of them must not run at the same time",
-                "send 4 refuse",
-                "close 4: it was refused: another process is node alpha now: two of them must not "
-                "run at the same time"});
+        strings{
+            "note node beta refuses node alpha (replaced): another process runs as node alpha now: "
+            "two of them must not run at the same time",
+            "send 4 refuse",
+            "close 4: it was refused: another process runs as node alpha now: two of them must not "
+            "run at the same time"});
   CHECK(p.beta.a.link() == 3);
 }
 
@@ -325,7 +326,7 @@ TEST_CASE("a session that ends while a handshake is under way is not taken up by
     CHECK(p.alpha.after(1ms)[0] ==
           "ended 1 unreachable: node beta could not be reached for 10000 ms: "
           "limits.session_limit_ms");
-    CHECK(p.alpha.hears(p.beta, 3)[0] == "close 3: the session it was for has ended meanwhile");
+    CHECK(p.alpha.hears(p.beta, 3)[0] == "close 3: its session ended during the handshake");
   }
   SUBCASE("at the acceptor") {
     p.beta.after(9'999ms);
@@ -336,7 +337,7 @@ TEST_CASE("a session that ends while a handshake is under way is not taken up by
     CHECK(p.beta.after(1ms)[0] ==
           "ended 1 unreachable: node alpha could not be reached for 10000 ms: "
           "limits.session_limit_ms");
-    CHECK(p.beta.hears(p.alpha, 3)[0] == "close 3: the session it was for has ended meanwhile");
+    CHECK(p.beta.hears(p.alpha, 3)[0] == "close 3: its session ended during the handshake");
     CHECK_FALSE(p.beta.a.in_session());
     // And then both take the next one.
     p.alpha.lost(3);
@@ -353,8 +354,9 @@ TEST_CASE("nobody listens: the session ends at once, and dialling goes on") {
   pair p;
   p.pass(3s);
   CHECK(p.alpha.lost(1) == strings{"detach 1", "dial"});
-  CHECK(p.alpha.dial_failed(true) ==
-        strings{"ended 1 refused: nobody listens at node beta's address: connection refused"});
+  CHECK(
+      p.alpha.dial_failed(true) ==
+      strings{"ended 1 refused: nothing is listening at node beta's address: connection refused"});
   CHECK(p.alpha.idle() >= 25ms);
   CHECK(p.alpha.idle() <= 50ms);
 }
@@ -591,7 +593,7 @@ TEST_CASE("goodbye ends the session at once, and is told as such") {
   CHECK(p.alpha.did() == strings{"send 1 goodbye by session"});
   CHECK_FALSE(p.alpha.a.over());
   CHECK(p.beta.hears(p.alpha, 1) ==
-        strings{"detach 1", "close 1: the peer said goodbye",
+        strings{"detach 1", "close 1: the peer shut down",
                 "ended 1 peer_stopped: node alpha has stopped: the operator wants it"});
   CHECK(p.beta.idle() >= 25ms);
   CHECK(p.alpha.lost(1) == strings{"detach 1", "ended 1 stopped: node alpha has stopped"});
@@ -733,7 +735,7 @@ TEST_CASE("of many links that come in at once only a few are kept") {
     p.beta.opened(link, false);
     p.beta.hears(link, hello);
   }
-  CHECK(p.beta.opened(14, false) == strings{"close 10: newer links have come"});
+  CHECK(p.beta.opened(14, false) == strings{"close 10: newer connections have replaced it"});
 }
 
 TEST_CASE("a configuration that differs is reported once per session, and not more") {
@@ -801,7 +803,7 @@ TEST_CASE("a certificate of another node is refused, on both sides") {
   party alpha{"alpha", "beta"}, beta{"beta", "alpha"};
   alpha.start();
   CHECK(alpha.opened(1, true, "gamma") ==
-        strings{"note node alpha has dialled node beta, and who answers has the certificate of "
+        strings{"note node alpha has dialled node beta, but the peer presents the certificate of "
                 "\"gamma\"",
                 "close 1: the certificate is another node's"});
   alpha.after(2s);

@@ -111,10 +111,10 @@ TEST_CASE("what is there is not overwritten unless told to, and the folder stays
   REQUIRE(issue_certificate(at.path, "stock"));
   const std::string ca = content(at.path / "ca.key"), key = content(at.path / "stock.key");
 
-  CHECK(has(failure(create_authority(at.path, "shop")), "ca.crt is there already"));
-  CHECK(has(failure(issue_certificate(at.path, "stock")), "stock.crt is there already"));
+  CHECK(has(failure(create_authority(at.path, "shop")), "ca.crt already exists"));
+  CHECK(has(failure(issue_certificate(at.path, "stock")), "stock.crt already exists"));
   std::filesystem::remove(at.path / "stock.crt");
-  CHECK(has(failure(issue_certificate(at.path, "stock")), "stock.key is there already"));
+  CHECK(has(failure(issue_certificate(at.path, "stock")), "stock.key already exists"));
   CHECK(content(at.path / "ca.key") == ca);
   CHECK(content(at.path / "stock.key") == key);
   CHECK(names_in(at.path) == std::vector<std::string>{"ca.crt", "ca.key", "stock.key"});
@@ -132,17 +132,18 @@ TEST_CASE("a link that dangles counts as a file that is there") {
   folder at;
   REQUIRE(create_authority(at.path, "shop"));
   std::filesystem::create_symlink(at.path / "elsewhere", at.path / "stock.key");
-  CHECK(has(failure(issue_certificate(at.path, "stock")), "is there already"));
+  CHECK(has(failure(issue_certificate(at.path, "stock")), "already exists"));
   CHECK_FALSE(std::filesystem::exists(at.path / "elsewhere"));
 }
 
 TEST_CASE("names that would not survive as a file or in a certificate are refused") {
   folder at;
   for (const std::string bad : {"", "a.b", "../a", "a/b", "a b", "ä", "a_b", "*"}) {
-    CHECK(has(failure(create_authority(at.path, bad)), "is no name for a cluster"));
-    CHECK(has(failure(issue_certificate(at.path, bad)), "is no name for a node"));
+    CHECK(has(failure(create_authority(at.path, bad)), "is not a valid name for a cluster"));
+    CHECK(has(failure(issue_certificate(at.path, bad)), "is not a valid name for a node"));
   }
-  CHECK(has(failure(create_authority(at.path, std::string(64, 'a'))), "is no name for a cluster"));
+  CHECK(has(failure(create_authority(at.path, std::string(64, 'a'))),
+            "is not a valid name for a cluster"));
   CHECK(names_in(at.path).empty());
   REQUIRE(create_authority(at.path, std::string(63, 'a')));
   CHECK(issue_certificate(at.path, std::string(63, 'b')));
@@ -232,5 +233,5 @@ TEST_CASE("a node's certificate may name its machine, for what serves beside it"
             "DNS:stock.shop, IP Address:10.0.0.1, IP Address:FD00:0:0:0:0:0:0:1, "
             "DNS:stock.example"));
   for (const char* wrong : {"10.0.0.1:2379", "a,DNS:b", ""})
-    CHECK(has(failure(with({wrong})), "is no host: write its name or number"));
+    CHECK(has(failure(with({wrong})), "is not a valid host: use a host name or IP address"));
 }

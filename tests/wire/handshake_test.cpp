@@ -193,7 +193,7 @@ TEST_CASE("whoever says hello is led to the peer's association, or refused") {
         "certificate: node beta refuses \"alpha\" (certificate): the certificate is node "
         "\"gamma\"'s, and not \"alpha\"'s");
   CHECK(g.r.size() == 0);
-  CHECK(g.r.said_hello(6, {}).why == "a hello comes from a link that is not waited for");
+  CHECK(g.r.said_hello(6, {}).why == "a hello arrived on an unexpected connection");
 }
 
 TEST_CASE("a hello that cannot be read is refused, with nothing of it in the log but its fault") {
@@ -264,7 +264,7 @@ TEST_CASE("links that do not say who they are are closed by deadline") {
   const auto out = g.r.time(g.now + 5s);
   REQUIRE(out.size() == 1);
   CHECK(out[0].link == 1);
-  CHECK(out[0].why == "no hello has come in time");
+  CHECK(out[0].why == "no hello arrived in time");
   g.r.closed(2);
   CHECK_FALSE(g.r.next());
 

@@ -311,7 +311,7 @@ TEST_CASE("a dial to where nobody listens is refused, over TCP and over Unix soc
   for (const std::string& address : {tcp, gone, left}) {
     node.carrier.dial("stock", address);
     REQUIRE(node.ear.until([&](const ear::heard& h) { return h.dials_failed.size() == n + 1; }));
-    CHECK(node.ear.now().dials_failed[n++] == "stock refused: nobody listens at " + address);
+    CHECK(node.ear.now().dials_failed[n++] == "stock refused: nothing is listening at " + address);
   }
 }
 

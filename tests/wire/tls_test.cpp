@@ -218,7 +218,7 @@ TEST_CASE("a record that was changed on its way ends the stream, and a good end 
     bytes.back() ^= std::byte{1};
     both.acceptor.feed(bytes);
     CHECK(both.acceptor.read(room) == -1);
-    CHECK(both.acceptor.why() == "its bytes are not good TLS: decryption failed or bad record mac");
+    CHECK(both.acceptor.why() == "it sent invalid TLS data: decryption failed or bad record mac");
     CHECK_FALSE(both.acceptor.output().empty());  // the alert
   }
   wire_pair both{intake, stock};
@@ -266,7 +266,7 @@ TEST_CASE("each refused certificate has its own sentence at both ends") {
        "expired by its clock"},
       {authority,
        {.from_hours = 24, .to_hours = 48},
-       "its certificate is not yet valid, only from 20",
+       "its certificate is not yet valid; it is valid from 20",
        "not yet valid by its clock, or bad in itself"},
   };
   for (const row& r : rows) {
@@ -293,13 +293,16 @@ TEST_CASE("each refused certificate has its own sentence at both ends") {
        "unsupported certificate"},
       {authority,
        {.names = "DNS:stock.market"},
-       "its certificate is for 'stock.market', which is no node of the cluster 'shop'",
+       "its certificate is for 'stock.market', which is not a node of the cluster 'shop'",
        "certificate unknown"},
       {authority,
        {.names = "DNS:*.shop"},
-       "is for '*.shop', which is no node",
+       "is for '*.shop', which is not a node",
        "certificate unknown"},
-      {authority, {.names = "DNS:shop"}, "is for 'shop', which is no node", "certificate unknown"},
+      {authority,
+       {.names = "DNS:shop"},
+       "is for 'shop', which is not a node",
+       "certificate unknown"},
       {authority, {.names = ""}, "its certificate names no node", "certificate unknown"},
       {authority,
        {.names = "IP:127.0.0.1"},
@@ -485,7 +488,7 @@ TEST_CASE("TLS is not left out by accident: a node starts with usable files or s
   other.node = "intake";
   CHECK(has(start_failure(other), "is the certificate of 'stock', and this node is 'intake'"));
   other.cluster = "market";
-  CHECK(has(start_failure(other), "which is no node of the cluster 'market'"));
+  CHECK(has(start_failure(other), "which is not a node of the cluster 'market'"));
   socket_options leaf = files.options("stock");
   leaf.tls.ca = files.at.path / "intake.crt";
   CHECK(has(start_failure(leaf), "holds a certificate that is not an authority's"));
@@ -720,5 +723,5 @@ TEST_CASE("a peer that was let in and then sends rubbish loses its own link only
   CHECK(stock.ear.opened()->info().certificate_name == "intake");
   CHECK(s.send("\x17\x03\x03\xff\xff rubbish"));
   REQUIRE(stock.ear.until([](const ear::heard& h) { return !h.closed.empty(); }));
-  CHECK(has(stock.ear.now().closed[0], "its bytes are not good TLS"));
+  CHECK(has(stock.ear.now().closed[0], "it sent invalid TLS data"));
 }
