@@ -4,7 +4,7 @@
 namespace coppice::detail {
 
 void commit_state::on_loaded(std::uint64_t version) noexcept {
-  life_ = life::running;
+  loaded_ = true;
   version_ = version;
 }
 

@@ -88,3 +88,9 @@ TEST_CASE("a failed incarnation neither commits nor releases") {
   commits.on_changed();
   CHECK(commits.next(true) == action::wait);
 }
+
+TEST_CASE("an incarnation that fails before its record arrives has not loaded it") {
+  commit_state commits{true};
+  commits.on_failure();
+  CHECK_FALSE(commits.is_loaded());
+}

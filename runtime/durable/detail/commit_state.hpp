@@ -59,11 +59,11 @@ class commit_state {
   /// Nothing was written.
   void on_disk_full() noexcept;
   void on_backoff_over() noexcept { phase_ = phase::idle; }
-  void on_failure() noexcept { life_ = life::failed; }
+  void on_failure() noexcept { failed_ = true; }
 
   // Queries.
   action next(bool has_output) const noexcept {
-    if (phase_ != phase::idle || life_ == life::failed) return action::wait;
+    if (phase_ != phase::idle || failed_) return action::wait;
     if (is_dirty()) return action::write;
     return has_output && checks_reads_ ? action::check : action::release;
   }
@@ -75,8 +75,8 @@ class commit_state {
   bool is_dirty() const noexcept { return dirty_; }
   /// Whether the record holds all changes of the turns that have ended.
   bool is_committed() const noexcept { return !is_dirty() && !is_writing(); }
-  bool is_loaded() const noexcept { return life_ != life::loading; }
-  bool has_failed() const noexcept { return life_ == life::failed; }
+  bool is_loaded() const noexcept { return loaded_; }
+  bool has_failed() const noexcept { return failed_; }
   bool is_cleaning_up() const noexcept { return cleaning_up_; }
   /// Whether further messages must stay in the mailbox until a commit succeeds.
   bool is_congested() const noexcept { return congested_; }
@@ -84,14 +84,12 @@ class commit_state {
   std::uint64_t version() const noexcept { return version_; }
 
  private:
-  enum class life : std::uint8_t { loading, running, failed };
-
   bool is_writing() const noexcept { return phase_ == phase::writing || phase_ == phase::deleting; }
 
   const bool checks_reads_;
-  life life_ = life::loading;
   phase phase_ = phase::idle;
-  bool dirty_ = false, cleaning_up_ = false, congested_ = false;
+  // Each of these can hold in any phase.
+  bool loaded_ = false, failed_ = false, dirty_ = false, cleaning_up_ = false, congested_ = false;
   std::uint32_t waiting_turns_ = 0;
   std::uint64_t version_ = 0;
 };

@@ -18,12 +18,12 @@ class watch_thread {
   void watch(int socket);
   /// Calls `then` once, when the socket is readable. Does nothing while an earlier call waits.
   void wait(std::function<void()> then);
-  /// Ends the thread. Afterwards no callback runs.
+  /// Ends the thread and destroys a waiting callback. `watch` starts it again.
   void stop();
 
  private:
   struct state;
-  const std::unique_ptr<state> state_;
+  std::unique_ptr<state> state_;  ///< null: no socket is watched
 };
 
 }  // namespace coppice::detail
