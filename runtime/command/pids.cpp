@@ -69,7 +69,9 @@ std::uint64_t hash(std::string_view text) {
 
 std::optional<process_id> identify(pid_t number) {
   std::ifstream file{"/proc/" + std::to_string(number) + "/stat"};
-  std::string text{std::istreambuf_iterator<char>{file}, {}};
+  // The read fails if the process ends meanwhile, and a stream iterator would then throw.
+  std::string text;
+  std::getline(file, text, '\0');
   // The second field is the program's name in brackets, which may hold anything.
   const auto bracket = text.rfind(')');
   if (bracket == std::string::npos) return std::nullopt;

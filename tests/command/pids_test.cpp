@@ -14,6 +14,7 @@
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <string>
 
 #include "process.hpp"
@@ -217,4 +218,16 @@ TEST_CASE("the state that `up` publishes keeps its format") {
   CHECK(read_up_state(golden) == state);
   CHECK(!read_up_state(golden.substr(0, 100)));
   CHECK(!read_up_state("{}"));
+}
+
+TEST_CASE("a process that ends while it is identified causes no error") {
+  for (int round = 0; round < 100; ++round) {
+    const pid_t child = ::fork();
+    if (child == 0) ::_exit(0);
+    REQUIRE(child > 0);
+    auto reaped = std::async(std::launch::async, [child] { ::waitpid(child, nullptr, 0); });
+    while (reaped.wait_for(std::chrono::seconds{0}) != std::future_status::ready)
+      REQUIRE_NOTHROW(identify(child));
+    CHECK_FALSE(identify(child));
+  }
 }
