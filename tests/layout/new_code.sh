@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
 # new_code.sh BUILD: runs clang-tidy over every added or changed line of C++, committed or not.
-# Renamed files and blocks that were moved unchanged do not count as changed. The static analyzer is
+# Renamed files and blocks that were moved unchanged do not count as changed, nor do lines that no
+# enabled check reports on: comments, blank lines and includes of our headers. The static analyzer is
 # left to `./dev check tidy`. BUILD is a directory configured with the preset `lint`.
 #
 # The base of the comparison is the commit COPPICE_LINT_BASE. By default it precedes all commits of
@@ -38,6 +39,7 @@ changed_lines() {
       ranges = ""
     }
     { added = /^\033\[32m\+/; gsub(/\033\[[0-9;]*m/, "") }
+    /^\+ *(\/\/.*|#include <coppice\/.*>)?$/ { added = 0 }
     /^\+\+\+ / { end_file(); file = $2; next }
     /^@@ / { end_range(); split(substr($3, 2), at, ","); line = at[1] + 0 }
     /^\+/ { if (!added) end_range(); else if (!from) from = line; ++line }

@@ -45,13 +45,17 @@ discard
 
 echo 'inline int* fresh() { return 0; }' >old.hpp
 check 'old.hpp:1:.*nullptr' "a header that no source includes is wrong"
-echo '// changed' >>old.cpp
+echo 'int changed();' >>old.cpp
 check 'old.hpp:1:.*nullptr' "the source of the same name does not include it"
 echo '#include "old.hpp"' >>old.cpp
 check 'old.hpp:1:.*nullptr' "the source of the same name includes it"
 discard
 echo '#include "missing.hpp"' >new.cpp
 check 'file not found' "a file does not compile"
+discard
+
+printf '// A comment.\nint* fresh() { return 0; }  // Another.\n' >>old.cpp
+check 'old.cpp:3:.*nullptr' "a line between comments is wrong"
 discard
 
 mv old.cpp moved.cpp
