@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The service that upgrade.py drives. It must compile against commit 6398330 and the current tree.
 // With APPENDED_FIELD defined, its state and its messages have one more field, `bonus`.
-#include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/groups/durable.hpp>
+#include <coppice/runtime/groups/queue.hpp>
+#include <coppice/runtime/groups/single.hpp>
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/node/node.hpp>
-#include <coppice/runtime/queue/queue.hpp>
-#include <coppice/runtime/single/single.hpp>
 
 #include <cstdint>
 #include <filesystem>
