@@ -83,6 +83,16 @@ TEST_CASE_FIXTURE(bank_test, "a crash keeps what was acknowledged, and loses wha
   CHECK(cents() == 5);
 }
 
+TEST_CASE_FIXTURE(bank_test, "a graceful restart keeps queued messages") {
+  CHECK(run.ask(deposits, deposit{"ann", 5}));
+  bank->request_stop();
+  run.advance(1min);
+  CHECK(bank->ended().value().clean());
+  start();
+  run.advance(1s);
+  CHECK(cents() == 5);
+}
+
 TEST_CASE_FIXTURE(bank_test, "requests wait through an outage, and succeed after it") {
   store.outage(true);
   auto asked = run.begin_ask(deposits, deposit{"ann", 7}, 1min);
