@@ -77,8 +77,9 @@ set_source_files_properties(wire/dialler.cpp wire/listener.cpp wire/poller.cpp w
 # An object of their own, which the linker leaves out unless a program uses the HTTP client.
 set_source_files_properties(http/fetch.cpp http/redirect.cpp http/transfer.cpp
                             PROPERTIES UNITY_GROUP curl)
-# Of a file that is included g++ wants no base with a type of its own. For json.cpp see there.
-set_source_files_properties(cluster/group_hosts.cpp base/json.cpp
+# Of a file that is included g++ wants no base with a type of its own, and no parameter that is named
+# like a type of its neighbours. For json.cpp see there.
+set_source_files_properties(cluster/group_hosts.cpp config/liveness_options.cpp base/json.cpp
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(NOT "$CACHE{CMAKE_UNITY_BUILD}" STREQUAL "OFF")  # clang-tidy needs each file's own options
   set_target_properties(coppice_wire coppice_http PROPERTIES
