@@ -202,7 +202,11 @@ run_page() {
       '## '*) section=${line#'## '} ;;
       '<!-- on: '*) machines=("${words[@]:1}") ;;
       '<!-- lost: '*) for machine in "${words[@]:1}"; do ip link set "to-$machine" down; done ;;
-      '<!-- full: '*) cat /dev/zero >>"$folder/disks/${words[1]}/lib/hits.copy" 2>/dev/null ;;
+      '<!-- full: '*)
+        # The log is on the same disk, and needs room for the error.
+        fallocate --keep-size --length 4M "$folder/disks/${words[1]}/lib/etcd.log" || bad=1
+        cat /dev/zero >>"$folder/disks/${words[1]}/lib/hits.copy" 2>/dev/null
+        ;;
       '<!-- new: '*)
         machine=${words[1]}
         end_machine "$machine" && make_machine "$machine" "${number_of[$machine]}" || bad=1
