@@ -4,6 +4,10 @@
 // -fsyntax-only, behind headers.hpp. CASE 0 is the positive control: all that the mistakes are
 // mistakes of, right.
 
+#ifndef CASE  // clang-tidy reads the positive control
+#include "headers.hpp"
+#endif
+
 using namespace coppice;
 using namespace std::chrono_literals;
 
