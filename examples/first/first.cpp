@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// The program of the README: a till that asks a stock which crashes now and then.
+// The program of the README: a till sends requests to a stock actor that sometimes crashes.
 #include <coppice/runtime/node/node.hpp>
 
 #include <cstdio>
@@ -24,7 +24,7 @@ class stock : public coppice::actor<reserve> {
  public:
   coppice::result<reserved> on(const reserve& r) {
     if (r.sku == "dynamite") throw std::runtime_error("boom");  // a crash: its supervisor decides
-    if (r.quantity > left_) return coppice::fail("sold out");  // an answer
+    if (r.quantity > left_) return coppice::fail("sold out");  // an error reply
     return reserved{left_ -= r.quantity};
   }
 
@@ -48,7 +48,7 @@ class till : public coppice::actor<customer> {
   }
 
  private:
-  coppice::ref<reserve> stock_;  // stays valid over crashes of the stock
+  coppice::ref<reserve> stock_;  // stays valid when the stock restarts
   coppice::stopper end_;
 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// Counts the visits of pages, and goes on counting after it was stopped, or killed.
+// Counts page visits. The counts survive a stop or a kill of the process.
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/node/node.hpp>
 
@@ -11,7 +11,7 @@ struct total {
   int visits = 0;
 };
 struct visit {
-  static constexpr std::string_view name = "hits.visit";  // to travel between nodes
+  static constexpr std::string_view name = "hits.visit";  // needed to send it to other nodes
   std::string page;
   static constexpr auto key = &visit::page;  // each page has an actor of its own
   using reply = total;
@@ -20,7 +20,7 @@ struct visit {
 class page : public coppice::durable<total, visit> {
  public:
   total on(const visit&) {
-    ++change().visits;  // on the disk before anybody is told
+    ++change().visits;  // committed before the reply is sent
     return state();
   }
 };

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// Takes webhooks, writes them down, and delivers them to receivers that are away now and then.
+// Accepts webhooks, stores them, and delivers them to receivers that are sometimes unavailable.
 //
 //     curl 'http://127.0.0.1:8080/?id=7&url=http://127.0.0.1:9000/' -d 'hello'
 #include <coppice/actors/log.hpp>
@@ -19,7 +19,7 @@ struct hook {
   using reply = coppice::done;
 };
 
-// Delivers one hook at a time. What it answers decides what becomes of it.
+// Delivers one hook at a time. The reply decides whether the queue retries the hook.
 class courier : public coppice::actor<hook> {
  public:
   explicit courier(coppice::ref<http::fetch> web) : web_(std::move(web)) {}
@@ -30,7 +30,7 @@ class courier : public coppice::actor<hook> {
     auto posting = ask(web_, std::move(post), 10s);
     auto answer = co_await posting;
     if (!answer && answer.error().not_executed()) co_return coppice::not_now("nobody is there");
-    if (!answer) co_return answer.error();  // one try less
+    if (!answer) co_return answer.error();  // uses up one attempt
     took_.add(now(*this) - begun);
     const std::string status = "it answers " + std::to_string(answer->status);
     if (answer->status >= 500) co_return coppice::not_now(status);
@@ -43,7 +43,7 @@ class courier : public coppice::actor<hook> {
   coppice::metrics::histogram took_{"hooks_delivery_seconds", "From the request to its answer."};
 };
 
-// Answers 202 when the hook is written down.
+// Responds with 202 once the hook is committed.
 class gate : public coppice::actor<coppice::interleaved<http::request>> {
  public:
   explicit gate(coppice::ref<hook> hooks) : hooks_(std::move(hooks)) {}

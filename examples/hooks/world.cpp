@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// Those around the service in its demo: who sends hooks, and who receives them.
+// The sender and the receiver of hooks in the service's demo.
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/http/fetch.hpp>
 #include <coppice/runtime/node/node.hpp>
@@ -15,7 +15,7 @@ namespace http = coppice::http;
 
 namespace {
 
-/// A file with a line for each hook, which is there also after this process was killed.
+/// A file with a line for each hook, which survives a kill of this process.
 class list {
  public:
   explicit list(const std::string& path) : file_(std::fopen(path.c_str(), "a"), &std::fclose) {
@@ -30,7 +30,7 @@ class list {
   std::unique_ptr<std::FILE, int (*)(std::FILE*)> file_;
 };
 
-/// Takes some 800 hooks a second, and never those whose body says so.
+/// Accepts about 800 hooks per second, and always rejects those whose body asks for it.
 class receiver : public coppice::actor<http::request> {
  public:
   explicit receiver(const std::string& path) : received_(path) {}

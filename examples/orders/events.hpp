@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 // is a request, one with a `name` can travel between nodes, and one with a `key` goes to the actor
 // of that key.
 
-/// A customer orders something. Answered when it is written down; what becomes of it comes later.
+/// A customer orders something. The reply means that the order is stored; it is processed later.
 struct place {
   static constexpr std::string_view name = "orders.place";
   std::string order, customer, article;
@@ -24,7 +24,7 @@ struct place {
   using reply = coppice::done;
 };
 
-/// How far an order has come.
+/// An order's progress.
 struct progress {
   std::string state = "unknown";  ///< then `shipped` or `refused`
   std::string why{};
@@ -44,7 +44,7 @@ struct look_up {
 struct price {
   std::int64_t cents = 0;
 };
-/// Puts goods aside for an order; `quantity` 0 gives them back.
+/// Reserves goods for an order; `quantity` 0 releases them.
 struct reserve {
   static constexpr std::string_view name = "orders.reserve";
   std::string article, order;
@@ -72,7 +72,7 @@ struct settled {
   static constexpr auto key = &settled::of;
 };
 
-// What only looks.
+// Read-only requests.
 struct amount {
   std::int64_t there = 0;
 };

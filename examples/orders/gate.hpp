@@ -9,7 +9,7 @@
 #include <utility>
 
 /// The shop on the web. It is `interleaved`: while one request waits for an answer others are
-/// served. What it returns as an error the door turns into a status.
+/// served. The HTTP listener turns a returned error into a status code.
 class gate : public coppice::actor<coppice::interleaved<coppice::http::request>> {
  public:
   gate(coppice::ref<place> inbox, coppice::ref<look_up> orders, coppice::ref<count_stock> stock,
@@ -27,10 +27,10 @@ class gate : public coppice::actor<coppice::interleaved<coppice::http::request>>
       auto placing = ask(inbox_, p, 10s);
       auto placed = co_await placing;
       if (!placed) co_return placed.error();
-      co_return coppice::http::response{.status = 202};  // it is on the disk
+      co_return coppice::http::response{.status = 202};  // the order is committed
     }
 
-    // The others look at what belongs to one key.
+    // The other routes read the state of one key.
     const char* const name = r.path == "/order"     ? "id"
                              : r.path == "/stock"   ? "article"
                              : r.path == "/account" ? "customer"

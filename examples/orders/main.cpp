@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// A shop: takes orders over HTTP, and leads each to its end, whichever node is lost meanwhile.
+// A shop: takes orders over HTTP, and completes each of them even if a node is lost.
 #include "gate.hpp"
 #include "order.hpp"
 #include "payment.hpp"

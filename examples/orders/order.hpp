@@ -7,7 +7,7 @@
 
 #include <utility>
 
-/// Leads one order to its end: reserves the goods, takes the money, writes down the result.
+/// Processes one order: reserves the goods, charges the account and commits the result.
 ///
 /// If this handler is interrupted, by a crash or by the loss of its node, it runs again from its
 /// beginning, on another node perhaps. So every request that it sends must be safe to repeat.
@@ -39,7 +39,7 @@ class order : public coppice::durable<progress, place, look_up> {
   progress on(const look_up&) { return state(); }
 
  private:
-  /// The shelf or the account has said no. Anything else is trouble on the way to them.
+  /// The shelf or the account has refused. Any other error is a failure to reach them.
   static bool is_refusal(const coppice::error& e) { return e.code() == coppice::errc::failed; }
 
   /// After `not_now` the queue tries again later, for up to a week.

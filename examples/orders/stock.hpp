@@ -8,7 +8,7 @@
 #include <map>
 #include <utility>
 
-/// What is on one shelf. It is on the disk before anybody is told.
+/// The state of one shelf. It is committed before any reply is sent.
 struct goods {
   std::int64_t left = 1'000;
   std::map<std::string, std::int64_t> orders{};  ///< quantity of each recent order; 0: refused
@@ -26,7 +26,7 @@ class shelf : public coppice::durable<goods, reserve, settled, forget, count_sto
       const std::int64_t granted = r.quantity <= now.left ? r.quantity : 0;
       now.left -= granted;
       now.orders[r.order] = granted;
-      if (granted < r.quantity) return coppice::fail("sold out");  // an answer, no crash
+      if (granted < r.quantity) return coppice::fail("sold out");  // an error reply, not a crash
     } else if (r.quantity == 0) {
       goods& now = change();
       now.left += std::exchange(now.orders[r.order], 0);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// A service on two nodes: a sensor on one measures, a recorder on the other writes down what.
+// A service on two nodes: a sensor on one measures, a recorder on the other stores the readings.
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/node/node.hpp>
@@ -20,11 +20,11 @@ using namespace std::chrono_literals;
 // declares its name.
 struct recorded {
   static constexpr std::string_view name = "starter.recorded";
-  std::int64_t readings;  // in all
+  std::int64_t readings;  // the total
 };
 struct record {
   static constexpr std::string_view name = "starter.record";
-  std::int64_t time_ms;  // tells one reading from another
+  std::int64_t time_ms;  // identifies the reading
   double celsius;
   using reply = recorded;
 };
@@ -41,10 +41,10 @@ class recorder : public coppice::actor<record> {
 
   coppice::result<recorded> on(const record& r) {
     if (r.celsius > 100) throw std::runtime_error("that is no temperature");  // a crash
-    if (r.time_ms > last_ms_) {  // else it is written down, and only the answer was lost
+    if (r.time_ms > last_ms_) {  // otherwise it is stored, and only the reply was lost
       std::ofstream to{file_, std::ios::app};
       if (!(to << r.time_ms << ' ' << r.celsius << std::endl))
-        return coppice::fail("cannot write " + file_);  // an answer
+        return coppice::fail("cannot write " + file_);  // an error reply
       last_ms_ = r.time_ms;
       ++readings_;
     }
@@ -74,7 +74,7 @@ class sensor : public coppice::actor<tick> {
     } else {
       std::printf("%.1f degrees: %s\n", reading_->celsius, answer.error().message().c_str());
     }
-    // What the recorder has crashed on would crash it again.
+    // Drop a reading that crashed the recorder: it would crash it again.
     if (answer || answer.error().code() == coppice::errc::crashed) reading_.reset();
     send_after(1s, tick{});
   }
@@ -87,13 +87,13 @@ class sensor : public coppice::actor<tick> {
             broken ? 999.0 : 20.0 + 0.5 * static_cast<double>(measured_ % 4)};
   }
 
-  coppice::ref<record> recorder_;  // stays valid over crashes of the recorder and its node
+  coppice::ref<record> recorder_;  // stays valid when the recorder or its node restarts
   std::optional<record> reading_;
   int measured_ = 0;
 };
 
 int main(int argc, char** argv) {
-  std::setvbuf(stdout, nullptr, _IOLBF, 0);  // each line at once, into a pipe as well
+  std::setvbuf(stdout, nullptr, _IOLBF, 0);  // flush each line, even into a pipe
   coppice::program starter{"starter", "Measures on one node and records on another."};
   std::string file = "readings.txt";
   starter.option("--file", file, "where readings are kept");

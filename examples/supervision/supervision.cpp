@@ -26,7 +26,7 @@ class depot : public coppice::actor<arrived> {
   void on(const arrived& a) { std::printf("%s has arrived\n", a.parcel.c_str()); }
 };
 
-// What a courier is started with; the answer is a ref to it.
+// A courier's start argument. The reply is a ref to the new courier.
 struct carry {
   std::string parcel;
   using reply = coppice::ref<arrive, drop>;
@@ -64,7 +64,7 @@ class clerk : public coppice::actor<write_down> {
 
 struct open_shop {};
 
-/// Sends a courier for each parcel, and looks after them by asking their supervisor.
+/// Sends a courier for each parcel, and manages the couriers through their supervisor.
 class dispatcher : public coppice::actor<open_shop> {
  public:
   dispatcher(coppice::dynamic_ref<carry> couriers, std::vector<coppice::ref<write_down>> clerks,
@@ -74,7 +74,7 @@ class dispatcher : public coppice::actor<open_shop> {
   void started() { send(self(), open_shop{}); }
   coppice::task<> on(const open_shop&) {
     auto starting = ask(couriers_, carry{"p-1"}, 1s);
-    auto first = co_await starting;  // result<ref<arrive, drop>>: it runs
+    auto first = co_await starting;  // result<ref<arrive, drop>>: the child has started
     auto starting_another = ask(couriers_, carry{"p-2"}, 1s);
     auto second = co_await starting_another;
 
@@ -82,7 +82,7 @@ class dispatcher : public coppice::actor<open_shop> {
     auto is_written = co_await writing;
     if (!is_written) std::printf("p-1: %s\n", is_written.error().message().c_str());
 
-    send(*first, drop{"p-1"});  // crashes, and is made from p-1 again: the ref stays valid
+    send(*first, drop{"p-1"});  // crashes and restarts with p-1; the ref stays valid
     send(*first, arrive{});
     auto stopping = ask(couriers_, coppice::terminate_child{.child = *second}, 1s);
     auto stopped = co_await stopping;
@@ -105,7 +105,7 @@ class dispatcher : public coppice::actor<open_shop> {
 int main(int argc, char** argv) {
   coppice::program shop{"delivery", "Sends couriers."};
   return shop.run(argc, argv, [end = shop.end()](coppice::children& c) {
-    c.strategy(coppice::rest_for_one);  // without its depot a courier is lost, not the reverse
+    c.strategy(coppice::rest_for_one);  // couriers depend on the depot, not the reverse
     auto home = c.add<depot>("depot");
     auto couriers = c.dynamic<courier, carry>(
         {.own = {.id = "couriers"}, .child = {.restart = coppice::transient}}, home);

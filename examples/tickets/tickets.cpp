@@ -19,7 +19,7 @@ using namespace std::chrono_literals;
 struct price {
   std::int64_t cents;
 };
-/// Who asks for a price twice is told it twice: when a node is lost, another one is asked.
+/// Safe to repeat: when a node is lost, the request is sent to another one.
 struct ask_price {
   static constexpr std::string_view name = "tickets.ask_price";
   static constexpr bool idempotent = true;
@@ -29,7 +29,7 @@ struct ask_price {
 struct sold {
   std::int64_t number;
 };
-/// Who buys twice has two tickets: it is never sent again by itself.
+/// Not safe to repeat, as that would buy two tickets: it is never resent automatically.
 struct buy {
   static constexpr std::string_view name = "tickets.buy";
   std::int64_t number;
@@ -54,8 +54,8 @@ class counter : public coppice::actor<ask_price, buy> {
 struct impressions {
   std::atomic<int> prices{0}, answered{0}, slowest_ms{0};
   std::atomic<int> wanted{0}, bought{0}, in_doubt{0};
-  std::atomic<int> inside{0};  ///< who are being served
-  std::atomic<bool> closed{false};  ///< nobody comes in any more
+  std::atomic<int> inside{0};  ///< visitors being served
+  std::atomic<bool> closed{false};  ///< no more visitors are admitted
 
   void tell() const {
     std::printf("prices: %d asked, %d answered, the slowest after %d ms\n", prices.load(),
@@ -91,7 +91,7 @@ class visitor : public coppice::actor<walk_up> {
     auto wanted = ask(counters_, buy{number_}, 5s);
     const auto bought = co_await wanted;
     if (bought) ++seen_->bought;
-    else if (!bought.error().not_executed()) ++seen_->in_doubt;  // the counter was lost with it
+    else if (!bought.error().not_executed()) ++seen_->in_doubt;  // the outcome is unknown
     ++number_;
     --seen_->inside;
     send_after(5ms, walk_up{});
@@ -103,7 +103,7 @@ class visitor : public coppice::actor<walk_up> {
   impressions* seen_;
 };
 
-/// Tells now and then how it goes.
+/// Prints the statistics periodically.
 class usher : public coppice::actor<walk_up> {
  public:
   explicit usher(const impressions* seen) : seen_(seen) {}

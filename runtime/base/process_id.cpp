@@ -7,7 +7,7 @@
 
 namespace coppice::detail {
 
-std::uint64_t new_life(const core& home) {
+std::uint64_t new_incarnation_id(const core& home) {
   // Runs in virtual time must be reproducible.
   static std::atomic<std::uint64_t> last{0};
   if (!home.clock.rouse) return ++last;

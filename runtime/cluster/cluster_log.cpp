@@ -25,7 +25,7 @@ void cluster_log::say(subject& of, log_weight w, std::string text, time_point no
       std::chrono::duration_cast<std::chrono::milliseconds>(now.time_since_epoch()));
   lock.unlock();
   if (!left_out) return;
-  if (*left_out) text += " (" + std::to_string(*left_out) + " like this left out)";
+  if (*left_out) text += " (" + std::to_string(*left_out) + " similar suppressed)";
   say(w, text);
 }
 

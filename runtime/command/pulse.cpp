@@ -12,13 +12,13 @@ void pulse::begin(time_point now) {
 }
 
 void pulse::ask() {
-  connection_ = store::message_line{store::dial(socket_)};
+  connection_ = store::framed_connection{store::dial(socket_)};
   connection_.put(store::hello{store::protocol, "coppice up"});
   connection_.send();
 }
 
 bool pulse::beats(time_point now) {
-  silent_ += std::min<std::chrono::steady_clock::duration>(now - last_poll_, 2 * glance);
+  silent_ += std::min<std::chrono::steady_clock::duration>(now - last_poll_, 2 * poll_interval);
   last_poll_ = now;
   connection_.receive();
   if (store::welcome back; connection_.get(back) || !connection_.is_open()) {

@@ -14,7 +14,7 @@ class pulse {
  public:
   using time_point = std::chrono::steady_clock::time_point;
   /// How often `beats` should be called.
-  static constexpr std::chrono::milliseconds glance{1'000};
+  static constexpr std::chrono::milliseconds poll_interval{1'000};
   /// A slow disk may keep the store process busy for seconds.
   static constexpr std::chrono::milliseconds timeout{10'000};
 
@@ -30,7 +30,7 @@ class pulse {
   void ask();
 
   const std::string socket_;
-  store::message_line connection_;
+  store::framed_connection connection_;
   time_point last_poll_{};
   std::chrono::steady_clock::duration silent_{};
 };

@@ -60,7 +60,7 @@ result<void> check_older_nodes(cluster_config config, const std::string& config_
   std::error_code failed;
   if (!std::filesystem::exists(usual, failed) || std::filesystem::equivalent(usual, wanted, failed))
     return {};
-  if (store::message_line{store::dial(store::socket_of(usual))}.is_open())
+  if (store::framed_connection{store::dial(store::socket_of(usual))}.is_open())
     return store_changed(wanted, usual);
   return {};
 }

@@ -245,7 +245,7 @@ int shell::wait_at_most() const {
   const auto next = launcher_.next();
   auto left = next ? std::chrono::ceil<milliseconds>(*next - clock::now()) : touch_every;
   for (const child& c : children_)
-    if (c.heart && c.number > 0) left = std::min(left, pulse::glance);
+    if (c.heart && c.number > 0) left = std::min(left, pulse::poll_interval);
   return static_cast<int>(std::clamp(left, milliseconds{0}, touch_every).count());
 }
 
@@ -253,7 +253,7 @@ void shell::feel_pulses(clock::time_point now) {
   for (std::size_t i = 0; i < children_.size(); ++i) {
     child& c = children_[i];
     if (!c.heart || c.number == 0 || now < c.look_at) continue;
-    c.look_at = now + pulse::glance;
+    c.look_at = now + pulse::poll_interval;
     if (c.heart->beats(now)) continue;
     out_.put(c.lines.line("has not answered for 10 s; killing it"));
     ::kill(c.number, SIGKILL);

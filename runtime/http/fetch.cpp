@@ -24,11 +24,11 @@ using clock = std::chrono::steady_clock;
 using std::chrono::milliseconds;
 
 /// The maximum number of pending requests.
-constexpr std::size_t most_waiting = 10'000;
+constexpr std::size_t max_pending_fetches = 10'000;
 /// The deadline of a request whose sender does not wait for the response.
 constexpr milliseconds unasked_deadline{60'000};
 /// Easy handles that are kept for later requests.
-constexpr std::size_t most_idle = 256;
+constexpr std::size_t max_idle_handles = 256;
 
 }  // namespace
 
@@ -136,14 +136,14 @@ void client::engine::serve(const std::string& name) {
 void client::engine::begin(std::unique_ptr<transfer> t) {
   const auto try_admit = [&] {
     std::lock_guard lock{mutex_};
-    if (open_ >= most_waiting) return false;
+    if (open_ >= max_pending_fetches) return false;
     ++open_;
     arrivals_.push_back(std::move(t));
     return true;
   };
   if (try_admit()) curl_multi_wakeup(multi_.get());
   else
-    t->fail(errc::overloaded, std::to_string(most_waiting) + " requests are already pending",
+    t->fail(errc::overloaded, std::to_string(max_pending_fetches) + " requests are already pending",
             false);
 }
 
@@ -209,7 +209,7 @@ void client::engine::finish(CURL* x, CURLcode how) {
   entry e = take_out(x);
   auto next = e.what->finish(how, options_);
   curl_easy_reset(x);
-  if (idle_.size() < most_idle) idle_.push_back(std::move(e.handle));
+  if (idle_.size() < max_idle_handles) idle_.push_back(std::move(e.handle));
   if (next) {
     {
       std::lock_guard lock{mutex_};
@@ -253,12 +253,12 @@ const client_options& checked(const client_options& o) {
   const auto refuse = [](const std::string& text) {
     throw bad_result{error{errc::invalid, "an HTTP client's " + text}};
   };
-  constexpr std::uint32_t most_connections = 10'000, most_redirects = 30;
-  if (o.connections < 1 || o.connections > most_connections)
+  constexpr std::uint32_t max_connections = 10'000, max_redirects = 30;
+  if (o.connections < 1 || o.connections > max_connections)
     refuse("connections are " + std::to_string(o.connections) + ": choose 1 to 10000");
-  if (o.per_host < 1 || o.per_host > most_connections)
+  if (o.per_host < 1 || o.per_host > max_connections)
     refuse("per_host is " + std::to_string(o.per_host) + ": choose 1 to 10000");
-  if (o.redirects > most_redirects)
+  if (o.redirects > max_redirects)
     refuse("redirects are " + std::to_string(o.redirects) + ": choose 0 to 30");
   if (o.body_bytes < 1) refuse("body_bytes are 0: choose at least 1");
   return o;
@@ -275,7 +275,7 @@ void client::on(fetch what, reply_slot<response> slot) {
   // Slightly shorter than the caller's deadline, so that the caller receives the specific error.
   if (const detail::request* const x = detail_slot::peek(slot))
     left = milliseconds{std::max<std::int64_t>(x->until - cell_->now() - 2, 0)};
-  if (std::string wrong = objection(what); !wrong.empty())
+  if (std::string wrong = validation_error(what); !wrong.empty())
     return slot.answer(error{errc::invalid, std::move(wrong)});
   engine_->begin(std::make_unique<transfer>(std::move(what), std::move(slot), clock::now() + left));
 }

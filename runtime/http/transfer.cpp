@@ -23,7 +23,7 @@ namespace coppice::http {
 namespace {
 
 /// The limit for all response headers together. Browsers and servers allow 8 to 256 KiB.
-constexpr std::size_t most_header_bytes = std::size_t{256} * 1024;
+constexpr std::size_t max_response_header_bytes = std::size_t{256} * 1024;
 
 /// RFC 9110, 8.6: a request with such a method has a Content-Length even if its body is empty.
 bool expects_content(std::string_view method) {
@@ -86,8 +86,9 @@ void end_header(transfer& t) {
 std::size_t take_header(char* data, std::size_t, std::size_t size, void* to) {
   auto& t = *static_cast<transfer*>(to);
   t.header_bytes += size;
-  if (t.header_bytes > most_header_bytes) {
-    t.trouble = "the answer's header has more than " + std::to_string(most_header_bytes) + " bytes";
+  if (t.header_bytes > max_response_header_bytes) {
+    t.trouble =
+        "the answer's header has more than " + std::to_string(max_response_header_bytes) + " bytes";
     return 0;
   }
   const std::string_view line{data, size};
@@ -139,7 +140,7 @@ curl_socket_t open_public(void* of, curlsocktype, curl_sockaddr* at) {
 
 }  // namespace
 
-std::string objection(const fetch& f) {
+std::string validation_error(const fetch& f) {
   if (!is_token(f.method))
     return "the method \"" + shortened(f.method) + "\" is invalid: use a method such as GET";
   if (breaks_line(f.url)) return "the URL has a line break or a zero byte: percent-encode it";

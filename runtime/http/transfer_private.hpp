@@ -16,7 +16,7 @@
 namespace coppice::http {
 
 /// Why the request cannot be sent; empty if it is valid.
-std::string objection(const fetch& f);
+std::string validation_error(const fetch& f);
 
 /// Returns `https://shop.example:8443` for `https://shop.example:8443/a?b`.
 std::string host_of(std::string_view url);

@@ -68,7 +68,7 @@ std::shared_ptr<spdlog::logger> make_logger(const node_options& options, detail:
 }
 
 std::string left_out_text(std::uint64_t left_out) {
-  return left_out ? " (" + std::to_string(left_out) + " like this left out)" : std::string{};
+  return left_out ? " (" + std::to_string(left_out) + " similar suppressed)" : std::string{};
 }
 
 /// The fields of OTP's `offender`, followed by the supervisor.

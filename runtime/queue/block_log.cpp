@@ -46,7 +46,7 @@ void block_log::open(std::uint64_t first, const std::string& index,
 
 // ---- enqueue, take, acknowledge -----------------------------------------------------------------
 
-void block_log::put(const event_row& e) {
+void block_log::enqueue(const event_row& e) {
   if (next_first_ == 0) next_first_ = e.number;
   if (next_.count() == 0) block_first_ = e.number;
   block_last_ = e.number;
@@ -64,7 +64,7 @@ bool block_log::take(std::uint64_t number, taken& into) {
   return true;
 }
 
-void block_log::confirm(std::uint64_t number, pieces& to) {
+void block_log::acknowledge(std::uint64_t number, pieces& to) {
   const auto at = block_of(number);
   if (--at->second.left > 0) return gone_.add(number);
   gone_.remove(at->first, at->second.last);

@@ -53,7 +53,7 @@ struct broker_delivery : waiting {
 /// A message that this build cannot decode, as the store keeps it.
 queue_stray stray_in(const event_broker::taken& message) {
   const std::string& body = message.body;
-  constexpr std::size_t longest_shape = 4'096;  // many are kept, see `partition::put`
+  constexpr std::size_t longest_shape = 4'096;  // many are kept, see `partition::enqueue`
   reader from{std::as_bytes(std::span{body}), body.size()};
   if (std::string_view shape;
       from.text(shape) && shape.starts_with('{') && shape.size() <= longest_shape)
@@ -91,7 +91,7 @@ broker_bridge::broker_bridge(const actor_base& owner, const broker_codec& codec,
       publisher_(std::move(publisher), [this] { return here_.home().time(); }) {}
 
 void broker_bridge::start() {
-  if (!codec_.bare) publisher_.attach_names(queue_->own.names);
+  if (!codec_.bare) publisher_.attach_names(queue_->event_schema.names);
   if (consumes_)
     consumer_.emplace(queue_registry::of(here_.home()).open_broker(queue_->spec.id),
                       [this] { return here_.home().time(); });
@@ -160,10 +160,10 @@ void broker_bridge::store_undecoded(queue_stray message, std::int64_t timeout_ms
 }
 
 void broker_bridge::publish() {
-  broker_window::actions next = publisher_.go_on(0);
+  broker_window::actions next = publisher_.advance(0);
   for (reply_slot<done>& slot : next.kept) slot.answer(done{});
-  queue_->puts.add(static_cast<double>(next.kept.size()));
-  for (broker_window::put& p : next.to_store)
+  queue_->enqueued.add(static_cast<double>(next.kept.size()));
+  for (broker_window::message& p : next.to_store)
     codec_.store(here_, partitions_.get(), p.body, enqueue_timeout_ms, relay_to(std::move(p.slot)));
   if (!next.trouble.empty() && !std::exchange(publishing_fails_, true))
     log(owner_, log_level::warning, "the broker is unavailable; events go to the store instead",
@@ -175,7 +175,7 @@ void broker_bridge::publish() {
 // ---- consuming ----------------------------------------------------------------------------------
 
 bool broker_bridge::delivers() const {
-  return consumes_ && queue_->open_lanes.load(std::memory_order_relaxed) > 0 &&
+  return consumes_ && queue_->active_partitions.load(std::memory_order_relaxed) > 0 &&
          !here_.home().attempts.is_closed(queue_->gate_slot);
 }
 
@@ -188,7 +188,7 @@ std::uint32_t broker_bridge::prefetch() {
 }
 
 void broker_bridge::consume() {
-  broker_window::actions next = consumer_->go_on(prefetch());
+  broker_window::actions next = consumer_->advance(prefetch());
   if (!next.trouble.empty() && !std::exchange(consuming_fails_, true))
     log(owner_, log_level::warning, "cannot consume from the broker",
         {{"queue", queue_->spec.id}, {"why", next.trouble}});
@@ -198,7 +198,8 @@ void broker_bridge::consume() {
   if (next.lost) intake_.connection_lost();
   log_suspension();
   for (event_broker::taken& t : next.events)
-    if (const std::uint64_t tag = t.tag; !intake_.receive(std::move(t))) consumer_->confirm(tag);
+    if (const std::uint64_t tag = t.tag; !intake_.receive(std::move(t)))
+      consumer_->acknowledge(tag);
   if (delivers())
     for (broker_intake::message& m : intake_.take_ready()) deliver(std::move(m));
 }
@@ -241,7 +242,7 @@ void broker_bridge::deliver(broker_intake::message&& m) {
 }
 
 void broker_bridge::acknowledge(broker_intake::message& m) {
-  if (intake_.finish(m)) consumer_->confirm(m.tag);
+  if (intake_.finish(m)) consumer_->acknowledge(m.tag);
 }
 
 /// The request has no timeout: a write that timed out would still be committed later, and each

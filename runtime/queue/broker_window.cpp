@@ -31,59 +31,59 @@ void broker_window::lose(const std::string& why, actions& to) {
   backoff_ = std::clamp(2 * backoff_, first_reconnect_delay, max_reconnect_delay);
 }
 
-std::optional<broker_window::put> broker_window::remove_confirmed(std::uint64_t number) {
+std::optional<broker_window::message> broker_window::remove_confirmed(std::uint64_t number) {
   // Confirms arrive roughly in publishing order, so the search is short.
-  const auto at =
-      std::find_if(all_.begin(), all_.end(), [number](const put& p) { return p.number == number; });
+  const auto at = std::find_if(all_.begin(), all_.end(),
+                               [number](const message& p) { return p.number == number; });
   if (at == all_.end()) return std::nullopt;
-  put found = std::move(*at);
+  message found = std::move(*at);
   all_.erase(at);
   bytes_ -= found.body.size();
   --in_flight_;
-  heard_ = clock_();
+  last_progress_ = clock_();
   return found;
 }
 
-void broker_window::hear(actions& to) {
-  auto heard = to_->hear();
-  if (!heard) return lose(heard.error().why()->what, to);
-  for (const std::uint64_t number : heard->kept)
+void broker_window::receive(actions& to) {
+  auto received = to_->poll();
+  if (!received) return lose(received.error().why()->what, to);
+  for (const std::uint64_t number : received->kept)
     if (auto p = remove_confirmed(number)) to.kept.push_back(std::move(p->slot));
-  for (const std::uint64_t number : heard->refused)
+  for (const std::uint64_t number : received->refused)
     if (auto p = remove_confirmed(number)) {
       to.to_store.push_back(std::move(*p));
       refuses_ = true;
     }
-  to.events = std::move(heard->events);
-  to.warning = std::move(heard->warning);
+  to.events = std::move(received->events);
+  to.warning = std::move(received->warning);
   if (!refuses_ && (!to.kept.empty() || !to.events.empty())) {
     proven_ = true;
     backoff_ = 0ms;
   }
   // The queue is full, or the connection uses a lost leader and will be rejected indefinitely.
   if (refuses_ && in_flight_ == 0) lose("the broker rejects published messages", to);
-  else if (in_flight_ > 0 && clock_() - heard_ > broker_timeout)
+  else if (in_flight_ > 0 && clock_() - last_progress_ > broker_timeout)
     lose("the broker has confirmed no publish for 1.5 s", to);
 }
 
 void broker_window::send(actions& to) {
   const std::size_t most = std::min(refuses_ ? 0 : proven_ ? max_in_flight : 1, all_.size());
   while (in_flight_ < most) {
-    if (in_flight_ == 0) heard_ = clock_();
-    const put& next = all_[in_flight_++];
-    if (const auto sent = to_->put(next.number, next.body); !sent)
+    if (in_flight_ == 0) last_progress_ = clock_();
+    const message& next = all_[in_flight_++];
+    if (const auto sent = to_->publish(next.number, next.body); !sent)
       return lose(sent.error().why()->what, to);
   }
 }
 
-broker_window::actions broker_window::go_on(std::uint32_t prefetch) {
+broker_window::actions broker_window::advance(std::uint32_t prefetch) {
   actions next;
   if (!failed_.empty()) lose(std::exchange(failed_, {}), next);
   if (open_ && prefetch != prefetch_) {  // a planned reconnect, without backoff
     open_ = false;
     next.lost = true;
   }
-  if (open_) hear(next);
+  if (open_) receive(next);
   // Do not reconnect in the call that lost the connection: connecting may block, and the store can
   // take the messages now.
   if (!open_ && !next.lost && clock_() >= next_try_) {
@@ -104,9 +104,9 @@ broker_window::actions broker_window::go_on(std::uint32_t prefetch) {
   return next;
 }
 
-void broker_window::confirm(std::uint64_t tag) {
+void broker_window::acknowledge(std::uint64_t tag) {
   if (!open_) return;  // the broker redelivers the message
-  if (const auto said = to_->confirm(tag); !said) failed_ = said.error().why()->what;
+  if (const auto said = to_->acknowledge(tag); !said) failed_ = said.error().why()->what;
 }
 
 }  // namespace coppice::detail

@@ -36,7 +36,7 @@ void partition::make_dead_letter(pending_delivery& p, errc code, bool begun, std
   }
   finish(p);
   // A partition that is within its share keeps its letters, however many the others have.
-  if (++limiter_->letters > limiter_->spec.most &&
+  if (++limiter_->dead_letters > limiter_->spec.most &&
       letters_.size() > limiter_->spec.most / queue_lanes)
     delete_letter(letters_.begin(), "there are more dead letters than the queue's `most`");
 }
@@ -52,7 +52,7 @@ void partition::remove_letter(letter_map::iterator at) {
   erase(letter_key(at->first, at->second));
   settle_permanently(at->first);
   letters_.erase(at);
-  --limiter_->letters;
+  --limiter_->dead_letters;
 }
 
 void partition::delete_letter(letter_map::iterator at, const char* why) {

@@ -38,20 +38,20 @@ delivery_limiter::delivery_limiter(cell& group, const queue_spec& how, cell_ptr 
       path(group.path() + '/' + how.id),
       consumer(std::move(to)),
       event(what),
-      own(fields),
-      life(new_life(group.home())),
+      event_schema(fields),
+      incarnation(new_incarnation_id(group.home())),
       waiting(series(group, how, metric_kind::gauge, "coppice_queue_waiting",
                      "Events waiting in the queue's partitions on this node.")),
-      aside(series(group, how, metric_kind::gauge, "coppice_queue_aside",
-                   "Events on this node that have failed and await a retry.")),
-      in_hand(series(group, how, metric_kind::gauge, "coppice_queue_in_hand",
-                     "Events in flight from this node to a consumer.")),
+      awaiting_retry(series(group, how, metric_kind::gauge, "coppice_queue_aside",
+                            "Events on this node that have failed and await a retry.")),
+      in_flight(series(group, how, metric_kind::gauge, "coppice_queue_in_hand",
+                       "Events in flight from this node to a consumer.")),
       dead(series(group, how, metric_kind::gauge, "coppice_queue_dead",
                   "Dead letters in the queue's partitions on this node.")),
       paused(series(group, how, metric_kind::gauge, "coppice_queue_paused",
                     "Partitions on this node that an operator has paused.")),
-      puts(series(group, how, metric_kind::counter, "coppice_queue_put_total",
-                  "Events enqueued on this node.")),
+      enqueued(series(group, how, metric_kind::counter, "coppice_queue_put_total",
+                      "Events enqueued on this node.")),
       handled(series(group, how, metric_kind::counter, "coppice_queue_handled_total",
                      "Events that a consumer has handled.")),
       failures(series(group, how, metric_kind::counter, "coppice_queue_failures_total",
@@ -63,7 +63,7 @@ delivery_limiter::delivery_limiter(cell& group, const queue_spec& how, cell_ptr 
                      "Messages that a queue has refused: it was full, or they were too large.")),
       breaker_(new guard_rules{breaker_of(how)}) {
   context_of(group).check_names_of(
-      what, {own.names, [&fields](std::string_view shape, std::string_view names) {
+      what, {event_schema.names, [&fields](std::string_view shape, std::string_view names) {
                return schema_conflict({shape, names}, fields);
              }});
 }
@@ -82,7 +82,7 @@ delivery_limiter::entry delivery_limiter::enter(waiter& s, tick now) {
       ++used_;
     }
     switch (breaker_->enter(now)) {
-      case guard_rules::entry::allowed: return entry::open;
+      case guard_rules::entry::allowed: return entry::allowed;
       case guard_rules::entry::probe: return entry::probe;
       default: break;
     }
@@ -90,7 +90,7 @@ delivery_limiter::entry delivery_limiter::enter(waiter& s, tick now) {
     next = release_permit();
   }
   wake_partition(next);
-  return entry::shut;
+  return entry::breaker_open;
 }
 
 cell_ptr delivery_limiter::release_permit() {

@@ -62,7 +62,7 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
   if (context_of(here_).nodes > 1) quota_.emplace(limiter_->spec.most);
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<wait&>(w).owner->on_alarm(); };
-  metric_series* const all[] = {&limiter_->waiting, &limiter_->aside, &limiter_->in_hand,
+  metric_series* const all[] = {&limiter_->waiting, &limiter_->awaiting_retry, &limiter_->in_flight,
                                 &limiter_->dead, &limiter_->paused};
   for (std::size_t i = 0; i < gauges_.size(); ++i) all[i]->put_in(gauges_[i]);
 }
@@ -70,16 +70,16 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
 partition::~partition() {
   release();
   limiter_->messages -= schedule_.size();
-  limiter_->letters -= letters_.size();
+  limiter_->dead_letters -= letters_.size();
   count(false);
   alarm_.forget();
   limiter_->waiting.take_out(gauges_[0]);
-  limiter_->aside.take_out(gauges_[1]);
-  limiter_->in_hand.take_out(gauges_[2]);
+  limiter_->awaiting_retry.take_out(gauges_[1]);
+  limiter_->in_flight.take_out(gauges_[2]);
   limiter_->dead.take_out(gauges_[3]);
   limiter_->paused.take_out(gauges_[4]);
   limiter_->forget(waiter_);
-  for (std::size_t left = schedule_.in_hand(); left > 0; --left) limiter_->give_back();
+  for (std::size_t left = schedule_.in_flight(); left > 0; --left) limiter_->give_back();
 }
 
 std::int64_t partition::wall_now() const {
@@ -127,13 +127,13 @@ void partition::dispatch() {
   while (schedule_.has_ready(now)) {
     const std::uint64_t next = engine_.first_uncommitted();
     if (next != 0 && schedule_.first_ready() >= next) break;  // delivered with the next commit
-    if (serial_deliveries_ > 0 && schedule_.in_hand() > 0) break;
+    if (serial_deliveries_ > 0 && schedule_.in_flight() > 0) break;
     const auto how = limiter_->enter(waiter_, now);
     if (how == delivery_limiter::entry::wait) {
       wake_at(now + permit_poll_ms);
       break;
     }
-    if (how == delivery_limiter::entry::shut) {
+    if (how == delivery_limiter::entry::breaker_open) {
       wake_at(std::max(limiter_->next_probe(), now + 1));
       break;
     }
@@ -271,9 +271,9 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
   retry_later(p, next, begun && next.what == kind::retry, std::move(text));
 }
 
-void partition::confirm(std::uint64_t number) {
+void partition::acknowledge(std::uint64_t number) {
   block_log::pieces gone;
-  engine_.confirm(number, gone);
+  engine_.acknowledge(number, gone);
   add(std::move(gone));
 }
 
@@ -281,7 +281,7 @@ void partition::confirm(std::uint64_t number) {
 void partition::finish(const pending_delivery& p) {
   touch();
   if (schedule_.find(p.number)->due != 0) erase(key_of('t', p.number));
-  else confirm(p.number);
+  else acknowledge(p.number);
   std::erase_if(state_.suspects, [&p](const queue_suspect& s) { return s.number == p.number; });
   schedule_.end(p.number);
   --limiter_->messages;
@@ -299,7 +299,7 @@ void partition::retry_later(pending_delivery& p, retry_decision how, bool begun,
   own.add(p.what.event);
   t.event = own.take();
   touch();
-  if (schedule_.find(p.number)->due == 0) confirm(p.number);
+  if (schedule_.find(p.number)->due == 0) acknowledge(p.number);
   write(key_of('t', p.number), t);
   schedule_.retry_at(p.number, here_.now() + pause);
   limiter_->leave(here_.now(), how.what != retry_decision::kind::consumer_unavailable, p.probe,
@@ -323,13 +323,14 @@ void partition::on_alarm() {
 }
 
 void partition::count(bool open) {
-  if (std::exchange(counted_, open) != open) limiter_->open_lanes += open ? 1 : -1;
+  if (std::exchange(counted_, open) != open) limiter_->active_partitions += open ? 1 : -1;
 }
 
 void partition::update_gauges() {
   count(!closed_ && !state_.paused);
-  const std::size_t numbers[] = {schedule_.size() - schedule_.in_hand(), schedule_.aside(),
-                                 schedule_.in_hand(), letters_.size(), state_.paused};
+  const std::size_t numbers[] = {schedule_.size() - schedule_.in_flight(),
+                                 schedule_.awaiting_retry(), schedule_.in_flight(), letters_.size(),
+                                 state_.paused};
   for (std::size_t i = 0; i < gauges_.size(); ++i)
     gauges_[i].store(static_cast<double>(numbers[i]), std::memory_order_relaxed);
   constexpr tick ten_seconds = 10'000;

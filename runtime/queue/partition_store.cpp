@@ -62,7 +62,8 @@ stored_schema partition::schema_at(std::size_t number) const {
 
 std::uint32_t partition::shape_number(stored_schema of) {
   std::vector<std::string>& all = state_.shapes;
-  const bool own = of.shape == limiter_->own.shape && of.names == limiter_->own.names;
+  const bool own =
+      of.shape == limiter_->event_schema.shape && of.names == limiter_->event_schema.names;
   std::size_t at = 0;
   while (at < all.size() && (all[at] != of.shape || schema_at(at).names != of.names)) ++at;
   if (at == all.size()) {
@@ -80,8 +81,8 @@ std::uint32_t partition::shape_number(stored_schema of) {
   while (verdicts_.size() < all.size()) {
     const stored_schema theirs = schema_at(verdicts_.size());
     verdicts_.push_back({theirs.shape.empty() ? "it is not an event of this queue"
-                                              : schema_conflict(theirs, limiter_->own),
-                         has_more_fields(theirs.shape, limiter_->own.shape)});
+                                              : schema_conflict(theirs, limiter_->event_schema),
+                         has_more_fields(theirs.shape, limiter_->event_schema.shape)});
   }
   return static_cast<std::uint32_t>(at);
 }
@@ -90,10 +91,10 @@ void partition::open() {
   partition_loader::contents found = std::exchange(loader_, nullptr)->release();
   for (const auto& [number, e] : found.messages) schedule_.add(number, e.key, e.due, e.born);
   letters_ = std::move(found.dead_letters);
-  limiter_->letters += letters_.size();
+  limiter_->dead_letters += letters_.size();
   limiter_->messages += schedule_.size();
   record_.will_change();
-  shape_ = shape_number({limiter_->own.shape, limiter_->own.names});
+  shape_ = shape_number({limiter_->event_schema.shape, limiter_->event_schema.names});
   take_over();
   for (store::piece& row : found.notes) {
     const char kind = row.key[base_.size()];
@@ -113,7 +114,7 @@ void partition::open() {
 
 // ---- enqueueing ---------------------------------------------------------------------------------
 
-result<done> partition::put(std::uint32_t key, const char* wrong) {
+result<done> partition::enqueue(std::uint32_t key, const char* wrong) {
   std::string_view body{reinterpret_cast<const char*>(blank_.data()), blank_.size()};
   std::optional<stored_schema> other;
   if (const call_mark* const mark = record_.mark(); mark && mark->original) {
@@ -126,7 +127,7 @@ result<done> partition::put(std::uint32_t key, const char* wrong) {
 
 /// When the message is due, it is delivered if it only has additional fields. Otherwise it becomes
 /// a dead letter, which a build that can decode it may retry.
-result<done> partition::put(const queue_stray& e) {
+result<done> partition::enqueue(const queue_stray& e) {
   if (e.fields.size() > max_uncommitted_bytes)
     return refuse(error{errc::invalid, "the message is too large: it has " +
                                            std::to_string(e.fields.size()) + " bytes"});
@@ -158,8 +159,8 @@ std::uint64_t partition::append(std::uint32_t key, std::uint32_t shape, std::str
   record_.will_change();
   const event_row e{++state_.last, key, seconds_of(wall_now()), shape, body};
   schedule_.add(e.number, key, 0, e.born);
-  engine_.put(e);
-  limiter_->puts.add(1);
+  engine_.enqueue(e);
+  limiter_->enqueued.add(1);
   return e.number;
 }
 

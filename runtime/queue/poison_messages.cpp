@@ -21,9 +21,10 @@ constexpr tick note_poll_ms = 500, note_wait_ms = 15'000;
 void partition::take_over() {
   owns_ = true;
   opened_at_ = here_.now();
-  const std::uint64_t before = std::exchange(state_.owner, limiter_->life);
+  const std::uint64_t before = std::exchange(state_.owner, limiter_->incarnation);
   const std::uint64_t alone = std::exchange(state_.alone, 0);
-  if (before == 0 || before == limiter_->life || !context_of(here_).rules.suspect_after_death)
+  if (before == 0 || before == limiter_->incarnation ||
+      !context_of(here_).rules.suspect_after_death)
     return;
   predecessor_ = before;
   serial_deliveries_ =
@@ -66,14 +67,14 @@ void partition::watch_predecessor() {
 void partition::release() noexcept {
   if (!std::exchange(owns_, false) || schedule_.size() == 0) return;
   auto* const change =
-      new request_node<store::change>({key_of('r', limiter_->life), 0, row_value(done{})});
+      new request_node<store::change>({key_of('r', limiter_->incarnation), 0, row_value(done{})});
   change->until = here_.deadline_in(note_wait_ms);
   detail_ref::get(record_.store_address())->ask(change);
 }
 
 void partition::mark_clean_shutdown() {
   record_.will_change();
-  erase(key_of('r', limiter_->life));
+  erase(key_of('r', limiter_->incarnation));
   state_.owner = 0;
   state_.alone = 0;
 }

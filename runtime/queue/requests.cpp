@@ -55,9 +55,9 @@ void partition::answer(const queue_call& c, queue_report& to) {
     ++to.changed;
   }
   dispatch();
-  to.waiting = schedule_.size() - schedule_.in_hand();
-  to.aside = schedule_.aside();
-  to.in_hand = schedule_.in_hand();
+  to.waiting = schedule_.size() - schedule_.in_flight();
+  to.aside = schedule_.awaiting_retry();
+  to.in_hand = schedule_.in_flight();
   to.dead = letters_.size();
   if (const partition_schedule::event* const e = schedule_.oldest())
     to.oldest = std::int64_t{e->born} * 1'000;

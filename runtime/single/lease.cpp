@@ -23,7 +23,7 @@ std::optional<lease::question> lease::next(lease_time now) {
   return question{true, version_, record_};
 }
 
-void lease::has_seen(std::uint64_t version, const lease_record& found, lease_time now) {
+void lease::has_read(std::uint64_t version, const lease_record& found, lease_time now) {
   const bool is_mine = version != 0 && found.holder == me_;
   if (!is_mine) until_ = 0;
   if (version != version_ || unchanged_since_ == 0) unchanged_since_ = now;

@@ -56,7 +56,7 @@ bool held_lease::is_valid() const noexcept {
 lease_manager::lease_manager(store::address at, lease_time lasts, lease_clock now,
                              std::shared_ptr<lease_watchdog> watch)
     : store_(std::move(at)),
-      me_(context_of(*cell_).node + '#' + std::to_string(new_life(cell_->home()))),
+      me_(context_of(*cell_).node + '#' + std::to_string(new_incarnation_id(cell_->home()))),
       lasts_(lasts),
       now_(std::move(now)),
       watch_(std::move(watch)) {}
@@ -125,7 +125,7 @@ void lease_manager::ask_next(const std::string& name, single& s) {
         .then([this, still](const result<store::record>& found) {
           single* const one = still();
           if (!one) return;
-          if (found) one->state.has_seen(found->version, lease_record_in(found->value), now_());
+          if (found) one->state.has_read(found->version, lease_record_in(found->value), now_());
           apply_lease_state(*one);
           on(poll_leases{});  // the lease may be free
         });

@@ -151,7 +151,7 @@ bool batcher::write() {
     std::span<const change> next = std::span{changes_}.subspan(begun);
     const auto done = [&]() -> result<std::vector<written>> {
       if (auto ready = open(); !ready) return ready.error();
-      next = next.first(alone > 0 ? 1 : all_->most_together(next));
+      next = next.first(alone > 0 ? 1 : all_->max_changes_per_write(next));
       health_->await();
       return write_what_fits(*all_, next);
     }();

@@ -38,7 +38,9 @@ class database {
   /// survive a crash of the process.
   virtual result<std::vector<written>> write(std::span<const change> all) = 0;
   /// How many of the leading changes one `write` accepts.
-  virtual std::size_t most_together(std::span<const change> all) const { return all.size(); }
+  virtual std::size_t max_changes_per_write(std::span<const change> all) const {
+    return all.size();
+  }
   virtual result<record> read(const look& l) = 0;
   /// Performs as many of the leading reads as fit into one request.
   virtual result<std::vector<record>> read_together(std::span<const look> all);

@@ -9,7 +9,7 @@
 
 namespace coppice::store {
 
-std::string objection(const store_mark& found, const server_options& to) {
+std::string check_mark(const store_mark& found, const server_options& to) {
   if (found.written_as > store_mark::format)
     return "its records have format " + std::to_string(found.written_as) +
            ", and this build knows " + std::to_string(store_mark::format) +
@@ -37,12 +37,12 @@ std::vector<const piece*> last_of_each(const std::vector<piece>& all) {
   return last;
 }
 
-std::size_t without_repeats(std::span<const change> all, std::size_t most_bytes) {
+std::size_t without_repeats(std::span<const change> all, std::size_t max_bytes) {
   std::unordered_set<std::string_view> keys;
   std::size_t bytes = 0, n = 0;
   for (const change& c : all) {
     bytes += c.bytes();
-    if (n > 0 && bytes > most_bytes) break;
+    if (n > 0 && bytes > max_bytes) break;
     bool fresh = keys.insert(c.key).second;
     for (const piece* p : last_of_each(c.pieces)) fresh = keys.insert(p->key).second && fresh;
     if (!fresh && n > 0) break;

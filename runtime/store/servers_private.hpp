@@ -61,7 +61,7 @@ struct store_mark {
 };
 
 /// Why this build cannot use the store, or that its identity has changed. Empty if it is usable.
-std::string objection(const store_mark& found, const server_options& to);
+std::string check_mark(const store_mark& found, const server_options& to);
 
 struct server_list {
   std::string user;
@@ -70,8 +70,8 @@ struct server_list {
 /// The user and the servers that `detail::parse_url` finds. Empty for a malformed URL.
 server_list servers_in(std::string_view url);
 
-/// The number of leading changes that repeat no key and fit into `most_bytes`; at least one.
-std::size_t without_repeats(std::span<const change> all, std::size_t most_bytes);
+/// The number of leading changes that repeat no key and fit into `max_bytes`; at least one.
+std::size_t without_repeats(std::span<const change> all, std::size_t max_bytes);
 /// The last row for each key, which is the one that takes effect.
 std::vector<const piece*> last_of_each(const std::vector<piece>& all);
 

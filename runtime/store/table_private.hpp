@@ -32,7 +32,7 @@ class table {
     for (auto at = records_.lower_bound(l.from);
          r.rows.size() < l.most && at != records_.end() && at->first < l.to; ++at) {
       bytes += at->first.size() + (l.keys_only ? 0 : at->second.value.size());
-      if (bytes > most_row_bytes && !r.rows.empty()) break;
+      if (bytes > max_row_bytes && !r.rows.empty()) break;
       r.rows.push_back({at->first, l.keys_only ? std::string{} : at->second.value});
     }
     return r;

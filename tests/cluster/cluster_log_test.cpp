@@ -36,7 +36,7 @@ TEST_CASE("of many lines a few are said, and the next one counts those that were
   CHECK(n.take() == lines{"knock", "knock"});
   n.now += 1s;
   n.say(n.beta, 2);
-  CHECK(n.take() == lines{"knock (3 like this left out)", "knock"});
+  CHECK(n.take() == lines{"knock (3 similar suppressed)", "knock"});
 }
 
 TEST_CASE("many lines about one leave room for those about another") {

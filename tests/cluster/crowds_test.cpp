@@ -92,7 +92,7 @@ account account_of(const town& t, const std::string& of, const std::string& left
   };
   for (const std::string& line : t.said(of)) {
     ++a.lines;
-    a.told += 1 + number_before(line, " like this left out");
+    a.told += 1 + number_before(line, " similar suppressed");
   }
   for (const std::string& line : t.said(left_out_of)) {
     ++a.lines;

@@ -25,7 +25,7 @@ struct client {
   void await(const char* what, availability state, bool publishing = false) {
     servers::wait_until(what, [&] {
       if (publishing) publish();
-      window.go_on(0);
+      window.advance(0);
       return !changes.empty() && changes.back() == state;
     });
   }
@@ -37,8 +37,8 @@ TEST_CASE("RabbitMQ keeps a message that is redelivered more than 20 times") {
   for (int i = 0; i < 25; ++i) {
     CAPTURE(i);
     servers::wait_until("a connection", [&] { return broker->open(1).has_value(); });
-    if (i == 0) REQUIRE(broker->put(1, "body"));
-    servers::wait_until("a delivery", [&] { return !broker->hear().value().events.empty(); });
+    if (i == 0) REQUIRE(broker->publish(1, "body"));
+    servers::wait_until("a delivery", [&] { return !broker->poll().value().events.empty(); });
   }
 }
 
@@ -55,7 +55,7 @@ TEST_CASE("an idle client reports RabbitMQ as full, unreachable and available ag
   int lost = 0;
   servers::wait_until("publishes on several connections", [&] {
     idle.publish();
-    return (lost += idle.window.go_on(0).lost) == 4;
+    return (lost += idle.window.advance(0).lost) == 4;
   });
   CHECK(std::count(idle.changes.begin(), idle.changes.end(), available) == 0);
   one.call("rabbit_disk_monitor, set_disk_free_limit, [1000]");
@@ -64,11 +64,11 @@ TEST_CASE("an idle client reports RabbitMQ as full, unreachable and available ag
   client producer{one, "site.short"}, consumer{one, "site.short"};
   producer.await("the length limit", full, true);
   servers::wait_until("room in the queue", [&] {
-    for (const auto& message : consumer.window.go_on(64).events) {
+    for (const auto& message : consumer.window.advance(64).events) {
       CHECK(message.body == "body");
-      consumer.window.confirm(message.tag);
+      consumer.window.acknowledge(message.tag);
     }
-    producer.window.go_on(0);
+    producer.window.advance(0);
     return producer.changes.back() == available;
   });
 

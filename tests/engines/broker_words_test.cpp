@@ -78,8 +78,8 @@ TEST_CASE("a queue that is there is used, unless somebody has declared it otherw
   other.declare("site.released", "quorum", 2);  // as 6398330 does
   const auto released = coppice::detail::make_rabbitmq({.url = one.url()}, "site.released");
   REQUIRE(released->open(1));
-  CHECK(released->hear().value().warning.empty() == other.is_version_3());
-  CHECK(released->hear().value().warning.empty());
+  CHECK(released->poll().value().warning.empty() == other.is_version_3());
+  CHECK(released->poll().value().warning.empty());
   if (other.is_version_3()) other.declare("site.new", "quorum", 2);  // after a rollback
   other.declare("site.unlimited", "quorum", 3, -1);  // which version 3 takes for a limit
   CHECK(opened("site.unlimited").has_value() != other.is_version_3());
@@ -96,11 +96,11 @@ TEST_CASE("the hashes of a message's field names pass through RabbitMQ") {
   const std::string names{"\0\xff", 2};
   broker->attach_names(names);
   REQUIRE(broker->open(1));
-  REQUIRE(broker->put(1, "body"));
+  REQUIRE(broker->publish(1, "body"));
   std::vector<coppice::detail::event_broker::taken> taken;
   const auto deadline = std::chrono::steady_clock::now() + 60s;
   while (taken.empty() && std::chrono::steady_clock::now() < deadline)
-    taken = broker->hear().value().events;
+    taken = broker->poll().value().events;
   REQUIRE(taken.size() == 1);
   CHECK(taken[0].body == "body");
   CHECK(taken[0].names == names);

@@ -66,7 +66,7 @@ TEST_CASE("what is put can be taken until it is confirmed, over all restarts") {
       for (auto n = random() % 20; n > 0; --n) {
         const std::string body = body_of(++last);
         const auto key = static_cast<std::uint32_t>(random() % 5);
-        engine->put({last, key, 7, 1, body});
+        engine->enqueue({last, key, 7, 1, body});
         open[last] = key;
       }
       CHECK((engine->first_uncommitted() != 0) == (engine->uncommitted() != 0));
@@ -79,7 +79,7 @@ TEST_CASE("what is put can be taken until it is confirmed, over all restarts") {
         if (at == open.end()) at = open.begin();
         taken(at->first);
         written.clear();
-        engine->confirm(at->first, written);
+        engine->acknowledge(at->first, written);
         d.write(written);
         open.erase(at);
       }
@@ -102,7 +102,7 @@ TEST_CASE("what is put can be taken until it is confirmed, over all restarts") {
     }
     for (const auto& [n, key] : std::exchange(open, {})) {
       block_log::pieces written;
-      engine->confirm(n, written);
+      engine->acknowledge(n, written);
       d.write(written);
     }
     CHECK(d.records.empty());

@@ -31,22 +31,22 @@ const std::string of_the_first_release = "\xa3{i}\x91\x07";
 
 class played_broker : public coppice::detail::event_broker {
  public:
-  coppice::result<void> open(std::uint32_t in_hand) override {
-    prefetch = in_hand;
+  coppice::result<void> open(std::uint32_t count) override {
+    prefetch = count;
     ++opened;
     if (away) return coppice::error{coppice::errc::unreachable, "it is away"};
     return {};
   }
-  coppice::result<void> put(std::uint64_t number, const std::string& body) override {
+  coppice::result<void> publish(std::uint64_t number, const std::string& body) override {
     bodies[number] = body;
     if (keeps) next.kept.push_back(number);
     return {};
   }
-  coppice::result<void> confirm(std::uint64_t tag) override {
+  coppice::result<void> acknowledge(std::uint64_t tag) override {
     confirmed.push_back(tag);
     return {};
   }
-  coppice::result<incoming> hear() override {
+  coppice::result<incoming> poll() override {
     if (std::exchange(breaks, false)) return coppice::error{coppice::errc::unreachable, "reset"};
     return std::exchange(next, {});
   }

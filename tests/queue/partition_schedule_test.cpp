@@ -34,7 +34,7 @@ TEST_CASE("events of one key are handed out one after another, and hold up no ot
   CHECK(taken(book).empty());
   book.end(1);
   CHECK(taken(book) == "2");
-  CHECK(book.in_hand() == 3);
+  CHECK(book.in_flight() == 3);
 }
 
 TEST_CASE("one that has failed waits, and the next of its key behind it") {
@@ -45,7 +45,7 @@ TEST_CASE("one that has failed waits, and the next of its key behind it") {
   CHECK(taken(book) == "1 3");
   book.retry_at(1, 50);
   CHECK(book.next_due() == 50);
-  CHECK(book.aside() == 1);
+  CHECK(book.awaiting_retry() == 1);
   CHECK(taken(book, 49).empty());
   CHECK(taken(book, 50) == "1");
   book.end(1);
@@ -57,7 +57,7 @@ TEST_CASE("a lane hands out each event in the order of its key until it is over"
   for (int run = 0; run < 300; ++run) {
     partition_schedule book;
     std::map<std::uint64_t, std::uint32_t> open;  // and their keys
-    std::vector<std::uint64_t> in_hand;
+    std::vector<std::uint64_t> in_flight;
     std::map<std::uint64_t, tick> due;
     std::uint64_t next = 1;
     for (tick now = 1; now < 400; ++now) {
@@ -71,7 +71,7 @@ TEST_CASE("a lane hands out each event in the order of its key until it is over"
         // The first that may go, by looking at all.
         std::uint64_t expected = 0;
         for (const auto& [n, key] : open) {
-          const bool is_out = std::find(in_hand.begin(), in_hand.end(), n) != in_hand.end();
+          const bool is_out = std::find(in_flight.begin(), in_flight.end(), n) != in_flight.end();
           bool waits = is_out || due[n] > now;
           for (const auto& [before, of] : open)
             waits = waits || (key != partition_schedule::no_key && before < n && of == key);
@@ -82,20 +82,21 @@ TEST_CASE("a lane hands out each event in the order of its key until it is over"
         }
         const auto got = book.take(now);
         REQUIRE(got.value_or(0) == expected);
-        if (got) in_hand.push_back(*got);
+        if (got) in_flight.push_back(*got);
       }
-      if (!in_hand.empty() && random() % 3) {
-        const auto at = in_hand.begin() + static_cast<std::ptrdiff_t>(random() % in_hand.size());
+      if (!in_flight.empty() && random() % 3) {
+        const auto at =
+            in_flight.begin() + static_cast<std::ptrdiff_t>(random() % in_flight.size());
         if (random() % 3) {
           book.end(*at);
           open.erase(*at);
         } else {
           book.retry_at(*at, due[*at] = now + static_cast<tick>(random() % 9) + 1);
         }
-        in_hand.erase(at);
+        in_flight.erase(at);
       }
       REQUIRE(book.size() == open.size());
-      REQUIRE(book.in_hand() == in_hand.size());
+      REQUIRE(book.in_flight() == in_flight.size());
     }
   }
 }

@@ -123,7 +123,7 @@ TEST_CASE("100,000 crashes make a bounded log, and what it left out adds up exac
     bytes += text.size() + 1;
     if (text.find(" crash report: ") != std::string::npos) {
       ++records;
-      left_out += number_before(text, " like this left out)", "(");
+      left_out += number_before(text, " similar suppressed)", "(");
     }
     left_out += number_before(text, " more of the kind 'crash' were left out", "node=shop ");
   }
@@ -266,7 +266,7 @@ TEST_CASE("a record says what to do about it where that is known") {
   CHECK_MESSAGE(text.find(" warning node=node path=/shop dead letter: unknown_event event=order: "
                           "give it a name\n") != std::string::npos,
                 text);
-  CHECK(text.find(" dead letter: gone event=order (3 like this left out)\n") != std::string::npos);
+  CHECK(text.find(" dead letter: gone event=order (3 similar suppressed)\n") != std::string::npos);
   CHECK(text.find(" cannot start a spare worker for a blocked one: no memory\n") !=
         std::string::npos);
 }

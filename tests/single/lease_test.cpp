@@ -73,7 +73,7 @@ struct world {
       const process::asked a = p.under_way.front();
       p.under_way.pop_front();
       if (a.what.writes) p.held.has_written(a.version, p.clock(now));
-      else p.held.has_seen(a.version, a.found, p.clock(now));
+      else p.held.has_read(a.version, a.found, p.clock(now));
     }
     if (!p.under_way.empty()) return;
     if (const auto next = p.held.next(p.clock(now))) {
@@ -126,19 +126,19 @@ TEST_CASE("a single that is given back is taken at once") {
   lease first{"a", lasts}, second{"b", lasts};
   lease_time now = 1'000;
   first.next(now);
-  first.has_seen(0, {}, now);
+  first.has_read(0, {}, now);
   REQUIRE(first.next(now)->writes);
   first.has_written(7, now);
   CHECK(first.until() > now);
   CHECK(first.term() == 1);
   second.next(now);
-  second.has_seen(7, {"a", 1}, now);
+  second.has_read(7, {"a", 1}, now);
   CHECK(second.until() == 0);
   CHECK_FALSE(second.next(now + 50));
   const lease::question back = first.give_back();
   CHECK(back.seen == 7);
   REQUIRE(second.next(now += 100));
-  second.has_seen(8, back.record, now);
+  second.has_read(8, back.record, now);
   const auto takes = second.next(now);
   REQUIRE(takes);
   CHECK(takes->record.holder == "b");

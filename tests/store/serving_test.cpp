@@ -91,7 +91,7 @@ struct asking {
     return o;
   }
 
-  message_line line;
+  framed_connection line;
   welcome greeted;
 };
 
@@ -184,7 +184,7 @@ TEST_CASE("the store process answers nothing while its file is missing, and then
   std::filesystem::rename(s.folder / "moved", s.file());
   const auto deadline = std::chrono::steady_clock::now() + 60s;
   do {
-    before.line = message_line{dial(socket_of(s.file()))};
+    before.line = framed_connection{dial(socket_of(s.file()))};
     before.line.put(hello{protocol, "alpha"});
   } while (!before.next(before.greeted) && std::chrono::steady_clock::now() < deadline);
   CHECK(before.ask({.changes = {}, .looks = {{"k"}}}).looks[0].value == "1");

@@ -54,7 +54,7 @@ void answers_as_a_table(Open open, int rounds) {
     std::vector<written> got;
     while (got.size() < all.size()) {
       const auto rest = std::span{all}.subspan(got.size());
-      const auto some = all_there->write(rest.first(all_there->most_together(rest)));
+      const auto some = all_there->write(rest.first(all_there->max_changes_per_write(rest)));
       REQUIRE_MESSAGE(some, (some ? "" : some.error().message()));
       got.insert(got.end(), some->begin(), some->end());
     }

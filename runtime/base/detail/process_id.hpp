@@ -8,6 +8,6 @@ namespace coppice::detail {
 struct core;
 
 /// An incarnation id: unique to this process, or in a simulation to this run of the node.
-std::uint64_t new_life(const core& home);
+std::uint64_t new_incarnation_id(const core& home);
 
 }  // namespace coppice::detail

@@ -35,7 +35,7 @@ class etcd : public database {
 
   const std::string& id() const noexcept override { return options_.id; }
   result<std::vector<written>> write(std::span<const change> all) override;
-  std::size_t most_together(std::span<const change> all) const override;
+  std::size_t max_changes_per_write(std::span<const change> all) const override;
   result<record> read(const look& l) override;
   result<std::vector<record>> read_together(std::span<const look> all) override;
   result<std::uint64_t> take_number() override;
@@ -82,7 +82,7 @@ bool fits(const change& c) {
 
 // ---- writing ------------------------------------------------------------------------------------
 
-std::size_t etcd::most_together(std::span<const change> all) const {
+std::size_t etcd::max_changes_per_write(std::span<const change> all) const {
   std::size_t n = 0, bytes = 0, operations = 0;
   for (const change& c : all.first(without_repeats(all, etcd_bytes))) {
     bytes += bytes_of(c);
@@ -217,11 +217,11 @@ result<void> etcd::read_rows(const look& l, record& into) {
     for (etcd_entry& entry : page) {
       piece row{entry.key.substr(prefix_size), std::move(entry.value)};
       bytes += row.key.size() + row.value.size();
-      if (bytes > most_row_bytes && !into.rows.empty()) return {};
+      if (bytes > max_row_bytes && !into.rows.empty()) return {};
       into.rows.push_back(std::move(row));
     }
     if (into.rows.empty()) continue;
-    const std::size_t room = most_row_bytes - std::min(bytes, most_row_bytes);
+    const std::size_t room = max_row_bytes - std::min(bytes, max_row_bytes);
     limit = std::max<std::size_t>(room / (bytes / into.rows.size() + 1), 1);
   }
   return {};

@@ -53,7 +53,7 @@ result<store_mark> check_etcd_mark(std::string_view value, const server_options&
     return refuse(
         "a restore is running or was interrupted; wait for it, or run `coppice store restore` "
         "again");
-  if (const std::string reason = objection(mark, options); !reason.empty()) return refuse(reason);
+  if (const std::string reason = check_mark(mark, options); !reason.empty()) return refuse(reason);
   if (mark.id.empty())
     return refuse("the key " + keys.mark() +
                   " is damaged or belongs to another application; restore a backup or choose "

@@ -73,7 +73,7 @@ std::vector<piece> etcd_spool::run(const statement& prepared,
     return data ? std::string{data, size} : std::string{};
   };
   std::vector<piece> rows;
-  for (std::size_t bytes = 0; bytes < most_row_bytes;) {
+  for (std::size_t bytes = 0; bytes < max_row_bytes;) {
     const int code = sqlite3_step(query);
     if (!check(code) || code != SQLITE_ROW) break;
     rows.push_back({read_column(0), read_column(1)});

@@ -30,7 +30,7 @@ class postgresql final : public database {
 
   const std::string& id() const noexcept override { return id_; }
   result<std::vector<written>> write(std::span<const change> all) override;
-  std::size_t most_together(std::span<const change> all) const override {
+  std::size_t max_changes_per_write(std::span<const change> all) const override {
     return without_repeats(all.first(std::min(all.size(), max_batch_changes)), max_batch_bytes);
   }
   result<record> read(const look& l) override;
@@ -62,7 +62,7 @@ result<void> postgresql::open() {
   const auto found = server_.transact({{find_store, {cluster_.name}}});
   if (!found) return found.error();
   const store_mark mark = mark_in(found->front());
-  if (const std::string wrong = objection(mark, options_); !wrong.empty()) return failure(wrong);
+  if (const std::string wrong = check_mark(mark, options_); !wrong.empty()) return failure(wrong);
   id_ = mark.id;
   if (auto readable = read({}); !readable) return readable.error();
   // A commit whose wait for the standby was cancelled is visible, but would be lost in a failover.
@@ -153,7 +153,7 @@ result<std::vector<record>> postgresql::read_together(std::span<const look> all)
     if (l.most == 0) continue;
     const auto range = run_read({read_rows,
                                  {cluster_.prefix + l.from, cluster_.prefix + l.to, int8(l.most),
-                                  int4(l.keys_only), int8(most_row_bytes)}});
+                                  int4(l.keys_only), int8(max_row_bytes)}});
     if (!range) return range.error();
     records[i].rows = cluster_.records_in(*range);
   }

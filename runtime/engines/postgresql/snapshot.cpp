@@ -42,7 +42,7 @@ class long_transaction {
 };
 
 result<void> check_format(const store_mark& mark) {
-  const std::string wrong = objection(mark, server_options{});
+  const std::string wrong = check_mark(mark, server_options{});
   if (!wrong.empty()) return failure(wrong, errc::invalid);
   return {};
 }

@@ -125,9 +125,9 @@ class rabbitmq final : public event_broker {
   ~rabbitmq() override { close(); }
 
   result<void> open(std::uint32_t prefetch) override;
-  result<void> put(std::uint64_t number, const std::string& body) override;
-  result<void> confirm(std::uint64_t tag) override;
-  result<incoming> hear() override;
+  result<void> publish(std::uint64_t number, const std::string& body) override;
+  result<void> acknowledge(std::uint64_t tag) override;
+  result<incoming> poll() override;
   void wait(std::function<void()> then) override { watch_.wait(std::move(then)); }
   void forget() override { watch_.stop(); }
 
@@ -370,7 +370,7 @@ result<void> rabbitmq::take_probe_reply(const amqp_method_t& reply) {
                                              : failure(text_of(closed.reply_text));
 }
 
-result<void> rabbitmq::put(std::uint64_t number, const std::string& body) {
+result<void> rabbitmq::publish(std::uint64_t number, const std::string& body) {
   if (alarm_) return *alarm_;
   amqp_basic_properties_t about{};
   about._flags = AMQP_BASIC_DELIVERY_MODE_FLAG | AMQP_BASIC_MESSAGE_ID_FLAG;
@@ -390,7 +390,7 @@ result<void> rabbitmq::put(std::uint64_t number, const std::string& body) {
   return {};
 }
 
-result<void> rabbitmq::confirm(std::uint64_t tag) {
+result<void> rabbitmq::acknowledge(std::uint64_t tag) {
   if (tag >> own_bits != connection_number_)
     return {};  // from an old connection: it is redelivered
   const int how = amqp_basic_ack(to_, in, tag & ((std::uint64_t{1} << own_bits) - 1), 0);
@@ -465,7 +465,7 @@ result<void> rabbitmq::take(const amqp_frame_t& frame, incoming& into) {
   }
 }
 
-result<event_broker::incoming> rabbitmq::hear() {
+result<event_broker::incoming> rabbitmq::poll() {
   incoming all;
   while (!over_) {
     amqp_maybe_release_buffers(to_);

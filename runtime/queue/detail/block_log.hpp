@@ -39,11 +39,11 @@ class block_log {
             const std::function<void(const event_row&)>& tell);
 
   /// Events must be added in ascending order. An event may be taken after the next `commit`.
-  void put(const event_row& e);
+  void enqueue(const event_row& e);
   /// False: the event's block is not cached, and the caller must read it; see `where`.
   bool take(std::uint64_t number, taken& into);
   /// Removes an event that was handled, or that has failed and is now stored elsewhere.
-  void confirm(std::uint64_t number, pieces& to);
+  void acknowledge(std::uint64_t number, pieces& to);
 
   /// Appends the rows for the events that were added since the last commit.
   void commit(pieces& to);

@@ -16,7 +16,7 @@ namespace coppice::detail {
 class event_broker {
  public:
   struct taken {
-    std::uint64_t tag = 0;  ///< for `confirm`
+    std::uint64_t tag = 0;  ///< for `acknowledge`
     bool again = false;  ///< a redelivery: an earlier delivery was not acknowledged
     std::string body;
     std::string names{};  ///< see `attach_names`; empty: the producer has sent none
@@ -36,14 +36,14 @@ class event_broker {
 
   /// The hashes of the event's field names, to be sent beside the body of each message.
   virtual void attach_names(const std::string&) {}
-  /// Connects to the next server and forgets all messages in flight. `in_hand` is the prefetch
-  /// count; with 0 the connection only publishes.
-  virtual result<void> open(std::uint32_t in_hand) = 0;
+  /// Connects to the next server and forgets all messages in flight. `prefetch` limits the
+  /// unacknowledged deliveries; with 0 the connection only publishes.
+  virtual result<void> open(std::uint32_t prefetch) = 0;
   /// After an error from these functions the caller must call `open` again. `number` must increase.
-  virtual result<void> put(std::uint64_t number, const std::string& body) = 0;
-  virtual result<void> confirm(std::uint64_t tag) = 0;
+  virtual result<void> publish(std::uint64_t number, const std::string& body) = 0;
+  virtual result<void> acknowledge(std::uint64_t tag) = 0;
   /// Confirms that arrived before an error are returned before that error.
-  virtual result<incoming> hear() = 0;
+  virtual result<incoming> poll() = 0;
   /// Calls `then` once, on another thread, when the broker has sent something.
   virtual void wait(std::function<void()> then) = 0;
   /// After this returns, no callback is running or will run.

@@ -24,7 +24,7 @@ namespace coppice::detail {
 class broker_window {
  public:
   using time_point = std::chrono::steady_clock::time_point;
-  struct put {
+  struct message {
     std::uint64_t number = 0;
     std::string body;
     reply_slot<done> slot;
@@ -32,7 +32,7 @@ class broker_window {
   /// What the caller must do.
   struct actions {
     std::vector<reply_slot<done>> kept;
-    std::vector<put> to_store;  ///< the broker is unavailable: enqueue these in the store
+    std::vector<message> to_store;  ///< the broker is unavailable: enqueue these in the store
     std::vector<event_broker::taken> events;
     bool lost = false;  ///< the connection has ended; the broker redelivers its messages
     std::string trouble;  ///< why the connection was lost
@@ -51,8 +51,8 @@ class broker_window {
   std::size_t size() const noexcept { return all_.size(); }
   std::size_t bytes() const noexcept { return bytes_; }
   /// `prefetch` is the prefetch count; 0: do not consume. Changing it opens a new connection.
-  actions go_on(std::uint32_t prefetch);
-  void confirm(std::uint64_t tag);
+  actions advance(std::uint32_t prefetch);
+  void acknowledge(std::uint64_t tag);
   bool is_open() const noexcept { return open_; }
   /// Calls `then` once, on another thread, when the broker has sent something.
   void wait(std::function<void()> then) {
@@ -60,15 +60,15 @@ class broker_window {
   }
 
  private:
-  void hear(actions& to);
+  void receive(actions& to);
   void send(actions& to);
   void lose(const std::string& why, actions& to);
   /// Removes a message that is in flight.
-  std::optional<put> remove_confirmed(std::uint64_t number);
+  std::optional<message> remove_confirmed(std::uint64_t number);
 
   const std::shared_ptr<event_broker> to_;
   const std::function<time_point()> clock_;
-  std::deque<put> all_;  ///< the first ones are in flight
+  std::deque<message> all_;  ///< the first ones are in flight
   std::size_t bytes_ = 0, in_flight_ = 0;
   std::uint64_t last_ = 0;
   bool open_ = false;
@@ -78,7 +78,7 @@ class broker_window {
   bool refuses_ = false;  ///< a publish was rejected, so no more is sent on this connection
   std::uint32_t prefetch_ = 0;  ///< the prefetch count of the connection
   std::string failed_;  ///< why the last acknowledgement failed; empty: it succeeded
-  time_point heard_{};  ///< the last confirm, or the first publish after an idle period
+  time_point last_progress_{};  ///< the last confirm, or the first publish after an idle period
   time_point next_try_{};
   std::chrono::milliseconds backoff_{0};  ///< the backoff after the next failure
 };

@@ -45,8 +45,8 @@ class delivery_limiter {
   const std::string path;  ///< of the queue
   const cell_ptr consumer;  ///< null: this node only enqueues
   const event_type& event;
-  const schema& own;  ///< the event's schema in this build
-  const std::uint64_t life;  ///< the incarnation id of this process
+  const schema& event_schema;  ///< the event's schema in this build
+  const std::uint64_t incarnation;  ///< the incarnation id of this process
 
   /// One partition's state in the limiter.
   struct waiter {
@@ -56,12 +56,13 @@ class delivery_limiter {
     bool awaits_breaker = false;  ///< until the circuit breaker closes
   };
   enum class entry : std::uint8_t {
-    open,  ///< the circuit breaker is closed: deliver
+    allowed,  ///< the circuit breaker is closed: deliver
     probe,  ///< the consumer was unavailable, and this delivery tests whether it has recovered
     wait,  ///< the concurrency limit is reached; the partition will be notified
-    shut  ///< the circuit breaker is open; wait for a notification or for `next_probe`
+    breaker_open  ///< the circuit breaker is open; wait for a notification or for `next_probe`
   };
-  /// Requests a permit for one delivery. After `open` or `probe` the caller holds it until `leave`.
+  /// Requests a permit for one delivery. After `allowed` or `probe` the caller holds it until
+/// `leave`.
   entry enter(waiter& s, tick now);
   void leave(tick now, bool succeeded, bool probe, std::uint64_t random);
   /// Returns an unused permit.
@@ -70,12 +71,12 @@ class delivery_limiter {
   void forget(waiter& s);
 
   /// Partitions that deliver on this node; 0 if the node is drained or the queue is paused.
-  std::atomic<std::int32_t> open_lanes{0};
+  std::atomic<std::int32_t> active_partitions{0};
 
   // Totals over this node's partitions.
-  std::atomic<std::uint64_t> messages{0}, letters{0};
-  metric_series &waiting, &aside, &in_hand, &dead, &paused;
-  metric_series &puts, &handled, &failures, &deleted, &refused;
+  std::atomic<std::uint64_t> messages{0}, dead_letters{0};
+  metric_series &waiting, &awaiting_retry, &in_flight, &dead, &paused;
+  metric_series &enqueued, &handled, &failures, &deleted, &refused;
 
  private:
   /// Passes a permit to the next waiting partition, and returns that partition to be notified.

@@ -64,14 +64,14 @@ class partition final : private persister::commit_hook {
   // The following functions are called while the partition's record has a turn open.
   void open();
 
-  /// The buffer into which the caller encodes the next event for `put`.
+  /// The buffer into which the caller encodes the next event for `enqueue`.
   std::vector<std::byte>& blank() noexcept {
     blank_.clear();
     return blank_;
   }
   /// `key`: its hash, or `partition_schedule::no_key`. `wrong`: why encoding has failed, or null.
-  result<done> put(std::uint32_t key, const char* wrong);
-  result<done> put(const queue_stray& e);
+  result<done> enqueue(std::uint32_t key, const char* wrong);
+  result<done> enqueue(const queue_stray& e);
   void dispatch();
 
   /// Stops delivering. The partition can shut down cleanly once nothing is in flight.
@@ -157,7 +157,7 @@ class partition final : private persister::commit_hook {
   void retry_later(pending_delivery& p, retry_decision how, bool begun, std::string why);
   /// Turns the event into a dead letter.
   void make_dead_letter(pending_delivery& p, errc code, bool begun, std::string why);
-  void confirm(std::uint64_t number);
+  void acknowledge(std::uint64_t number);
   void finish(const pending_delivery& p);
   /// Deletes and counts the dead letters that have exceeded their time to live.
   void expire_letters();
@@ -204,7 +204,7 @@ class partition final : private persister::commit_hook {
   std::uint64_t handled_ = 0, handled_before_ = 0;  ///< when the last ten seconds began
   std::uint64_t lately_ = 0;
   tick lately_since_ = 0;
-  bool closed_ = false, counted_ = false;  ///< in `delivery_limiter::open_lanes`
+  bool closed_ = false, counted_ = false;  ///< in `delivery_limiter::active_partitions`
   tick expire_at_ = 0;
   std::minstd_rand random_;
   wait alarm_;

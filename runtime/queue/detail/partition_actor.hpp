@@ -38,9 +38,9 @@ class partition_actor final : public durable<partition_state, E, queue_call, res
   result<done> on(const E& event) {
     writer to{partition_.blank()};
     encode(to, event);
-    return partition_.put(hash_of(event), to.failure());
+    return partition_.enqueue(hash_of(event), to.failure());
   }
-  result<done> on(const queue_stray& event) { return partition_.put(event); }
+  result<done> on(const queue_stray& event) { return partition_.enqueue(event); }
   task<result<queue_report>> on(const queue_call& call) {
     queue_report report;
     for (auto question = partition_.question(call); question;) {

@@ -56,8 +56,8 @@ class partition_schedule {
   void give_back(std::uint64_t number);
 
   std::size_t size() const noexcept { return all_.size(); }
-  std::size_t in_hand() const noexcept { return in_flight_; }
-  std::size_t aside() const noexcept { return later_.size(); }
+  std::size_t in_flight() const noexcept { return in_flight_; }
+  std::size_t awaiting_retry() const noexcept { return later_.size(); }
   /// When the next retry is due; 0: there is none.
   tick next_due() const noexcept { return later_.empty() ? 0 : later_.begin()->first; }
 

@@ -41,7 +41,7 @@ class lease {
   std::optional<question> next(lease_time now);
 
   /// Reports the reply to a read. `version` 0: there is no record.
-  void has_seen(std::uint64_t version, const lease_record& found, lease_time now);
+  void has_read(std::uint64_t version, const lease_record& found, lease_time now);
   /// Reports the reply to a write. `version` 0: the write was rejected.
   void has_written(std::uint64_t version, lease_time now);
 

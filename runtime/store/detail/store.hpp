@@ -61,7 +61,7 @@ struct look {
 };
 
 /// The size limit for the rows of one reply.
-inline constexpr std::size_t most_row_bytes = std::size_t{1} << 20;
+inline constexpr std::size_t max_row_bytes = std::size_t{1} << 20;
 
 /// A ref to any engine.
 using address = ref<change, look>;

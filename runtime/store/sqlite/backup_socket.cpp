@@ -100,7 +100,7 @@ class backup_session {
   }
 
   sqlite_file& file_;
-  message_line line_;
+  framed_connection line_;
   unique_fd target_;
   std::unique_ptr<sqlite_copy> copy_;
 };
@@ -111,7 +111,7 @@ class holder_connection {
   explicit holder_connection(std::string socket) : socket_(std::move(socket)) {}
 
   result<void> connect() {
-    line = message_line{dial(socket_)};
+    line = framed_connection{dial(socket_)};
     if (line.is_open()) return {};
     // A user who may read the file but not use a leftover socket can still copy a stopped store.
     return error{errc::not_found, file_error(socket_, "connect").why()->what};
@@ -135,7 +135,7 @@ class holder_connection {
     return {};
   }
 
-  message_line line;
+  framed_connection line;
 
  private:
   const std::string socket_;
@@ -205,15 +205,15 @@ result<void> request_backup(const std::string& file, int target,
   if (auto greeted = holder.receive(status, backup_greeting_timeout); !greeted) return greeted;
   if (!descriptor_message{}.send(holder.line.socket(), target))
     return file_error(file, "request a backup");
-  std::uint64_t most_copied = 0;
+  std::uint64_t max_copied = 0;
   auto advanced_at = std::chrono::steady_clock::now();
   while (!status.finished) {
     progress(status);
     // A failed commit restarts the copy, so a status message alone is no progress.
     const auto now = std::chrono::steady_clock::now();
     if (const std::uint64_t copied = status.total_pages - status.remaining_pages;
-        copied > most_copied) {
-      most_copied = copied;
+        copied > max_copied) {
+      max_copied = copied;
       advanced_at = now;
     }
     if (now - advanced_at > backup_step_timeout)

@@ -19,7 +19,7 @@ namespace coppice::store {
 
 class sqlite_file;
 
-/// Framed by `message_line`. Fields may be appended.
+/// Framed by `framed_connection`. Fields may be appended.
 struct backup_status {
   std::string store_id{};
   std::uint64_t total_pages = 0, remaining_pages = 0;

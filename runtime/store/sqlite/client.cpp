@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 namespace {
 
 /// The limits for one batch.
-constexpr std::size_t most_at_once = 4'096, most_bytes_at_once = std::size_t{8} << 20;
+constexpr std::size_t max_requests_per_batch = 4'096, max_bytes_per_batch = std::size_t{8} << 20;
 /// A batch without a reply after this time is considered lost.
 constexpr auto answer_time = 10s;
 constexpr auto between_tries = 10ms;
@@ -52,7 +52,7 @@ void store_client::report_unreachable() {
 
 void store_client::connect() {
   greeted_ = awaits_reading_ = awaits_writing_ = false;
-  line_ = message_line{dial(socket_)};
+  line_ = framed_connection{dial(socket_)};
   if (!line_.is_open()) return report_unreachable();
   watch_->watch(line_.socket());
   line_.put(hello{protocol, detail::context_of(*cell_).node});
@@ -82,7 +82,8 @@ void store_client::start_batch() {
   question& q = asked_.emplace();
   q.since = std::chrono::steady_clock::now();
   std::size_t bytes = 0;
-  while (!changes_.empty() && q.changes.size() < most_at_once && bytes < most_bytes_at_once) {
+  while (!changes_.empty() && q.changes.size() < max_requests_per_batch &&
+         bytes < max_bytes_per_batch) {
     auto& [what, slot] = changes_.front();
     if (!what.pieces.empty() && !keeps_pieces_) {
       slot.answer(
@@ -97,7 +98,7 @@ void store_client::start_batch() {
     q.changes.push_back(std::move(slot));
     changes_.pop_front();
   }
-  for (; !looks_.empty() && q.looks.size() < most_at_once; looks_.pop_front()) {
+  for (; !looks_.empty() && q.looks.size() < max_requests_per_batch; looks_.pop_front()) {
     q.what.looks.push_back(std::move(looks_.front().first));
     q.looks.push_back(std::move(looks_.front().second));
   }

@@ -70,7 +70,7 @@ class store_client : public actor<change, look, ask_now, line_ready, look_after,
   const std::shared_ptr<health> health_;
   std::uint64_t first_number_ = 0;  ///< of this node's requests, once it is admitted
   const std::shared_ptr<wire::socket_watch> watch_;
-  message_line line_;
+  framed_connection line_;
   bool may_connect_ = true;  ///< limits reconnects: the server may close each connection at once
   bool keeps_pieces_ = false;  ///< the store process supports `change::pieces`
   bool greeted_ = false, awaits_reading_ = false, awaits_writing_ = false;

@@ -18,12 +18,12 @@ using namespace std::chrono_literals;
 namespace {
 
 /// A cluster has up to 256 nodes, and each may briefly have two connections while it restarts.
-constexpr std::size_t most_connections = 1'000;
+constexpr std::size_t max_connections = 1'000;
 constexpr std::chrono::steady_clock::duration longest_wait_for_more = 1ms;
 constexpr auto sweep_every = 1h;
 constexpr int idle_poll_ms = 1'000, missing_file_poll_ms = 100, copy_poll_ms = 10;
 /// About a second of work for a slow disk, and far below the maximum message size.
-constexpr std::size_t most_answered_at_once = std::size_t{16} << 20;
+constexpr std::size_t max_reply_bytes = std::size_t{16} << 20;
 
 result<void> copy_store_to(sqlite_file& file, const std::string& path,
                            const std::stop_token& stop) {
@@ -68,7 +68,7 @@ bool server::wait_for_file(int stop, error why) {
       logged = why.why()->what;
       log("error: " + logged);
     }
-    for (std::size_t i = 0; i < most_connections; ++i)
+    for (std::size_t i = 0; i < max_connections; ++i)
       if (!unique_fd{::accept4(listening_, nullptr, nullptr, SOCK_CLOEXEC)}) break;
     pollfd stopped{stop, POLLIN, 0};
     if (::poll(&stopped, 1, missing_file_poll_ms) > 0) return false;
@@ -126,8 +126,8 @@ void server::accept_node() {
   const int one = ::accept4(listening_, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
   if (one < 0) return;
   nodes_.push_back(std::make_unique<node>());
-  nodes_.back()->line = message_line{one};
-  if (nodes_.size() > most_connections) nodes_.back()->line.close();
+  nodes_.back()->line = framed_connection{one};
+  if (nodes_.size() > max_connections) nodes_.back()->line.close();
 }
 
 /// Fails if the file cannot be used.
@@ -157,7 +157,7 @@ result<void> server::answer_all() {
   std::size_t bytes = 0;
   expected_ = asked();
   for (const auto& n : nodes_) {
-    if (!n->asked || bytes > most_answered_at_once) continue;
+    if (!n->asked || bytes > max_reply_bytes) continue;
     now.push_back(n.get());
     for (change& c : n->asked->changes) {
       bytes += c.bytes();
@@ -196,7 +196,7 @@ result<void> server::answer_all() {
 result<void> server::read(const batch& b, outcome& o) {
   std::size_t bytes = 0;
   for (const look& l : b.looks) {
-    if (bytes > most_answered_at_once) break;
+    if (bytes > max_reply_bytes) break;
     auto found = file_->read(l);
     if (!found) {
       if (found.error().code() == errc::unreachable) return found.error();

@@ -41,7 +41,7 @@ class server {
 
  private:
   struct node {
-    message_line line;
+    framed_connection line;
     bool greeted = false;
     std::optional<batch> asked{};
   };

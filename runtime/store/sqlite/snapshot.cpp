@@ -147,7 +147,7 @@ result<std::uint64_t> sqlite_reader::estimate_size() {
 
 result<std::vector<piece>> sqlite_reader::next() {
   std::vector<piece> rows;
-  for (std::size_t bytes = 0; rows_ && bytes < most_row_bytes;) {
+  for (std::size_t bytes = 0; rows_ && bytes < max_row_bytes;) {
     const int code = rows_->step();
     if (code == SQLITE_DONE) {
       rows_.reset();

@@ -93,14 +93,14 @@ result<int> listen_at(const std::string& path) {
   return socket;
 }
 
-message_line::message_line(message_line&& other) noexcept
+framed_connection::framed_connection(framed_connection&& other) noexcept
     : socket_(std::exchange(other.socket_, -1)),
       out_(std::move(other.out_)),
       in_(std::move(other.in_)),
       written_(other.written_),
       read_(other.read_) {}
 
-message_line& message_line::operator=(message_line&& other) noexcept {
+framed_connection& framed_connection::operator=(framed_connection&& other) noexcept {
   std::swap(socket_, other.socket_);
   std::swap(out_, other.out_);
   std::swap(in_, other.in_);
@@ -109,16 +109,16 @@ message_line& message_line::operator=(message_line&& other) noexcept {
   return *this;
 }
 
-void message_line::close() noexcept {
+void framed_connection::close() noexcept {
   if (socket_ >= 0) ::close(std::exchange(socket_, -1));
 }
 
-void message_line::finish(std::size_t at) noexcept {
+void framed_connection::finish(std::size_t at) noexcept {
   const std::size_t size = out_.size() - at - 4;
   for (std::size_t i = 0; i < 4; ++i) out_[at + i] = static_cast<std::byte>(size >> 8 * i);
 }
 
-void message_line::send() {
+void framed_connection::send() {
   while (is_open() && has_more_to_write()) {
     const ssize_t sent = ::send(socket_, out_.data() + written_, out_.size() - written_,
                                 MSG_NOSIGNAL | MSG_DONTWAIT);
@@ -132,7 +132,7 @@ void message_line::send() {
   }
 }
 
-void message_line::receive() {
+void framed_connection::receive() {
   std::array<std::byte, 65'536> some;
   while (is_open()) {
     const ssize_t got = ::recv(socket_, some.data(), some.size(), MSG_DONTWAIT);
@@ -140,11 +140,11 @@ void message_line::receive() {
     else if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) break;
     else if (got == 0 || errno != EINTR) return close();
     if (got < static_cast<ssize_t>(some.size())) break;
-    if (in_.size() - read_ > 2 * most_bytes) return close();  // no valid peer sends this much
+    if (in_.size() - read_ > 2 * max_bytes) return close();  // no valid peer sends this much
   }
 }
 
-std::span<const std::byte> message_line::next() {
+std::span<const std::byte> framed_connection::next() {
   if (read_ == in_.size()) {
     in_.clear();
     read_ = 0;
@@ -153,7 +153,7 @@ std::span<const std::byte> message_line::next() {
   if (left < 4) return {};
   std::size_t size = 0;
   for (std::size_t i = 0; i < 4; ++i) size |= std::to_integer<std::size_t>(in_[read_ + i]) << 8 * i;
-  if (size == 0 || size > most_bytes) {
+  if (size == 0 || size > max_bytes) {
     close();
     return {};
   }

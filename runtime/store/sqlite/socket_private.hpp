@@ -47,16 +47,16 @@ result<int> listen_at(const std::string& path);
 int dial(const std::string& path) noexcept;
 
 /// Frames messages on a stream, each with a four-byte length prefix. Never blocks.
-class message_line {
+class framed_connection {
  public:
   /// Larger than any batch.
-  static constexpr std::size_t most_bytes = std::size_t{64} << 20;
+  static constexpr std::size_t max_bytes = std::size_t{64} << 20;
 
-  message_line() noexcept = default;
-  explicit message_line(int socket) noexcept : socket_(socket) {}
-  message_line(message_line&& other) noexcept;
-  message_line& operator=(message_line&& other) noexcept;
-  ~message_line() { close(); }
+  framed_connection() noexcept = default;
+  explicit framed_connection(int socket) noexcept : socket_(socket) {}
+  framed_connection(framed_connection&& other) noexcept;
+  framed_connection& operator=(framed_connection&& other) noexcept;
+  ~framed_connection() { close(); }
 
   int socket() const noexcept { return socket_; }
   bool is_open() const noexcept { return socket_ >= 0; }
@@ -80,7 +80,7 @@ class message_line {
   bool get(T& message) {
     const std::span<const std::byte> bytes = next();
     if (bytes.empty()) return false;
-    detail::reader from{bytes, 4 * most_bytes};
+    detail::reader from{bytes, 4 * max_bytes};
     if (decode(from, message)) return true;
     close();
     return false;

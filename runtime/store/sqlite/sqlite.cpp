@@ -318,7 +318,7 @@ result<record> sqlite_file::read(const look& l) {
     while ((got = each.step()) == SQLITE_ROW) {
       piece p{each.bytes(0), each.bytes(1)};
       bytes += p.key.size() + p.value.size();
-      if (bytes > most_row_bytes && !r.rows.empty()) {
+      if (bytes > max_row_bytes && !r.rows.empty()) {
         got = SQLITE_DONE;
         break;
       }
