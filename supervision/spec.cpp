@@ -206,7 +206,7 @@ result<void> validate(const queue_spec& spec) {
   const std::string queue = "queue \"" + spec.id + "\": ";
   if (auto retry = validate(spec.retry, queue + "its retry"); !retry) return retry;
   if (!within(spec.each, milliseconds{10}))
-    return invalid(queue + range("the time for a consumer", spec.each, milliseconds{10}));
+    return invalid(queue + range("the attempt timeout (`each`)", spec.each, milliseconds{10}));
   if (spec.life < milliseconds{1'000} || spec.life > longest_life)
     return invalid(queue + "its events live for " + std::to_string(spec.life.count()) +
                    " ms: choose 1000 ms to " + std::to_string(longest_life.count()) +

@@ -10,12 +10,12 @@ namespace coppice::detail {
 namespace {
 
 /// The cell in a slice, its step count, and whether it was already seen in this slice.
-struct glance {
+struct slice_sample {
   const cell* in;
   std::uint64_t steps;
   bool same;
 
-  glance(const slice_mark& mark, std::uint64_t slice, const handler_watch& watched)
+  slice_sample(const slice_mark& mark, std::uint64_t slice, const handler_watch& watched)
       : in(mark.running.load(std::memory_order_seq_cst)),
         steps(in ? in->handled() + mark.signals.load(std::memory_order_relaxed) : 0),
         same(in && watched.in == in && watched.slice == slice && watched.steps == steps) {}
@@ -56,7 +56,7 @@ void scheduler::look_for_stalls() {
   std::vector<stall> late;
   const tick now = home_.clock.read();  // must precede the checks to affect them
   each_slice([&](runner by, const slice_mark& mark, std::uint64_t slice, handler_watch& watched) {
-    const glance seen{mark, slice, watched};
+    const slice_sample seen{mark, slice, watched};
     if (!seen.same) {
       watched = {seen.in, slice, seen.steps, home_.clock.read(), false};
     } else if (by != runner::own_thread && now - watched.since >= options_.stall_limit.count() &&
@@ -72,7 +72,7 @@ std::vector<stall> scheduler::stalls() {
   const tick now = home_.clock.read();
   each_slice(
       [&](runner by, const slice_mark& mark, std::uint64_t slice, const handler_watch& watched) {
-        const glance seen{mark, slice, watched};
+        const slice_sample seen{mark, slice, watched};
         if (seen.same && now - watched.since >= options_.stall_limit.count())
           found.push_back(stall_of(mark, *seen.in, now - watched.since, by == runner::worker));
       });

@@ -220,7 +220,7 @@ void cell::settle(node* x, const exit_reason& why) noexcept {
                              attempt_of(*static_cast<request*>(x));
     answer_failed(
         static_cast<request*>(x), interrupted ? errc::later : errc::crashed,
-        make_cause("the actor ended with the event in hand: " + std::string{name(why.what())},
+        make_cause("the actor ended while handling the event: " + std::string{name(why.what())},
                    path(), incarnation(), why.why()));
     return;
   }

@@ -20,14 +20,14 @@ using namespace std::chrono_literals;
 namespace {
 
 /// The interval at which the node's readiness is checked. Changes are announced.
-constexpr auto glance = 100ms;
+constexpr auto readiness_poll_interval = 100ms;
 /// Announcements are repeated in case one was lost.
 constexpr auto period = 1s;
 
 /// How long a starting node waits for a silent peer before it uses its store.
 constexpr auto proposal_timeout = 3s;
 
-struct glance_due {};
+struct poll_due {};
 struct store_reached {
   std::string id;
 };
@@ -73,7 +73,7 @@ struct group_hosts::others {
 
 class group_hosts::teller final
     : public actor<detail::group_opened, detail::group_emptied, member_changed, hosting, ended,
-                   glance_due, leave_all, look_at_all, store_reached, detail::singleton_start> {
+                   poll_due, leave_all, look_at_all, store_reached, detail::singleton_start> {
  public:
   explicit teller(std::shared_ptr<others> all)
       : others_(std::move(all)), agreement_(others_->nodes.size()), has_store_(!others_->store) {
@@ -87,7 +87,7 @@ class group_hosts::teller final
     groups_[g.who.path()] = {g.who, g.copies, g.durable, g.singleton, g.queue};
     publish_served();
     watch(g.who);
-    if (groups_.size() == 1) send_every("again", glance, glance_due{});
+    if (groups_.size() == 1) send_every("again", readiness_poll_interval, poll_due{});
     tell_others();
     tell(groups_[g.who.path()]);
   }
@@ -156,14 +156,14 @@ class group_hosts::teller final
     publish_served();
     for (auto& [path, g] : groups_) tell(g, [last] {});
   }
-  void on(const glance_due&) {
+  void on(const poll_due&) {
     const bool ready = is_ready();
     agreement_.observe(others_->reaches_store(), cell_->home().time());
     apply_agreement();
     const bool moved = move_failing_singletons();
     const bool changed = std::exchange(ready_, ready) != ready || moved;
     if (changed) tell_groups();
-    if (changed || ++glances_ % (period / glance) == 0) tell_others();
+    if (changed || ++polls_ % (period / readiness_poll_interval) == 0) tell_others();
   }
 
   // ---- the node itself --------------------------------------------------------------------------
@@ -193,7 +193,7 @@ class group_hosts::teller final
     };
     const auto last = std::make_shared<collected>(std::move(slot));
     for (const auto& [path, g] : groups_)
-      ask(g.who, detail::look_at_group{}, period)
+      ask(g.who, detail::get_group_state{}, period)
           .then([this, last, path = path](const result<detail::group_state>& state) {
             if (state) last->all.groups.push_back({path, *state, places_of(path)});
           });
@@ -265,7 +265,7 @@ class group_hosts::teller final
   bool lacks_store(const hosted& g) const { return (g.durable || g.singleton) && !has_store_; }
 
   /// A plain singleton keeps its lease on a node that is not ready, so requests must go there.
-  static bool is_doubtful(const peer& p, const hosted& g) {
+  static bool is_degraded(const peer& p, const hosted& g) {
     return p.opinion != opinion::up || (!p.said.what.ready && (g.durable || !g.singleton));
   }
   /// The ranks of the peers that could run the group now.
@@ -273,7 +273,7 @@ class group_hosts::teller final
     std::set<std::uint64_t> ranks;
     for (const peer& p : peers_)
       if (const hosted_group there = p.said.group(path);
-          there.copies > 0 && !p.said.what.leaving && !is_doubtful(p, g))
+          there.copies > 0 && !p.said.what.leaving && !is_degraded(p, g))
         ranks.insert(there.rank);
     return ranks;
   }
@@ -333,7 +333,7 @@ class group_hosts::teller final
 
   template <class F>
   void tell(const hosted& g, F heard) {
-    detail::group_places places;
+    detail::group_peers places;
     places.leaving = others_->leaving;
     places.ready = ready_;
     const std::string path = g.who.path();
@@ -351,9 +351,9 @@ class group_hosts::teller final
       const std::uint32_t copies = theirs.copies;
       if (copies > 0 && p.said.what.leaving) ++places.drained;
       if (copies == 0 || p.said.what.leaving) continue;
-      const bool doubtful = is_doubtful(p, g) || outranked(theirs.rank);
+      const bool degraded = is_degraded(p, g) || outranked(theirs.rank);
       if (ref<> there = others_->at(p.name + ':' + path))
-        places.all.push_back({i, std::move(there), copies, p.near, doubtful, p.name});
+        places.all.push_back({i, std::move(there), copies, p.near, degraded, p.name});
     }
     ask(g.who, std::move(places), period)
         .then([this, heard, path, who = g.who](const result<done>& known) {
@@ -390,7 +390,7 @@ class group_hosts::teller final
   std::vector<peer> peers_;  ///< as `others::nodes`
   std::map<std::string, hosted> groups_;  ///< of this node, by path
   bool ready_ = false;  ///< at the last check
-  std::uint32_t glances_ = 0;
+  std::uint32_t polls_ = 0;
   std::vector<reply_slot<done>> left_;  ///< of the callers that wait until this node has left
 };
 

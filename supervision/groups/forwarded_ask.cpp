@@ -14,7 +14,7 @@ namespace coppice::detail {
 namespace {
 
 /// A request is not retried after this many nodes were lost with it: it may have crashed them.
-constexpr std::uint32_t most_losses = 3;
+constexpr std::uint32_t max_node_losses = 3;
 
 /// Whether a retry elsewhere may succeed. Other failures would be the same everywhere. A key has
 /// only one actor: if that is unavailable, later requests must not overtake this one.
@@ -32,7 +32,7 @@ bool may_go_elsewhere(errc code, bool for_a_key) noexcept {
 
 class forwarded_request final : public answer_sink {
  public:
-  forwarded_request(const open_ask& x, std::shared_ptr<group_ledger> with, std::size_t place,
+  forwarded_request(const routed_request& x, std::shared_ptr<group_ledger> with, std::size_t place,
                     bool twice) noexcept
       : ledger_(std::move(with)),
         call_(x.call),
@@ -80,7 +80,7 @@ class forwarded_request final : public answer_sink {
     leave();
     if (call_) call_->comes_back(x->stage, code);
     preserve_uncertainty(*x);
-    if (lost && ++losses_ == most_losses) {
+    if (lost && ++losses_ == max_node_losses) {
       call_.reset();
       answer_failed(
           x, errc::crashed,
@@ -113,7 +113,7 @@ class forwarded_request final : public answer_sink {
     --ledger_->in_hand[place_];
     if (remote_) --ledger_->for_others;
   }
-  void tell_group(open_ask returned) const noexcept {
+  void tell_group(routed_request returned) const noexcept {
     auto* news = new group_news{std::move(returned), place_};
     if (!ledger_->group->push_system(news)) destroy(news);
   }
@@ -133,7 +133,7 @@ class forwarded_request final : public answer_sink {
 
 const node_type group_news::type_record{&discard, nullptr, node_kind::control};
 
-void give_up(open_ask x, errc code, cause_ptr because) noexcept {
+void give_up(routed_request x, errc code, cause_ptr because) noexcept {
   const bool uncertain = x.losses > 0 || (x.call && x.call->is_uncertain());
   x.what->stage = uncertain ? request_stage::begun : request_stage::waiting;
   x.call.reset();
@@ -170,8 +170,8 @@ void group_ledger::describe(group_state& to) {
         std::chrono::duration_cast<std::chrono::milliseconds>(group->home().time() - last_began);
 }
 
-void begin_forwarding(const open_ask& x, std::shared_ptr<group_ledger> with, std::size_t place,
-                      bool twice) {
+void begin_forwarding(const routed_request& x, std::shared_ptr<group_ledger> with,
+                      std::size_t place, bool twice) {
   x.what->stage = request_stage::waiting;
   new forwarded_request{x, std::move(with), place, twice};  // deletes itself when done
 }

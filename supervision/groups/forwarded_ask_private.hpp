@@ -19,7 +19,7 @@ using moment = std::chrono::steady_clock::time_point;
 
 /// State shared by a group and the requests that it has forwarded.
 struct group_ledger {
-  group_ledger(cell* x, std::uint32_t copies) : group(x), in_hand(copies + most_places) {}
+  group_ledger(cell* x, std::uint32_t copies) : group(x), in_hand(copies + max_nodes_per_group) {}
 
   /// Records the reply to a request that had come back from a lost node.
   void record_failover(moment came_back) noexcept;
@@ -38,7 +38,7 @@ struct group_ledger {
 };
 
 /// A request that has not been answered yet.
-struct open_ask {
+struct routed_request {
   request* what = nullptr;
   std::uint32_t losses = 0;  ///< nodes that were lost while it was in flight there
   moment came_back{};  ///< when it first returned from a lost node; zero: never
@@ -47,11 +47,11 @@ struct open_ask {
 
 /// Fails the request without further retries. If it may have been executed, `disconnected` replaces
 /// any code other than `timeout`.
-void give_up(open_ask x, errc code, cause_ptr because) noexcept;
+void give_up(routed_request x, errc code, cause_ptr because) noexcept;
 
 /// Notifies a group of a reply that it waits for, or returns an unanswered request to it.
 struct group_news final : control_node {
-  group_news(open_ask x, std::size_t whence) noexcept
+  group_news(routed_request x, std::size_t whence) noexcept
       : control_node{control::report}, returned(std::move(x)), from_place(whence) {
     type = &type_record;
   }
@@ -62,13 +62,13 @@ struct group_news final : control_node {
   static void discard(node* x) noexcept { delete static_cast<group_news*>(x); }
   static const node_type type_record;
 
-  open_ask returned;
+  routed_request returned;
   const std::size_t from_place;
 };
 
 /// Intercepts the reply to a request that goes to a replica or to another node's group. `place`: an
 /// index into `group_ledger::in_hand`. `twice`: the receiver detects duplicates.
-void begin_forwarding(const open_ask& x, std::shared_ptr<group_ledger> with, std::size_t place,
-                      bool twice = false);
+void begin_forwarding(const routed_request& x, std::shared_ptr<group_ledger> with,
+                      std::size_t place, bool twice = false);
 
 }  // namespace coppice::detail

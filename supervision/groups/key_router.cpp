@@ -60,11 +60,11 @@ void keyed_group::router::refuse(request* x, errc code, std::string why) const {
 
 // ---- membership ---------------------------------------------------------------------------------
 
-void keyed_group::router::update_nodes(group_places&& elsewhere) {
+void keyed_group::router::update_nodes(group_peers&& elsewhere) {
   elsewhere_.clear();
-  for (group_place& at : elsewhere.all) {
+  for (group_peer& at : elsewhere.all) {
     const std::uint64_t hash = route_hash(at.name);
-    if (at.node < most_places) elsewhere_.push_back({std::move(at), hash});
+    if (at.node < max_nodes_per_group) elsewhere_.push_back({std::move(at), hash});
   }
   drained_ = elsewhere.drained;
   ready_ = elsewhere.ready || !durable_;  // in-memory state does not move for a brief outage
@@ -86,9 +86,9 @@ void keyed_group::router::update_nodes(group_places&& elsewhere) {
 bool keyed_group::router::owner_of(const std::string& key, const remote_group*& owner) {
   const tick now = group_.cell_->now();
   const std::size_t others = all_.size() - elsewhere_.size();
-  if (others > 0) all_[0].doubtful = leaving_ || !ready_;
+  if (others > 0) all_[0].degraded = leaving_ || !ready_;
   for (std::size_t i = 0; i < elsewhere_.size(); ++i)
-    all_[others + i].doubtful = elsewhere_[i].at.doubtful || elsewhere_[i].backoff_until > now;
+    all_[others + i].degraded = elsewhere_[i].at.degraded || elsewhere_[i].backoff_until > now;
   const std::size_t found =
       node_for(group_.limits_.alone ? group_.cell_->id() : std::string_view{key}, all_);
   if (found == no_node) return false;
@@ -134,7 +134,7 @@ void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
     if (!chain) return refuse(r, errc::cycle, "a chain of more than 64 asks");
     chain_link::release(std::exchange(r->chain, chain));
   }
-  open_ask ask{r};
+  routed_request ask{r};
   ask.call =
       std::make_shared<pending_ask>(pending_, std::move(key), ++order_, context_.node, r->mark());
   if (group_.limits_.always > 0) ask.call->tells_key();
@@ -142,7 +142,7 @@ void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
 }
 
 /// Returns false if the request has to wait.
-bool keyed_group::router::send(open_ask& x) {
+bool keyed_group::router::send(routed_request& x) {
   const std::string& key = x.call->key();
   const remote_group* owner = nullptr;
   if (wrong_store_ || group_.cell_->state() == cell_state::stopping || !owner_of(key, owner))
@@ -164,7 +164,7 @@ bool keyed_group::router::send(open_ask& x) {
   return true;
 }
 
-void keyed_group::router::came_back(open_ask&& x, std::size_t from_place) {
+void keyed_group::router::came_back(routed_request&& x, std::size_t from_place) {
   const tick now = group_.cell_->now();
   for (remote_group& r : elsewhere_)
     if (place_of(r) == from_place && x.call->found_unreachable())
@@ -177,7 +177,7 @@ void keyed_group::router::came_back(open_ask&& x, std::size_t from_place) {
 
 // ---- waiting requests ---------------------------------------------------------------------------
 
-void keyed_group::router::wait(open_ask&& x) {
+void keyed_group::router::wait(routed_request&& x) {
   if (waiting_.size() >= most_waiting) {
     return give_up(std::move(x), errc::overloaded,
                    make_cause(std::to_string(most_waiting) +
@@ -198,7 +198,7 @@ void keyed_group::router::serve() {
   next_deadline_ = 0;
   std::unordered_set<const std::string*> blocked;  // keys with an earlier request still waiting
   for (auto at = waiting_.begin(); at != waiting_.end();) {
-    open_ask& x = at->second;
+    routed_request& x = at->second;
     const std::string* const key = &x.call->key();
     if (x.what->until - 1 > now) {
       if (blocked.contains(key) || !send(x)) {

@@ -27,10 +27,10 @@ class keyed_group::router {
   ~router();
 
   void take(std::string&& key, node* x, bool sent_on);
-  void came_back(open_ask&& x, std::size_t from_place);
+  void came_back(routed_request&& x, std::size_t from_place);
   /// Retries the waiting requests.
   void serve();
-  void update_nodes(group_places&& elsewhere);
+  void update_nodes(group_peers&& elsewhere);
   /// Whether the key's actor runs on this node.
   bool serves(const std::string& key);
   /// Called when one of the group's actors has ended.
@@ -43,7 +43,7 @@ class keyed_group::router {
     router* owner = nullptr;
   };
   struct remote_group {
-    group_place at;
+    group_peer at;
     std::uint64_t hash;
     tick backoff_until = 0;  ///< set when it was unreachable, or was lost with a request
   };
@@ -53,8 +53,8 @@ class keyed_group::router {
   /// Sets `owner` to the group that serves the key, or to null for the local group. Returns false
   /// if none is available.
   bool owner_of(const std::string& key, const remote_group*& owner);
-  bool send(open_ask& x);
-  void wait(open_ask&& x);
+  bool send(routed_request& x);
+  void wait(routed_request&& x);
   void refuse(request* x, errc code, std::string why) const;
   void on_alarm();
   void set_alarm();
@@ -73,7 +73,7 @@ class keyed_group::router {
   bool leaving_ = false, ready_ = true, withdrawn_ = false, wrong_store_ = false;  ///< this node
   bool told_empty_ = false;
   std::uint64_t order_ = 0;  ///< of the last request
-  std::map<std::uint64_t, open_ask> waiting_;  ///< by order
+  std::map<std::uint64_t, routed_request> waiting_;  ///< by order
   tick next_deadline_ = 0;  ///< the earliest in `waiting_`
   std::uint32_t rounds_ = 0;  ///< consecutive retry rounds without progress
   tick passivate_at_ = 0;  ///< when to passivate actors that other nodes serve; zero: none

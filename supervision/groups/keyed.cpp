@@ -268,12 +268,12 @@ void keyed_group::send_reopen(std::string key) {
   if (cell_->push(x) != lane::outcome::put) destroy(x);
 }
 
-done keyed_group::on(group_places&& elsewhere) {
+done keyed_group::on(group_peers&& elsewhere) {
   if (router_) router_->update_nodes(std::move(elsewhere));
   return {};
 }
 
-group_state keyed_group::on(const look_at_group&) {
+group_state keyed_group::on(const get_group_state&) {
   group_state s;
   if (router_) s = router_->state();
   s.copies = s.running = static_cast<std::uint32_t>(all_.size());
@@ -284,7 +284,7 @@ group_state keyed_group::on(const look_at_group&) {
 void keyed_group::child_report(control_node& report) {
   if (report.type == &group_news::type_record) {
     auto& news = static_cast<group_news&>(report);
-    open_ask x = std::exchange(news.returned, {});
+    routed_request x = std::exchange(news.returned, {});
     if (x.what) router_->came_back(std::move(x), news.from_place);
     else router_->serve();
     return;

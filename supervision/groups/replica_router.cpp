@@ -51,15 +51,15 @@ void group::router::refresh_candidates() {
   for (std::size_t i = 0; i < copies_; ++i) {
     const cell* x = copy_at(i);
     const condition how = !x || x->state() != cell_state::running ? condition::out
-                          : leaving_                              ? condition::doubtful
+                          : leaving_                              ? condition::degraded
                                                                   : condition::healthy;
-    all_.push_back({nearness::home, how, ledger_->in_hand[i], in_hand_});
+    all_.push_back({locality::home, how, ledger_->in_hand[i], in_hand_});
   }
   const tick now = group_.cell_->now();
   for (const remote_group& r : elsewhere_)
-    all_.push_back({r.at.near ? nearness::zone : nearness::away,
+    all_.push_back({r.at.near ? locality::zone : locality::away,
                     r.backoff_until > now ? condition::out
-                    : r.at.doubtful       ? condition::doubtful
+                    : r.at.degraded       ? condition::degraded
                                           : condition::healthy,
                     ledger_->in_hand[place_of(r)], r.refusals > 0 ? 1 : in_hand_ * r.at.copies});
 }
@@ -74,10 +74,10 @@ bool group::router::any_runs() const {
                      [](const candidate& c) { return c.how != condition::out; });
 }
 
-void group::router::update_nodes(group_places&& elsewhere) {
+void group::router::update_nodes(group_peers&& elsewhere) {
   elsewhere_.clear();
-  for (group_place& at : elsewhere.all)
-    if (at.node < most_places) elsewhere_.push_back({std::move(at)});
+  for (group_peer& at : elsewhere.all)
+    if (at.node < max_nodes_per_group) elsewhere_.push_back({std::move(at)});
   drained_ = elsewhere.drained;
   leaving_ = elsewhere.leaving;
   told_empty_ = false;
@@ -145,7 +145,7 @@ void group::router::answered(std::size_t place) {
   serve();
 }
 
-void group::router::came_back(const open_ask& x, std::size_t from_place) {
+void group::router::came_back(const routed_request& x, std::size_t from_place) {
   const tick now = group_.cell_->now();
   for (remote_group& r : elsewhere_) {
     if (place_of(r) != from_place) continue;
@@ -157,7 +157,7 @@ void group::router::came_back(const open_ask& x, std::size_t from_place) {
 
 /// Whether all replicas on another node wait for the reply to `x`. They are identified by their
 /// paths.
-bool group::router::all_wait(const request& x, const group_place& there) const {
+bool group::router::all_wait(const request& x, const group_peer& there) const {
   const std::string below = there.group.path() + '/';
   std::uint32_t wait = 0;
   for (const chain_link* l = x.held ? x.chain : nullptr; l; l = l->next)
@@ -166,7 +166,7 @@ bool group::router::all_wait(const request& x, const group_place& there) const {
 }
 
 /// Returns false if the request has to wait. Otherwise it has been forwarded or answered.
-bool group::router::try_route(const open_ask& x) {
+bool group::router::try_route(const routed_request& x) {
   if (x.what->remote && leaving_ && context_of(*group_.cell_).rules.refuse_while_draining) {
     refuse(x.what, errc::moved, "the node is being drained");
     return true;
@@ -204,7 +204,7 @@ bool group::router::try_route(const open_ask& x) {
 
 // ---- the wait queue -----------------------------------------------------------------------------
 
-void group::router::enqueue_request(const open_ask& x, std::int64_t place) {
+void group::router::enqueue_request(const routed_request& x, std::int64_t place) {
   due_.emplace(x.what->until, place);
   wait_queue_.emplace(place, x);
   forwardable_ += may_leave(*x.what);

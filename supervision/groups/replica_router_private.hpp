@@ -27,12 +27,12 @@ class group::router {
   void route_event(node* event);
   void route_event(request* x);
   /// Requeues a returned request at the front, because it has already waited.
-  void came_back(const open_ask& x, std::size_t from_place);
+  void came_back(const routed_request& x, std::size_t from_place);
   /// Called when a request was answered at `place` while others are waiting.
   void answered(std::size_t place);
   /// Routes the waiting requests in order, as long as a replica is free.
   void serve();
-  void update_nodes(group_places&& elsewhere);
+  void update_nodes(group_peers&& elsewhere);
   group_state state();
 
  private:
@@ -40,7 +40,7 @@ class group::router {
     router* owner = nullptr;
   };
   struct remote_group {
-    group_place at;
+    group_peer at;
     tick backoff_until = 0;
     std::uint32_t refusals = 0;  ///< consecutive; limits the node to one request until it replies
   };
@@ -50,10 +50,10 @@ class group::router {
   void refresh_candidates();
   std::size_t choose_for(bool may_leave);
   bool any_runs() const;
-  bool all_wait(const request& x, const group_place& there) const;
-  bool try_route(const open_ask& x);
+  bool all_wait(const request& x, const group_peer& there) const;
+  bool try_route(const routed_request& x);
   void refuse(request* x, errc code, std::string why) const;
-  void enqueue_request(const open_ask& x, std::int64_t place);
+  void enqueue_request(const routed_request& x, std::int64_t place);
   void set_alarm();
   void on_alarm();
   void tell_if_empty();
@@ -70,7 +70,7 @@ class group::router {
   bool leaving_ = false;  ///< this node is drained
   bool told_empty_ = false;
   std::minstd_rand random_;
-  std::map<std::int64_t, open_ask> wait_queue_;  ///< by position, lowest first
+  std::map<std::int64_t, routed_request> wait_queue_;  ///< by position, lowest first
   std::size_t forwardable_ = 0;  ///< waiting requests that may go to another node
   std::set<std::pair<tick, std::int64_t>> due_;  ///< deadlines of waiting requests, with positions
   alarm alarm_;

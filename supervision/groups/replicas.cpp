@@ -19,18 +19,18 @@ void group::on(start_child_call call, reply_slot<child_address> slot) {
                     path()});
 }
 
-done group::on(group_places&& elsewhere) {
+done group::on(group_peers&& elsewhere) {
   router_->update_nodes(std::move(elsewhere));
   return {};
 }
 
-group_state group::on(const look_at_group&) { return router_->state(); }
+group_state group::on(const get_group_state&) { return router_->state(); }
 
 /// Calls the supervisor last, because that may destroy this object.
 void group::child_report(control_node& report) {
   if (report.type == &group_news::type_record) {
     auto& news = static_cast<group_news&>(report);
-    const open_ask x = std::exchange(news.returned, {});
+    const routed_request x = std::exchange(news.returned, {});
     if (x.what) router_->came_back(x, news.from_place);
     else router_->answered(news.from_place);
     return;

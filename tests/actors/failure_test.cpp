@@ -57,7 +57,7 @@ std::string answer_to(const std::function<void()>& what) {
       text += (text.empty() ? "" : " | ") + c->what;
     return text;
   };
-  const std::string ended = "the actor ended with the event in hand: crashed | ";
+  const std::string ended = "the actor ended while handling the event: crashed | ";
   const auto one = run.system().spawn<hasty>({.id = "hasty"});
   const std::string text = told(run.ask(one, act_at_once{what}));
   for (const bool as_task : {false, true}) {

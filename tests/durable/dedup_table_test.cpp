@@ -18,9 +18,9 @@ call_mark mark(std::string_view from, std::uint64_t number, std::uint64_t oldest
   return {.from = from, .number = number, .oldest = oldest};
 }
 std::string serving(const std::string& key, const std::vector<std::string>& nodes,
-                    const std::string& doubtful = {}) {
+                    const std::string& degraded = {}) {
   std::vector<serving_node> all;
-  for (const std::string& n : nodes) all.push_back({route_hash(n), n == doubtful});
+  for (const std::string& n : nodes) all.push_back({route_hash(n), n == degraded});
   const std::size_t found = node_for(key, all);
   return found == no_node ? "" : nodes[found];
 }

@@ -146,7 +146,7 @@ TEST_CASE("a program pages through large records, and starts no actor") {
   CHECK(b.run.ask(b.counter, count_keys{}).value().keys == 1'100);
   const auto group =
       coppice::detail_ref::make<coppice::detail::group_ref>(coppice::detail_ref::get(b.accounts));
-  CHECK(b.run.ask(group, coppice::detail::look_at_group{}).value().running == 0);
+  CHECK(b.run.ask(group, coppice::detail::get_group_state{}).value().running == 0);
 }
 
 TEST_CASE("a state is printed with its field names at every depth") {

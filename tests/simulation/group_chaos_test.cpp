@@ -96,8 +96,8 @@ totals play(std::uint64_t seed, troubles which = troubles::all) {
   for (const auto& [number, times] : o.booked) t.doubled += times > 1;
   for (std::size_t i = 0; i < o.run.size(); ++i) {
     auto now = o.run[i].run().begin_ask(
-        detail_ref::make<ref<detail::look_at_group>>(detail_ref::get(o.clerks[i])),
-        detail::look_at_group{});
+        detail_ref::make<ref<detail::get_group_state>>(detail_ref::get(o.clerks[i])),
+        detail::get_group_state{});
     REQUIRE(o.run.advance_until([&] { return now.answered(); }, 1s));
     const auto state = now.take();
     t.left_over += static_cast<int>(state->in_hand + state->elsewhere + state->waiting);

@@ -125,8 +125,8 @@ struct ledger {
   }
   detail::group_state state_at(std::size_t node) {
     auto now = run[node].run().begin_ask(
-        detail_ref::make<ref<detail::look_at_group>>(detail_ref::get(accounts[node])),
-        detail::look_at_group{});
+        detail_ref::make<ref<detail::get_group_state>>(detail_ref::get(accounts[node])),
+        detail::get_group_state{});
     REQUIRE(run.advance_until([&] { return now.answered(); }, 1s));
     return *now.take();
   }

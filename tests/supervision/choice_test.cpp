@@ -17,7 +17,7 @@ using candidates = std::vector<candidate>;
 candidates some(std::mt19937_64& random) {
   candidates all(random() % 7);
   for (candidate& c : all)
-    c = {static_cast<nearness>(random() % 3), static_cast<condition>(random() % 3),
+    c = {static_cast<locality>(random() % 3), static_cast<condition>(random() % 3),
          static_cast<std::uint32_t>(random() % 4), static_cast<std::uint32_t>(random() % 4)};
   return all;
 }
@@ -42,14 +42,14 @@ std::string broken(const candidates& all, std::size_t chosen) {
   candidates peers;
   for (const candidate& c : all) {
     if (!may(c)) continue;
-    if (c.how == condition::healthy && it.how == condition::doubtful) return "another one is well";
+    if (c.how == condition::healthy && it.how == condition::degraded) return "another one is well";
     if (c.how != it.how) continue;
     if (c.where < it.where) return "another one is nearer";
     if (c.where == it.where) peers.push_back(c);
   }
   const auto busier = std::count_if(peers.begin(), peers.end(),
                                     [&](const candidate& c) { return c.in_hand >= it.in_hand; });
-  const bool in_order = it.where == nearness::home && it.most > 0;
+  const bool in_order = it.where == locality::home && it.most > 0;
   if (!in_order && peers.size() > 1 && busier < 2) return "it is the busiest of several";
   return "";
 }

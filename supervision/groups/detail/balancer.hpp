@@ -9,16 +9,16 @@
 namespace coppice::detail {
 
 /// Relative to the caller: on the same node, in the same zone, or elsewhere.
-enum class nearness : std::uint8_t { home, zone, away };
+enum class locality : std::uint8_t { home, zone, away };
 enum class condition : std::uint8_t {
   healthy,
-  doubtful,  ///< its node is suspect, is not ready, or is the caller's node and drained
+  degraded,  ///< its node is suspect, is not ready, or is the caller's node and drained
   out  ///< it is not running, has just refused a request, or its node is drained
 };
 
 /// One local replica, or all replicas of another node together.
 struct candidate {
-  nearness where = nearness::home;
+  locality where = locality::home;
   condition how = condition::healthy;
   std::uint32_t in_hand = 0;  ///< requests in flight
   std::uint32_t most = 0;  ///< the limit for `in_hand`; 0: unlimited
@@ -48,7 +48,7 @@ constexpr std::size_t choose(std::span<const candidate> all, std::uint64_t rando
     if (best == no_candidate || all[i].better_than(all[best])) best = i, alike = 0;
     alike += all[i].like(all[best]);
   }
-  if (alike < 2 || (all[best].where == nearness::home && all[best].most > 0)) return best;
+  if (alike < 2 || (all[best].where == locality::home && all[best].most > 0)) return best;
   const std::size_t first = random_value % alike;
   const std::size_t other = (first + 1 + random_value / alike % (alike - 1)) % alike;
   std::size_t a = best, b = best;

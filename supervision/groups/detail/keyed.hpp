@@ -88,7 +88,7 @@ struct reopen {
 template <template <class...> class List>
 struct with_reopen {
   template <class... Es>
-  using type = List<Es..., reopen, group_places, interleaved<look_at_group>>;
+  using type = List<Es..., reopen, group_peers, interleaved<get_group_state>>;
 };
 
 /// Specialised by the queue module.
@@ -124,8 +124,8 @@ class keyed_group : public supervisor {
 
   using supervisor::on;
   void on(const reopen& r);
-  done on(group_places&& elsewhere);
-  group_state on(const look_at_group&);
+  done on(group_peers&& elsewhere);
+  group_state on(const get_group_state&);
   void child_report(control_node& report);
 
   /// Routes an event. `sent_on`: the group on another node has forwarded it.

@@ -21,7 +21,7 @@ constexpr std::uint64_t route_hash(std::string_view text) noexcept {
 /// A node that runs a group.
 struct serving_node {
   std::uint64_t hash = 0;  ///< of its name
-  bool doubtful = false;  ///< chosen only if all nodes are doubtful
+  bool degraded = false;  ///< chosen only if all nodes are degraded
 };
 
 inline constexpr std::size_t no_node = static_cast<std::size_t>(-1);
@@ -41,7 +41,7 @@ constexpr std::size_t node_for(std::string_view key, std::span<const serving_nod
   for (std::size_t i = 0; i < all.size(); ++i) {
     const std::uint64_t here = score(all[i].hash);
     if (best != no_node &&
-        (all[i].doubtful != all[best].doubtful ? all[i].doubtful : here <= highest))
+        (all[i].degraded != all[best].degraded ? all[i].degraded : here <= highest))
       continue;
     best = i;
     highest = here;

@@ -18,20 +18,21 @@
 namespace coppice::detail {
 
 /// The same group on another node.
-struct group_place {
-  std::uint32_t node;  ///< a unique index, less than `most_places`
+struct group_peer {
+  std::uint32_t node;  ///< a unique index, less than `max_nodes_per_group`
   ref<> group;
   std::uint32_t copies;
   bool near = false;  ///< in the same zone
-  bool doubtful = false;  ///< suspect or not ready: used only if no other node is available
+  bool degraded = false;  ///< suspect or not ready: used only if no other node is available
   std::string name{};  ///< of the node
 };
-inline constexpr std::uint32_t most_places = 256;  // the maximum number of nodes in a cluster
+inline constexpr std::uint32_t max_nodes_per_group =
+    256;  // the maximum number of nodes in a cluster
 
 /// Sent by a node's group registry, the actor `/coppice.groups`, to each local group. Lists the
 /// other nodes that run the group.
-struct group_places {
-  std::vector<group_place> all;
+struct group_peers {
+  std::vector<group_peer> all;
   bool leaving = false;  ///< this node is drained, so other nodes should take the work
   std::uint32_t drained = 0;  ///< the number of drained nodes that also run the group
   bool ready = true;  ///< whether this node is ready; if not, other nodes avoid it
@@ -55,10 +56,10 @@ struct group_state {
   group_failover last{};
   std::uint64_t sent_again = 0;  ///< requests retried after a node was lost
 };
-struct look_at_group {
+struct get_group_state {
   using reply = group_state;
 };
-using group_ref = ref<group_places, look_at_group>;
+using group_ref = ref<group_peers, get_group_state>;
 
 /// Registers a group with the group registry.
 struct group_opened {
@@ -81,7 +82,7 @@ struct group_emptied {
 template <template <class...> class List>
 struct with_more {
   template <class... Es>
-  using type = List<Es..., group_places, interleaved<look_at_group>>;
+  using type = List<Es..., group_peers, interleaved<get_group_state>>;
 };
 
 class group final : public supervisor {
@@ -95,8 +96,8 @@ class group final : public supervisor {
 
   using supervisor::on;
   void on(start_child_call call, reply_slot<child_address> slot);
-  done on(group_places&& elsewhere);
-  group_state on(const look_at_group&);
+  done on(group_peers&& elsewhere);
+  group_state on(const get_group_state&);
   void child_report(control_node& report);
 
   /// Routes an event to the replicas.

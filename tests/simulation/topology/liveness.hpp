@@ -129,9 +129,9 @@ class liveness_checker {
     for (std::size_t i = 0; i < plan_.stages.size(); ++i)
       for (std::size_t node = 0; node < plan_.nodes && plan_.stages[i].is_group(); ++node) {
         const inlet& at = target_.processes[node].stages[i];
-        const auto group = detail_ref::make<ref<detail::look_at_group>>(
+        const auto group = detail_ref::make<ref<detail::get_group_state>>(
             plan_.keys > 0 ? detail_ref::get(at.keyed) : detail_ref::get(at.keyless));
-        const auto s = target_.ask(node, group, detail::look_at_group{});
+        const auto s = target_.ask(node, group, detail::get_group_state{});
         if (!s) return where(node, i) + s.error().message();
         if (s->in_hand + s->elsewhere + s->waiting > 0)
           return where(node, i) + std::to_string(s->in_hand) + " local, " +
