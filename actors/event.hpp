@@ -3,6 +3,7 @@
 
 #include <concepts>
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -20,7 +21,12 @@ namespace coppice {
 
 namespace detail {
 struct wire_type;
-}
+
+/// Public as `coppice::priority`; see priority.hpp.
+enum class priority_level : std::uint8_t { optional, normal, critical };
+/// The priority of the runtime's own requests.
+inline constexpr priority_level never_shed{3};
+}  // namespace detail
 
 /// One constant per event type: what the runtime knows of it. Identity is the address.
 struct event_type {
@@ -29,6 +35,7 @@ struct event_type {
   bool request;                ///< it has a reply
   const detail::wire_type* wire = nullptr;  ///< how it travels; null: it has no name
   bool idempotent = false;  ///< to handle it twice does no harm: it says so
+  detail::priority_level priority = detail::priority_level::normal;
 };
 
 /// An event that may be handled while another turn of the same actor waits:
@@ -127,6 +134,15 @@ consteval bool is_idempotent() {
   else return false;
 }
 
+template <class E>
+consteval priority_level priority_of() {
+  if constexpr (requires {
+                  { *&E::priority } -> std::same_as<const priority_level&>;
+                })
+    return E::priority;
+  else return priority_level::normal;
+}
+
 template <class M>
 struct member;
 template <class E, class K>
@@ -149,8 +165,8 @@ constexpr const wire_type* wire_type_of() {
 template <class E>
 struct event_type_holder {
   static_assert(checked_event<E>());
-  static constexpr event_type value{pretty_name<E>(), wire_name<E>(), request_event<E>,
-                                    wire_type_of<E>(), is_idempotent<E>()};
+  static constexpr event_type value{pretty_name<E>(),  wire_name<E>(),     request_event<E>,
+                                    wire_type_of<E>(), is_idempotent<E>(), priority_of<E>()};
 };
 template <class E>
 inline constexpr const event_type& event_type_of = event_type_holder<E>::value;

@@ -47,6 +47,7 @@ void deterministic_scheduler::advance(tick ms, std::uint64_t max_steps) {
     home_.clock.set(next);
     clock_.advance_time(std::chrono::milliseconds{next - before});
     home_.clock.fire(next);
+    home_.overloads.advance(next);
     if (next == until && ready_.empty()) return;
   }
 }

@@ -145,6 +145,8 @@ void scheduler::run_clock() {
     const tick now = home_.clock.read();
     home_.clock.set(now);
     home_.clock.fire(now);
+    home_.overloads.advance(now);
+    sample_saturation(now);
     look_after_workers(now);
     look_for_stalls();
     if (!all_asleep()) {
@@ -166,6 +168,19 @@ void scheduler::run_clock() {
     home_.clock.set(home_.clock.read());
     home_.clock.sleeping(false);
   }
+}
+
+void scheduler::sample_saturation(tick now) {
+  bool saturated = true;
+  for (std::size_t i = 0; saturated && i < count_.load(std::memory_order_acquire); ++i) {
+    const worker& w = *workers_[i].load(std::memory_order_acquire);
+    saturated =
+        w.ended.load(std::memory_order_relaxed) || w.epoch.load(std::memory_order_relaxed) & 1;
+  }
+  // After an idle sample the clock may have slept, so that interval never counts.
+  if (saturated && saturated_at_)
+    home_.saturated_time.fetch_add(now - *saturated_at_, std::memory_order_relaxed);
+  saturated_at_ = saturated ? std::optional{now} : std::nullopt;
 }
 
 /// A worker in the same job as a millisecond ago keeps its next one waiting: give it away; and what

@@ -117,6 +117,7 @@ class scheduler final : public caf::scheduler::abstract_coordinator {
   result<void> start_threads();
   result<void> add_worker();
   void run_clock();
+  void sample_saturation(tick now);
   void look_after_workers(tick now);
   void add_spare(worker& beside, tick now);
   void look_for_stalls();
@@ -137,6 +138,7 @@ class scheduler final : public caf::scheduler::abstract_coordinator {
   std::mutex grow_guard_;
   std::vector<worker*> left_;  ///< workers that were stuck and have left: to be used again
   tick next_spare_at_ = 0;  ///< of the clock thread: the last one could not be started
+  std::optional<tick> saturated_at_;  ///< the clock thread's last sample, if all workers were busy
 
   std::mutex inject_guard_;
   std::deque<caf::resumable*> injected_;

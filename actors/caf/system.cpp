@@ -66,6 +66,7 @@ system::implementation::implementation(system_options given, bool is_determinist
 }
 
 system::implementation::~implementation() {
+  overloads.clear();
   clock.clear();
   end_caf();
 }

@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/cell_private.hpp>
 
 #include <algorithm>
+#include <memory>
 #include <mutex>
 #include <utility>
 
@@ -36,6 +37,7 @@ cell::cell(core& home, const actor_type& type, const factory_type& made_by,
           std::max(in_kib(options.mailbox_bytes ? options.mailbox_bytes : home.mailbox_bytes), 1u)),
       shutdown_ms_(options.shutdown_ms),
       ends_with_incarnation_(options.ends_with_incarnation),
+      screening_(options.policy == overflow::drop_oldest ? evicts_oldest : 0),
       policy_(options.policy),
       reject_while_restarting_(options.reject_while_restarting),
       own_thread_(options.own_thread),
@@ -48,7 +50,9 @@ cell::cell(core& home, const actor_type& type, const factory_type& made_by,
       closing_(false),
       has_run_(false),
       is_cleared_(false),
-      continues_asks_(false) {}
+      continues_asks_(false) {
+  if (options.max_wait_ms > 0) start_shedding(options.max_wait_ms);
+}
 
 cell::~cell() {
   lane_.synchronize();
@@ -136,6 +140,12 @@ void cell::refused(node* x, lane::outcome why) noexcept {
 
 void cell::refused(request* x, lane::outcome why) noexcept {
   if (why == lane::outcome::gate && (why = push_at_gate(x)) == lane::outcome::put) return;
+  if (why == lane::outcome::shed) {
+    std::unique_lock lock{extras_->shedding->mutex};
+    cause_ptr because = extras_->shedding->admission.shed_cause();
+    lock.unlock();
+    return answer_failed(x, errc::overloaded, std::move(because));
+  }
   answer_failed(x, as_error(as_dead_letter(why)), refusal(*this, why));
 }
 
@@ -208,6 +218,7 @@ std::uint32_t cell::limit() const noexcept {
 /// In a burst the first event waits for the shortest time. So further ones are timed, each with
 /// several times as many before it.
 lane::outcome cell::push_at_gate(node* x) noexcept {
+  if (is_shedding()) return push_or_shed(x);
   const std::uint32_t most = limit(), waiting = lane_.depth();
   gate_.store(std::min(most, 4 * (waiting + 1)), std::memory_order_relaxed);
   // What a proxy has waits for an actor on another node.
@@ -277,6 +288,8 @@ bool cell::run(std::uint32_t budget, std::uint32_t& handled) {
       continue;
     }
     if (!x) {
+      if (is_shedding()) [[unlikely]]
+        note_idle();
       mark(nullptr);
       if (lane_.park()) return false;
       mark(this);
@@ -306,18 +319,20 @@ node* cell::next_event() noexcept {
   return x;
 }
 
-/// Tells how long an event has waited, and takes it.
+/// Tells how long an event has waited, and takes it. Null: it has waited too long, and was shed.
 node* cell::event_behind(node* arrival) noexcept {
-  const std::chrono::duration<double> waited =
-      home().time() - static_cast<arrival_node*>(arrival)->at;
-  destroy(arrival);
-  home()
-      .metrics
-      .own(metric_kind::histogram, "coppice_waiting_seconds",
-           "Time that events waited in the mailbox by actor class, sampled.",
-           {{"class", type_->name}})
-      .observe(waited.count());
-  return next_event();
+  const std::unique_ptr<arrival_node> timed{static_cast<arrival_node*>(arrival)};
+  if (timed->sampled) {
+    const std::chrono::duration<double> waited = home().time() - timed->at;
+    home()
+        .metrics
+        .own(metric_kind::histogram, "coppice_waiting_seconds",
+             "Time that events waited in the mailbox by actor class, sampled.",
+             {{"class", type_->name}})
+        .observe(waited.count());
+  }
+  node* const x = next_event();
+  return is_shedding() && shed_if_overdue(*timed, x) ? nullptr : x;
 }
 
 node* cell::next_interleaved() noexcept {
@@ -395,6 +410,7 @@ bool cell::not_for_us(node* x) noexcept {
       auto* r = static_cast<request*>(x);
       if (r->until > now()) break;
       leaves_mailbox(*x);
+      if (!type_->proxy && r->type->event->priority != never_shed) note_miss();
       answer_failed(r, errc::expired, make_cause("its deadline had passed in the mailbox", path()));
       return true;
     }
@@ -405,8 +421,10 @@ bool cell::not_for_us(node* x) noexcept {
     drop(x, dead_letter_reason::evicted);
     return true;
   }
-  return x->type->kind == node_kind::request && !type_->proxy &&
-         !begin_request(*static_cast<request*>(x));
+  const bool asks = x->type->kind == node_kind::request && !type_->proxy;
+  if (is_shedding() || (asks && x->type->event->priority == priority_level::optional)) [[unlikely]]
+    if (shed_at_start(x)) return true;
+  return asks && !begin_request(*static_cast<request*>(x));
 }
 
 /// False: it is a delivery that may not start any more, and has been answered.
@@ -432,8 +450,10 @@ bool cell::evicts(const node& x) const noexcept {
 }
 
 void cell::dispatch(node* x) {
-  if (x->type->kind != node_kind::event || policy_ == overflow::drop_oldest) [[unlikely]] {
+  if (x->type->kind != node_kind::event || screening_.load(std::memory_order_relaxed))
+      [[unlikely]] {
     if (x->type->kind == node_kind::arrival) x = event_behind(x);
+    if (!x) return;
     if (x->type->kind == node_kind::timer) {
       node* event = extras_->timers.deliver(static_cast<timer_node*>(x)->key);
       destroy(x);

@@ -26,8 +26,10 @@ class actor_base;
 
 namespace detail {
 
+struct arrival_node;
 struct core;
 struct extras;
+struct mailbox_shedding;
 struct turn;
 struct waiting;
 struct control_node;
@@ -109,6 +111,7 @@ struct cell_options {
   bool ends_with_incarnation = false;  ///< nobody restarts it: the address ends when it ends
   std::uint32_t shutdown_ms = 5'000;  ///< bounds `stopping` when nobody else's deadline does
   bool keeps_arguments = false;  ///< another address may be made of them
+  std::uint32_t max_wait_ms = 0;  ///< for a request in the mailbox; zero: unlimited
 };
 
 /// Control events: the runtime's own, in the system list.
@@ -429,6 +432,18 @@ class cell {
   bool begin_request(request& r) noexcept;
   bool runs_delivery() const noexcept;
 
+  // Load shedding: cell_shedding.cpp.
+  static constexpr std::uint8_t evicts_oldest = 1, sheds = 2;  // of `screening_`
+  bool is_shedding() const noexcept { return screening_.load(std::memory_order_acquire) & sheds; }
+  mailbox_shedding& start_shedding(std::uint32_t max_wait_ms = 0);
+  lane::outcome push_or_shed(node* x) noexcept;
+  void note_miss();
+  bool shed_at_start(node* x);
+  bool shed_if_overdue(const arrival_node& arrival, node* x);
+  void shed_waiting();
+  void shed_overdue();
+  void note_idle() noexcept;
+
   void handle_system();
   void on_control(control_node& c);
   void on_reply(request* r);
@@ -514,6 +529,8 @@ class cell {
   std::atomic<std::uint8_t> caf_marks_{0};  ///< CAF has had a handle; the address has ended
   std::atomic<bool> ends_with_incarnation_;  ///< links ask for it when they tell a peer of the cell
   std::atomic<std::uint8_t> stop_marks_{0};  ///< a token was taken; a stop was asked for
+  /// Why each message needs a check before its handler. One byte, so that it is one comparison.
+  std::atomic<std::uint8_t> screening_;
   overflow policy_;
   listening listening_ = listening::to_all;
   bool reject_while_restarting_ : 1;

@@ -250,40 +250,17 @@ void cell::gather() noexcept {
   }
 }
 
-/// Offers each waiting request to `take`, which returns whether it owns the request from now on.
-template <class Take>
-void cell::remove_requests(Take take) noexcept {
-  gather();
-  node_queue stay;
-  while (held_first_) {
-    node* x = std::exchange(held_first_, held_first_->next);
-    x->next = nullptr;
-    if (x->type->kind == node_kind::arrival) {  // the event behind it may go
-      destroy(x);
-      continue;
-    }
-    const std::uint32_t weight = weight_of(*x);
-    if (x->type->kind == node_kind::request && take(static_cast<request*>(x))) {
-      lane_.consumed(1);
-      take_off(weight);
-    } else {
-      stay.append(x);
-    }
-  }
-  held_first_ = stay.first;
-  held_last_ = stay.last;
-}
-
 void cell::give_back() noexcept {
   // A request for a key waits for an actor that restarts, but not for a silent node.
   const errc why = type().proxy ? errc::unreachable : errc::restarting;
-  remove_requests(
-      [why](request* r) { return r->sink() && r->sink()->takes_back(r, why, nullptr); });
+  remove_requests([why](request* r, const arrival_node*, std::uint32_t) {
+    return r->sink() && r->sink()->takes_back(r, why, nullptr);
+  });
 }
 
 void cell::refuse_cycles() noexcept {
   if (!turns_ || continues_asks_) return;
-  remove_requests([this](request* r) {
+  remove_requests([this](request* r, const arrival_node*, std::uint32_t) {
     if (!waits_for(*this, *r)) return false;
     answer_failed(r, errc::cycle,
                   make_cause("a cycle of asks: " + path() + " waits for this answer", path()));

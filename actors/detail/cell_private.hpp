@@ -4,8 +4,12 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
+#include <mutex>
+#include <utility>
 #include <vector>
 
+#include <coppice/actors/detail/admission_control.hpp>
 #include <coppice/actors/detail/cell.hpp>
 #include <coppice/actors/detail/cell_waits.hpp>
 #include <coppice/actors/detail/core.hpp>
@@ -13,7 +17,7 @@
 
 /// What the parts of the cell share: cell.cpp (mailbox and run loop), cell_turns.cpp (turns and
 /// waits), cell_life.cpp (start to end of incarnation and address), cell_signals.cpp (control
-/// events, timers, watches, links).
+/// events, timers, watches, links), cell_shedding.cpp (load shedding).
 namespace coppice::detail {
 
 inline constexpr std::uint32_t max_turns = 1'000;  // of an actor with interleaved events, at a time
@@ -41,6 +45,7 @@ struct arrival_node : node {
   explicit arrival_node(std::chrono::steady_clock::time_point t) noexcept
       : node{nullptr, &type_record}, at(t) {}
   std::chrono::steady_clock::time_point at;
+  bool sampled = true;  ///< false: it serves `max_wait` only, and not the metric
 };
 
 /// A list of nodes, first in first out.
@@ -60,6 +65,16 @@ struct node_queue {
   }
 };
 
+/// The load shedding of a mailbox. Senders use it too.
+struct mailbox_shedding {
+  mailbox_shedding(cell& receiver, tick max_wait) noexcept : admission(receiver, max_wait) {}
+
+  std::mutex mutex;
+  admission_control admission;
+  std::uint32_t arrivals = 0;
+  tick next_sweep = 0;  ///< for requests beyond `max_wait`; zero: none is scheduled
+};
+
 /// What few cells need; made on first use.
 struct extras {
   struct watcher {
@@ -77,6 +92,44 @@ struct extras {
   node* envelopes = nullptr;  ///< of destroyed turns, settled when the object is gone
   node_queue interleaved;  ///< held events that may be handled while a turn waits
   bool partitioned = false;  ///< the held events have been looked through for such
+  std::unique_ptr<mailbox_shedding> shedding;  ///< set before the first `cell::sheds`, and kept
 };
+
+/// Offers each waiting request to `take`, which returns whether it owns the request from now on.
+/// It also gets the request's arrival, if that was timed, and the number of messages that stay
+/// ahead of it.
+template <class Take>
+void cell::remove_requests(Take take) noexcept {
+  std::uint32_t ahead = 0;
+  const auto filter = [&](node* first) {
+    node_queue stay;
+    arrival_node* arrival = nullptr;
+    while (first) {
+      node* const x = std::exchange(first, first->next);
+      x->next = nullptr;
+      if (x->type->kind == node_kind::arrival) {
+        arrival = static_cast<arrival_node*>(x);
+        continue;
+      }
+      const std::uint32_t weight = weight_of(*x);
+      if (x->type->kind == node_kind::request && take(static_cast<request*>(x), arrival, ahead)) {
+        lane_.consumed(1);
+        take_off(weight);
+        if (arrival) destroy(arrival);
+      } else {
+        ahead += x->type->counted();
+        stay.append(arrival);
+        stay.append(x);
+      }
+      arrival = nullptr;
+    }
+    return stay;
+  };
+  if (!lane_.empty()) append(lane_.take());
+  if (extras_) extras_->interleaved = filter(extras_->interleaved.first);
+  const node_queue held = filter(held_first_);
+  held_first_ = held.first;
+  held_last_ = held.last;
+}
 
 }  // namespace coppice::detail

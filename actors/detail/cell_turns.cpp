@@ -342,6 +342,7 @@ void cell::want_wake(tick at) {
 
 void cell::on_wake(tick at) {
   if (wake_at_ && wake_at_ <= at) wake_at_ = std::exchange(wake_later_, 0);
+  if (is_shedding() && state() != cell_state::ended) shed_overdue();
   if (state() == cell_state::down || state() == cell_state::ended) return;
   if (extras_) {
     extras& e = *extras_;

@@ -17,7 +17,9 @@
 
 #include <coppice/actors/detail/attempt_gate.hpp>
 #include <coppice/actors/detail/cell.hpp>
+#include <coppice/actors/detail/health.hpp>
 #include <coppice/actors/detail/metric_registry.hpp>
+#include <coppice/actors/detail/overload_log.hpp>
 #include <coppice/actors/detail/wheel.hpp>
 #include <coppice/actors/observer.hpp>
 
@@ -201,6 +203,10 @@ struct core {
   metric_registry metrics;
   overdue_work overdue;
   attempt_gate attempts;
+  health_board health;
+  overload_log overloads;
+  /// The milliseconds in which all workers were running an actor.
+  std::atomic<tick> saturated_time{0};
   observer* watch = nullptr;
   std::uint64_t mailbox_bytes;  ///< see `system_options`, these two
   std::uint32_t pending_asks;

@@ -48,6 +48,7 @@ class lane {
     heavy,
     parked,
     gate,
+    shed,  ///< by the cell: the request was refused because of overload
   };
 
   /// The count has 16 bits; the rest is room for nodes that race with a full mailbox.

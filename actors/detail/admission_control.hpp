@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/cell.hpp>
+#include <coppice/actors/detail/load_shedder.hpp>
+#include <coppice/actors/detail/overload_log.hpp>
+
+#include <cstddef>
+#include <cstdint>
+
+namespace coppice::detail {
+
+/// The event's priority, or `never_shed` for the repeat of a request that may have been executed.
+priority_level shedding_priority(const request& x) noexcept;
+
+/// The shell around the `load_shedder` of one mailbox or wait queue: it supplies the time, and
+/// reports each refusal. The caller answers the refused request. Not thread-safe.
+class admission_control {
+ public:
+  /// `max_wait`: in milliseconds; zero: unlimited.
+  admission_control(cell& receiver, tick max_wait) noexcept
+      : receiver_(receiver), max_wait_(max_wait), rules_(static_cast<double>(max_wait)) {}
+
+  /// While false, only `on_backlog`, `on_miss` and `on_max_wait` have an effect.
+  bool is_active() const noexcept { return rules_.is_active(); }
+  tick max_wait() const noexcept { return max_wait_; }
+
+  // See `load_shedder`. `until` is the request's deadline.
+  void on_backlog() noexcept { rules_.on_backlog(now()); }
+  void on_miss() noexcept { rules_.on_miss(now()); }
+  void on_start(std::uint32_t concurrency) noexcept {
+    if (is_active()) rules_.on_start(now(), concurrency);
+  }
+  void on_idle() noexcept {
+    if (is_active()) rules_.on_idle(now());
+  }
+  bool tighten() noexcept { return is_active() && rules_.tighten(now()); }
+  bool admit(priority_level priority, tick until, std::size_t ahead);
+  bool may_start(priority_level priority, tick until, std::size_t behind);
+  /// A request is refused because it has waited for `max_wait`.
+  void on_max_wait(priority_level priority);
+
+  /// The cause for the error `overloaded`, after `admit` or `may_start`.
+  const cause_ptr& shed_cause();
+  cause_ptr max_wait_cause() const;
+
+ private:
+  double now() const noexcept;
+  load_shedder::request describe(priority_level priority, tick until, std::size_t others) const;
+  bool report_refusal(priority_level priority);
+
+  cell& receiver_;
+  const tick max_wait_;
+  load_shedder rules_;
+  overload_log::entry* entry_ = nullptr;
+  cause_ptr shed_cause_;
+};
+
+}  // namespace coppice::detail

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/load_shedder.hpp>
+
+#include <algorithm>
+
+namespace coppice::detail {
+
+namespace {
+
+/// Fewer samples would let one slow message stand for all.
+constexpr double min_shedder_samples = 3;
+/// Older samples count half once they cover this time. It spans two cycles of a rate limit.
+constexpr double sample_window = 2'000, min_window_samples = 8;
+/// A request is at risk if the simulated queue would use this share of the time that it may wait.
+constexpr double at_risk_share = 0.9;
+/// The short queue holds this many requests, or this much work if that is more.
+constexpr double short_queue_requests = 16, short_queue_time = 10;
+/// Optional requests may use this share of the short queue.
+constexpr double optional_share = 1.0 / 8;
+/// The short queue doubles whenever it runs empty after a refusal, as it does between bursts. It
+/// halves again after this time.
+constexpr double short_queue_decay = 5'000, max_short_queue_scale = 1'024;
+
+}  // namespace
+
+void load_shedder::on_backlog(double now) noexcept {
+  if (!episode_) episode_ = episode{.began = now, .busy_since = now};
+}
+
+void load_shedder::on_miss(double now) noexcept {
+  on_backlog(now);
+  // One stall makes many requests miss at once, and is no overload.
+  episode_->missed_again |= episode_->missed && (episode_->running || episode_->starts > 0);
+  episode_->missed = true;
+}
+
+void load_shedder::account(double now) noexcept {
+  episode& e = *episode_;
+  if (e.busy_since) e.busy_time += now - *e.busy_since;
+  e.starts += e.running;
+  if (e.busy_time >= sample_window && e.starts >= min_window_samples) {
+    e.busy_time /= 2;
+    e.starts /= 2;
+  }
+}
+
+void load_shedder::on_start(double now, std::uint32_t concurrency) noexcept {
+  if (!episode_) return;
+  account(now);
+  episode& e = *episode_;
+  e.busy_since = now;
+  e.running = true;
+  e.concurrency = concurrency;
+  if (e.scale > 1 && now - e.scaled_at >= short_queue_decay) {
+    e.scale /= 2;
+    e.scaled_at = now;
+  }
+}
+
+void load_shedder::on_idle(double now) noexcept {
+  if (!episode_) return;
+  account(now);
+  episode& e = *episode_;
+  e.busy_since.reset();
+  e.running = false;
+  if (e.refused_while_busy) {
+    e.refused_while_busy = false;
+    e.scale = std::min(2 * e.scale, max_short_queue_scale);
+    e.scaled_at = now;
+  }
+  if (is_over(now)) episode_.reset();
+}
+
+bool load_shedder::is_over(double now) const noexcept {
+  const episode& e = *episode_;
+  if (e.busy_since) return false;
+  return !e.refused_at || (now - *e.refused_at >= calm && now >= e.simulated_until);
+}
+
+double load_shedder::interval(double now) const noexcept {
+  if (!episode_) return 0;
+  const episode& e = *episode_;
+  return (e.busy_time + now - e.busy_since.value_or(now)) / std::max(e.starts, 1.0);
+}
+
+bool load_shedder::tighten(double now) noexcept {
+  if (!episode_) return false;
+  episode& e = *episode_;
+  if (now - e.began < sustained || e.starts < min_shedder_samples) return false;
+  const level next = e.missed_again ? level::sheds_all : level::sheds_optional;
+  if (next == e.sheds) return false;
+  e.sheds = next;
+  e.simulated_until = now;
+  return true;
+}
+
+bool load_shedder::admit(double now, const request& r) noexcept {
+  if (episode_ && is_over(now)) episode_.reset();
+  if (!episode_ || episode_->sheds == level::measuring) return true;
+  if (!fits(now, r)) return refuse(now);
+  if (!episode_->busy_since) episode_->busy_since = now;
+  return true;
+}
+
+/// Also enters the request into the simulated queue.
+bool load_shedder::fits(double now, const request& r) noexcept {
+  episode& e = *episode_;
+  const double step = interval(now);
+  const double wait = (r.others + e.busy_since.has_value()) * step;
+  const double may_wait = std::min(r.time_left - e.concurrency * step, max_wait_);
+  const double simulated = std::max(e.simulated_until - now, wait);
+  const double short_wait =
+      std::min(may_wait / 2, e.scale * std::max(short_queue_requests * step, short_queue_time));
+  // An idle receiver takes any request, which also keeps the measurement current.
+  const bool is_next = r.others == 0 && (!e.busy_since || wait <= may_wait);
+
+  bool admitted = true, is_simulated = true;
+  if (r.priority == priority_level::optional) {
+    admitted = is_simulated = is_next || wait <= short_wait * optional_share;
+  } else if (r.priority != never_shed && e.sheds == level::sheds_all) {
+    const bool at_risk = simulated + step > at_risk_share * may_wait;
+    const double limit = r.priority == priority_level::critical ? may_wait : short_wait;
+    admitted = is_next || !at_risk || wait <= limit;
+    is_simulated = simulated <= may_wait;
+  }
+  e.simulated_until = now + simulated + (is_simulated ? step : 0);
+  return admitted;
+}
+
+bool load_shedder::may_start(double now, const request& r) noexcept {
+  if (!episode_ || episode_->sheds != level::sheds_all) return true;
+  if (r.priority == never_shed || r.others == 0) return true;
+  return r.time_left >= episode_->concurrency * interval(now) || refuse(now);
+}
+
+bool load_shedder::refuse(double now) noexcept {
+  episode_->refused_at = now;
+  episode_->refused_while_busy = true;
+  return false;
+}
+
+}  // namespace coppice::detail

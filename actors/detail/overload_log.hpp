@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/envelope.hpp>
+
+#include <atomic>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+
+namespace coppice::detail {
+
+/// Reports the overloads of one actor system: it counts refusals, logs when an overload begins and
+/// ends, and raises a health signal meanwhile. All actors of a group count as one. Thread-safe.
+class overload_log {
+ public:
+  struct entry;
+
+  overload_log();
+  ~overload_log();
+
+  /// The entry of the receiver, or of its group. It lives as long as this object.
+  entry& entry_for(cell& receiver);
+  /// `interval`: the receiver's measured time per request, in milliseconds.
+  void count_refusal(entry& of, cell& receiver, priority_level priority, double interval);
+  /// Ends the overloads that are over. Called by the driver of the clock.
+  void advance(tick now) {
+    if (open_.load(std::memory_order_relaxed) > 0) end_calm_overloads(now);
+  }
+  /// Releases all cells, before their system is destroyed.
+  void clear();
+
+ private:
+  void end_calm_overloads(tick now);
+
+  std::mutex mutex_;
+  std::map<std::string, std::unique_ptr<entry>> entries_;  ///< by path
+  std::atomic<int> open_{0};  ///< overloads that have not ended
+  tick next_end_ = 0;  ///< none of them ends earlier
+};
+
+}  // namespace coppice::detail
