@@ -133,6 +133,7 @@ struct child_counts {
 /// them, so that two entries need not be of the same moment.
 struct which_children {
   static constexpr std::string_view name = "coppice.which_children";
+  static constexpr auto priority = detail::never_shed;
   using reply = child_list;
 };
 /// One child. Refused: `not_found`.
@@ -140,10 +141,12 @@ struct which_child {
   static constexpr std::string_view name = "coppice.which_child";
   std::string id{};
   ref<> child{};
+  static constexpr auto priority = detail::never_shed;
   using reply = child_info;
 };
 struct count_children {
   static constexpr std::string_view name = "coppice.count_children";
+  static constexpr auto priority = detail::never_shed;
   using reply = child_counts;
 };
 /// A child's spec, as it was given. Refused: `not_found`.
@@ -151,6 +154,7 @@ struct get_childspec {
   static constexpr std::string_view name = "coppice.get_childspec";
   std::string id{};
   ref<> child{};
+  static constexpr auto priority = detail::never_shed;
   using reply = child_spec;
 };
 /// Stops a child by its shutdown rule; it is not restarted, and a temporary one is removed. Done
@@ -159,6 +163,7 @@ struct terminate_child {
   static constexpr std::string_view name = "coppice.terminate_child";
   std::string id{};
   ref<> child{};
+  static constexpr auto priority = detail::never_shed;
   using reply = done;
 };
 /// Starts a child that does not run. If that fails it stays as it is. Refused: `running`,
@@ -167,6 +172,7 @@ struct restart_child {
   static constexpr std::string_view name = "coppice.restart_child";
   std::string id{};
   ref<> child{};
+  static constexpr auto priority = detail::never_shed;
   using reply = child_address;
 };
 /// Removes a child that does not run: its address ends. Refused as `restart_child`.
@@ -174,6 +180,7 @@ struct delete_child {
   static constexpr std::string_view name = "coppice.delete_child";
   std::string id{};
   ref<> child{};
+  static constexpr auto priority = detail::never_shed;
   using reply = done;
 };
 
@@ -190,6 +197,7 @@ struct child_maker {
 struct start_child_call {
   child_spec spec;
   child_maker maker;
+  static constexpr auto priority = detail::never_shed;
   using reply = child_address;
 };
 

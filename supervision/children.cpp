@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
+#include <coppice/supervision/modes/mode_watcher_private.hpp>
 
 #include <algorithm>
 #include <charconv>
@@ -146,8 +147,9 @@ void address_book::end_cells(const exit_reason& why) {
 
 cell_ptr make_child(cell& parent, const actor_type& type, factory_ref made_by,
                     const child_spec& spec, std::string_view id, std::uint32_t index,
-                    bool made_once) {
+                    bool made_once, milliseconds max_wait) {
   cell_options options;
+  options.max_wait_ms = static_cast<std::uint32_t>(max_wait.count());
   options.capacity = spec.capacity;
   options.mailbox_bytes = spec.mailbox_bytes;
   options.policy = spec.overflow;
@@ -205,7 +207,8 @@ detail::cell* children::add_cell(const detail::actor_type& type, detail::factory
     made.cell = std::move(before->cell);
     book_.formers.erase(spec.id);
   } else {
-    made.cell = detail::make_child(parent_, type, made_by, spec, spec.id, index, !book_.as_built);
+    made.cell = detail::make_child(parent_, type, made_by, spec, spec.id, index, !book_.as_built,
+                                   book_.max_wait);
   }
   made.below = below;
   detail::cell* x = made.cell.get();
@@ -243,16 +246,26 @@ std::uint32_t children::copies_here(const group_spec& spec) const {
 
 /// The copies' mailboxes are the bound: what is in the group's own is passed on at once.
 detail::cell* children::add_group(const detail::actor_type& type, const group_spec& spec,
-                                  builder build) {
+                                  builder build, detail::replica_maker make_extra) {
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
-  using made_of = detail::factory<detail::group, detail::supervisor_place, builder, std::uint32_t,
-                                  std::uint32_t>;
+  if (spec.max_copies > spec.copies && spec.in_hand == 0)
+    throw bad_result{
+        error{errc::invalid, "group \"" + spec.id +
+                                 "\": a pool grows while requests wait for a free replica, so "
+                                 "`max_copies` requires `in_hand`: set it, as in .in_hand = 1"}};
+  using made_of =
+      detail::factory<detail::group, detail::supervisor_place, builder, detail::pool_options>;
   constexpr const detail::factory_type& made_by =
-      detail::factory_type_of<detail::group, detail::supervisor_place, builder, std::uint32_t,
-                              std::uint32_t>;
+      detail::factory_type_of<detail::group, detail::supervisor_place, builder,
+                              detail::pool_options>;
   const auto below = book_below(spec.id, type, made_by);
+  // Without `in_hand`, requests wait in the replicas' mailboxes.
+  below->max_wait = spec.in_hand == 0 ? spec.max_wait : milliseconds{0};
+  detail::pool_options options{spec, std::move(make_extra)};
+  options.spec.copies = copies_here(spec);
+  options.spec.max_copies = options.spec.copies > 0 ? std::max(spec.copies, spec.max_copies) : 0;
   made_of factory{{detail::supervisor_place{scope_, below, false, nullptr}, std::move(build),
-                   copies_here(spec), spec.in_hand}};
+                   std::move(options)}};
   const child_spec own{.id = spec.id,
                        .capacity = detail::lane::max_capacity,
                        .mailbox_bytes = spec.child.mailbox_bytes};
@@ -260,18 +273,29 @@ detail::cell* children::add_group(const detail::actor_type& type, const group_sp
 }
 
 detail::cell* children::add_guard(const detail::actor_type& type, const guard_spec& spec,
-                                  const ref<>& to) {
+                                  const ref<>& to, detail::reply_check is_failure) {
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
   if (!to)
     throw bad_result{
         error{errc::invalid,
               "guard \"" + spec.id + "\": the ref is empty: pass the ref of the target actor",
               parent_.path()}};
-  detail::factory<detail::guard, ref<>, guard_spec> factory{{to, spec}};
+  detail::factory<detail::guard, ref<>, guard_spec, detail::reply_check> factory{
+      {to, spec, std::move(is_failure)}};
   // What is in its mailbox is passed on at once; the target's is the bound.
   const child_spec own{.id = spec.id, .capacity = detail::lane::max_capacity};
-  return add_cell(type, {&detail::factory_type_of<detail::guard, ref<>, guard_spec>, &factory}, own,
-                  nullptr);
+  return add_cell(
+      type,
+      {&detail::factory_type_of<detail::guard, ref<>, guard_spec, detail::reply_check>, &factory},
+      own, nullptr);
+}
+
+detail::mode_flag children::mode(const mode_spec& spec) {
+  if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
+  std::shared_ptr<detail::mode_state> state =
+      detail::mode_registry::of(parent_.home()).declare(spec.id, parent_.path());
+  add<detail::mode_watcher>(spec.id, spec, state);
+  return detail::mode_flag{std::move(state)};
 }
 
 supervisor_ref children::supervise(child_spec spec, builder build) {
@@ -296,10 +320,11 @@ detail::supervisor_place children::dynamic_place(const dynamic_spec& spec,
 /// The actors' mailboxes are the bound: what is in the group's own is passed on at once.
 dynamic_spec children::keyed_spec(const group_spec& spec) const {
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
-  if (spec.copies != 1 || spec.in_hand != 0)
-    throw bad_result{error{errc::invalid, "group \"" + spec.id +
-                                              "\": a keyed group has one actor for each key; "
-                                              "`copies` and `in_hand` are for replicas"}};
+  if (spec.copies != 1 || spec.in_hand != 0 || spec.max_copies != 0)
+    throw bad_result{
+        error{errc::invalid, "group \"" + spec.id +
+                                 "\": a keyed group has one actor for each key; "
+                                 "`max_copies`, `copies` and `in_hand` are for replicas"}};
   if (spec.child.own_thread && spec.most > 1)
     throw bad_result{error{
         errc::invalid,

@@ -7,6 +7,7 @@
 #include <coppice/supervision/groups/detail/keyed.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
 #include <coppice/supervision/guard/detail/guard.hpp>
+#include <coppice/supervision/modes/detail/mode_flag.hpp>
 
 #include <functional>
 #include <memory>
@@ -225,19 +226,26 @@ class children {
   ///
   /// An ask goes to one of the copies. If that goes down before it has begun with it, it goes to
   /// another one; while none is free it waits, within its deadline. An event without an answer goes
-  /// to one copy, or to all if it says `static constexpr bool to_all = true;`.
+  /// to one copy, or to all if it says `static constexpr bool to_all = true;`. With `max_copies`,
+  /// the number of replicas follows the load.
   template <class T, class... As>
   typename T::address replicas(const group_spec& spec, As&&... arguments) {
     static_assert(T::template events<detail::group_words>::are_right);
-    const auto build =
-        [spec, here = copies_here(spec),
-         from = std::tuple<std::decay_t<As>...>{std::forward<As>(arguments)...}](children& copies) {
-          for (std::uint32_t n = 1; n <= here; ++n)
-            std::apply([&](const auto&... as) { copies.add<T>(detail::copy_spec(spec, n), as...); },
-                       from);
-        };
+    using made_by = detail::factory<T, std::decay_t<As>...>;
+    const auto from = std::make_shared<const made_by>(made_by{{std::forward<As>(arguments)...}});
+    const auto build = [spec, here = copies_here(spec), from](children& copies) {
+      for (std::uint32_t n = 1; n <= here; ++n)
+        std::apply([&](const auto&... as) { copies.add<T>(detail::copy_spec(spec, n), as...); },
+                   from->arguments);
+    };
+    const auto make_extra = [from] {
+      const auto own = std::make_shared<made_by>(*from);
+      return detail::child_maker{&detail::actor_type_of<T>,
+                                 {&detail::factory_type_of<T, std::decay_t<As>...>, own.get()},
+                                 own};
+    };
     return detail_ref::make<typename T::address>(
-        add_group(detail::group_type_of<T>, spec, builder{build}));
+        add_group(detail::group_type_of<T>, spec, builder{build}, make_extra));
   }
 
   /// Adds a keyed group: one actor for each key, made when it is first asked for.
@@ -360,7 +368,7 @@ class children {
   /// Events without an answer are passed on once.
   template <class... Es>
   ref<Es...> guard(const guard_spec& spec, const ref<Es...>& to) {
-    return detail_ref::make<ref<Es...>>(add_guard(detail::guard_type_of<Es...>, spec, to));
+    return detail_ref::make<ref<Es...>>(add_guard(detail::guard_type_of<Es...>, spec, to, {}));
   }
   template <class... Es>
   ref<Es...> guard(std::string_view id, const ref<Es...>& to) {
@@ -368,6 +376,25 @@ class children {
     spec.id = id;
     return guard(spec, to);
   }
+  /// The same for a target that reports failures in its replies. A reply for which `is_failure`
+  /// returns true counts against the breaker, and its request is retried if it is idempotent. The
+  /// caller gets the last reply as it is.
+  ///
+  ///     top.guard({.id = "mail"}, web, [](const coppice::http::response& r) {
+  ///       return r.status == 429 || r.status == 503;
+  ///     });
+  template <class F, class... Es>
+  ref<Es...> guard(const guard_spec& spec, const ref<Es...>& to, F is_failure) {
+    return detail_ref::make<ref<Es...>>(
+        add_guard(detail::guard_type_of<Es...>, spec, to,
+                  detail::check_replies<Es...>(std::move(is_failure))));
+  }
+
+  /// Adds a degraded mode: a flag that is on while something that the service depends on is
+  /// unhealthy. See supervision/mode.hpp, which names its type.
+  ///
+  ///     coppice::mode basic = top.mode({.id = "basic", .when = {tips, mail}});
+  detail::mode_flag mode(const mode_spec& spec);
 
  private:
   friend class supervisor;
@@ -385,8 +412,10 @@ class children {
                                                    const detail::factory_type& made_by) const;
   detail::cell* add_supervisor(child_spec spec, builder build);
   std::uint32_t copies_here(const group_spec& spec) const;
-  detail::cell* add_group(const detail::actor_type& type, const group_spec& spec, builder build);
-  detail::cell* add_guard(const detail::actor_type& type, const guard_spec& spec, const ref<>& to);
+  detail::cell* add_group(const detail::actor_type& type, const group_spec& spec, builder build,
+                          detail::replica_maker make_extra);
+  detail::cell* add_guard(const detail::actor_type& type, const guard_spec& spec, const ref<>& to,
+                          detail::reply_check is_failure);
   children begin_subtree(child_spec spec);
   void end_subtree();
   void repeat(detail::blueprint& built);
@@ -454,6 +483,7 @@ detail::cell* children::add_keyed(const detail::actor_type& type, const group_sp
   constexpr bool is_queue = detail::is_queue_partition<typename Made::actor_class>;
   detail::supervisor_place place = dynamic_place(of, type, made_by);
   place.named = true;
+  place.book->max_wait = spec.max_wait;
   made_of factory{
       {place, dynamic_builder(of),
        detail::keyed_limits{spec.most, spec.idle, copies_here(spec) > 0, always, alone, is_queue},

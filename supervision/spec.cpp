@@ -31,6 +31,12 @@ std::string range(std::string what, milliseconds value, milliseconds least) {
          " ms (24 h)";
 }
 
+result<void> validate_max_wait(const std::string& whose, milliseconds max_wait) {
+  if (within(max_wait, milliseconds{0})) return {};
+  return invalid(range(whose + "`max_wait`", max_wait, milliseconds{1}) +
+                 ", or 0 to wait until the deadline");
+}
+
 result<void> validate(const intensity& limit, const std::string& whose, window rule) {
   if (limit.restarts > most_restarts)
     return invalid(whose + " allows " + std::to_string(limit.restarts) +
@@ -161,6 +167,11 @@ result<void> validate(const group_spec& spec) {
     return invalid(group + "a replica is given " + std::to_string(spec.in_hand) +
                    " asks at a time: choose 1 to " + std::to_string(largest_capacity) +
                    ", or 0 for any number");
+  if (spec.max_copies != 0 && (spec.max_copies < spec.copies || spec.max_copies > most_copies))
+    return invalid(group + "`max_copies` is " + std::to_string(spec.max_copies) + ": choose " +
+                   std::to_string(spec.copies) + " (`copies`) to " + std::to_string(most_copies) +
+                   ", or 0 for a fixed size");
+  if (auto wait = validate_max_wait(group, spec.max_wait); !wait) return wait;
   constexpr std::uint32_t most_actors = 1'000'000;
   if (spec.most < 1 || spec.most > most_actors)
     return invalid(group + "at most " + std::to_string(spec.most) + " actors: choose 1 to " +
@@ -196,7 +207,7 @@ result<void> validate(const guard_spec& spec) {
   if (spec.per_second > most_per_second)
     return invalid(guard + std::to_string(spec.per_second) + " asks a second: choose 1 to " +
                    std::to_string(most_per_second) + ", or 0 for any number");
-  return {};
+  return validate_max_wait(guard, spec.max_wait);
 }
 
 result<void> validate(const queue_spec& spec) {

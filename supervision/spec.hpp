@@ -242,6 +242,14 @@ struct group_spec {
   /// Of a keyed group: actors at a time. Beyond that one is put away that was asked long ago and
   /// waits for nothing; if there is none, the ask is answered `limit`. 1 to 1,000,000.
   std::uint32_t most = 100'000;
+
+  /// How long a request may wait for a replica or for its key's actor. After that it is refused as
+  /// `overloaded`. 1 ms to 24 h; 0: until its deadline.
+  std::chrono::milliseconds max_wait{0};
+
+  /// Lets a pool grow up to this many replicas on each node while requests wait, and shrink back to
+  /// `copies`. Requires `in_hand`. From `copies` to 1,000; 0: the size is fixed.
+  std::uint32_t max_copies = 0;
 };
 
 /// What a guard does for those who ask through it, see `children::guard`.
@@ -269,6 +277,10 @@ struct guard_spec {
   /// Tries that begin within any second; others wait in the same line. 0: any number. At most
   /// 100,000, which is what is remembered of a second.
   std::uint32_t per_second = 0;
+
+  /// How long a request may wait for `in_hand` or `per_second`. After that it is refused as
+  /// `overloaded`. 1 ms to 24 h; 0: until its deadline.
+  std::chrono::milliseconds max_wait{0};
 };
 
 /// What a queue is, see `children::queue`.

@@ -69,6 +69,11 @@ void supervision_scope::misses(const cell* child, const missing_entry& what) {
     missing_count += added;
     told = at->second.child.parked && what.child.parked;
     at->second = what;
+    at->second.health = std::make_shared<health_signal>(
+        child->home().health,
+        health_signal::description{what.child.path,
+                                   what.child.parked ? "is parked" : "is waiting for a restart"});
+    at->second.health->raise();
   }
   if (watch && !told) watch->on_backoff(how, what.child);
 }

@@ -134,8 +134,8 @@ void supervisor::add_and_start(const detail::child_maker& maker, const child_spe
           {&detail::factory_type_of<supervisor, detail::supervisor_place, builder>, &factory}, spec,
           id, mind_->next_index());
     } else {
-      made.cell =
-          detail::make_child(*cell_, *maker.type, maker.made_by, spec, id, mind_->next_index());
+      made.cell = detail::make_child(*cell_, *maker.type, maker.made_by, spec, id,
+                                     mind_->next_index(), true, book_->max_wait);
     }
   } catch (const bad_result& e) {
     if (call.waiting) detail::answer_failed(call.waiting, e.error().code(), e.error().why());
@@ -166,6 +166,19 @@ child_index supervisor::start_named(const detail::child_maker& maker, std::strin
   const child_index at = mind_->next_index();
   add_and_start(maker, dynamic_->child, id, {}, true);
   return at;
+}
+
+child_index supervisor::start_added(const detail::child_maker& maker, const child_spec& spec) {
+  const child_index at = mind_->next_index();
+  add_and_start(maker, spec, spec.id, {}, true);
+  return child_at(at) ? at : no_child;
+}
+
+bool supervisor::delete_if_stopped(child_index child) {
+  if (mind_->state(child) != child_state::stopped) return false;
+  mind_->delete_child(child, no_call, actions_);
+  apply();
+  return !child_at(child);
 }
 
 void supervisor::put_away(child_index child) {

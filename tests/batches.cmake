@@ -21,7 +21,7 @@ function(batch layer first)
 endfunction()
 
 batch(actors executor lane metric_registry outside pool processors rate_limit result run_queue slab
-      slice stress timer_queue wheel missing_threads own_thread)
+      load_shedder slice stress timer_queue wheel missing_threads own_thread)
 batch(actors codec_golden codec_peers reader writer)
 batch(actors address ask mailbox metrics timer turn)
 batch(actors exit_order link watch)
@@ -30,6 +30,7 @@ batch(actors coroutine coroutines_page cycle failure probe ref weight)
 batch(supervision backoff_model budget choice decision guard_rules id_index plan spec verdict)
 batch(supervision address arguments auto_shutdown backoff call_order calls children dynamic feed)
 batch(supervision group guard ignore restart shutdown stuck subtree supervision_otp tree)
+batch(supervision mode overload pool_scaling)
 
 batch(config digest formats golden keys mutation read reference rules secret store toml url
       warnings)

@@ -73,7 +73,8 @@ struct group_hosts::others {
 
 class group_hosts::teller final
     : public actor<detail::group_opened, detail::group_emptied, member_changed, hosting, ended,
-                   poll_due, leave_all, look_at_all, store_reached, detail::singleton_start> {
+                   poll_due, leave_all, look_at_all, store_reached, detail::singleton_start,
+                   detail::group_resized> {
  public:
   explicit teller(std::shared_ptr<others> all)
       : others_(std::move(all)), agreement_(others_->nodes.size()), has_store_(!others_->store) {
@@ -84,12 +85,16 @@ class group_hosts::teller final
   void on(const detail::group_opened& g) {
     ready_ = is_ready();
     if (g.copies > 0) others_->runs_any = true;
-    groups_[g.who.path()] = {g.who, g.copies, g.durable, g.singleton, g.queue};
+    groups_[g.who.path()] = {g.who, g.copies, g.durable, g.singleton, g.queue, g.max_copies};
     publish_served();
     watch(g.who);
     if (groups_.size() == 1) send_every("again", readiness_poll_interval, poll_due{});
     tell_others();
     tell(groups_[g.who.path()]);
+  }
+  void on(const detail::group_resized& g) {
+    const auto found = groups_.find(g.who.path());
+    if (found != groups_.end()) found->second.copies = g.copies;  // announced within `period`
   }
   void on(const ended& e) {
     const auto found = groups_.find(e.path);
@@ -204,6 +209,7 @@ class group_hosts::teller final
     detail::group_ref who;
     std::uint32_t copies = 0;
     bool durable = false, singleton = false, queue = false;
+    std::uint32_t max_copies = 0;
     start_failures failures{};
     bool answers = false;  ///< it has started
     bool empty = false;  ///< while this node leaves: no other node waits for it
@@ -303,7 +309,7 @@ class group_hosts::teller final
     hosting all{others_->self, {}, others_->leaving, ready_, agreement_.announcement()};
     for (const auto& [path, g] : groups_)
       if (g.copies > 0 && !lacks_store(g))
-        all.groups.push_back({path, g.copies, g.failures.rank(), g.queue});
+        all.groups.push_back({path, g.copies, g.failures.rank(), g.queue, g.max_copies});
     return all;
   }
   void tell_node(const peer& p) { tell_node(p.name, own()); }
@@ -353,7 +359,8 @@ class group_hosts::teller final
       if (copies == 0 || p.said.what.leaving) continue;
       const bool degraded = is_degraded(p, g) || outranked(theirs.rank);
       if (ref<> there = others_->at(p.name + ':' + path))
-        places.all.push_back({i, std::move(there), copies, p.near, degraded, p.name});
+        places.all.push_back(
+            {i, std::move(there), copies, p.near, degraded, p.name, theirs.max_copies});
     }
     ask(g.who, std::move(places), period)
         .then([this, heard, path, who = g.who](const result<done>& known) {

@@ -25,6 +25,7 @@ struct hosted_group {
   std::uint32_t copies = 0;
   std::uint64_t rank = 0;  ///< for a singleton; see `start_failures`
   bool may_be_queue = true;  ///< an older node does not send it
+  std::uint32_t max_copies = 0;  ///< that a pool can grow to
 
   bool operator==(const hosted_group&) const = default;
 };
@@ -39,6 +40,7 @@ struct hosting {
   bool leaving = false;  ///< the node is drained and must get no requests
   bool ready = true;  ///< false: route to it only as a last resort
   store_announcement store{};
+  static constexpr auto priority = detail::never_shed;
   using reply = hosting_heard;
 
   bool operator==(const hosting&) const = default;
@@ -75,12 +77,14 @@ class group_hosts {
   /// A request to the actor; answered when this node has left.
   struct leave_all {
     bool leaving;
+    static constexpr auto priority = detail::never_shed;
     using reply = done;
   };
   struct look_at_all {
     struct answer {
       std::vector<group_view> groups;
     };
+    static constexpr auto priority = detail::never_shed;
     using reply = answer;
   };
 

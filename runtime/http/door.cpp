@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/door.hpp>
 
+#include <coppice/actors/detail/admission_control.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
 
 #include <algorithm>
 #include <cstdio>
-#include <iterator>
 #include <mutex>
 #include <random>
 #include <utility>
@@ -38,6 +38,9 @@ const door_options& checked(const door_options& o) {
   if (o.deadline < milliseconds{10} || o.deadline > std::chrono::hours{24})
     refuse("deadline is " + std::to_string(o.deadline.count()) +
            " ms: choose 10 ms to 86400000 ms (24 h)");
+  if (o.max_wait < milliseconds{0} || o.max_wait > std::chrono::hours{24})
+    refuse("max_wait is " + std::to_string(o.max_wait.count()) +
+           " ms: choose 1 ms to 86400000 ms (24 h), or 0 to wait until the deadline");
   return o;
 }
 
@@ -63,6 +66,10 @@ struct door::arrival {
   request what;
   way_back answer;
   steady_clock::time_point until;
+
+  milliseconds time_left() const {
+    return std::chrono::duration_cast<milliseconds>(until - steady_clock::now());
+  }
 };
 
 /// Holds incoming requests. The mailbox is not used, because its messages are lost when the actor
@@ -75,7 +82,8 @@ struct door::request_inbox {
 door::door(const door_options& options, ref<request> to)
     : options_(checked(options)),
       to_(std::move(to)),
-      request_inbox_(std::make_shared<request_inbox>()) {
+      request_inbox_(std::make_shared<request_inbox>()),
+      admission_(std::make_unique<detail::admission_control>(*cell_, options_.max_wait.count())) {
   const auto take = [incoming = request_inbox_, here = detail::cell_ptr{cell_},
                      within = options_.deadline](request r, way_back back) {
     std::lock_guard lock{incoming->mutex};
@@ -111,25 +119,78 @@ task<> door::stopping(const exit_reason& why) {
 }
 
 void door::serve() {
-  {
-    std::lock_guard lock{request_inbox_->mutex};
-    std::move(request_inbox_->arrived.begin(), request_inbox_->arrived.end(),
-              std::back_inserter(waiting_requests_));
-    request_inbox_->arrived.clear();
-  }
+  take_arrivals();
+  drop_overdue();
+  if (admission_->tighten()) shed_waiting();
   while (in_hand_ < options_.in_hand && !waiting_requests_.empty()) {
     arrival a = std::move(waiting_requests_.front());
     waiting_requests_.pop_front();
-    const auto left = std::chrono::duration_cast<milliseconds>(a.until - steady_clock::now());
-    if (left <= milliseconds{0} || !a.answer.wanted()) continue;
-    ++in_hand_;
-    ask(to_, std::move(a.what), left).then([this, to = std::move(a.answer)](result<response> r) {
-      --in_hand_;
-      answered(to, r ? std::move(*r) : refuse(r.error()));
-      serve();
-    });
+    start(std::move(a));
+  }
+  if (in_hand_ < options_.in_hand) admission_->on_idle();
+  if (waiting_requests_.empty() || options_.max_wait == milliseconds{0}) return;
+  const milliseconds waited = options_.deadline - waiting_requests_.front().time_left();
+  if (cell_->now() < wake_at_) return;
+  wake_at_ = cell_->now() + (options_.max_wait - waited).count();
+  send_after("max_wait", options_.max_wait - waited, door_bell{});
+}
+
+void door::take_arrivals() {
+  std::unique_lock lock{request_inbox_->mutex};
+  std::vector<arrival> arrived = std::exchange(request_inbox_->arrived, {});
+  lock.unlock();
+  for (arrival& a : arrived) {
+    // Requests for which a slot is free do not wait.
+    const bool has_slot = in_hand_ + waiting_requests_.size() < options_.in_hand;
+    if (has_slot ||
+        admission_->admit(detail::priority_level::normal, cell_->deadline_in(a.time_left().count()),
+                          waiting_requests_.size()))
+      waiting_requests_.push_back(std::move(a));
+    else shed(a);
   }
 }
+
+/// The server itself answers a request whose deadline has passed.
+void door::drop_overdue() {
+  for (; !waiting_requests_.empty(); waiting_requests_.pop_front()) {
+    const arrival& a = waiting_requests_.front();
+    const milliseconds left = a.time_left();
+    if (left <= milliseconds{0}) {
+      admission_->on_miss();
+    } else if (options_.max_wait > milliseconds{0} &&
+               options_.deadline - left > options_.max_wait) {
+      admission_->on_max_wait(detail::priority_level::normal);
+      shed(a);
+    } else {
+      return;
+    }
+  }
+}
+
+void door::shed_waiting() {
+  for (arrival& a : std::exchange(waiting_requests_, {})) {
+    if (admission_->admit(detail::priority_level::normal, cell_->deadline_in(a.time_left().count()),
+                          waiting_requests_.size()))
+      waiting_requests_.push_back(std::move(a));
+    else shed(a);
+  }
+}
+
+void door::start(arrival a) {
+  const milliseconds left = a.time_left();
+  if (left <= milliseconds{0} || !a.answer.wanted()) return;
+  if (!admission_->may_start(detail::priority_level::normal, cell_->deadline_in(left.count()),
+                             waiting_requests_.size()))
+    return shed(a);
+  admission_->on_start(++in_hand_);
+  ask(to_, std::move(a.what), left).then([this, to = std::move(a.answer)](result<response> r) {
+    --in_hand_;
+    answered(to, r ? std::move(*r) : refuse(r.error()));
+    serve();
+  });
+}
+
+void door::shed(const arrival& a) { answered(a.answer, refuse(error{errc::overloaded})); }
 
 void door::answered(const way_back& to, response with) {
   const unsigned digit = std::clamp(with.status / 100, 1u, 5u);

@@ -36,8 +36,9 @@
 /// It serves unencrypted HTTP/1.1. Use a reverse proxy for TLS, static files and the other needs of
 /// a public site.
 namespace coppice::detail {
+class admission_control;
 class metric_series;
-}
+}  // namespace coppice::detail
 
 namespace coppice::http {
 
@@ -52,6 +53,9 @@ struct door_options {
   std::size_t body_bytes = std::size_t{1024} * 1024;
   /// The time limit for receiving a request, and again for answering it. 10 ms to 24 h.
   std::chrono::milliseconds deadline{30'000};
+  /// How long a request may wait because `in_hand` is reached. After that it gets 503. 1 ms to
+  /// 24 h; 0: until its deadline.
+  std::chrono::milliseconds max_wait{0};
 };
 
 struct door_state {
@@ -60,6 +64,7 @@ struct door_state {
   std::uint32_t in_hand = 0, waiting = 0;  ///< requests
 };
 struct look_at_door {
+  static constexpr auto priority = detail::never_shed;
   using reply = door_state;
 };
 
@@ -81,6 +86,11 @@ class door : public actor<look_at_door, door_bell> {
   struct request_inbox;
 
   void serve();
+  void take_arrivals();
+  void drop_overdue();
+  void shed_waiting();
+  void start(arrival a);
+  void shed(const arrival& a);
   void answered(const way_back& to, response with);
   response refuse(const error& why);
 
@@ -88,6 +98,8 @@ class door : public actor<look_at_door, door_bell> {
   const ref<request> to_;
   const std::shared_ptr<request_inbox> request_inbox_;
   std::deque<arrival> waiting_requests_;
+  const std::unique_ptr<detail::admission_control> admission_;
+  detail::tick wake_at_ = 0;  ///< for the first waiting request
   std::uint32_t in_hand_ = 0;
   std::array<detail::metric_series*, 5> answers_{};  ///< by the first digit of the status
   std::unique_ptr<server> server_;

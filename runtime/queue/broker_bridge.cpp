@@ -87,6 +87,7 @@ broker_bridge::broker_bridge(const actor_base& owner, const broker_codec& codec,
       codec_(codec),
       queue_(std::move(queue)),
       partitions_(std::move(partitions)),
+      health_(here_.home().health, {.path = owner.path(), .depends_on = queue_->path}),
       consumes_(consumes && queue_->consumer),
       publisher_(std::move(publisher), [this] { return here_.home().time(); }) {}
 

@@ -55,9 +55,11 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
       waiter_{cell_ptr{&here_}},
       engine_(base_, state.gone),
       loader_(std::make_unique<partition_loader>(base_, limiter_->spec, engine_)),
-      random_(here_.home().clock.rouse ? std::random_device{}()
-                                       : static_cast<std::minstd_rand::result_type>(
-                                             here_.home().seed ^ here_.number())) {
+      random_(here_.home().clock.rouse
+                  ? std::random_device{}()
+                  : static_cast<std::minstd_rand::result_type>(here_.home().seed ^ here_.number())),
+      backlog_(here_.home().health,
+               {limiter_->path, "has a due message that has waited for over a minute", true}) {
   record_.set_commit_hook(this);
   if (context_of(here_).nodes > 1) quota_.emplace(limiter_->spec.most);
   alarm_.owner = this;
@@ -326,7 +328,33 @@ void partition::count(bool open) {
   if (std::exchange(counted_, open) != open) limiter_->active_partitions += open ? 1 : -1;
 }
 
+/// A message is due when it was enqueued or its retry delay has passed, unless it waits behind
+/// another one with its key. It waits until its handler starts.
+void partition::update_health() {
+  constexpr tick unhealthy_wait = 60'000, update_interval = 1'000;
+  const tick now = here_.now();
+  const bool has_ready = schedule_.has_ready(0);  // leaves the retries where they are
+  const tick retry_due = schedule_.next_due();
+  if (!has_ready && in_flight_.empty())
+    return retry_due != 0 ? backlog_.raise(retry_due + unhealthy_wait) : backlog_.clear();
+  if (now >= next_health_update_) {
+    next_health_update_ = now + update_interval;
+    const std::int64_t wall = wall_now();
+    tick oldest = retry_due != 0 ? std::min(retry_due, now) : now;
+    const auto consider = [&](std::uint64_t number) {
+      const partition_schedule::event& e = *schedule_.find(number);
+      oldest = std::min(oldest, e.due != 0 ? e.due : now - (wall - ms_of(e.born)));
+    };
+    if (has_ready) consider(schedule_.first_ready());
+    for (const pending_delivery* const p : in_flight_)
+      if (!p->timer.get()->has_started()) consider(p->number);
+    backlog_.raise(oldest + unhealthy_wait);
+  }
+  wake_at(next_health_update_);
+}
+
 void partition::update_gauges() {
+  update_health();
   count(!closed_ && !state_.paused);
   const std::size_t numbers[] = {schedule_.size() - schedule_.in_flight(),
                                  schedule_.awaiting_retry(), schedule_.in_flight(), letters_.size(),

@@ -58,7 +58,8 @@ std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_
                             queue_cause cause, std::int64_t enqueued_at, std::uint64_t random) {
   constexpr std::int64_t busy_consumer_delay = 1'000, past_expiry = 1'000;
   const std::int64_t now = cause.at;
-  const bool only_waited = static_cast<errc>(cause.code) == errc::expired && !cause.begun;
+  const auto code = static_cast<errc>(cause.code);
+  const bool only_waited = (code == errc::expired || code == errc::overloaded) && !cause.begun;
   record.failures += !only_waited;
   record.tries += how == retry_decision::kind::retry;
   add_cause(record, std::move(cause));

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/actor.hpp>
+#include <coppice/actors/detail/health.hpp>
 #include <coppice/supervision/calls.hpp>
 #include <coppice/supervision/decision.hpp>
 #include <coppice/supervision/detail/id_index.hpp>
@@ -39,6 +40,7 @@ struct supervision_scope {
   struct missing_entry {
     missing_child child;
     std::chrono::milliseconds next{0};  ///< when it is tried
+    std::shared_ptr<health_signal> health{};
   };
   using missing_entries = std::unordered_map<const cell*, missing_entry>;
   /// Notes and reports that `child` is not there.
@@ -125,6 +127,7 @@ struct address_book {
   bool dynamic = false;  ///< its ids are numbers, given in turn
   std::uint64_t numbered = 0;  ///< the last one
   std::unique_ptr<blueprint> as_built;  ///< of a subtree; null: a builder runs at each start
+  std::chrono::milliseconds max_wait{0};  ///< in the children's mailboxes; see `group_spec`
 };
 
 /// What the builder of a subtree has added. It runs once, so that the next incarnation of the
@@ -213,6 +216,11 @@ class supervisor
   void start_numbered(const detail::child_maker& maker, detail::open_call call);
   /// The same under a name, without a limit, where the place says so.
   child_index start_named(const detail::child_maker& maker, std::string_view id);
+  /// Adds and starts a child that is restarted even if this start fails. `no_child`: it could not
+  /// be created.
+  child_index start_added(const detail::child_maker& maker, const child_spec& spec);
+  /// False: the child has not stopped yet.
+  bool delete_if_stopped(child_index child);
   /// Stops a dynamic child permanently.
   void put_away(child_index child);
   /// Null: there is none.
@@ -308,7 +316,7 @@ namespace detail {
 /// of the same arguments when its address has ended.
 cell_ptr make_child(cell& parent, const actor_type& type, factory_ref made_by,
                     const child_spec& spec, std::string_view id, std::uint32_t index,
-                    bool made_once = true);
+                    bool made_once = true, std::chrono::milliseconds max_wait = {});
 
 /// A dynamic supervisor: an `E` starts a child, whose address is an `Address`.
 template <class E, class Address>

@@ -106,8 +106,9 @@ class forwarded_request final : public answer_sink {
  private:
   /// A refusal says nothing about an earlier attempt whose outcome is unknown.
   void preserve_uncertainty(request& x) const noexcept {
-    if (!x.may_have_run() && (losses_ > 0 || (call_ && call_->is_uncertain())))
-      x.stage = request_stage::begun;
+    if (x.may_have_run() || (losses_ == 0 && !(call_ && call_->is_uncertain()))) return;
+    x.stage = request_stage::begun;
+    if (x.status == errc::overloaded) x.status = errc::disconnected;
   }
   void leave() noexcept {
     --ledger_->in_hand[place_];

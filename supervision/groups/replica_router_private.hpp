@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/admission_control.hpp>
 #include <coppice/supervision/groups/detail/balancer.hpp>
 #include <coppice/supervision/groups/forwarded_ask_private.hpp>
+#include <coppice/supervision/groups/pool_sizer_private.hpp>
+#include <coppice/supervision/groups/replica_queue_private.hpp>
+#include <coppice/supervision/groups/replica_set_private.hpp>
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <random>
-#include <set>
 #include <string>
-#include <utility>
 #include <vector>
 
 namespace coppice::detail {
@@ -21,7 +22,7 @@ namespace coppice::detail {
 /// retry.
 class group::router {
  public:
-  router(group& of, std::uint32_t copies, std::uint32_t in_hand);
+  router(group& of, const pool_options& options);
   ~router();
 
   void route_event(node* event);
@@ -45,34 +46,51 @@ class group::router {
     std::uint32_t refusals = 0;  ///< consecutive; limits the node to one request until it replies
   };
 
-  cell* copy_at(std::size_t i) const { return group_.child_at(static_cast<child_index>(i)); }
-  std::size_t place_of(const remote_group& r) const { return copies_ + r.at.node; }
+  /// A request is not forwarded if it came from another node, or if its event has no wire name.
+  static bool may_leave(const request& x) { return !x.remote && x.type->event->wire; }
+  std::size_t copies() const noexcept { return replicas_.size(); }
+  std::size_t place_of(const remote_group& r) const { return max_copies_ + r.at.node; }
   void refresh_candidates();
-  std::size_t choose_for(bool may_leave);
+  std::size_t choose_for(bool forwardable);
   bool any_runs() const;
   bool all_wait(const request& x, const group_peer& there) const;
   bool try_route(const routed_request& x);
   void refuse(request* x, errc code, std::string why) const;
-  void enqueue_request(const routed_request& x, std::int64_t place);
-  void set_alarm();
-  void on_alarm();
   void tell_if_empty();
   std::string why_none() const;
+
+  // Waiting requests: replica_waiting.cpp.
+  void wait_for_replica(request* x);
+  bool shed_unless_in_time(const routed_request& x);
+  void shed_waiting();
+  void expire_waiting();
+  void set_alarm();
+  void on_alarm();
+
+  // The size of the pool: replica_scaling.cpp.
+  void note_busy_replicas();
+  bool is_scheduler_saturated();
+  void resize();
 
   group& group_;
   const cell_ptr registry_;  ///< `/coppice.groups`; null: the node has no peers
   const std::shared_ptr<group_ledger> ledger_;
   const std::uint32_t in_hand_;  ///< the limit of requests in flight per replica; zero: unlimited
-  const std::size_t copies_;
+  const std::uint32_t max_copies_;
+  replica_set replicas_;
+  pool_sizer sizer_;
+  admission_control admission_;
   std::vector<remote_group> elsewhere_;
   std::vector<candidate> all_;  ///< a snapshot of the local replicas, then of `elsewhere_`
   std::uint32_t drained_ = 0;  ///< the number of other, drained nodes that run the group
   bool leaving_ = false;  ///< this node is drained
   bool told_empty_ = false;
   std::minstd_rand random_;
-  std::map<std::int64_t, routed_request> wait_queue_;  ///< by position, lowest first
-  std::size_t forwardable_ = 0;  ///< waiting requests that may go to another node
-  std::set<std::pair<tick, std::int64_t>> due_;  ///< deadlines of waiting requests, with positions
+  replica_queue wait_queue_;
+  tick resized_at_ = 0;
+  /// The time and `core::saturated_time` since which the scheduler's load is judged.
+  tick load_sampled_at_ = 0, saturated_time_ = 0;
+  bool has_logged_limit_ = false;
   alarm alarm_;
 };
 

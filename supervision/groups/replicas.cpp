@@ -5,9 +5,8 @@
 
 namespace coppice::detail {
 
-group::group(const supervisor_place& where, builder build, std::uint32_t copies,
-             std::uint32_t in_hand)
-    : supervisor(where, std::move(build)), router_(new router{*this, copies, in_hand}) {}
+group::group(const supervisor_place& where, builder build, const pool_options& options)
+    : supervisor(where, std::move(build)), router_(new router{*this, options}) {}
 
 group::~group() = default;
 

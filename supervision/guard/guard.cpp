@@ -1,122 +1,30 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/supervision/guard/detail/guard.hpp>
+#include <coppice/supervision/guard/dispatcher_private.hpp>
 
-#include <coppice/actors/detail/attempt.hpp>
-#include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/log.hpp>
-#include <coppice/supervision/guard/guard_rules_private.hpp>
 
 #include <algorithm>
-#include <map>
-#include <random>
 #include <string>
 
 namespace coppice::detail {
 
 namespace {
 
-/// The limit of one guard's requests that wait for an attempt.
-constexpr std::size_t max_guard_queue = 10'000;
 /// How often a stopping guard checks whether the attempts in flight have ended.
 constexpr std::chrono::milliseconds guard_stop_poll_interval{5};
 
 }  // namespace
 
-/// Sends requests to the target on behalf of the guard's callers, and relays the replies.
-class guard::dispatcher {
- public:
-  dispatcher(guard& of, cell_ptr to, const guard_spec& spec);
-  ~dispatcher() { open_.value = waiting_.value = 0; }
-
-  void take(request* x, const guarded_type& type);
-  void pass_on(node* x) noexcept { to_->send(x); }
-  /// Starts no further attempts, and fails the queued requests.
-  void close();
-  bool tries() const noexcept { return rules_.in_flight() > 0; }
-
- private:
-  struct guarded_ask;
-
-  cell& here() const noexcept { return *guard_.cell_; }
-  void on_resume(guarded_ask& x);
-  void enter(guarded_ask& x);
-  bool admit(guarded_ask& x);
-  void serve();
-  void update_queue_gauge() noexcept { waiting_.value = static_cast<double>(wait_queue_.size()); }
-  void ask(guarded_ask& x);
-  request* prepare(guarded_ask& x, request* event);
-  void answered(guarded_ask& x);
-  void record_outcome(const guarded_ask& x, bool healthy, errc code);
-  void give_up(guarded_ask& x, errc code, std::string why);
-
-  guard& guard_;
-  const cell_ptr to_;
-  const std::int64_t attempt_timeout_;
-  guard_rules rules_;
-  std::map<std::uint64_t, guarded_ask*> wait_queue_;  ///< by arrival order
-  std::uint64_t order_ = 0;
-  bool closed_ = false;
-  std::minstd_rand random_;
-  metric_series &open_, &waiting_, &repeats_;
-};
-
-/// One request, from its acceptance until its reply. It is always waiting: in the queue, for a
-/// reply, or for the end of a backoff.
-struct guard::dispatcher::guarded_ask : waiting {
-  enum class stage : std::uint8_t { queued, asked, pausing };
-
-  guarded_ask(dispatcher& d, request* x, const guarded_type& t, std::uint64_t number,
-              tick now) noexcept
-      : home(d), type(t), what(x), order(number), came(now) {
-    resume = [](waiting& w) {
-      auto& self = static_cast<guarded_ask&>(w);
-      self.home.on_resume(self);
-    };
-    discard = [](waiting& w) noexcept { delete static_cast<guarded_ask*>(&w); };
-  }
-  ~guarded_ask() {
-    drop_answer(*this);
-    if (!what) return;
-    const bool may_have_run = at == stage::asked || uncertain;
-    what->stage = may_have_run ? request_stage::begun : request_stage::waiting;
-    // A queue delivers its message again, without counting an attempt.
-    const errc interrupted = attempt_of(*what) ? errc::later : errc::unanswered;
-    answer_failed(what, may_have_run ? interrupted : errc::stopped,
-                  make_cause("the guard has ended, or is being restarted"));
-  }
-  static void* operator new(std::size_t n) { return allocate(n); }
-  static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
-
-  /// Waits for a timer only, not for a reply.
-  void wait_until(tick then, stage now) {
-    at = now;
-    seq = 0;
-    complete = false;
-    home.here().expect(*this, then);
-  }
-
-  dispatcher& home;
-  const guarded_type& type;
-  request* what;  ///< the caller's original request
-  const std::uint64_t order;
-  const tick came;
-  std::uint32_t tries = 0;
-  errc last{};  ///< the last error; an attempt that may have been executed takes precedence
-  cause_ptr why{};
-  tick asked = 0;  ///< when the last attempt began
-  bool uncertain = false;
-  bool declined = false;  ///< the last attempt was declined
-  bool has_crashed = false;  ///< this request has crashed the target
-  bool probe = false;
-  attempt_timer timer;  ///< of a queue's delivery
-  stage at = stage::queued;
-};
-
-guard::dispatcher::dispatcher(guard& of, cell_ptr to, const guard_spec& spec)
+guard::dispatcher::dispatcher(guard& of, cell_ptr to, const guard_spec& spec,
+                              reply_check is_failure)
     : guard_(of),
       to_(std::move(to)),
       attempt_timeout_(spec.each.count()),
+      is_failure_(std::move(is_failure)),
       rules_(spec),
+      admission_(here(), spec.max_wait.count()),
+      health_(here().home().health,
+              {.path = of.path(), .what = "has an open breaker", .depends_on = to_->path()}),
       // A clock without `rouse` is virtual, and such runs must be reproducible.
       random_(here().home().clock.rouse ? std::random_device{}()
                                         : static_cast<std::minstd_rand::result_type>(
@@ -152,75 +60,7 @@ void guard::dispatcher::on_resume(guarded_ask& x) {
   using enum guarded_ask::stage;
   if (x.at == asked) return x.timer.extend(x) ? void() : answered(x);
   if (x.at == pausing) return enter(x);
-  if (x.what->until - 1 > here().now()) {  // woken by the rate limit, not by the deadline
-    x.wait_until(x.what->until - 1, queued);
-    return serve();
-  }
-  wait_queue_.erase(x.order);
-  update_queue_gauge();
-  give_up(
-      x, errc::expired,
-      "the deadline expired while the request waited for the guard's concurrency or rate limit");
-  serve();  // the next request takes over the admission timer
-}
-
-void guard::dispatcher::close() {
-  closed_ = true;
-  while (!wait_queue_.empty()) {
-    const auto first = wait_queue_.begin();
-    first->second->forget();
-    give_up(*std::exchange(first->second, nullptr), errc::stopped, "the guard is stopping");
-    wait_queue_.erase(first);
-  }
-  update_queue_gauge();
-}
-
-// ---- the wait queue -----------------------------------------------------------------------------
-
-void guard::dispatcher::enter(guarded_ask& x) {
-  if (closed_) return give_up(x, errc::stopped, "the guard is stopping");
-  if (wait_queue_.empty() && admit(x)) return;
-  if (wait_queue_.size() == max_guard_queue)
-    return give_up(x, errc::overloaded,
-                   std::to_string(max_guard_queue) + " requests are already waiting at the guard");
-  x.wait_until(x.what->until - 1, guarded_ask::stage::queued);
-  wait_queue_.emplace(x.order, &x);
-  update_queue_gauge();
-  serve();
-}
-
-/// Admits waiting requests in arrival order, as far as the rules allow.
-void guard::dispatcher::serve() {
-  while (!wait_queue_.empty()) {
-    const auto first = wait_queue_.begin();
-    guarded_ask& x = *first->second;
-    x.forget();
-    if (!admit(x)) {
-      const tick next = rules_.next_entry(), until = x.what->until - 1;
-      x.wait_until(next ? std::min(next, until) : until, guarded_ask::stage::queued);
-      return;
-    }
-    wait_queue_.erase(first);
-    update_queue_gauge();
-  }
-}
-
-/// Returns false if the request has to wait. Otherwise it has been sent or answered.
-bool guard::dispatcher::admit(guarded_ask& x) {
-  const tick now = here().now();
-  switch (rules_.enter(now)) {
-    case guard_rules::entry::wait: return false;
-    case guard_rules::entry::breaker_open:
-      give_up(x, errc::parked,
-              "the breaker is open: " + std::to_string(rules_.consecutive_failures()) +
-                  " consecutive attempts have failed; the next probe is allowed in " +
-                  std::to_string(rules_.next_probe() - now) + " ms");
-      return true;
-    case guard_rules::entry::probe: x.probe = true; break;
-    case guard_rules::entry::allowed: x.probe = false; break;
-  }
-  ask(x);
-  return true;
+  on_queue_timer(x);
 }
 
 // ---- attempts -----------------------------------------------------------------------------------
@@ -231,7 +71,7 @@ void guard::dispatcher::ask(guarded_ask& x) {
   x.asked = here().now();
   request* const event = x.type.copy(*x.what);
   if (!event) {
-    record_outcome(x, false, errc::failed);
+    record_outcome(x, false, name(errc::failed));
     return give_up(x, errc::failed, "the event's copy constructor has thrown");
   }
   if (++x.tries > 1) repeats_.add(1);
@@ -266,53 +106,97 @@ request* guard::dispatcher::prepare(guarded_ask& x, request* event) {
 void guard::dispatcher::answered(guarded_ask& x) {
   x.timer.end();
   request* const answer = x.answer;  // null: the attempt timed out
-  if (answer && !answer->failed()) {
-    record_outcome(x, true, errc{});
-    x.type.succeed(*x.what, *answer);
-    detail::answer(std::exchange(x.what, nullptr));
-    delete &x;
-    return serve();
-  }
+  if (answer && !answer->failed()) return replied(x);
   const errc code = answer                      ? answer->status
                     : x.timer.expired_waiting() ? errc::expired
                                                 : errc::timeout;
   const bool begun = answer ? answer->stage != request_stage::waiting : code == errc::timeout;
   const outcome_verdict verdict = judge_outcome(code, begun, x.type.idempotent(*x.what));
-  record_outcome(x, verdict.healthy, code);
+  const bool was_cut_short = (code == errc::timeout || code == errc::expired) && !verdict.healthy &&
+                             rules_.was_cut_short(x.asked - x.entered, here().now() - x.asked);
+  if (was_cut_short) admission_.on_miss();
+  if (was_cut_short || verdict.inconclusive) {
+    rules_.ended_inconclusively(here().now(), x.probe);
+    publish_health();
+  } else {
+    record_outcome(x, verdict.healthy, name(code));
+  }
   x.declined = answer && answer->stage == request_stage::declined;
   const bool may_have_run = begun && !x.declined && code != errc::later;
   if (may_have_run || !x.uncertain) {
     x.last = code;
     x.why = answer ? x.type.why(*answer) : make_cause("no reply within the attempt timeout");
+    if (x.failed_reply) destroy(std::exchange(x.failed_reply, nullptr));
   }
   x.uncertain = x.uncertain || may_have_run;
   drop_answer(x);
   // Each crash costs the supervisor a restart, so a request that crashes twice is not retried.
-  const bool again =
-      verdict.again && !closed_ && !(code == errc::crashed && std::exchange(x.has_crashed, true));
+  retry_or_give_up(
+      x, verdict.again && !(code == errc::crashed && std::exchange(x.has_crashed, true)), code);
+}
+
+void guard::dispatcher::replied(guarded_ask& x) {
+  rules_.note_latency(here().now() - x.asked);
+  if (counts_as_failure(*x.answer)) {
+    record_outcome(x, false, "a reply that counts as a failure");
+    if (x.failed_reply) destroy(x.failed_reply);
+    x.failed_reply = std::exchange(x.answer, nullptr);
+    x.uncertain = true;
+    return retry_or_give_up(x, x.type.idempotent(*x.what), errc::failed);
+  }
+  record_outcome(x, true, {});
+  x.type.succeed(*x.what, *x.answer);
+  answer(std::exchange(x.what, nullptr));
+  delete &x;
+  serve();
+}
+
+/// A check that throws has not recognised the reply as a success.
+bool guard::dispatcher::counts_as_failure(const request& answer) const noexcept {
+  try {
+    return is_failure_ && is_failure_(answer);
+  } catch (...) {
+    return true;
+  }
+}
+
+void guard::dispatcher::retry_or_give_up(guarded_ask& x, bool may_retry, errc code) {
   const tick now = here().now();
-  const tick pause =
-      again ? rules_.pause_before_next(x.tries, now, x.what->until, now - x.asked, random_()) : 0;
+  const tick pause = may_retry && !closed_ ? rules_.pause_before_next(x.tries, now, x.what->until,
+                                                                      now - x.asked, random_())
+                                           : 0;
   if (attempt* const a = attempt_of(*x.what); a && pause > 0) a->enter(attempt::phase::waiting);
   if (pause > 0) x.wait_until(now + pause, guarded_ask::stage::pausing);
   else give_up(x, code, {});
   serve();
 }
 
-void guard::dispatcher::record_outcome(const guarded_ask& x, bool healthy, errc code) {
+void guard::dispatcher::record_outcome(const guarded_ask& x, bool healthy,
+                                       std::string_view outcome) {
   const bool was_open = rules_.is_breaker_open();
   rules_.ended(here().now(), healthy, x.probe, random_());
+  if (was_open || rules_.is_breaker_open()) publish_health();
   if (rules_.is_breaker_open() == was_open) return;
   open_.value = was_open ? 0 : 1;
   if (was_open) return log(guard_, "the breaker has closed: asks are passed on again");
   log(guard_, log_level::warning,
       "the breaker has opened: asks are refused until a probe is answered",
-      {{"failures", rules_.consecutive_failures()}, {"last", name(code)}, {"target", to_->path()}});
+      {{"failures", rules_.consecutive_failures()}, {"last", outcome}, {"target", to_->path()}});
 }
 
-/// Fails a request with the outcome of its attempts, or with `code` and `why` if it had none.
+void guard::dispatcher::publish_health() noexcept {
+  if (rules_.is_breaker_open()) health_.raise(0, rules_.next_probe());
+  else health_.clear();
+}
+
+/// Answers a request with the outcome of its attempts, or with `code` and `why` if it had none.
 void guard::dispatcher::give_up(guarded_ask& x, errc code, std::string why) {
   request* const what = std::exchange(x.what, nullptr);
+  if (x.failed_reply) {
+    x.type.succeed(*what, *x.failed_reply);
+    delete &x;
+    return answer(what);
+  }
   cause_ptr because;
   if (x.last == errc{}) {
     because = make_cause(std::move(why), guard_.path());
@@ -334,8 +218,8 @@ void guard::dispatcher::give_up(guarded_ask& x, errc code, std::string why) {
 
 // ---- the actor ----------------------------------------------------------------------------------
 
-guard::guard(const ref<>& to, const guard_spec& spec)
-    : dispatcher_(new dispatcher{*this, cell_ptr{detail_ref::get(to)}, spec}) {}
+guard::guard(const ref<>& to, const guard_spec& spec, const reply_check& is_failure)
+    : dispatcher_(new dispatcher{*this, cell_ptr{detail_ref::get(to)}, spec, is_failure}) {}
 
 guard::~guard() = default;
 

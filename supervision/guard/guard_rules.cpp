@@ -18,7 +18,8 @@ outcome_verdict judge_outcome(errc code, bool begun, bool idempotent) noexcept {
     case errc::timeout:
     case errc::disconnected:
     case errc::unanswered: return {false, idempotent};
-    case errc::overloaded:
+    // A target that sheds load still does all it can, and an open breaker would leave it idle.
+    case errc::overloaded: return {begun, !begun || idempotent, !begun};
     case errc::restarting:
     case errc::stopped:
     case errc::expired:
@@ -56,12 +57,9 @@ bool repeat_budget::take(tick now) noexcept {
 
 guard_rules::entry guard_rules::enter(tick now) {
   if (is_breaker_open() && now < next_probe_) return entry::breaker_open;
-  if (spec_.in_hand > 0 && in_flight_ >= spec_.in_hand) return entry::wait;
-  if (spec_.per_second > 0) {
-    while (!entered_.empty() && entered_.front() + one_second <= now) entered_.pop_front();
-    if (entered_.size() >= spec_.per_second) return entry::wait;
-    entered_.push_back(now);
-  }
+  while (!entered_.empty() && entered_.front() + one_second <= now) entered_.pop_front();
+  if (is_at_limit(now)) return entry::wait;
+  if (spec_.per_second > 0) entered_.push_back(now);
   ++in_flight_;
   if (!is_breaker_open()) return entry::allowed;
   // The next probe follows this one's failure, or the maximum delay if this one never ends.
@@ -79,6 +77,31 @@ void guard_rules::ended(tick now, bool healthy, bool probe, std::uint64_t random
   if (!is_breaker_open()) ++consecutive_failures_;
   if (is_breaker_open())
     next_probe_ = now + pause_after(spec_.breaker, ++probes_, random_value).count();
+}
+
+void guard_rules::ended_inconclusively(tick now, bool probe) noexcept {
+  --in_flight_;
+  if (probe && is_breaker_open()) next_probe_ = now + spec_.breaker.first.count();
+}
+
+bool guard_rules::is_at_limit(tick now) const noexcept {
+  if (spec_.in_hand > 0 && in_flight_ >= spec_.in_hand) return true;
+  return spec_.per_second > 0 && entered_.size() >= spec_.per_second &&
+         entered_.front() + one_second > now;
+}
+
+void guard_rules::note_latency(tick took) noexcept {
+  constexpr double weight = 1.0 / 8;
+  const auto sample = static_cast<double>(took);
+  latency_ = slowest_ == 0 ? sample : latency_ + (sample - latency_) * weight;
+  slowest_ = std::max(sample + 1, slowest_ * (1 - weight));
+}
+
+bool guard_rules::was_cut_short(tick waited, tick ran) const noexcept {
+  if (waited == 0 || (spec_.each.count() > 0 && ran >= spec_.each.count())) return false;
+  // A target that hangs must still open the breaker, although all requests wait then.
+  if (slowest_ > 0) return static_cast<double>(ran) < 2 * slowest_;
+  return consecutive_failures_ == 0 && ran < waited;
 }
 
 tick guard_rules::next_entry() const noexcept {

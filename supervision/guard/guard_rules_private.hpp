@@ -16,6 +16,7 @@ namespace coppice::detail {
 struct outcome_verdict {
   bool healthy;  ///< the target is available and responding
   bool again;  ///< the request may be retried
+  bool inconclusive = false;  ///< it says nothing about the target's health
 };
 /// `begun`: a handler has received the request, or may have.
 outcome_verdict judge_outcome(errc code, bool begun, bool idempotent) noexcept;
@@ -52,8 +53,23 @@ class guard_rules {
   /// Requests admission for an attempt. After `allowed` or `probe` it is in flight until `ended`.
   entry enter(tick now);
   void ended(tick now, bool healthy, bool probe, std::uint64_t random_value) noexcept;
+  /// The same for an outcome that leaves the breaker as it is.
+  void ended_inconclusively(tick now, bool probe) noexcept;
+  /// Whether the concurrency limit or the rate limit is reached.
+  bool is_at_limit(tick now) const noexcept;
+  /// Whether `enter` would return `wait`.
+  bool must_wait(tick now) const noexcept {
+    return is_at_limit(now) && !(is_breaker_open() && now < next_probe_);
+  }
   /// When the rate limit admits the next attempt; zero: only when an attempt in flight has ended.
   tick next_entry() const noexcept;
+
+  /// An attempt was answered after this time.
+  void note_latency(tick took) noexcept;
+  /// The recent mean; zero: none is known.
+  tick latency() const noexcept { return static_cast<tick>(latency_); }
+  /// Whether an attempt has timed out only because its request had first waited in the guard.
+  bool was_cut_short(tick waited, tick ran) const noexcept;
 
   /// Counts a new request, not a retry.
   void note_ask(tick now) noexcept { budget_.note_ask(now); }
@@ -79,6 +95,7 @@ class guard_rules {
   std::uint32_t consecutive_failures_ = 0;  ///< failed attempts since the last success
   std::uint32_t probes_ = 0;  ///< backoff delays since the breaker opened
   tick next_probe_ = 0;
+  double latency_ = 0, slowest_ = 0;  ///< both decay
 };
 
 }  // namespace coppice::detail

@@ -540,4 +540,10 @@ struct wrong : durable<count_state, count_up> {
 };
 ref<count_up> build(children& all) { return all.keyed<wrong>("counters"); }
 
+#elif CASE == 58
+// expect only: a guard's third argument takes one of the target's replies
+ref<reserve> build(children& all, const ref<reserve>& stock) {
+  return all.guard({.id = "guard"}, stock, [](const opened&) { return true; });
+}
+
 #endif

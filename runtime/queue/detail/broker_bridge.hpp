@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/actor.hpp>
+#include <coppice/actors/detail/health.hpp>
 #include <coppice/runtime/queue/detail/broker_intake.hpp>
 #include <coppice/runtime/queue/detail/broker_window.hpp>
 #include <coppice/runtime/queue/detail/delivery_limiter.hpp>
@@ -81,6 +82,7 @@ class broker_bridge {
   const broker_codec& codec_;
   const std::shared_ptr<delivery_limiter> queue_;
   const cell_ptr partitions_;
+  const health_signal health_;  ///< the queue's ref leads here, and its partitions count for it
   bool consumes_;
   broker_window publisher_;
   std::optional<broker_window> consumer_;

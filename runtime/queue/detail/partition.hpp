@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/health.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
 #include <coppice/runtime/queue/detail/block_log.hpp>
 #include <coppice/runtime/queue/detail/delivery_ledger.hpp>
@@ -168,6 +169,7 @@ class partition final : private persister::commit_hook {
   void wake_at(tick then);
   void on_alarm();
   void update_gauges();
+  void update_health();
   void count(bool open);
 
   const actor_base& actor_;
@@ -210,6 +212,8 @@ class partition final : private persister::commit_hook {
   wait alarm_;
   bool reading_ = false;
   std::uint64_t reads_event_ = 0;  ///< the event whose retry record is being read; 0: a block is
+  health_signal backlog_;
+  tick next_health_update_ = 0;
   /// Waiting, awaiting retry, in flight, dead, paused.
   std::array<std::atomic<double>, 5> gauges_{};
 };

@@ -55,6 +55,7 @@ struct queue_call {
   std::uint32_t lane = 0;
   verb what = verb::look;
   std::uint64_t number = 0;  ///< selects a dead letter; 0: all
+  static constexpr auto priority = never_shed;
   using reply = queue_report;
   static constexpr auto key = &queue_call::lane;
 };
@@ -65,6 +66,7 @@ struct queue_stray {
   std::string shape{};  ///< its schema; empty: the message is not an event
   std::string fields{};  ///< encoded as in the message
   std::string names{};  ///< hashes of their names; may be empty
+  static constexpr auto priority = never_shed;
   using reply = done;
 };
 

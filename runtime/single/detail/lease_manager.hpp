@@ -37,6 +37,7 @@ using lease_ptr = std::shared_ptr<held_lease>;
 struct acquire_lease {
   std::string path;  ///< the same on all nodes
   cell_ptr actor;  ///< is killed when the lease expires
+  static constexpr auto priority = never_shed;
   using reply = lease_ptr;
 };
 /// Sent when the actor that requested or held the lease has been destroyed.

@@ -34,6 +34,7 @@ struct change {
   std::string value;  ///< empty: deletes the record
   bool confirms = false;  ///< only checks the version; a nonzero result means that it is `seen`
   std::vector<piece> pieces{};  ///< written atomically with the record, whatever their versions
+  static constexpr auto priority = detail::never_shed;
   using reply = written;
 
   std::size_t bytes() const noexcept {
@@ -57,6 +58,7 @@ struct look {
   std::uint32_t most = 0;
   std::string from{}, to{};
   bool keys_only = false;  ///< the scan returns empty values
+  static constexpr auto priority = detail::never_shed;
   using reply = record;
 };
 

@@ -19,6 +19,7 @@
 namespace coppice::detail {
 
 class durable_registry;
+class mode_registry;
 class queue_registry;
 
 /// Lets two nodes find out that their builds have the fields of an event in different places.
@@ -63,6 +64,7 @@ class node_context final : public core::extension {
   // Last, because destroying the addresses in them may use the members above.
   std::shared_ptr<durable_registry> durable;
   std::shared_ptr<queue_registry> queues;
+  std::shared_ptr<mode_registry> modes;
 };
 
 node_context& create_context(core& home);

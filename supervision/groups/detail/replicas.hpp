@@ -7,7 +7,9 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <type_traits>
 #include <vector>
@@ -25,6 +27,7 @@ struct group_peer {
   bool near = false;  ///< in the same zone
   bool degraded = false;  ///< suspect or not ready: used only if no other node is available
   std::string name{};  ///< of the node
+  std::uint32_t max_copies = 0;  ///< that it can grow to; 0: it has a fixed size
 };
 inline constexpr std::uint32_t max_nodes_per_group =
     256;  // the maximum number of nodes in a cluster
@@ -39,6 +42,7 @@ struct group_peers {
   /// The group cannot work on this node: it has no store, or its singleton does not start here.
   bool withdrawn = false;
   bool wrong_store = false;  ///< this node's store is not the cluster's
+  static constexpr auto priority = never_shed;
   using reply = done;
 };
 
@@ -55,8 +59,10 @@ struct group_state {
   std::uint32_t waiting = 0;  ///< requests that wait for a free replica
   group_failover last{};
   std::uint64_t sent_again = 0;  ///< requests retried after a node was lost
+  std::optional<std::uint32_t> wanted{};  ///< replicas that the load needs; only with `in_hand`
 };
 struct get_group_state {
+  static constexpr auto priority = never_shed;
   using reply = group_state;
 };
 using group_ref = ref<group_peers, get_group_state>;
@@ -68,6 +74,12 @@ struct group_opened {
   bool durable = false;
   bool singleton = false;
   bool queue = false;
+  std::uint32_t max_copies = 0;
+};
+/// A pool has grown or shrunk.
+struct group_resized {
+  group_ref who;
+  std::uint32_t copies;
 };
 /// The outcome of an attempt to start a singleton on this node.
 struct singleton_start {
@@ -85,13 +97,18 @@ struct with_more {
   using type = List<Es..., group_peers, interleaved<get_group_state>>;
 };
 
+using replica_maker = std::function<child_maker()>;
+struct pool_options {
+  group_spec spec;  ///< with `copies` and `max_copies` as they apply to this node
+  replica_maker make_replica;  ///< for those beyond `copies`
+};
+
 class group final : public supervisor {
  public:
   template <template <class...> class List>
   using events = supervisor::events<with_more<List>::template type>;
 
-  /// `in_hand`: the limit of requests in flight per replica; zero: unlimited.
-  group(const supervisor_place& where, builder build, std::uint32_t copies, std::uint32_t in_hand);
+  group(const supervisor_place& where, builder build, const pool_options& options);
   ~group();
 
   using supervisor::on;
@@ -104,8 +121,8 @@ class group final : public supervisor {
   dispatch_result take(node* x);
 
  private:
+  class replica_set;
   class router;
-  friend class router;
   const std::unique_ptr<router> router_;
 };
 

@@ -6,6 +6,7 @@
 
 #include <array>
 #include <concepts>
+#include <functional>
 #include <memory>
 #include <type_traits>
 #include <utility>
@@ -63,13 +64,37 @@ struct guarded {
       }};
 };
 
+/// Whether the reply in an answered request counts as a failure. Null: none does.
+using reply_check = std::function<bool(const request& answered)>;
+
+template <class F, class E>
+concept checks_reply_of = request_event<E> && std::predicate<const F&, const typename E::reply&>;
+
+template <class E, class F>
+bool is_failed_reply_to(const request& answered, const F& is_failure) {
+  if constexpr (checks_reply_of<F, E>)
+    return answered.type == &request_node<E>::as_reply &&
+           is_failure(static_cast<const request_node<E>&>(answered).reply);
+  else return false;
+}
+
+template <class... Es, class F>
+reply_check check_replies(F is_failure) {
+  static_assert((checks_reply_of<F, Es> || ...),
+                "coppice: a guard's third argument takes one of the target's replies by const "
+                "reference, and returns whether it counts as a failure");
+  return [is_failure = std::move(is_failure)](const request& answered) {
+    return (is_failed_reply_to<Es>(answered, is_failure) || ...);
+  };
+}
+
 class guard final : public actor_base {
  public:
   static constexpr bool is_coppice_actor = true;
   template <template <class...> class List>
   using events = List<>;
 
-  guard(const ref<>& to, const guard_spec& spec);
+  guard(const ref<>& to, const guard_spec& spec, const reply_check& is_failure);
   ~guard();
 
   /// Waits for the attempts in flight, and fails the other requests at once.

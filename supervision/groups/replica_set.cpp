@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/supervision/groups/replica_set_private.hpp>
+
+#include <algorithm>
+
+namespace coppice::detail {
+
+namespace {
+
+/// How long a surplus replica with an empty mailbox is kept because it awaits something.
+constexpr tick max_retirement_wait = 60'000;
+
+bool is_running(const cell* x) { return x && x->state() == cell_state::running; }
+
+}  // namespace
+
+cell* group::replica_set::at(std::size_t i) const {
+  if (i < options_.spec.copies) return group_.child_at(static_cast<child_index>(i));
+  const added_replica& r = added_[i - options_.spec.copies];
+  return exists(r) && !r.stopping ? r.actor.get() : nullptr;
+}
+
+bool group::replica_set::is_complete() const {
+  bool any = false;
+  for (std::size_t i = 0; i < size_; ++i) {
+    if (is_running(at(i))) any = true;
+    else if (i >= options_.spec.copies) return false;
+  }
+  return any;
+}
+
+void group::replica_set::resize(std::uint32_t size) {
+  const std::uint32_t built = options_.spec.copies;
+  size_ = size;
+  added_.resize(std::max<std::size_t>(added_.size(), size - built));
+  for (std::uint32_t i = 0; i < added_.size(); ++i) {
+    added_replica& r = added_[i];
+    if (r.stopping && exists(r)) group_.delete_if_stopped(r.index);
+    if (built + i >= size_) retire(r);
+    else if (!exists(r) && !start(r, built + i + 1)) size_ = built + i;
+    else r.needed_at = group_.cell_->now();
+  }
+  while (is_shrinking() && !exists(added_.back())) added_.pop_back();
+}
+
+bool group::replica_set::start(added_replica& r, std::uint32_t number) {
+  const child_index index =
+      group_.start_added(options_.make_replica(), copy_spec(options_.spec, number));
+  r = {cell_ptr{index == no_child ? nullptr : group_.child_at(index)}, index};
+  return index != no_child;
+}
+
+void group::replica_set::retire(added_replica& r) {
+  if (r.stopping || !exists(r)) return;
+  const tick now = group_.cell_->now();
+  if (r.actor->depth() > 0) r.needed_at = now;
+  const bool has_work = r.actor->depth() > 0 || (is_running(r.actor.get()) && r.actor->waits() > 0);
+  if (has_work && now - r.needed_at < max_retirement_wait) return;
+  r.stopping = true;
+  group_.put_away(r.index);
+}
+
+}  // namespace coppice::detail

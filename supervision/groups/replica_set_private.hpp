@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/supervision/groups/detail/replicas.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+namespace coppice::detail {
+
+/// The local replicas of a group. The builder adds the first `copies`; this class starts and stops
+/// those beyond them.
+class group::replica_set {
+ public:
+  replica_set(group& of, const pool_options& options)
+      : group_(of), options_(options), size_(options.spec.copies) {}
+
+  /// The replicas that receive events.
+  std::uint32_t size() const noexcept { return size_; }
+  /// Null: it has been deleted, or is being replaced.
+  cell* at(std::size_t i) const;
+  /// Whether a replica runs, and so does each added one. If not, more of them would not help.
+  bool is_complete() const;
+  /// Whether surplus replicas still exist, so that `resize` has to be called again.
+  bool is_shrinking() const noexcept { return options_.spec.copies + added_.size() > size_; }
+
+  /// The size may stay smaller, if a replica cannot be created. A surplus replica is stopped once
+  /// it has finished its work.
+  void resize(std::uint32_t size);
+
+ private:
+  struct added_replica {
+    cell_ptr actor;
+    child_index index = no_child;
+    tick needed_at = 0;  ///< when it was last part of the set, or had messages waiting
+    bool stopping = false;
+  };
+
+  bool exists(const added_replica& r) const {
+    return r.actor && group_.child_at(r.index) == r.actor.get();
+  }
+  bool start(added_replica& r, std::uint32_t number);
+  void retire(added_replica& r);
+
+  group& group_;
+  const pool_options options_;
+  std::uint32_t size_;
+  std::vector<added_replica> added_;
+};
+
+}  // namespace coppice::detail
