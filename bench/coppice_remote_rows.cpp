@@ -6,6 +6,8 @@
 #include "coppice_group_rows.hpp"
 #include "coppice_http_rows.hpp"
 #include "coppice_nodes.hpp"
+#include "coppice_overload_rows.hpp"
+#include "coppice_pool_rows.hpp"
 #include "coppice_state_rows.hpp"
 #include "coppice_trouble_rows.hpp"
 #include "peers/bare_sockets.hpp"
@@ -343,6 +345,12 @@ constexpr row<std::chrono::seconds> rows[] = {
     {"hang_to_suspect", &hang_to_suspect},
     {"hang_to_suspect_loopback", &hang_to_suspect_loopback},
     {"slow_receiver", &slow_receiver},
+    {"overload_5x", &overload_5x},
+    {"overload_20x", &overload_20x},
+    {"overload_critical", &overload_critical},
+    {"overload_http", &overload_http},
+    {"overload_cpu", &overload_cpu},
+    {"pool_growth", &pool_growth},
 };
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include "coppice_state_rows.hpp"
 #include "coppice_callers.hpp"
 #include "coppice_house.hpp"
+#include "scratch.hpp"
 
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/queue.hpp>
@@ -13,11 +14,9 @@
 #include <coppice/runtime/store/table_private.hpp>
 
 #include <sqlite3.h>
-#include <stdlib.h>
 
 #include <algorithm>
 #include <atomic>
-#include <filesystem>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -60,18 +59,6 @@ class slow_clerk : public actor<interleaved<order>> {
 
  private:
   std::atomic<std::uint64_t>* handled_;
-};
-
-struct scratch {
-  std::filesystem::path path;
-  scratch() {
-    std::string name = "store-XXXXXX";  // on the disk that the benchmark is run on
-    path = std::filesystem::absolute(::mkdtemp(name.data()));
-  }
-  ~scratch() { std::filesystem::remove_all(path); }
-  scratch(const scratch&) = delete;
-  scratch& operator=(const scratch&) = delete;
-  std::string file() const { return path / "a.db"; }
 };
 
 auto file_engine(const std::string& file) {

@@ -7,6 +7,7 @@
 
 #include "against.hpp"
 #include "figures.hpp"
+#include "load_schedule.hpp"
 #include "options.hpp"
 #include "process.hpp"
 #include "table.hpp"
@@ -80,6 +81,11 @@ constexpr target targets[] = {
     {"queue_put", {}, {}, 0.8},
     {"queue_through", {}, {}, 0.4},
     {"confirmed_read", {}, {}, 1 / 2.5},
+    {"overload_5x", {}, {}, 0.9},
+    {"overload_20x", {}, {}, 0.9},
+    {"overload_critical", {}, {}, 0.9},
+    {"overload_http", {}, {}, 0.9},
+    {"overload_cpu", {}, {}, 0.9},
 };
 
 // Limits for our own figures that the driver itself knows of; the other guards bring theirs.
@@ -95,7 +101,16 @@ constexpr std::pair<std::string_view, double> own_limits[] = {
     {"failover_p99", 300},
     {"takeover_100k", 10},
     {"queue_backlog", 200},
+    {"overload_critical_failed", 1},
+    {"pool_growth", 600},
+    {"pool_growth_cpu", 2.25},
     {"compile_actor_hpp", 1},
+};
+
+// Limits that all `overload_` rows share, by the end of the figure's name.
+constexpr std::pair<std::string_view, double> overload_limits[] = {
+    {"_late", 2},     {"_recovery", request_deadline}, {"_unrelated_p99", 100}, {"_rss", 2},
+    {"_lag_p99", 20},
 };
 
 constexpr std::string_view compile_guard = "compile_actor_hpp";
@@ -385,6 +400,16 @@ bool below(std::optional<double> ratio, std::optional<double> wanted) {
   return ratio && wanted && *ratio < *wanted;
 }
 
+void add_remark(std::string& remarks, const std::string& remark) {
+  if (!remark.empty()) remarks += (remarks.empty() ? "" : "; ") + remark;
+}
+
+// The verdict on a figure, followed by the variant that it comes from.
+std::string remarks_on(const metric& figure, std::string verdict) {
+  if (!figure.variant.empty()) add_remark(verdict, "worst: " + figure.variant);
+  return verdict;
+}
+
 std::string first_line_of(const char* file, std::string_view field) {
   std::ifstream stream(file);
   for (std::string line; std::getline(stream, line);)
@@ -414,16 +439,14 @@ void bench::print_tables() const {
     std::vector<strings> lines = {{"row", "unit", "ours", "CAF stealing", "CAF sharing", "OTP",
                                    "ref", "ratio CAF", "target CAF", "ratio OTP", "target OTP",
                                    "ratio ref", "target ref", ""}};
-    for (const auto& row : row_figures_.all()) {
+    for (const auto& row : row_figures_.worst_variants()) {
       auto wanted = target_of(row.name);
       auto caf = row.ratio_to(row.caf()), erlang = row.ratio_to(row.median(otp)),
            beside = row.ratio_to(row.median(reference));
       bool missed =
           below(caf, wanted.caf) || below(erlang, wanted.otp) || below(beside, wanted.reference);
-      std::string remarks = missed ? "BELOW TARGET" : "";
-      for (auto who : {caf_stealing, caf_sharing, otp})
-        if (auto said = remark(who, row.name); !said.empty())
-          remarks += (remarks.empty() ? "" : "; ") + said;
+      std::string remarks = remarks_on(row, missed ? "BELOW TARGET" : "");
+      for (auto who : {caf_stealing, caf_sharing, otp}) add_remark(remarks, remark(who, row.name));
       lines.push_back({row.name, row.unit, readable(row.median(ours)),
                        readable(row.median(caf_stealing)), readable(row.median(caf_sharing)),
                        readable(row.median(otp)), readable(row.median(reference)), readable(caf),
@@ -441,16 +464,18 @@ void bench::print_guards() const {
   auto limit_of = [this](const std::string& name) -> std::optional<double> {
     for (const auto& [limited, limit] : own_limits)
       if (limited == name) return limit;
+    for (const auto& [ending, limit] : overload_limits)
+      if (name.starts_with("overload_") && name.ends_with(ending)) return limit;
     auto found = guards_.find(name);
     return found == guards_.end() ? std::nullopt : found->second;
   };
   auto add = [&](const metric& guard, std::optional<double> limit) {
     auto mine = guard.median(ours);
     bool over = mine && limit && *mine > *limit;
-    lines.push_back(
-        {guard.name, guard.unit, readable(mine), readable(limit), over ? "OVER ITS LIMIT" : ""});
+    lines.push_back({guard.name, guard.unit, readable(mine), readable(limit),
+                     remarks_on(guard, over ? "OVER ITS LIMIT" : "")});
   };
-  for (const auto& row : row_figures_.all())
+  for (const auto& row : row_figures_.worst_variants())
     if (auto limit = limit_of(row.name)) add(row, limit);
   for (const auto& guard : guard_figures_.all()) add(guard, limit_of(guard.name));
   if (lines.size() == 1) return;

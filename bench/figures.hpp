@@ -11,6 +11,7 @@
 #include <sstream>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 /// What the contenders of the bench measured: samples, medians, ratios.
@@ -21,12 +22,15 @@ enum contender { ours, caf_stealing, caf_sharing, otp, reference, contenders };
 
 inline constexpr std::string_view ledger_prefix = "ledger:";
 inline constexpr std::string_view reference_prefix = "reference:";
+/// `NAME@VARIANT` is the figure NAME for one of several subjects that a row measures side by side.
+inline constexpr char variant_separator = '@';
 
 /// One figure by name and unit: all samples, per contender.
 struct metric {
   std::string name;
   std::string unit;
   std::array<std::vector<double>, contenders> samples{};
+  std::string variant{};  ///< set by `figures::worst_variants`
 
   /// A rate is better when higher, all else (times, bytes) when lower.
   bool higher_is_better() const { return unit.size() > 2 && unit.ends_with("/s"); }
@@ -49,8 +53,18 @@ struct metric {
   /// More than 1: we are better.
   std::optional<double> ratio_to(std::optional<double> peer) const {
     auto mine = median(ours);
-    if (!mine || !peer || *mine <= 0 || *peer <= 0) return {};
-    return higher_is_better() ? *mine / *peer : *peer / *mine;
+    if (!mine || !peer || *peer <= 0) return {};
+    if (higher_is_better()) return *mine / *peer;
+    return *mine > 0 ? std::optional{*peer / *mine} : std::nullopt;
+  }
+
+  /// Compares the ratios to the references if both have one, and otherwise the medians.
+  bool is_worse_than(const metric& other) const {
+    const auto ratio = ratio_to(median(reference));
+    const auto other_ratio = other.ratio_to(other.median(reference));
+    if (ratio && other_ratio) return *ratio < *other_ratio;
+    return higher_is_better() ? median(ours) < other.median(ours)
+                              : median(ours) > other.median(ours);
   }
 };
 
@@ -78,6 +92,22 @@ class figures {
   }
 
   const std::vector<metric>& all() const { return all_; }
+
+  /// All figures, with the variants of each reduced to the worst one.
+  std::vector<metric> worst_variants() const {
+    std::vector<metric> worst;
+    for (metric each : all_) {
+      if (const auto at = each.name.find(variant_separator); at != std::string::npos) {
+        each.variant = each.name.substr(at + 1);
+        each.name.erase(at);
+      }
+      const auto known = std::find_if(worst.begin(), worst.end(),
+                                      [&](const metric& m) { return m.name == each.name; });
+      if (known == worst.end()) worst.push_back(std::move(each));
+      else if (each.is_worse_than(*known)) *known = std::move(each);
+    }
+    return worst;
+  }
 
  private:
   metric& find(const std::string& name, const std::string& unit) {
