@@ -34,6 +34,7 @@ class admission_control {
   void on_idle() noexcept {
     if (is_active()) rules_.on_idle(now());
   }
+  void on_down() noexcept { rules_.on_down(); }
   bool tighten() noexcept { return is_active() && rules_.tighten(now()); }
   bool admit(priority_level priority, tick until, std::size_t ahead);
   bool may_start(priority_level priority, tick until, std::size_t behind);

@@ -443,6 +443,7 @@ class cell {
   void shed_waiting();
   void shed_overdue();
   void note_idle() noexcept;
+  void note_down() noexcept;
 
   void handle_system();
   void on_control(control_node& c);

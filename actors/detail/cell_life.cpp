@@ -182,6 +182,7 @@ void cell::finish_incarnation(exit_reason why) noexcept {
     for (const cell_ptr& other : e.watching) other->tell(control::unwatch, {}, this);
     e.watching.clear();
     e.stop_reason = {};
+    if (e.shedding) note_down();
   }
   // The parent first: an actor that hears of the end and asks it finds the place free.
   const auto kind = !was_starting                                   ? report_kind::ended

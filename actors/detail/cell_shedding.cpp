@@ -91,6 +91,11 @@ void cell::note_idle() noexcept {
     screening_.fetch_and(static_cast<std::uint8_t>(~sheds), std::memory_order_relaxed);
 }
 
+void cell::note_down() noexcept {
+  const std::lock_guard lock{extras_->shedding->mutex};
+  extras_->shedding->admission.on_down();
+}
+
 /// Called for the message that is handled next. True: it was shed instead, and has been answered.
 bool cell::shed_at_start(node* x) {
   if (!x->type->counted()) return false;

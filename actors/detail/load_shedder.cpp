@@ -24,7 +24,7 @@ constexpr double short_queue_decay = 5'000, max_short_queue_scale = 1'024;
 }  // namespace
 
 void load_shedder::on_backlog(double now) noexcept {
-  if (!episode_) episode_ = episode{.began = now, .busy_since = now};
+  if (!episode_) episode_ = episode{.began = now};
 }
 
 void load_shedder::on_miss(double now) noexcept {
@@ -48,6 +48,7 @@ void load_shedder::on_start(double now, std::uint32_t concurrency) noexcept {
   if (!episode_) return;
   account(now);
   episode& e = *episode_;
+  e.is_down = false;
   e.busy_since = now;
   e.running = true;
   e.concurrency = concurrency;
@@ -61,8 +62,8 @@ void load_shedder::on_idle(double now) noexcept {
   if (!episode_) return;
   account(now);
   episode& e = *episode_;
+  e.is_down = e.running = false;
   e.busy_since.reset();
-  e.running = false;
   if (e.refused_while_busy) {
     e.refused_while_busy = false;
     e.scale = std::min(2 * e.scale, max_short_queue_scale);
@@ -71,10 +72,19 @@ void load_shedder::on_idle(double now) noexcept {
   if (is_over(now)) episode_.reset();
 }
 
+void load_shedder::on_down() noexcept {
+  if (!episode_) return;
+  episode_->is_down = true;
+  episode_->running = false;
+  episode_->busy_since.reset();
+}
+
 bool load_shedder::is_over(double now) const noexcept {
   const episode& e = *episode_;
-  if (e.busy_since) return false;
-  return !e.refused_at || (now - *e.refused_at >= calm && now >= e.simulated_until);
+  if (e.is_down || e.busy_since) return false;
+  if (!e.refused_at) return true;
+  return now >= std::max(*e.refused_at + calm,
+                         std::min(e.simulated_until, *e.refused_at + e.simulated_limit));
 }
 
 double load_shedder::interval(double now) const noexcept {
@@ -96,7 +106,7 @@ bool load_shedder::tighten(double now) noexcept {
 
 bool load_shedder::admit(double now, const request& r) noexcept {
   if (episode_ && is_over(now)) episode_.reset();
-  if (!episode_ || episode_->sheds == level::measuring) return true;
+  if (!episode_ || episode_->is_down || episode_->sheds == level::measuring) return true;
   if (!fits(now, r)) return refuse(now);
   if (!episode_->busy_since) episode_->busy_since = now;
   return true;
@@ -108,7 +118,7 @@ bool load_shedder::fits(double now, const request& r) noexcept {
   const double step = interval(now);
   const double wait = (r.others + e.busy_since.has_value()) * step;
   const double may_wait = std::min(r.time_left - e.concurrency * step, max_wait_);
-  const double simulated = std::max(e.simulated_until - now, wait);
+  const double simulated = std::max(std::min(e.simulated_until - now, e.simulated_limit), wait);
   const double short_wait =
       std::min(may_wait / 2, e.scale * std::max(short_queue_requests * step, short_queue_time));
   // An idle receiver takes any request, which also keeps the measurement current.
@@ -122,6 +132,7 @@ bool load_shedder::fits(double now, const request& r) noexcept {
     const double limit = r.priority == priority_level::critical ? may_wait : short_wait;
     admitted = is_next || !at_risk || wait <= limit;
     is_simulated = simulated <= may_wait;
+    if (!admitted) e.simulated_limit = std::max(e.simulated_limit, may_wait + step);
   }
   e.simulated_until = now + simulated + (is_simulated ? step : 0);
   return admitted;

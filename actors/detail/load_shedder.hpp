@@ -43,6 +43,8 @@ class load_shedder {
   void on_start(double now, std::uint32_t concurrency) noexcept;
   /// The receiver could take a message, and none waits.
   void on_idle(double now) noexcept;
+  /// The receiver has stopped. Until its next start, nothing is measured and nothing is shed.
+  void on_down() noexcept;
 
   /// Called for each arriving message. False: refuse it.
   bool admit(double now, const request& r) noexcept;
@@ -64,11 +66,13 @@ class load_shedder {
     bool missed = false, missed_again = false;
 
     double busy_time = 0, starts = 0;  ///< both decay
+    bool is_down = true;  ///< also at first: a miss may come in the middle of an outage
     std::optional<double> busy_since{};
     bool running = false;  ///< a message has started and is not yet counted in `starts`
     std::uint32_t concurrency = 1;
 
     double simulated_until = 0;  ///< when the simulated queue will be empty
+    double simulated_limit = 0;  ///< the longest wait that a refused request could have afforded
     std::optional<double> refused_at{};
     bool refused_while_busy = false;
     double scale = 1, scaled_at = 0;  ///< of the short queue

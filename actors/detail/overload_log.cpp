@@ -18,19 +18,15 @@ namespace coppice::detail {
 
 namespace {
 
-/// Further receivers share one entry: the children of a dynamic supervisor are countless.
-constexpr std::size_t max_overload_entries = 1'000;
+/// Further receivers share one entry, because a dynamic supervisor's children are countless. They
+/// must not displace the groups and guards.
+constexpr std::size_t max_actor_entries = 1'000, max_overload_entries = 10'000;
 constexpr tick overload_ends_after = static_cast<tick>(load_shedder::calm);
 
 bool is_group(const cell& x) { return x.type().forwards && x.type().child_report; }
 
 cell& reporter_of(cell& receiver) {
   return receiver.parent() && is_group(*receiver.parent()) ? *receiver.parent() : receiver;
-}
-
-void log_overload(const cell& at, log_level level, std::string_view text,
-                  std::initializer_list<log_field> fields) {
-  if (listens(at, level)) log(at, level, text, {fields.begin(), fields.size()});
 }
 
 }  // namespace
@@ -58,6 +54,29 @@ struct overload_log::entry {
   tick began = 0;
 };
 
+/// Logged by `advance` without any lock, because an observer may send the record to an actor.
+struct overload_log::change {
+  cell_ptr reporter;
+  std::string receiver{};  ///< empty: the overload has ended
+  double interval = 0;
+  std::uint64_t refusals = 0;
+  tick duration = 0;
+
+  void write() const {
+    const auto write_record = [this](log_level level, std::string_view text,
+                                     std::initializer_list<log_field> fields) {
+      if (listens(*reporter, level)) log(*reporter, level, text, {fields.begin(), fields.size()});
+    };
+    if (receiver.empty())
+      write_record(log_level::info, "the overload has ended",
+                   {{"shed", refusals}, {"lasted", std::chrono::milliseconds{duration}}});
+    else
+      write_record(
+          log_level::warning, "overloaded: shedding requests",
+          {{"receiver", receiver}, {"time_per_request", log_field::milliseconds{interval}}});
+  }
+};
+
 overload_log::overload_log() = default;
 overload_log::~overload_log() = default;
 
@@ -65,7 +84,8 @@ overload_log::entry& overload_log::entry_for(cell& receiver) {
   const cell& reporter = reporter_of(receiver);
   std::string path = reporter.path();
   const std::lock_guard lock{mutex_};
-  if (entries_.size() >= max_overload_entries && !entries_.contains(path)) path = "other";
+  const std::size_t limit = reporter.type().forwards ? max_overload_entries : max_actor_entries;
+  if (entries_.size() >= limit && !entries_.contains(path)) path = "other";
   std::unique_ptr<entry>& found = entries_[path];
   if (!found) found = std::make_unique<entry>(receiver.home(), path, is_group(reporter));
   return *found;
@@ -82,42 +102,47 @@ void overload_log::count_refusal(entry& of, cell& receiver, priority_level prior
   of.began = now;
   of.overloaded.value = 1;
   of.health.raise();
-  if (open_++ == 0) next_end_ = now + overload_ends_after;
-  // The deadline also wakes a clock that sleeps.
-  receiver.home().clock.arm(0, now + overload_ends_after, of.reporter.get());
-  log_overload(
-      *of.reporter, log_level::warning, "overloaded: shedding requests",
-      {{"receiver", receiver.path()}, {"time_per_request", log_field::milliseconds{interval}}});
+  ++open_;
+  unlogged_.push_back({of.reporter, receiver.path(), interval});
+  next_check_ = now;
+  receiver.home().clock.arm(0, now + 1, of.reporter.get());  // wakes a clock that sleeps
+}
+
+void overload_log::log_changes(tick now) {
+  std::unique_lock lock{mutex_};
+  if (now < next_check_) return;
+  end_calm_overloads(now);
+  const std::vector<change> changes = std::exchange(unlogged_, {});
+  lock.unlock();
+  for (const change& each : changes) each.write();
 }
 
 void overload_log::end_calm_overloads(tick now) {
-  std::vector<cell_ptr> released;  // after the lock, because a cell may be destroyed
-  const std::lock_guard lock{mutex_};
-  if (now < next_end_) return;
-  next_end_ = now + overload_ends_after;
+  next_check_ = now + overload_ends_after;
+  cell* still_overloaded = nullptr;
   for (const auto& [path, e] : entries_) {
     if (!e->reporter) continue;
     const tick last = e->last_refusal.load(std::memory_order_relaxed);
     if (const tick end = last + overload_ends_after; end > now) {
-      next_end_ = std::min(next_end_, end);
+      next_check_ = std::min(next_check_, end);
+      still_overloaded = e->reporter.get();
       continue;
     }
     e->overloaded.value = 0;
     e->health.clear();
     --open_;
-    log_overload(*e->reporter, log_level::info, "the overload has ended",
-                 {{"shed", e->refusals.exchange(0, std::memory_order_relaxed)},
-                  {"lasted", std::chrono::milliseconds{last - e->began}}});
-    released.push_back(std::move(e->reporter));
+    unlogged_.push_back({.reporter = std::move(e->reporter),
+                         .refusals = e->refusals.exchange(0, std::memory_order_relaxed),
+                         .duration = last - e->began});
   }
-  for (const auto& [path, e] : entries_)
-    if (e->reporter) return e->reporter->home().clock.arm(0, next_end_, e->reporter.get());
+  if (still_overloaded) still_overloaded->home().clock.arm(0, next_check_, still_overloaded);
 }
 
 void overload_log::clear() {
   std::vector<cell_ptr> released;
   const std::lock_guard lock{mutex_};
   for (const auto& [path, e] : entries_) released.push_back(std::move(e->reporter));
+  for (change& each : std::exchange(unlogged_, {})) released.push_back(std::move(each.reporter));
   open_ = 0;
 }
 

@@ -8,6 +8,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <vector>
 
 namespace coppice::detail {
 
@@ -24,20 +25,25 @@ class overload_log {
   entry& entry_for(cell& receiver);
   /// `interval`: the receiver's measured time per request, in milliseconds.
   void count_refusal(entry& of, cell& receiver, priority_level priority, double interval);
-  /// Ends the overloads that are over. Called by the driver of the clock.
+  /// Ends the overloads that are over, and writes the log records. Called by the driver of the
+/// clock.
   void advance(tick now) {
-    if (open_.load(std::memory_order_relaxed) > 0) end_calm_overloads(now);
+    if (open_.load(std::memory_order_relaxed) > 0) log_changes(now);
   }
   /// Releases all cells, before their system is destroyed.
   void clear();
 
  private:
+  struct change;
+
+  void log_changes(tick now);
   void end_calm_overloads(tick now);
 
   std::mutex mutex_;
   std::map<std::string, std::unique_ptr<entry>> entries_;  ///< by path
   std::atomic<int> open_{0};  ///< overloads that have not ended
-  tick next_end_ = 0;  ///< none of them ends earlier
+  std::vector<change> unlogged_;
+  tick next_check_ = 0;  ///< `advance` has nothing to do before
 };
 
 }  // namespace coppice::detail

@@ -127,7 +127,10 @@ void door::serve() {
     waiting_requests_.pop_front();
     start(std::move(a));
   }
-  if (in_hand_ < options_.in_hand) admission_->on_idle();
+  if (in_hand_ < options_.in_hand) {
+    admission_->on_idle();
+    timing_out_since_.reset();
+  }
   if (waiting_requests_.empty() || options_.max_wait == milliseconds{0}) return;
   const milliseconds waited = options_.deadline - waiting_requests_.front().time_left();
   if (cell_->now() < wake_at_) return;
@@ -183,11 +186,22 @@ void door::start(arrival a) {
                              waiting_requests_.size()))
     return shed(a);
   admission_->on_start(++in_hand_);
-  ask(to_, std::move(a.what), left).then([this, to = std::move(a.answer)](result<response> r) {
-    --in_hand_;
-    answered(to, r ? std::move(*r) : refuse(r.error()));
-    serve();
-  });
+  const bool starts_late = 2 * left < options_.deadline;
+  ask(to_, std::move(a.what), left)
+      .then([this, starts_late, to = std::move(a.answer)](result<response> r) {
+        --in_hand_;
+        if (starts_late && !r && r.error().code() == errc::timeout) note_late_timeout();
+        answered(to, r ? std::move(*r) : refuse(r.error()));
+        serve();
+      });
+}
+
+/// A request has timed out after spending most of its time here. Few expire while they wait,
+/// because each timeout frees a slot for the next one. A receiver that sheds can tell keys apart,
+/// which the listener cannot, so that one gets half a deadline to free the slots first.
+void door::note_late_timeout() {
+  if (!timing_out_since_) timing_out_since_ = cell_->now();
+  if (2 * (cell_->now() - *timing_out_since_) >= options_.deadline.count()) admission_->on_miss();
 }
 
 void door::shed(const arrival& a) { answered(a.answer, refuse(error{errc::overloaded})); }

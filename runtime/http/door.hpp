@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 
 /// An HTTP listener that turns requests into asks: any actor that handles `http::request` can serve
@@ -90,6 +91,7 @@ class door : public actor<look_at_door, door_bell> {
   void drop_overdue();
   void shed_waiting();
   void start(arrival a);
+  void note_late_timeout();
   void shed(const arrival& a);
   void answered(const way_back& to, response with);
   response refuse(const error& why);
@@ -100,6 +102,7 @@ class door : public actor<look_at_door, door_bell> {
   std::deque<arrival> waiting_requests_;
   const std::unique_ptr<detail::admission_control> admission_;
   detail::tick wake_at_ = 0;  ///< for the first waiting request
+  std::optional<detail::tick> timing_out_since_;  ///< see `note_late_timeout`
   std::uint32_t in_hand_ = 0;
   std::array<detail::metric_series*, 5> answers_{};  ///< by the first digit of the status
   std::unique_ptr<server> server_;

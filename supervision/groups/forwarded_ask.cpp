@@ -51,6 +51,8 @@ class forwarded_request final : public answer_sink {
 
   void answered(request* x) noexcept override {
     x->restore(asker_);
+    ledger_->has_shed[place_].store(x->status == errc::overloaded && !x->may_have_run(),
+                                    std::memory_order_relaxed);
     preserve_uncertainty(*x);
     call_.reset();  // the caller may ask again at once
     answer(x);

@@ -19,16 +19,22 @@ using moment = std::chrono::steady_clock::time_point;
 
 /// State shared by a group and the requests that it has forwarded.
 struct group_ledger {
-  group_ledger(cell* x, std::uint32_t copies) : group(x), in_hand(copies + max_nodes_per_group) {}
+  group_ledger(cell* x, std::uint32_t copies)
+      : group(x), in_hand(copies + max_nodes_per_group), has_shed(in_hand.size()) {}
 
   /// Records the reply to a request that had come back from a lost node.
   void record_failover(moment came_back) noexcept;
+  /// One that sheds keeps few requests in flight, and would otherwise seem the least busy.
+  bool is_shedding(std::size_t place) const noexcept {
+    return has_shed[place].load(std::memory_order_relaxed) && in_hand[place] > 0;
+  }
   /// Fills in the failover statistics.
   void describe(group_state& to);
 
   const cell_ptr group;
   std::vector<std::atomic<std::uint32_t>> in_hand;  ///< requests per replica, then per remote node
-  std::atomic<std::uint32_t> for_others{0};  ///< how many of them came from other nodes
+  std::vector<std::atomic<bool>> has_shed;  ///< likewise: its last reply was a refusal for overload
+  std::atomic<std::uint32_t> for_others{0};  ///< how many requests in flight came from other nodes
   std::atomic<bool> awaited{false};  ///< the next reply must notify the group
 
   std::mutex mutex;  ///< protects the members below

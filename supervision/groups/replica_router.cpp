@@ -58,16 +58,16 @@ void group::router::refresh_candidates() {
   for (std::size_t i = 0; i < copies(); ++i) {
     const cell* x = replicas_.at(i);
     const condition how = !x || x->state() != cell_state::running ? condition::out
-                          : leaving_                              ? condition::degraded
+                          : leaving_ || ledger_->is_shedding(i)   ? condition::degraded
                                                                   : condition::healthy;
     all_.push_back({locality::home, how, ledger_->in_hand[i], in_hand_});
   }
   const tick now = group_.cell_->now();
   for (const remote_group& r : elsewhere_)
     all_.push_back({r.at.near ? locality::zone : locality::away,
-                    r.backoff_until > now ? condition::out
-                    : r.at.degraded       ? condition::degraded
-                                          : condition::healthy,
+                    r.backoff_until > now                                ? condition::out
+                    : r.at.degraded || ledger_->is_shedding(place_of(r)) ? condition::degraded
+                                                                         : condition::healthy,
                     ledger_->in_hand[place_of(r)],
                     r.refusals > 0 ? 1 : in_hand_ * capacity_of(r.at)});
 }
@@ -139,9 +139,9 @@ void group::router::route_event(request* x) {
     if (!chain) return refuse(x, errc::cycle, "a chain of more than 64 asks");
     chain_link::release(std::exchange(x->chain, chain));
   }
-  if (wait_queue_.empty() && !admission_.is_active() && !sizer_.is_waiting() && try_route({x}))
-    return;
-  wait_for_replica(x);
+  if (!wait_queue_.empty() || !try_route({x})) return wait_for_replica(x);
+  sizer_.on_drained();
+  if (admission_.is_active()) serve();
 }
 
 void group::router::answered(std::size_t place) {

@@ -7,7 +7,7 @@ namespace coppice::detail {
 
 namespace {
 
-/// How long a surplus replica with an empty mailbox is kept because it awaits something.
+/// How long a surplus replica with an empty mailbox is kept because it is still busy.
 constexpr tick max_retirement_wait = 60'000;
 
 bool is_running(const cell* x) { return x && x->state() == cell_state::running; }
@@ -54,7 +54,8 @@ void group::replica_set::retire(added_replica& r) {
   if (r.stopping || !exists(r)) return;
   const tick now = group_.cell_->now();
   if (r.actor->depth() > 0) r.needed_at = now;
-  const bool has_work = r.actor->depth() > 0 || (is_running(r.actor.get()) && r.actor->waits() > 0);
+  const bool is_busy = is_running(r.actor.get()) && (!r.actor->is_idle() || r.actor->waits() > 0);
+  const bool has_work = r.actor->depth() > 0 || is_busy;
   if (has_work && now - r.needed_at < max_retirement_wait) return;
   r.stopping = true;
   group_.put_away(r.index);

@@ -47,7 +47,7 @@ class guard::dispatcher {
   // The wait queue: guard_queue.cpp.
   void enter(guarded_ask& x);
   void dequeue(guarded_ask& x);
-  bool admit(guarded_ask& x);
+  bool admit(guarded_ask& x, tick now);
   void serve();
   void on_queue_timer(guarded_ask& x);
   void shed_waiting();

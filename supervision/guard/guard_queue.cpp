@@ -33,7 +33,7 @@ void guard::dispatcher::enter(guarded_ask& x) {
       !admission_.admit(x.priority(), start_by(x),
                         is_critical ? critical_waiting_ : wait_queue_.size()))
     return shed(x, admission_.shed_cause());
-  if (wait_queue_.empty() && admit(x)) return note_if_idle();
+  if (wait_queue_.empty() && admit(x, x.entered)) return note_if_idle();
   if (wait_queue_.size() >= max_guard_queue + (is_critical ? critical_guard_reserve : 0))
     return give_up(x, errc::overloaded,
                    std::to_string(max_guard_queue) + " requests are already waiting at the guard");
@@ -58,14 +58,15 @@ void guard::dispatcher::serve() {
   if (admission_.tighten()) shed_waiting();
   while (!wait_queue_.empty()) {
     guarded_ask& x = *wait_queue_.begin()->second;
-    if (rules_.must_wait(here().now())) {
+    const tick now = here().now();  // read once, so that `admit` agrees with `must_wait`
+    if (rules_.must_wait(now)) {
       const tick next = rules_.next_entry();
       x.forget();
       x.wait_until(next ? std::min(next, x.due) : x.due, guarded_ask::stage::queued);
       break;
     }
     dequeue(x);
-    if (admission_.may_start(x.priority(), start_by(x), wait_queue_.size())) admit(x);
+    if (admission_.may_start(x.priority(), start_by(x), wait_queue_.size())) admit(x, now);
     else shed(x, admission_.shed_cause());
   }
   waiting_.value = static_cast<double>(wait_queue_.size());
@@ -73,8 +74,7 @@ void guard::dispatcher::serve() {
 }
 
 /// Returns false if the request has to wait. Otherwise it has been sent or answered.
-bool guard::dispatcher::admit(guarded_ask& x) {
-  const tick now = here().now();
+bool guard::dispatcher::admit(guarded_ask& x, tick now) {
   switch (rules_.enter(now)) {
     case guard_rules::entry::wait: return false;
     case guard_rules::entry::breaker_open:

@@ -97,11 +97,15 @@ void guard_rules::note_latency(tick took) noexcept {
   slowest_ = std::max(sample + 1, slowest_ * (1 - weight));
 }
 
-bool guard_rules::was_cut_short(tick waited, tick ran) const noexcept {
+bool guard_rules::excuse_timeout(tick waited, tick ran) noexcept {
   if (waited == 0 || (spec_.each.count() > 0 && ran >= spec_.each.count())) return false;
-  // A target that hangs must still open the breaker, although all requests wait then.
-  if (slowest_ > 0) return static_cast<double>(ran) < 2 * slowest_;
-  return consecutive_failures_ == 0 && ran < waited;
+  // A target that hangs must still open the breaker, although all requests wait then. So an attempt
+  // is excused only if a reply could have taken longer, and for less as time passes without one.
+  if (slowest_ == 0) return consecutive_failures_ == 0 && ran < waited;
+  const auto time = static_cast<double>(ran);
+  const bool excused = time < 2 * slowest_;
+  slowest_ = std::max(slowest_ - time / (4.0 * std::max(in_flight_, 1u)), 1.0);
+  return excused;
 }
 
 tick guard_rules::next_entry() const noexcept {

@@ -98,6 +98,15 @@ TEST_CASE("a request that would finish late is not started while others wait") {
   CHECK_FALSE(rules.may_start(now, {priority::critical, step - 1, 1}));
 }
 
+TEST_CASE("a receiver that is down sheds nothing, and its downtime is not measured") {
+  load_shedder rules;
+  const double later = overload(rules) + 60'000;
+  rules.on_down();
+  CHECK(fill(rules, later, priority::normal, 1) == 10'000);
+  rules.on_start(later, 1);
+  CHECK(rules.interval(later) == step);
+}
+
 TEST_CASE("an idle receiver takes any request, and forgets an overload that is over") {
   load_shedder rules;
   const double now = overload(rules);

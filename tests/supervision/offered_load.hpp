@@ -49,6 +49,7 @@ struct record {
 
 struct ledger {
   milliseconds service_time = 50ms;
+  std::string slow_replica;  ///< the path of one that needs 600 ms instead
   std::deque<record> records;
 };
 
@@ -62,7 +63,9 @@ class server : public coppice::actor<job, critical_job, optional_job> {
  private:
   coppice::task<result_of_job> serve(std::size_t number) {
     book_->records[number].started = milliseconds{cell_->now()};
-    auto working = pause(book_->service_time - 1ms);  // a pause is rounded up by one tick
+    const bool is_slow = !book_->slow_replica.empty() && path() == book_->slow_replica;
+    auto working =
+        pause((is_slow ? 600ms : book_->service_time) - 1ms);  // a pause is rounded up by one tick
     co_await working;
     book_->records[number].finished = milliseconds{cell_->now()};
     co_return result_of_job{};

@@ -290,6 +290,47 @@ TEST_CASE("an overloaded actor that is restarted or stopped leaves nothing behin
   s.run.advance(2s);
   CHECK(s.metric("coppice_overloaded", {{"group", "/shop/receiver"}}) == 0);
   CHECK(s.count([](const record& r) { return !r.answered; }) == 0);
+  s.run.advance(1min);
+  CHECK(s.send().failure.value().code() == errc::stopped);
+}
+
+TEST_CASE("an outage of a pool is not taken for its service time") {
+  service s{kinds[3].with()};
+  const auto pool = detail_ref::make<supervisor_ref>(detail_ref::get(s.receiver));
+  for (const char* id : {"1", "2", "3", "4"}) REQUIRE(s.run.ask(pool, terminate_child{id}));
+  s.offer(50, 30s);
+  for (const char* id : {"1", "2", "3", "4"}) REQUIRE(s.run.ask(pool, restart_child{id}));
+  const milliseconds recovered = s.run.now();
+  s.offer(50, 5s);
+  s.run.advance(s.deadline);
+  CHECK(s.success_share(priority::normal, recovered) == 1);
+}
+
+TEST_CASE("a flood of one-way events does not prolong shedding") {
+  service s{[](children& top, ledger* book) {
+    return top.add<server>({.id = "receiver", .capacity = 40}, book);
+  }};
+  s.send();
+  for (int round = 0; round < 300; ++round) {
+    s.offer(20, 100ms);
+    for (int i = 0; i < 10; ++i) s.run.send(s.receiver, job{});
+  }
+  REQUIRE(s.logged("overloaded: shedding").size() == 1);
+  s.run.advance(5s);
+  const milliseconds calm = s.run.now();
+  s.deadline = 10s;
+  s.burst(35);
+  s.run.advance(s.deadline);
+  CHECK(s.success_share(priority::normal, calm) == 1);
+}
+
+TEST_CASE("a replica that sheds does not attract requests from those that have time") {
+  service s{kinds[2].with()};
+  s.book.slow_replica = "/shop/receiver/1";
+  s.offer(55, 60s);
+  s.run.advance(s.deadline);
+  CHECK(s.count(&record::was_shed) > 0);
+  CHECK(s.success_share(priority::normal, 10s) > 0.95);
 }
 
 TEST_CASE("time in a guard's own wait queue does not open its breaker") {
@@ -304,9 +345,10 @@ TEST_CASE("a target that hangs opens the breaker, although all requests wait in 
   for (const bool has_worked : {false, true}) {
     CAPTURE(has_worked);
     service s{kinds[4].with()};
-    if (has_worked) s.offer(5, 2s);
+    s.book.service_time = 600ms;
+    if (has_worked) s.offer(1, 5s);
     s.book.service_time = 1h;
-    s.offer(100, has_worked ? 15s : 2s);
+    s.offer(100, has_worked ? 20s : 2s);
     CHECK(s.logged("the breaker has opened").size() == 1);
   }
 }

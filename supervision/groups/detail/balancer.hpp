@@ -12,7 +12,7 @@ namespace coppice::detail {
 enum class locality : std::uint8_t { home, zone, away };
 enum class condition : std::uint8_t {
   healthy,
-  degraded,  ///< its node is suspect, is not ready, or is the caller's node and drained
+  degraded,  ///< it sheds load, or its node is suspect, not ready, or the caller's and drained
   out  ///< it is not running, has just refused a request, or its node is drained
 };
 
