@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// Overload behind a real HTTP listener.
+#include <coppice/actors/outside.hpp>
+#include <coppice/runtime/http/door.hpp>
+#include <coppice/supervision/supervised_tree.hpp>
+
+#include <doctest/doctest.h>
+
+#include <atomic>
+#include <chrono>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tools.hpp"
+
+using namespace coppice;
+using namespace std::chrono_literals;
+
+namespace {
+
+struct visit_page {
+  std::string page;
+  static constexpr auto key = &visit_page::page;
+  using reply = done;
+};
+
+struct site_state {
+  std::atomic<bool> is_blocked{false};  ///< handlers do not return
+  std::atomic<int> forwarded{0}, started{0};
+  std::atomic<int> waited{0};  ///< requests that have held a slot until they ran or timed out
+};
+
+class slow_page : public actor<visit_page> {
+ public:
+  explicit slow_page(site_state* state) : state_(*state) {}
+  task<done> on(const visit_page&) {
+    ++state_.started;
+    do {
+      auto working = pause(20ms);
+      co_await working;
+    } while (state_.is_blocked);
+    co_return done{};
+  }
+
+ private:
+  site_state& state_;
+};
+
+class page_router : public actor<interleaved<http::request>> {
+ public:
+  page_router(site_state* state, ref<visit_page> pages, std::chrono::milliseconds timeout)
+      : state_(*state), pages_(std::move(pages)), timeout_(timeout) {}
+  task<result<http::response>> on(const http::request& r) {
+    ++state_.forwarded;
+    auto visiting = ask(pages_, visit_page{r.path}, r.path == "/hot" ? timeout_ : 10s);
+    auto visited = co_await visiting;
+    state_.waited += visited || visited.error().code() != errc::overloaded;
+    if (!visited) co_return visited.error();
+    co_return http::response{};
+  }
+
+ private:
+  site_state& state_;
+  const ref<visit_page> pages_;
+  const std::chrono::milliseconds timeout_;
+};
+
+struct overloaded_site : site_state {
+  /// `timeout` applies to the page `/hot`.
+  overloaded_site(http::door_options options, const group_spec& pages,
+                  std::chrono::milliseconds timeout = 30s) {
+    options.address = "127.0.0.1:0";
+    site_state* const state = this;
+    tree.emplace(actors, "site", [=, this](children& top) {
+      const auto router =
+          top.add<page_router>("router", state, top.keyed<slow_page>(pages, state), timeout);
+      listener = top.add<http::door>("door", options, router);
+    });
+    if (tree->wait_until_up(10s)) address = look().address;
+  }
+  ~overloaded_site() { is_blocked = false; }
+
+  http::door_state look() { return talk.ask(listener, http::look_at_door{}, 10s).value(); }
+  tools::peer get(const std::string& path) const {
+    tools::peer client{address};
+    REQUIRE(client.send("GET " + path + " HTTP/1.1\r\nHost: test\r\n\r\n"));
+    return client;
+  }
+
+  coppice::system actors;
+  outside talk{actors};
+  http::door::address listener;
+  std::string address;
+  std::optional<supervised_tree> tree;
+};
+
+/// Waits for the response. Empty: there was none.
+std::string status_of(tools::peer& client) {
+  return client.received("\r\n\r\n") ? client.text().substr(9, 3) : std::string{};
+}
+
+}  // namespace
+
+TEST_CASE("a request that has waited for max_wait gets 503 with Retry-After, and is not executed") {
+  http::door_options options;
+  group_spec pages{.id = "pages"};
+  SUBCASE("for its key's actor") { pages.max_wait = 200ms; }
+  SUBCASE("for a slot of the listener") { options = {.in_hand = 1, .max_wait = 50ms}; }
+  overloaded_site site{options, pages};
+  site.is_blocked = true;
+  std::optional<tools::peer> first;
+  // On a slow machine even the first request may wait for too long.
+  REQUIRE(tools::eventually([&] {
+    if (!first || first->receive(1ms)) first.emplace(site.get("/hot"));
+    return site.started == 1;
+  }));
+
+  for (int i = 0; i < 3; ++i) {
+    tools::peer refused = site.get("/hot");
+    CHECK(status_of(refused) == "503");
+    CHECK(refused.text().find("\r\nRetry-After: 1\r\n") != std::string::npos);
+  }
+  site.is_blocked = false;
+  CHECK(status_of(*first) == "200");
+  int succeeded = 1;
+  CHECK(tools::eventually([&] {
+    tools::peer later = site.get("/hot");
+    return (succeeded += status_of(later) == "200") == 2;
+  }));
+  CHECK(site.started == 2);
+}
+
+TEST_CASE("a listener with an invalid max_wait does not start, and says what to choose") {
+  for (const std::chrono::milliseconds max_wait : {-1ms, 86'400'001ms}) {
+    overloaded_site site{{.max_wait = max_wait}, {.id = "pages"}};
+    REQUIRE(tools::eventually([&site] { return site.tree->ended().has_value(); }));
+    const std::string why = site.tree->ended()->text();
+    CHECK_MESSAGE(why.find("max_wait is " + std::to_string(max_wait.count()) +
+                           " ms: choose 1 ms to 86400000 ms") != std::string::npos,
+                  why);
+  }
+}
+
+TEST_CASE("an overloaded key leaves slots of the listener to other keys") {
+  constexpr int slots = 20, burst = 3 * slots;
+  overloaded_site site{{.in_hand = slots}, {.id = "pages"}, 200ms};
+  // Without shedding, a request behind a burst gets a slot only after `burst - slots` requests of
+  // the burst have run or timed out. The first bursts cause the misses that start the shedding.
+  const auto is_served_past_burst = [&site] {
+    const int forwarded = site.forwarded, waited = site.waited;
+    std::vector<tools::peer> hot;
+    hot.reserve(burst);
+    for (int i = 0; i < burst; ++i) hot.push_back(site.get("/hot"));
+    REQUIRE(tools::eventually([&] {
+      const int passed = site.forwarded - forwarded;
+      return passed + site.look().waiting >= burst;
+    }));
+    tools::peer other = site.get("/other");
+    CHECK(status_of(other) == "200");
+    const int waited_for = site.waited - waited;
+    int refused = 0;
+    for (tools::peer& client : hot) refused += status_of(client) == "503";
+    return waited_for < slots && refused >= burst - slots;
+  };
+  bool is_served = false;
+  for (int round = 0; round < 50 && !is_served; ++round) is_served = is_served_past_burst();
+  CHECK(is_served);
+}
