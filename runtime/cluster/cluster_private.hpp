@@ -6,6 +6,7 @@
 #include <coppice/runtime/cluster/directory.hpp>
 #include <coppice/runtime/cluster/group_hosts_private.hpp>
 #include <coppice/runtime/cluster/liveness.hpp>
+#include <coppice/runtime/cluster/mode_sync_private.hpp>
 #include <coppice/runtime/cluster/permissions.hpp>
 #include <coppice/runtime/wire/association.hpp>
 #include <coppice/runtime/wire/exchange.hpp>
@@ -54,6 +55,10 @@ struct cluster_options {
   std::function<bool()> ready{};
   /// Must outlive the cluster. Null: the nodes do not compare their stores.
   local_store* store = nullptr;
+  /// The mode overrides from before the node's restart.
+  std::vector<detail::mode_override> saved_mode_overrides{};
+  /// Gets all mode overrides after each change, on any thread. It must not block.
+  std::function<void(const std::vector<detail::mode_override>&)> save_mode_overrides{};
 };
 
 /// What rides in gossip frames. Fields may be appended.
@@ -84,6 +89,7 @@ class cluster_shell final : public wire::link_events {
   tree_directory& directory() noexcept { return directory_; }
   wire::exchange& actors() noexcept { return *actors_; }
   group_hosts& hosts() noexcept { return *hosts_; }
+  detail::mode_sync& modes() noexcept { return *modes_; }
   system& home() noexcept { return home_; }
   const node_incarnation& incarnation() const noexcept { return incarnation_; }
   std::string listens_at() const { return carrier_ ? carrier_->listens_at() : std::string{}; }
@@ -143,6 +149,7 @@ class cluster_shell final : public wire::link_events {
   permissions permissions_;
   std::optional<wire::exchange> actors_;
   std::optional<group_hosts> hosts_;
+  std::optional<detail::mode_sync> modes_;
 
   // Of the carrier's thread.
   std::vector<std::unique_ptr<peer>> peers_;

@@ -108,6 +108,8 @@ cluster_shell::cluster_shell(system& home, cluster_options options,
   context.node = options_.node;
   hosts_.emplace(home, options_, *actors_);
   if (options_.nodes.size() > 1) follow(hosts_->follower());
+  modes_.emplace(home, options_, *actors_);
+  follow(modes_->follower());
 }
 
 cluster_shell::~cluster_shell() { stop(0ms); }

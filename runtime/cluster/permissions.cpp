@@ -36,6 +36,7 @@ bool permissions::allow(const std::vector<std::string>& roles, std::string_view 
   };
   if (has(admin_role)) return true;
   if (path == "/coppice.groups") return event == "coppice.hosting";  // nodes tell each other
+  if (path == "/coppice.modes") return event == "coppice.modes";
   if (path.starts_with("/coppice.")) return false;
   const bool relation = event == "coppice.watch" || event == "coppice.link";
   const bool asks_a_queue = event == "coppice.queue";  // a rule may name it as any other

@@ -23,7 +23,7 @@ inline constexpr std::string_view admin_role = "admin";
 /// Pure. Without any rule each node of the cluster may send each event of a service to each actor;
 /// with rules only what one of them names. Events of the runtime itself, whose names begin with
 /// `coppice.`, are for the role `admin`; but a peer that may send an actor anything at all may
-/// watch it and link to it. What nodes tell each other of their groups is not asked for.
+/// watch it and link to it. Every node may announce its groups, mode overrides and problems.
 class permissions {
  public:
   explicit permissions(std::vector<permission> rules) : rules_(std::move(rules)) {}

@@ -4,6 +4,7 @@
 #include <coppice/runtime/command/bring_up.hpp>
 #include <coppice/runtime/command/command_line.hpp>
 #include <coppice/runtime/command/groups.hpp>
+#include <coppice/runtime/command/modes.hpp>
 #include <coppice/runtime/command/queues.hpp>
 #include <coppice/runtime/command/state.hpp>
 #include <coppice/runtime/command/status.hpp>
@@ -52,6 +53,7 @@ struct options {
   std::vector<std::string> addresses{};
   std::string data{};
   int listening = -1;
+  mode_request mode{};
   queue_order order{};
   std::string group{};
 };
@@ -249,6 +251,13 @@ void command_line::group_commands() {
   takes_file(restart, false);
   takes_certificate(restart);
   restart->add_flag("--yes", o_.yes, "continue even if the service or a group becomes unavailable");
+
+  CLI::App* mode = command(app_, "mode", "Lists the degraded modes, or overrides one.", [this] {
+    return with_cluster([this](const auto& c) { return run_mode_command(c, o_.mode, to_); });
+  });
+  add_mode_arguments(*mode, o_.mode);
+  takes_file(mode, false);
+  takes_certificate(mode);
 }
 
 void command_line::state_commands() {

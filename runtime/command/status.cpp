@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/command/mode_text.hpp>
 #include <coppice/runtime/command/output.hpp>
 #include <coppice/runtime/command/status.hpp>
 
@@ -62,6 +63,23 @@ std::string opinions_text(const node_row& row) {
   return text.empty() ? "-" : text;
 }
 
+/// Throws if the response is malformed.
+http::mode_report read_mode_report(const json::object& body) {
+  const auto as_text = [](const json::value& v) { return std::string{v.as_string()}; };
+  http::mode_report report;
+  for (const json::value& m : body.at("modes").as_array())
+    report.modes.push_back({as_text(m.at("name")), m.at("on").as_bool(), as_text(m.at("set")),
+                            as_text(m.at("cause")),
+                            milliseconds{m.at("since_ms").to_number<std::int64_t>()}});
+  if (const json::value* const overrides = body.if_contains("overrides"))
+    for (const json::value& o : overrides->as_array())
+      report.overrides.push_back(
+          {as_text(o.at("mode")), as_text(o.at("set")), std::stoull(as_text(o.at("stamp")))});
+  if (const json::value* const paths = body.if_contains("overloaded"))
+    for (const json::value& path : paths->as_array()) report.overloaded.push_back(as_text(path));
+  return report;
+}
+
 }  // namespace
 
 result<node_row> read_members(std::string_view text) {
@@ -99,6 +117,7 @@ result<node_row> read_members(std::string_view text) {
       if (const auto* id = store->as_object().if_contains("identity"))
         row.store_identity = as_text(*id);
     }
+    if (body.as_object().contains("modes")) row.modes = read_mode_report(body.as_object());
     return row;
   } catch (const std::exception& e) {
     return error{errc::failed, std::string{"the response is not from a Coppice node: "} + e.what()};
@@ -145,6 +164,8 @@ std::string status_table(const std::vector<node_row>& rows) {
     for (const std::string& reason : r.reasons) out += "  " + reason + '\n';
     for (const std::string& child : r.missing) out += "  " + child + '\n';
     for (const std::string& outage : r.degraded) out += "  " + outage + '\n';
+    if (r.modes)
+      for (const std::string& line : mode_status_lines(*r.modes)) out += "  " + line + '\n';
   }
   std::set<std::string> warnings;
   for (const node_row& r : rows) warnings.insert(r.warnings.begin(), r.warnings.end());

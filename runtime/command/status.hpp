@@ -2,9 +2,11 @@
 #pragma once
 
 #include <coppice/runtime/command/cluster.hpp>
+#include <coppice/runtime/http/api.hpp>
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -31,6 +33,7 @@ struct node_row {
   /// See `http::dependency_row`. Empty for a node that needs no store, or of an older release.
   std::string store_location{}, store_state{}, store_reason{}, store_identity{};
   std::string program{}, config_digest{};  ///< see `launch_digest`; empty from an older release
+  std::optional<http::mode_report> modes{};  ///< none from an older release
 };
 
 /// Reads what /api/members answers. The error: it is something else.

@@ -21,7 +21,7 @@ namespace {
 constexpr std::string_view all_paths =
     "/health/live, /health/ready, /metrics, /api/tree, /api/tree/follow, /api/members, "
     "/api/groups, /api/queues, /api/letters, /api/queue, /api/kill, /api/stop, /api/restart, "
-    "/api/state/list, /api/state/get, /api/drain and /api/undrain";
+    "/api/state/list, /api/state/get, /api/mode, /api/drain and /api/undrain";
 
 response as_json(const json::value& body, unsigned status = 200) {
   return {.status = status, .body = json::serialize(body) + '\n'};
@@ -34,6 +34,7 @@ unsigned status_of(errc code) {
     case errc::invalid: return 400;
     case errc::denied: return 403;
     case errc::stopped:
+    case errc::already_present:
     case errc::running: return 409;
     case errc::overloaded:
     case errc::restarting:
@@ -72,6 +73,23 @@ json::object as_object(const dependency_row& row, const char* name_key) {
       {name_key, to_utf8(row.name)}, {"state", row.state}, {"reason", to_utf8(row.reason)}};
   if (!row.identity.empty()) body["identity"] = row.identity;
   return body;
+}
+
+/// Stamps are strings, because many JSON readers round large numbers.
+void add_modes(const mode_report& report, json::object& body) {
+  json::array modes, overrides;
+  for (const mode_row& m : report.modes)
+    modes.push_back(json::object{{"name", m.name},
+                                 {"on", m.on},
+                                 {"set", m.set},
+                                 {"cause", to_utf8(m.cause)},
+                                 {"since_ms", m.since.count()}});
+  for (const override_row& o : report.overrides)
+    overrides.push_back(
+        json::object{{"mode", o.mode}, {"set", o.set}, {"stamp", std::to_string(o.stamp)}});
+  body["modes"] = std::move(modes);
+  if (!overrides.empty()) body["overrides"] = std::move(overrides);
+  if (!report.overloaded.empty()) body["overloaded"] = as_array(report.overloaded);
 }
 
 /// For the audit: where a request comes from, and by whose certificate.
@@ -140,6 +158,7 @@ struct api::implementation {
   response change_queue(const request& asked);
   response list_state(const request& asked);
   response get_state(const request& asked);
+  response set_mode(const request& asked);
   /// What is done to this node itself. `doing`: the answer's key.
   response steer(const request& asked, const char* action, const char* doing,
                  result<void> (node_view::*how)());
@@ -172,6 +191,7 @@ response api::operator()(const request& asked) {
       {"GET", "/api/queues", false, [](auto& me, const auto&) { return me.queues(); }},
       {"GET", "/api/letters", false, [](auto& me, const auto& r) { return me.letters(r); }},
       {"POST", "/api/queue", false, [](auto& me, const auto& r) { return me.change_queue(r); }},
+      {"POST", "/api/mode", false, [](auto& me, const auto& r) { return me.set_mode(r); }},
       // They change nothing, but only a POST requires an admin.
       {"POST", "/api/state/list", false, [](auto& me, const auto& r) { return me.list_state(r); }},
       {"POST", "/api/state/get", false, [](auto& me, const auto& r) { return me.get_state(r); }},
@@ -277,6 +297,7 @@ response api::implementation::members() {
   if (!brokers.empty()) body["brokers"] = std::move(brokers);
   if (const auto warnings = node.queue_warnings(); !warnings.empty())
     body["warnings"] = as_array(warnings);
+  if (const auto modes = node.modes()) add_modes(*modes, body);
   return as_json(body);
 }
 
@@ -439,6 +460,30 @@ response api::implementation::get_state(const request& asked) {
   return {.body = to_utf8(*state) + '\n'};
 }
 
+response api::implementation::set_mode(const request& asked) {
+  std::string why;
+  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
+  const std::string mode = value_of(texts, "mode"), set = value_of(texts, "set");
+  const auto stamp =
+      texts.contains("stamp") ? number_in(texts.at("stamp")) : std::optional<std::uint64_t>{0};
+  if (why.empty() && (mode.empty() || set.empty())) why = "the body needs `mode` and `set`";
+  if (why.empty() && !stamp) why = "`stamp` must be a positive number";
+  const auto outcome = why.empty() ? node.set_mode({mode, set, stamp.value_or(0)})
+                                   : result<override_outcome>{error{errc::invalid, why}};
+  if (!outcome) why = to_string(outcome.error().why());
+  tell({"mode", mode + ' ' + set, who(asked), true, outcome ? "done" : why});
+  if (!outcome && outcome.error().code() == errc::invalid)
+    return refusal(400, why, R"({"mode":"basic","set":"on"})");
+  if (!outcome) return refusal_of(outcome.error());
+  json::object body{{"mode", mode},
+                    {"set", set},
+                    {"stamp", std::to_string(outcome->made.stamp)},
+                    {"declared", outcome->declared},
+                    {"saved", outcome->not_saved.empty()}};
+  if (!outcome->not_saved.empty()) body["warning"] = to_utf8(outcome->not_saved);
+  return as_json(body);
+}
+
 response api::implementation::steer(const request& asked, const char* action, const char* doing,
                                     result<void> (node_view::*how)()) {
   const std::string me = node.status().name;
@@ -484,5 +529,6 @@ result<state_keys_page> node_view::state_keys(const std::string&, const std::str
 result<std::string> node_view::state_json(const std::string&, const std::string&) {
   return cannot().error();
 }
+result<override_outcome> node_view::set_mode(const override_row&) { return cannot().error(); }
 
 }  // namespace coppice::http

@@ -40,6 +40,8 @@
 ///   `drop` deletes it. Without a number: all. `pause` and `resume`: whether events are handed out.
 /// - `POST /api/state/list` `{"group":"pages","prefix":"a","after":"ab","limit":"100"}`: a page of
 ///   a durable group's keys. `POST /api/state/get` `{"group":"pages","key":"ab"}`: a key's state.
+/// - `POST /api/mode` `{"mode":"basic","set":"on"}`: overrides a degraded mode on all nodes; `set`
+///   may also be `off` or `auto`. `/api/members` lists the modes.
 /// - `POST /api/restart` `{}`: the same as `stop`, with the exit code 75, for the supervisor of the
 ///   process to start it again at once.
 ///
@@ -146,6 +148,31 @@ struct state_keys_page {
   std::string next;  ///< empty after the last page
 };
 
+/// A degraded mode that this node declares.
+struct mode_row {
+  std::string name;
+  bool on = false;
+  std::string set = "auto";  ///< or an operator's `on` or `off`
+  std::string cause{};  ///< of its value; empty: it has never changed
+  std::chrono::milliseconds since{0};  ///< how long it has had its value
+};
+/// An operator's last command for a mode, which this node need not declare.
+struct override_row {
+  std::string mode;
+  std::string set;  ///< `on`, `off` or `auto`
+  std::uint64_t stamp = 0;  ///< the command with the highest one wins
+};
+struct mode_report {
+  std::vector<mode_row> modes{};
+  std::vector<override_row> overrides{};
+  std::vector<std::string> overloaded{};  ///< the paths of groups and actors that shed requests
+};
+struct override_outcome {
+  override_row made;
+  bool declared = false;  ///< this node has the mode
+  std::string not_saved{};  ///< why it will not survive a restart; empty: it will
+};
+
 /// What the API needs of a node. Called by one thread at a time, but for `health`.
 class node_view {
  public:
@@ -186,12 +213,18 @@ class node_view {
   virtual result<state_keys_page> state_keys(const std::string& group, const std::string& prefix,
                                              const std::string& after, std::uint32_t limit);
   virtual result<std::string> state_json(const std::string& group, const std::string& key);
+
+  /// Nothing: the node does not support degraded modes.
+  virtual std::optional<mode_report> modes() { return std::nullopt; }
+  /// With stamp 0, the node chooses one above all that it knows. `invalid`: the name or the
+  /// setting is; `already_present`: the node knows a later override.
+  virtual result<override_outcome> set_mode(const override_row& wanted);
 };
 
 /// Of each attempt to change something.
 struct audit_record {
   std::string action;  ///< `kill`, `stop`, `drain`, `undrain`, `restart`; of a queue `retry`,
-                       ///< `drop`, `pause`, `resume`
+                       ///< `drop`, `pause`, `resume`; `mode`
   std::string target;  ///< a path, or a node's name
   std::string peer;  ///< who asked: address and port, and by whose certificate
   bool allowed = false;

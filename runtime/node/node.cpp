@@ -94,6 +94,7 @@ node::implementation::implementation(node_options given, children::builder to_bu
     };
     store->lease_duration = std::max(store->lease_duration, part.liveness.unreachable_after);
     carrier = std::move(links);
+    keep_mode_overrides(part);
   } else {
     part.node = options.node.empty() ? options.name : options.node;
   }
@@ -111,6 +112,14 @@ node::implementation::implementation(node_options given, children::builder to_bu
 }
 
 node::implementation::~implementation() = default;
+
+void node::implementation::keep_mode_overrides(cluster_options& part) {
+  saved_modes.emplace(
+      detail::mode_file_path(store_file(options), part.cluster, part.node),
+      [this](const std::string& text) { log.remark(cluster_options::weight::warning, text); });
+  part.saved_mode_overrides = saved_modes->load();
+  part.save_mode_overrides = [this](const auto& all) { saved_modes->save(all); };
+}
 
 /// Lets others in: over HTTP, and as a peer.
 result<void> node::implementation::serve() {
@@ -222,6 +231,7 @@ result<void> node::stop(milliseconds deadline) {
   if (impl_->server) impl_->server->stop();
   impl_->api.reset();
   const std::vector<std::string> stuck = impl_->home->stop(left());
+  if (impl_->saved_modes) (void)impl_->saved_modes->flush(std::min(left(), thread_time));
   impl_->log.close();
   if (stuck.empty()) return {};
   impl_->left_behind = true;

@@ -4,6 +4,7 @@
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/node/memory_keeper_private.hpp>
+#include <coppice/runtime/node/mode_file_private.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/node/node_brokers_private.hpp>
 #include <coppice/runtime/node/node_log_private.hpp>
@@ -25,6 +26,8 @@ struct node::implementation {
   implementation(node_options given, children::builder to_build);
   ~implementation();
 
+  /// Loads the mode overrides into `part`, and has their changes saved.
+  void keep_mode_overrides(cluster_options& part);
   result<void> serve();
   /// Begins what `node::start` waits for.
   result<void> plant();
@@ -39,6 +42,7 @@ struct node::implementation {
   std::optional<node_store> store;
   node_brokers brokers;
   detail::queue_audit audit{*this};
+  std::optional<detail::mode_file> saved_modes;  ///< only with a cluster file
   std::unique_ptr<coppice::cluster> nodes;
   std::optional<supervised_tree> tree;
   const std::chrono::steady_clock::time_point since = std::chrono::steady_clock::now();

@@ -168,6 +168,7 @@ struct simulated_node::implementation {
   std::deque<std::function<void(wire::link_events&)>> deferred;
 
   std::vector<std::uint64_t> sessions_ended;
+  std::vector<coppice::detail::mode_override> saved_mode_overrides;  ///< outlive the process
 };
 
 simulated_node::simulated_node(std::unique_ptr<implementation> impl) : impl_(std::move(impl)) {}
@@ -185,6 +186,15 @@ coppice::cluster& simulated_node::cluster() noexcept { return *impl_->cluster; }
 void simulated_node::plant(const supervisor_ref& top) {
   impl_->top = top;
   cluster_shell_access::of(*impl_->cluster).directory().plant(top);
+}
+
+result<void> simulated_node::set_mode(const std::string& mode, std::optional<bool> on) {
+  using setting = coppice::detail::mode_setting;
+  const setting wanted = !on ? setting::automatic : *on ? setting::on : setting::off;
+  const auto made =
+      cluster_shell_access::of(cluster()).modes().set(mode, wanted, run().wall_time());
+  if (!made) return made.error();
+  return {};
 }
 
 opinion simulated_node::opinion_of(std::size_t other) const {
@@ -281,6 +291,8 @@ struct simulation::implementation {
     o.now = [this] { return time.now(); };
     o.random = [this] { return time.draw(); };
     o.log = [this, i](cluster_options::weight, const std::string& line) { logged(i, line); };
+    o.saved_mode_overrides = n.saved_mode_overrides;
+    o.save_mode_overrides = [&n](const auto& all) { n.saved_mode_overrides = all; };
     n.cluster = cluster_shell_access::make(
         n.executor->system(), std::move(o),
         std::make_unique<simulated_node::implementation::carrier>(n, *net));

@@ -105,6 +105,9 @@ class simulated_node {
   coppice::cluster& cluster() noexcept;
   /// The supervisors' part of the node's paths.
   void plant(const supervisor_ref& top);
+  /// Overrides a degraded mode like `coppice mode`; `std::nullopt` is `auto`. The override spreads
+  /// to the other nodes, and survives restarts. Call it in `simulation::run_on`.
+  result<void> set_mode(const std::string& mode, std::optional<bool> on);
 
   /// What it thinks of another node, and whether it has a session with it.
   opinion opinion_of(std::size_t other) const;
