@@ -75,7 +75,7 @@ delivery_limiter::entry delivery_limiter::enter(waiter& s, tick now) {
   {
     std::lock_guard lock{mutex_};
     if (!std::exchange(s.granted, false)) {
-      if (!waiters_.empty() || used_ >= spec.in_hand) {
+      if (!waiters_.empty() || used_ >= window_.size()) {
         if (!std::exchange(s.waits, true)) waiters_.push_back(&s);
         return entry::wait;
       }
@@ -94,10 +94,13 @@ delivery_limiter::entry delivery_limiter::enter(waiter& s, tick now) {
 }
 
 cell_ptr delivery_limiter::release_permit() {
-  if (waiters_.empty()) {
-    --used_;
-    return {};
-  }
+  --used_;
+  return grant_permit();
+}
+
+cell_ptr delivery_limiter::grant_permit() {
+  if (waiters_.empty() || used_ >= window_.size()) return {};
+  ++used_;
   waiter& next = *waiters_.front();
   waiters_.pop_front();
   next.waits = false;
@@ -111,13 +114,18 @@ void delivery_limiter::wake_partition(const cell_ptr& who) {
   if (who->push(go) != lane::outcome::put) destroy(go);  // the partition has stopped
 }
 
-void delivery_limiter::leave(tick now, bool succeeded, bool probe, std::uint64_t random) {
+void delivery_limiter::leave(tick now, outcome how, bool probe, std::uint64_t random) {
   std::vector<cell_ptr> to_wake;
   {
     std::lock_guard lock{mutex_};
     const bool was_tripped = breaker_->is_breaker_open();
-    breaker_->ended(now, succeeded, probe, random);
+    if (how == outcome::answered) window_.on_answered();
+    if (how == outcome::shed) window_.on_shed(used_ - 1);
+    // An open breaker would leave the consumer idle once it has handled the other deliveries.
+    if (how == outcome::shed && used_ > 1) breaker_->ended_inconclusively(now, probe);
+    else breaker_->ended(now, how == outcome::answered, probe, random);
     to_wake.push_back(release_permit());
+    if (cell_ptr next = grant_permit()) to_wake.push_back(std::move(next));  // the window has grown
     if (was_tripped && !breaker_->is_breaker_open()) {
       for (waiter* const s : std::exchange(suspended_waiters_, {})) {
         s->awaits_breaker = false;

@@ -288,7 +288,7 @@ void partition::finish(const pending_delivery& p) {
   schedule_.end(p.number);
   --limiter_->messages;
   if (quota_) quota_->shrink(schedule_.size());
-  limiter_->leave(here_.now(), true, p.probe, random_());
+  limiter_->leave(here_.now(), delivery_limiter::outcome::answered, p.probe, random_());
 }
 
 void partition::retry_later(pending_delivery& p, retry_decision how, bool begun, std::string why) {
@@ -304,8 +304,10 @@ void partition::retry_later(pending_delivery& p, retry_decision how, bool begun,
   if (schedule_.find(p.number)->due == 0) acknowledge(p.number);
   write(key_of('t', p.number), t);
   schedule_.retry_at(p.number, here_.now() + pause);
-  limiter_->leave(here_.now(), how.what != retry_decision::kind::consumer_unavailable, p.probe,
-                  random_());
+  using outcome = delivery_limiter::outcome;
+  const bool has_answered = how.what != retry_decision::kind::consumer_unavailable;
+  const auto refusal = how.code == errc::overloaded ? outcome::shed : outcome::unavailable;
+  limiter_->leave(here_.now(), has_answered ? outcome::answered : refusal, p.probe, random_());
 }
 
 // ---- time ---------------------------------------------------------------------------------------

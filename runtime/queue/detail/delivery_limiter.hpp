@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/attempt_gate.hpp>
 #include <coppice/actors/detail/envelope.hpp>
+#include <coppice/runtime/queue/detail/delivery_window.hpp>
 #include <coppice/supervision/spec.hpp>
 
 #include <atomic>
@@ -64,7 +65,8 @@ class delivery_limiter {
   /// Requests a permit for one delivery. After `allowed` or `probe` the caller holds it until
 /// `leave`.
   entry enter(waiter& s, tick now);
-  void leave(tick now, bool succeeded, bool probe, std::uint64_t random);
+  enum class outcome : std::uint8_t { answered, shed, unavailable };
+  void leave(tick now, outcome how, bool probe, std::uint64_t random);
   /// Returns an unused permit.
   void give_back();
   tick next_probe();
@@ -81,10 +83,13 @@ class delivery_limiter {
  private:
   /// Passes a permit to the next waiting partition, and returns that partition to be notified.
   cell_ptr release_permit();
+  /// The same for a permit that is free. Null: there is none, or no partition waits.
+  cell_ptr grant_permit();
   static void wake_partition(const cell_ptr& who);
 
   std::mutex mutex_;
   const std::unique_ptr<guard_rules> breaker_;
+  delivery_window window_{spec.in_hand};
   std::uint32_t used_ = 0;
   std::deque<waiter*> waiters_;
   std::vector<waiter*> suspended_waiters_;

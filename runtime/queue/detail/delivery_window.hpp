@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+namespace coppice::detail {
+
+/// How many deliveries a node keeps in flight: the queue's `in_hand`, or fewer while the consumer
+/// sheds them. Pure.
+class delivery_window {
+ public:
+  explicit delivery_window(std::uint32_t max) noexcept : max_(max), size_(max) {}
+
+  std::uint32_t size() const noexcept { return size_; }
+  /// The consumer has refused a delivery while `others` were in flight.
+  void on_shed(std::uint32_t others) noexcept {
+    size_ = std::clamp(others, 1u, size_);
+    answered_ = 0;
+  }
+  void on_answered() noexcept {
+    if (size_ == max_ || ++answered_ < answers_per_step) return;
+    ++size_;
+    answered_ = 0;
+  }
+
+ private:
+  /// While the consumer stays overloaded, each step costs one shed delivery.
+  static constexpr std::uint32_t answers_per_step = 8;
+
+  const std::uint32_t max_;
+  std::uint32_t size_, answered_ = 0;
+};
+
+}  // namespace coppice::detail
