@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Overload behind a real HTTP listener.
+#include <coppice/actors/metrics.hpp>
 #include <coppice/actors/outside.hpp>
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
@@ -8,6 +9,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <deque>
 #include <optional>
 #include <string>
 #include <vector>
@@ -166,4 +168,18 @@ TEST_CASE("an overloaded key leaves slots of the listener to other keys") {
   bool is_served = false;
   for (int round = 0; round < 50 && !is_served; ++round) is_served = is_served_past_burst();
   CHECK(is_served);
+}
+
+TEST_CASE("a listener whose requests time out after waiting for a slot sheds them by default") {
+  overloaded_site site{{.in_hand = 1, .deadline = 200ms}, {.id = "pages"}};
+  std::deque<tools::peer> clients;
+  int sent = 0;
+  // Each request has a key of its own, so it waits nowhere but in the listener.
+  CHECK(tools::eventually([&] {
+    clients.push_back(site.get("/" + std::to_string(++sent)));
+    if (clients.size() > 400) clients.pop_front();
+    return clients.back().receive(4ms) && status_of(clients.back()) == "503";
+  }));
+  CHECK(metrics::value(site.actors, "coppice_shed_total",
+                       {{"group", "/site/door"}, {"priority", "normal"}}) > 0);
 }
