@@ -42,6 +42,13 @@ foreach(program hooks hooks_world)
   coppice_instrument(${program})
 endforeach()
 
+# catalog: product pages under overload.
+add_executable(catalog catalog/catalog.cpp)
+target_link_libraries(catalog PRIVATE coppice_runtime_core)
+set_target_properties(catalog PROPERTIES
+                      RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/catalog)
+coppice_instrument(catalog)
+
 # tickets: a group of actors over several nodes.
 add_executable(tickets tickets/tickets.cpp)
 target_link_libraries(tickets PRIVATE coppice_runtime)

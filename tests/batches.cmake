@@ -40,19 +40,19 @@ batch(wire frame handle_table peer_session route session watch_table)
 batch(wire backlog golden lanes proxy_table relations)
 
 batch(cluster liveness liveness_doubt liveness_options liveness_questions liveness_simulation
-      cluster_log group_hosts permissions phi store_agreement)
+      cluster_log group_hosts mode_overrides permissions phi store_agreement)
 batch(cluster cluster configuration liveness_suspended members silent supervisor_calls)
 batch(cluster attacks crowds)
 
-batch(http api client door hostile metrics public_address server stream target tls trouble
-      fetch protocol)
+batch(http api api_modes client door hostile metrics public_address server stream target tls trouble
+      fetch overload protocol)
 
 batch(engines broker broker_words)
 batch(engines engines engine_records etcd)
 
 batch(command cluster groups launcher missing output queues restart_plan rolling)
-batch(command bring_up backup command_line pids remote store store_check store_faults up
+batch(command bring_up backup command_line modes pids remote store store_check store_faults up
       whole_nodes)
 
-batch(runtime cluster_setup metrics node program service_manager signal_rules stuck_handlers
+batch(runtime cluster_setup metrics mode_file node program service_manager signal_rules stuck_handlers
       two_files)

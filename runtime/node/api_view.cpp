@@ -123,6 +123,13 @@ void append(const std::vector<group_view>& groups, std::vector<metric>& to) {
     for (const group_view& g : groups) m.samples.push_back({{{"group", g.path}}, r.value(g.here)});
     to.push_back(std::move(m));
   }
+  metric wanted{"coppice_copies_wanted",
+                "Replicas that a pool's load on this node needs, regardless of its size limits.",
+                metric_type::gauge};
+  for (const group_view& g : groups)
+    if (g.here.wanted)
+      wanted.samples.push_back({{{"group", g.path}}, static_cast<double>(*g.here.wanted)});
+  if (!wanted.samples.empty()) to.push_back(std::move(wanted));
 }
 
 constexpr http::counter_row<coppice::traffic> traffic_counters[] = {
