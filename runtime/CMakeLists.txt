@@ -106,7 +106,7 @@ file(GLOB command_sources CONFIGURE_DEPENDS command/*.cpp)
 list(FILTER command_sources EXCLUDE REGEX /main\\.cpp$)
 add_library(coppice_command_parts OBJECT ${command_sources})
 target_link_libraries(coppice_command_parts PUBLIC coppice_runtime
-                      PRIVATE CLI11::CLI11 Boost::headers)
+                      PRIVATE CLI11::CLI11 Boost::headers CURL::libcurl)
 target_compile_definitions(coppice_command_parts PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
 add_executable(coppice_command command/main.cpp)
 set_target_properties(coppice_command PROPERTIES OUTPUT_NAME coppice)

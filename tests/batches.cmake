@@ -53,6 +53,7 @@ batch(engines engines engine_records etcd)
 batch(command cluster groups launcher missing output queues restart_plan rolling)
 batch(command bring_up backup command_line modes pids remote store store_check store_faults up
       whole_nodes)
+batch(command load load_hosts load_request load_schedule load_statistics)
 
 batch(runtime cluster_setup metrics mode_file node program service_manager signal_rules stuck_handlers
       two_files)

@@ -4,6 +4,7 @@
 #include <coppice/runtime/command/bring_up.hpp>
 #include <coppice/runtime/command/command_line.hpp>
 #include <coppice/runtime/command/groups.hpp>
+#include <coppice/runtime/command/load_flags.hpp>
 #include <coppice/runtime/command/modes.hpp>
 #include <coppice/runtime/command/queues.hpp>
 #include <coppice/runtime/command/state.hpp>
@@ -100,6 +101,7 @@ command_line::command_line(const terminal& to) : to_(to) {
   store_commands();
   config_commands();
   certificate_commands();
+  load::add_command(app_, to_, chosen_);
   command(app_, "help", "Shows the help for a command.", [this] {
     return tell_about();
   })->add_option("command", o_.commands, "the command, e.g. config check");
