@@ -16,6 +16,7 @@
 #include <coppice/runtime/wire/certificates.hpp>
 
 #include <cstdint>
+#include <cstdlib>
 #include <ctime>
 #include <functional>
 #include <optional>
@@ -30,12 +31,17 @@ namespace coppice::command {
 
 namespace {
 
-constexpr const char* usual_file = "cluster.toml";
-constexpr const char* file_variable = "COPPICE_CONFIG";
+/// Not left to CLI11, which would apply the variable once for each command, and so overwrite what
+/// the chosen command was given.
+std::string default_file() {
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): the command never changes its environment
+  const char* const given = std::getenv("COPPICE_CONFIG");
+  return given && *given ? given : "cluster.toml";
+}
 
 /// What the options write to. One set for all commands: only one of them runs.
 struct options {
-  std::string file = usual_file;
+  std::string file = default_file();
   std::string what{};
   std::vector<std::string> nodes{};
   std::string certificate{};
@@ -120,7 +126,6 @@ CLI::App* command_line::command(CLI::App& parent, const char* name, const char* 
 
 void command_line::takes_file(CLI::App* on, bool positional) {
   on->add_option(positional ? "cluster,--config" : "--config", o_.file, "the cluster file")
-      ->envname(file_variable)
       ->capture_default_str();
 }
 

@@ -120,6 +120,7 @@ TEST_CASE("the file is cluster.toml, or what COPPICE_CONFIG names, or what is gi
   ::setenv("COPPICE_CONFIG", good.c_str(), 1);
   CHECK(tools::coppice({"config", "check"}).code == 0);
   CHECK(tools::coppice({"config", "check", "/nowhere.toml"}).code == 2);
+  CHECK(contains(tools::coppice({"status", "--config", "/nowhere.toml"}).err, "/nowhere.toml"));
   ::unsetenv("COPPICE_CONFIG");
 }
 
