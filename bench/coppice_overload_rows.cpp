@@ -44,8 +44,9 @@ struct overload_spec {
   double critical_share = 0;
 };
 
-/// The first receiver is a keyed group, which also gets the requests for an unrelated key.
 struct receiver_set {
+  /// The keyed group that gets the requests for an unrelated key. Empty: the first receiver.
+  job_ref unrelated;
   std::vector<std::string> names;
   std::vector<destination> destinations;
 
@@ -97,7 +98,10 @@ void measure(const overload_spec& spec, const receiver_builder& build) {
     load.push_back({i, overload, capacity[i] * spec.factor, streams[i].keys, spec.critical_share});
     load.push_back({i, recovery, capacity[i] / 2, streams[i].keys});
   }
-  streams.push_back({.to = streams[0].to, .work = workload::none, .first_key = streams[0].keys});
+  const job_ref other_group = std::move(receivers.unrelated);
+  streams.push_back({.to = other_group ? other_group : streams[0].to,
+                     .work = workload::none,
+                     .first_key = streams[0].keys});
 
   // The schedule holds all outcomes, so recording them does not grow the resident memory.
   request_list schedule = make_schedule(load);
@@ -220,6 +224,7 @@ void overload_cpu(std::chrono::seconds) {
   measure({"overload_cpu"}, [](children& top, execution_log* executions, receiver_set& all) {
     all.add("durable_keys",
             {top.keyed<durable_handler>("accounts", executions), workload::computes, spread_keys});
+    all.unrelated = top.keyed<durable_handler>("other_accounts", executions);
   });
 }
 
