@@ -113,7 +113,7 @@ void guard::dispatcher::answered(guarded_ask& x) {
   const bool begun = answer ? answer->stage != request_stage::waiting : code == errc::timeout;
   const outcome_verdict verdict = judge_outcome(code, begun, x.type.idempotent(*x.what));
   const bool was_cut_short = (code == errc::timeout || code == errc::expired) && !verdict.healthy &&
-                             rules_.excuse_timeout(x.asked - x.entered, here().now() - x.asked);
+                             rules_.was_cut_short(x.asked - x.entered, here().now() - x.asked);
   if (was_cut_short) admission_.on_miss();
   if (was_cut_short || verdict.inconclusive) {
     rules_.ended_inconclusively(here().now(), x.probe);

@@ -97,15 +97,14 @@ void guard_rules::note_latency(tick took) noexcept {
   slowest_ = std::max(sample + 1, slowest_ * (1 - weight));
 }
 
-bool guard_rules::excuse_timeout(tick waited, tick ran) noexcept {
+bool guard_rules::was_cut_short(tick waited, tick ran) const noexcept {
   if (waited == 0 || (spec_.each.count() > 0 && ran >= spec_.each.count())) return false;
-  // A target that hangs must still open the breaker, although all requests wait then. So an attempt
-  // is excused only if a reply could have taken longer, and for less as time passes without one.
+  // A target that hangs must still open the breaker, although all requests wait then. An attempt
+  // has had enough time with twice that of the slowest reply, or with most of the caller's time and
+  // more than a reply usually takes.
   if (slowest_ == 0) return consecutive_failures_ == 0 && ran < waited;
   const auto time = static_cast<double>(ran);
-  const bool excused = time < 2 * slowest_;
-  slowest_ = std::max(slowest_ - time / (4.0 * std::max(in_flight_, 1u)), 1.0);
-  return excused;
+  return time < 2 * slowest_ && (ran < waited || time < 1.25 * latency_);
 }
 
 tick guard_rules::next_entry() const noexcept {

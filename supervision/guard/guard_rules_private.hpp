@@ -68,8 +68,8 @@ class guard_rules {
   void note_latency(tick took) noexcept;
   /// The recent mean; zero: none is known.
   tick latency() const noexcept { return static_cast<tick>(latency_); }
-  /// An attempt has timed out. True: only because its request had first waited in the guard.
-  bool excuse_timeout(tick waited, tick ran) noexcept;
+  /// Whether an attempt has timed out only because its request had first waited in the guard.
+  bool was_cut_short(tick waited, tick ran) const noexcept;
 
   /// Counts a new request, not a retry.
   void note_ask(tick now) noexcept { budget_.note_ask(now); }
