@@ -113,7 +113,8 @@ class load_run {
       if (!accepted_) accepted_failed();
     }
     print(format_summary(total_, took, options_.json));
-    if (!total_.has_response()) fail_run("no request got a response; check the URL and the server");
+    if (!total_.has_response() && signal_ == 0)
+      fail_run("no request got a response; check the URL and the server");
     if (failed_) return exit_failed;
     return signal_ != 0 ? 128 + signal_ : 0;
   }

@@ -46,7 +46,8 @@ std::string unknown_mode_error(const std::vector<node_row>& rows, const mode_req
   if (declared.contains(request.name)) return {};
   std::string known;
   for (const std::string& name : declared) known += (known.empty() ? "" : ", ") + printable(name);
-  return "there is no mode " + detail::shortened(request.name, 64) + "; " +
+  return (silent.empty() ? "there is no mode " : "no node that answered has the mode ") +
+         detail::shortened(request.name, 64) + "; " +
          (known.empty() ? "no node declares a mode" : "there are: " + known) +
          (silent.empty() ? "" : " (no answer from " + silent + ')');
 }
@@ -151,7 +152,7 @@ int run_mode_command(const cluster_config& config, const mode_request& request,
       for (const node_row& row : rows)
         if (answers(row) && !row.modes) to.err << row.name << ": " << older_release_text << '\n';
       to.err << why << '\n';
-      return exit_usage;
+      return std::all_of(rows.begin(), rows.end(), answers) ? exit_usage : exit_failed;
     }
   if (!request.setting.empty()) return override_mode(config, rows, request, to);
   to.out << mode_table(rows, request.name);

@@ -46,8 +46,8 @@ struct mode_file::writer {
   /// Requires the mutex.
   void fail(const std::string& why) {
     failure =
-        "the override will not survive a restart of all nodes, unless another node has saved "
-        "it: " +
+        "the change is not saved, so the previous setting returns if all nodes restart and none "
+        "has saved it: " +
         why +
         "; make that directory writable, or name another one in STATE_DIRECTORY, and "
         "repeat `coppice mode`";
@@ -59,6 +59,7 @@ struct mode_file::writer {
   std::condition_variable idle;
   std::function<void(const std::string&)> warn;  ///< empty once the node is gone
   std::string pending;  ///< the text to write next; empty: none
+  std::string latest;  ///< the text of the last `save`
   std::string failure;  ///< of the last write; empty: it succeeded
   bool is_running = false;
 };
@@ -90,7 +91,17 @@ std::vector<mode_override> mode_file::load() const {
 
 void mode_file::save(const std::vector<mode_override>& overrides) {
   const std::lock_guard lock{writer_->mutex};
-  writer_->pending = format_mode_file(overrides);
+  writer_->latest = format_mode_file(overrides);
+  start_writing();
+}
+
+void mode_file::retry() {
+  const std::lock_guard lock{writer_->mutex};
+  if (!writer_->failure.empty()) start_writing();
+}
+
+void mode_file::start_writing() {
+  writer_->pending = writer_->latest;
   if (writer_->is_running) return;
   try {
     std::thread{[shared = writer_] { shared->run(); }}.detach();
@@ -103,7 +114,7 @@ void mode_file::save(const std::vector<mode_override>& overrides) {
 result<void> mode_file::flush(std::chrono::milliseconds deadline) const {
   std::unique_lock lock{writer_->mutex};
   if (!writer_->idle.wait_for(lock, deadline, [this] { return !writer_->is_running; }))
-    return error{errc::timeout, "the override may not survive a restart: writing " +
+    return error{errc::timeout, "the change may not survive a restart: writing " +
                                     writer_->path.string() + " has not finished within " +
                                     std::to_string(deadline.count()) + " ms; check the disk"};
   if (!writer_->failure.empty()) return error{errc::failed, writer_->failure};

@@ -32,11 +32,16 @@ class mode_file {
   std::vector<mode_override> load() const;
   /// Replaces the file in the background. Does not block.
   void save(const std::vector<mode_override>& overrides);
-  /// Waits for the last `save`. The error says that the overrides will not survive a restart.
+  /// Repeats the last `save` if it has failed.
+  void retry();
+  /// Waits for the last write. The error says what its failure means for a restart.
   result<void> flush(std::chrono::milliseconds deadline) const;
 
  private:
   struct writer;
+  /// Requires the writer's mutex.
+  void start_writing();
+
   std::shared_ptr<writer> writer_;
 };
 

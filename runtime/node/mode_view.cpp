@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <utility>
 
 namespace coppice {
@@ -15,6 +16,15 @@ namespace {
 
 http::override_row as_override_row(const detail::mode_override& o) {
   return {o.name, std::string{detail::setting_name(o.setting)}, o.stamp};
+}
+
+/// A stamp at the end of its range would leave none for later commands.
+std::uint64_t highest_plausible_stamp(const std::vector<detail::mode_override>& known) {
+  const auto in_a_year = std::chrono::system_clock::now() + std::chrono::years{1};
+  auto highest =
+      static_cast<std::uint64_t>(in_a_year.time_since_epoch() / std::chrono::microseconds{1});
+  for (const detail::mode_override& o : known) highest = std::max(highest, o.stamp + 1);
+  return std::min(highest, detail::mode_overrides::max_stamp);
 }
 
 std::vector<std::string> overloaded_paths(const detail::metric_registry& metrics) {
@@ -49,8 +59,9 @@ result<http::override_outcome> api_view::set_mode(const http::override_row& want
   if (!setting)
     return error{errc::invalid,
                  "`set` must be on, off or auto, not " + detail::shortened(wanted.set)};
-  if (wanted.stamp > detail::mode_overrides::max_stamp)
-    return error{errc::invalid, "`stamp` must be below 2^63"};
+  if (wanted.stamp >
+      highest_plausible_stamp(cluster_shell_access::of(*of_.nodes).modes().overrides()))
+    return error{errc::invalid, "`stamp` is more than a year ahead of this node's clock: omit it"};
   const result<detail::mode_override> made =
       cluster_shell_access::of(*of_.nodes)
           .modes()

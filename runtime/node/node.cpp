@@ -231,7 +231,10 @@ result<void> node::stop(milliseconds deadline) {
   if (impl_->server) impl_->server->stop();
   impl_->api.reset();
   const std::vector<std::string> stuck = impl_->home->stop(left());
-  if (impl_->saved_modes) (void)impl_->saved_modes->flush(std::min(left(), thread_time));
+  if (impl_->saved_modes) {
+    impl_->saved_modes->retry();
+    (void)impl_->saved_modes->flush(std::min(left(), thread_time));
+  }
   impl_->log.close();
   if (stuck.empty()) return {};
   impl_->left_behind = true;

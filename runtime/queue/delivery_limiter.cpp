@@ -71,25 +71,31 @@ delivery_limiter::delivery_limiter(cell& group, const queue_spec& how, cell_ptr 
 delivery_limiter::~delivery_limiter() = default;
 
 delivery_limiter::entry delivery_limiter::enter(waiter& s, tick now) {
-  cell_ptr next;
-  {
-    std::lock_guard lock{mutex_};
-    if (!std::exchange(s.granted, false)) {
-      if (!waiters_.empty() || used_ >= window_.size()) {
-        if (!std::exchange(s.waits, true)) waiters_.push_back(&s);
-        return entry::wait;
-      }
-      ++used_;
+  std::vector<cell_ptr> to_wake;
+  std::unique_lock lock{mutex_};
+  window_.advance(now);
+  while (cell_ptr next = grant_permit()) to_wake.push_back(std::move(next));
+  const entry how = take_permit(s, now);
+  if (how == entry::breaker_open) to_wake.push_back(release_permit());
+  lock.unlock();
+  for (const cell_ptr& who : to_wake) wake_partition(who);
+  return how;
+}
+
+delivery_limiter::entry delivery_limiter::take_permit(waiter& s, tick now) {
+  if (!std::exchange(s.granted, false)) {
+    if (!waiters_.empty() || used_ >= window_.size()) {
+      if (!std::exchange(s.waits, true)) waiters_.push_back(&s);
+      return entry::wait;
     }
-    switch (breaker_->enter(now)) {
-      case guard_rules::entry::allowed: return entry::allowed;
-      case guard_rules::entry::probe: return entry::probe;
-      default: break;
-    }
-    if (!std::exchange(s.awaits_breaker, true)) suspended_waiters_.push_back(&s);
-    next = release_permit();
+    ++used_;
   }
-  wake_partition(next);
+  switch (breaker_->enter(now)) {
+    case guard_rules::entry::allowed: return entry::allowed;
+    case guard_rules::entry::probe: return entry::probe;
+    default: break;
+  }
+  if (!std::exchange(s.awaits_breaker, true)) suspended_waiters_.push_back(&s);
   return entry::breaker_open;
 }
 
@@ -120,7 +126,7 @@ void delivery_limiter::leave(tick now, outcome how, bool probe, std::uint64_t ra
     std::lock_guard lock{mutex_};
     const bool was_tripped = breaker_->is_breaker_open();
     if (how == outcome::answered) window_.on_answered();
-    if (how == outcome::shed) window_.on_shed(used_ - 1);
+    if (how == outcome::shed) window_.on_shed(now, used_ - 1);
     // An open breaker would leave the consumer idle once it has handled the other deliveries.
     if (how == outcome::shed && used_ > 1) breaker_->ended_inconclusively(now, probe);
     else breaker_->ended(now, how == outcome::answered, probe, random);

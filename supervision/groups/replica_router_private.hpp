@@ -63,6 +63,7 @@ class group::router {
   void wait_for_replica(request* x);
   bool shed_unless_in_time(const routed_request& x);
   void shed_waiting();
+  void note_if_down();
   void expire_waiting();
   void set_alarm();
   void on_alarm();

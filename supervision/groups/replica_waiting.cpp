@@ -24,6 +24,14 @@ priority_level priority_in_queue(const routed_request& x) {
 
 }  // namespace
 
+/// An outage is no overload: requests wait for a restart, and that time is not measured.
+void group::router::note_if_down() {
+  if (!admission_.is_active()) return;
+  refresh_candidates();
+  const auto is_out = [](const candidate& c) { return c.how == condition::out; };
+  if (std::all_of(all_.begin(), all_.end(), is_out)) admission_.on_down();
+}
+
 void group::router::wait_for_replica(request* x) {
   const tick now = group_.cell_->now();
   const priority_level priority = shedding_priority(*x);
@@ -31,6 +39,7 @@ void group::router::wait_for_replica(request* x) {
   const auto rank = is_critical ? replica_queue::rank::critical : replica_queue::rank::ordinary;
   if (!sizer_.is_waiting()) is_scheduler_saturated();  // starts its measurement
   sizer_.on_wait(now);
+  note_if_down();
   if (!admission_.admit(priority, x->until, wait_queue_.ahead_of(rank))) {
     set_alarm();
     return answer_failed(x, errc::overloaded, admission_.shed_cause());
@@ -49,6 +58,7 @@ void group::router::wait_for_replica(request* x) {
 void group::router::serve() {
   // Set first, so that no reply is missed.
   ledger_->awaited = !wait_queue_.empty() || admission_.is_active() || sizer_.is_waiting();
+  note_if_down();
   if (admission_.tighten()) shed_waiting();
   for (auto at = wait_queue_.begin(); at != wait_queue_.end();) {
     refresh_candidates();

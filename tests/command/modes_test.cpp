@@ -139,7 +139,7 @@ TEST_CASE_FIXTURE(nodes_with_modes, "only a declared mode, or a leftover overrid
   };
   CHECK(status_of(R"({"mode":"a b","set":"on"})") == 400);
   CHECK(status_of(R"({"mode":"basic","set":"yes"})") == 400);
-  CHECK(status_of(R"({"mode":"basic","set":"on","stamp":"18446744073709551615"})") == 400);
+  CHECK(status_of(R"({"mode":"basic","set":"on","stamp":"9223372036854775807"})") == 400);
   CHECK(status_of(R"({"mode":"status","set":"on","stamp":"5"})") == 409);
 }
 
@@ -149,7 +149,7 @@ TEST_CASE_FIXTURE(nodes_with_modes, "a node works with a mode file that it canno
   const tools::said set = run({"mode", "basic", "on"});
   CHECK(set.code == 0);
   CHECK(is_on(alpha));
-  CHECK(contains(set.err, "alpha: warning: the override will not survive a restart"));
+  CHECK(contains(set.err, "alpha: warning: the change is not saved"));
   nodes = {};
   CHECK(contains(text_of("alpha.log"), "cannot read the mode overrides in " + path));
 }

@@ -207,6 +207,22 @@ TEST_CASE("shed deliveries from a broker use no attempt, and leave the consumer 
   CHECK(broker->unacknowledged.empty());
 }
 
+TEST_CASE("shedding narrows a queue's concurrency, and time alone restores it") {
+  queue_service s;
+  s.start_with_backlog<plain_job>({.in_hand = 1, .max_wait = 200ms});
+  s.run.advance(3s);
+  CHECK(s.metric("in_hand") < 16);
+
+  coppice::detail::delivery_window window{64};
+  window.on_shed(5'000, 0);
+  window.advance(5'999);
+  CHECK(window.size() == 1);
+  window.advance(7'000);
+  CHECK(window.size() == 4);
+  window.advance(60'000);
+  CHECK(window.size() == 64);
+}
+
 TEST_CASE("a queue whose consumer is overloaded answers an operator's commands") {
   queue_service s;
   s.start_with_backlog<optional_keyed_job>({});

@@ -67,11 +67,14 @@ TEST_CASE("a failed write of the mode file is reported, and the last of many wri
   detail::mode_file file{path, [&warnings](const std::string& text) { warnings.push_back(text); }};
   CHECK(file.load().empty());
   file.save({{"basic", mode_setting::on, 1}});
-  CHECK(file.flush(60s).error().message().find("will not survive a restart") != std::string::npos);
+  CHECK(file.flush(60s).error().message().find("the change is not saved") != std::string::npos);
   REQUIRE(warnings.size() == 1);
   CHECK(warnings[0].find(path.string()) != std::string::npos);
 
   std::filesystem::create_directory(path.parent_path());
+  file.retry();
+  CHECK(file.flush(60s));
+  CHECK(file.load() == override_list{{"basic", mode_setting::on, 1}});
   for (std::uint64_t stamp = 2; stamp <= 50; ++stamp)
     file.save({{"basic", mode_setting::off, stamp}});
   CHECK(file.flush(60s));

@@ -297,8 +297,12 @@ TEST_CASE("an overloaded actor that is restarted or stopped leaves nothing behin
 TEST_CASE("an outage of a pool is not taken for its service time") {
   service s{kinds[3].with()};
   const auto pool = detail_ref::make<supervisor_ref>(detail_ref::get(s.receiver));
+  SUBCASE("it was idle") {}
+  SUBCASE("it was shedding") { s.offer(400, 4s); }
   for (const char* id : {"1", "2", "3", "4"}) REQUIRE(s.run.ask(pool, terminate_child{id}));
+  const milliseconds down = s.run.now();
   s.offer(50, 30s);
+  CHECK(s.count(&record::was_shed, down + 1ms) == 0);
   for (const char* id : {"1", "2", "3", "4"}) REQUIRE(s.run.ask(pool, restart_child{id}));
   const milliseconds recovered = s.run.now();
   s.offer(50, 5s);
@@ -334,11 +338,16 @@ TEST_CASE("a replica that sheds does not attract requests from those that have t
 }
 
 TEST_CASE("time in a guard's own wait queue does not open its breaker") {
-  service s{kinds[4].with()};
-  s.book.service_time = 400ms;
-  s.offer(50, 30s);
-  CHECK(s.logged("the breaker has opened").empty());
-  CHECK(s.goodput(10s, 30s) >= 0.9 * 2.5);
+  for (const auto& load : {std::pair{400ms, 50}, std::pair{600ms, 2}, std::pair{6ms, 500}}) {
+    const milliseconds service_time = load.first;
+    const int per_second = load.second;
+    CAPTURE(per_second);
+    service s{kinds[4].with()};
+    s.book.service_time = service_time;
+    s.offer(per_second, 20s);
+    CHECK(s.logged("the breaker has opened").empty());
+    CHECK(s.goodput(5s, 20s) >= (per_second > 2 ? 0.9 : 0.5) * (1.0s / service_time));
+  }
 }
 
 TEST_CASE("a target that hangs opens the breaker, although all requests wait in the guard") {

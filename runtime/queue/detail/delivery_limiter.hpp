@@ -81,6 +81,8 @@ class delivery_limiter {
   metric_series &enqueued, &handled, &failures, &deleted, &refused;
 
  private:
+  /// The caller holds a permit unless the result is `wait`.
+  entry take_permit(waiter& s, tick now);
   /// Passes a permit to the next waiting partition, and returns that partition to be notified.
   cell_ptr release_permit();
   /// The same for a permit that is free. Null: there is none, or no partition waits.

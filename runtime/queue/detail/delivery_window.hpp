@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/wheel.hpp>
+
 #include <algorithm>
 #include <cstdint>
 
@@ -14,7 +16,8 @@ class delivery_window {
 
   std::uint32_t size() const noexcept { return size_; }
   /// The consumer has refused a delivery while `others` were in flight.
-  void on_shed(std::uint32_t others) noexcept {
+  void on_shed(tick now, std::uint32_t others) noexcept {
+    changed_at_ = now;
     size_ = std::clamp(others, 1u, size_);
     answered_ = 0;
   }
@@ -23,13 +26,20 @@ class delivery_window {
     ++size_;
     answered_ = 0;
   }
+  /// Time alone widens it too, because a slow job would otherwise hold up all others.
+  void advance(tick now) noexcept {
+    for (; size_ < max_ && now - changed_at_ >= doubling_time; changed_at_ += doubling_time)
+      size_ = std::min(2 * size_, max_);
+  }
 
  private:
+  static constexpr tick doubling_time = 1'000;  ///< without a refusal
   /// While the consumer stays overloaded, each step costs one shed delivery.
   static constexpr std::uint32_t answers_per_step = 8;
 
   const std::uint32_t max_;
   std::uint32_t size_, answered_ = 0;
+  tick changed_at_ = 0;
 };
 
 }  // namespace coppice::detail
