@@ -45,7 +45,7 @@ void admission_control::on_max_wait(priority_level priority) {
 bool admission_control::report_refusal(priority_level priority) {
   overload_log& overloads = receiver_.home().overloads;
   if (!entry_) entry_ = &overloads.entry_for(receiver_);
-  overloads.count_refusal(*entry_, receiver_, priority, rules_.interval(now()));
+  overloads.count_refusal(*entry_, receiver_, priority);
   return false;
 }
 

@@ -58,7 +58,6 @@ struct overload_log::entry {
 struct overload_log::change {
   cell_ptr reporter;
   std::string receiver{};  ///< empty: the overload has ended
-  double interval = 0;
   std::uint64_t refusals = 0;
   tick duration = 0;
 
@@ -71,9 +70,7 @@ struct overload_log::change {
       write_record(log_level::info, "the overload has ended",
                    {{"shed", refusals}, {"lasted", std::chrono::milliseconds{duration}}});
     else
-      write_record(
-          log_level::warning, "overloaded: shedding requests",
-          {{"receiver", receiver}, {"time_per_request", log_field::milliseconds{interval}}});
+      write_record(log_level::warning, "overloaded: shedding requests", {{"receiver", receiver}});
   }
 };
 
@@ -91,8 +88,7 @@ overload_log::entry& overload_log::entry_for(cell& receiver) {
   return *found;
 }
 
-void overload_log::count_refusal(entry& of, cell& receiver, priority_level priority,
-                                 double interval) {
+void overload_log::count_refusal(entry& of, cell& receiver, priority_level priority) {
   const tick now = receiver.now();
   of.shed.at(static_cast<std::size_t>(priority))->add(1);
   of.last_refusal.store(now, std::memory_order_relaxed);
@@ -103,7 +99,7 @@ void overload_log::count_refusal(entry& of, cell& receiver, priority_level prior
   of.overloaded.value = 1;
   of.health.raise();
   ++open_;
-  unlogged_.push_back({of.reporter, receiver.path(), interval});
+  unlogged_.push_back({of.reporter, receiver.path()});
   next_check_ = now;
   receiver.home().clock.arm(0, now + 1, of.reporter.get());  // wakes a clock that sleeps
 }

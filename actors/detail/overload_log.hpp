@@ -23,8 +23,7 @@ class overload_log {
 
   /// The entry of the receiver, or of its group. It lives as long as this object.
   entry& entry_for(cell& receiver);
-  /// `interval`: the receiver's measured time per request, in milliseconds.
-  void count_refusal(entry& of, cell& receiver, priority_level priority, double interval);
+  void count_refusal(entry& of, cell& receiver, priority_level priority);
   /// Ends the overloads that are over, and writes the log records. Called by the driver of the
 /// clock.
   void advance(tick now) {

@@ -51,8 +51,10 @@ class forwarded_request final : public answer_sink {
 
   void answered(request* x) noexcept override {
     x->restore(asker_);
-    ledger_->has_shed[place_].store(x->status == errc::overloaded && !x->may_have_run(),
-                                    std::memory_order_relaxed);
+    const bool was_shed =
+        (x->status == errc::overloaded || x->status == errc::expired) && !x->may_have_run();
+    ledger_->shed_at[place_].store(was_shed ? ledger_->group->now() + 1 : 0,
+                                   std::memory_order_relaxed);
     preserve_uncertainty(*x);
     call_.reset();  // the caller may ask again at once
     answer(x);

@@ -20,20 +20,22 @@ using moment = std::chrono::steady_clock::time_point;
 /// State shared by a group and the requests that it has forwarded.
 struct group_ledger {
   group_ledger(cell* x, std::uint32_t copies)
-      : group(x), in_hand(copies + max_nodes_per_group), has_shed(in_hand.size()) {}
+      : group(x), in_hand(copies + max_nodes_per_group), shed_at(in_hand.size()) {}
 
   /// Records the reply to a request that had come back from a lost node.
   void record_failover(moment came_back) noexcept;
   /// One that sheds keeps few requests in flight, and would otherwise seem the least busy.
   bool is_shedding(std::size_t place) const noexcept {
-    return has_shed[place].load(std::memory_order_relaxed) && in_hand[place] > 0;
+    return shed_at[place].load(std::memory_order_relaxed) != 0 && in_hand[place] > 0;
   }
   /// Fills in the failover statistics.
   void describe(group_state& to);
 
   const cell_ptr group;
   std::vector<std::atomic<std::uint32_t>> in_hand;  ///< requests per replica, then per remote node
-  std::vector<std::atomic<bool>> has_shed;  ///< likewise: its last reply was a refusal for overload
+  /// Likewise: when it last answered, if that was with a request that it had no time for; else
+  /// zero.
+  std::vector<std::atomic<tick>> shed_at;
   std::atomic<std::uint32_t> for_others{0};  ///< how many requests in flight came from other nodes
   std::atomic<bool> awaited{false};  ///< the next reply must notify the group
 

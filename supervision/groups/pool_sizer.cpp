@@ -56,14 +56,14 @@ std::uint32_t pool_sizer::peak(tick now) const noexcept {
   return used;
 }
 
-std::uint32_t pool_sizer::wanted(tick now) const noexcept {
-  if (size_ == 0 || !waiting_since_ || now - *waiting_since_ < growth_interval) return peak(now);
+std::uint32_t pool_sizer::wanted(tick now, std::uint32_t remote) const noexcept {
+  if (!waiting_since_ || now - *waiting_since_ < growth_interval) return peak(now);
   // The first overestimates if few requests have been served yet, the second if they are short.
-  const double by_rate = size_ * arrived_ / std::max(served_, 1.0);
-  const double by_count = size_ + arrived_ / in_hand_;
-  constexpr double largest = 1e6;
-  return static_cast<std::uint32_t>(
-      std::clamp(std::ceil(std::min(by_rate, by_count)), size_ + 1.0, largest));
+  const double by_rate = (size_ > 0 ? size_ : remote) * (arrived_ / std::max(served_, 1.0) - 1);
+  const double by_count = arrived_ / in_hand_;
+  constexpr double most_missing = 1e6;
+  return size_ + static_cast<std::uint32_t>(
+                     std::clamp(std::ceil(std::min(by_rate, by_count)), 1.0, most_missing));
 }
 
 }  // namespace coppice::detail

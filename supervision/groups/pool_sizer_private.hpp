@@ -40,8 +40,9 @@ class pool_sizer {
 
   bool is_waiting() const noexcept { return waiting_since_.has_value(); }
   std::uint32_t size() const noexcept { return size_; }
-  /// The replicas that the current load needs, regardless of the limits on the size.
-  std::uint32_t wanted(tick now) const noexcept;
+  /// The replicas that the current load needs, regardless of the limits on the size. A node without
+  /// replicas counts those that it needs beyond the `remote` ones of its peers.
+  std::uint32_t wanted(tick now, std::uint32_t remote) const noexcept;
 
  private:
   std::uint32_t peak(tick now) const noexcept;

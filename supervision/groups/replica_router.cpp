@@ -15,6 +15,8 @@ namespace {
 
 /// How long a node is avoided after it has refused a request.
 constexpr backoff refusal_backoff{std::chrono::milliseconds{1}, std::chrono::milliseconds{100}, 1};
+/// The same after it has shed one.
+constexpr tick shedding_peer_backoff = 250;
 
 /// A pool grows only if requests wait at its own node, so it is sent as many as it can grow for.
 std::uint32_t capacity_of(const group_peer& there) {
@@ -62,14 +64,25 @@ void group::router::refresh_candidates() {
                                                                   : condition::healthy;
     all_.push_back({locality::home, how, ledger_->in_hand[i], in_hand_});
   }
+  for (const remote_group& r : elsewhere_) all_.push_back(as_candidate(r));
+}
+
+/// Requires the local candidates.
+candidate group::router::as_candidate(const remote_group& r) const {
+  const std::size_t place = place_of(r);
   const tick now = group_.cell_->now();
-  for (const remote_group& r : elsewhere_)
-    all_.push_back({r.at.near ? locality::zone : locality::away,
-                    r.backoff_until > now                                ? condition::out
-                    : r.at.degraded || ledger_->is_shedding(place_of(r)) ? condition::degraded
-                                                                         : condition::healthy,
-                    ledger_->in_hand[place_of(r)],
-                    r.refusals > 0 ? 1 : in_hand_ * capacity_of(r.at)});
+  candidate c{
+      r.at.near ? locality::zone : locality::away,
+      r.at.degraded || ledger_->is_shedding(place) ? condition::degraded : condition::healthy,
+      ledger_->in_hand[place], r.refusals > 0 ? 1 : in_hand_ * capacity_of(r.at)};
+  if (r.backoff_until > now) c.how = condition::out;
+  // Overloaded nodes would pass their requests to each other, to wait twice. So a node with
+  // replicas of its own only probes a peer that sheds.
+  if (const tick shed_at = ledger_->shed_at[place]; shed_at != 0 && any_runs()) {
+    c.most = 1;
+    if (now < shed_at + shedding_peer_backoff) c.how = condition::out;
+  }
+  return c;
 }
 
 /// Chooses among the candidates of the last `refresh_candidates`.
@@ -233,7 +246,9 @@ group_state group::router::state() {
   }
   s.waiting = static_cast<std::uint32_t>(wait_queue_.size());
   note_busy_replicas();
-  if (in_hand_ > 0) s.wanted = sizer_.wanted(group_.cell_->now());
+  std::uint32_t remote = 0;
+  for (const remote_group& r : elsewhere_) remote += r.at.copies;
+  if (in_hand_ > 0) s.wanted = sizer_.wanted(group_.cell_->now(), remote);
   ledger_->describe(s);
   return s;
 }

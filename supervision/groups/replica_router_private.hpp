@@ -51,6 +51,7 @@ class group::router {
   std::size_t copies() const noexcept { return replicas_.size(); }
   std::size_t place_of(const remote_group& r) const { return max_copies_ + r.at.node; }
   void refresh_candidates();
+  candidate as_candidate(const remote_group& r) const;
   std::size_t choose_for(bool forwardable);
   bool any_runs() const;
   bool all_wait(const request& x, const group_peer& there) const;

@@ -20,12 +20,12 @@ service_spec remote(receiver_kind receiver, milliseconds work) {
   return {.receiver = receiver, .group = {.id = "workers", .role = "back"}, .work = work};
 }
 
-/// Schedules requests from node 0, one in each `period`, at a random time within it.
+/// Schedules requests from a node, one in each `period`, at a random time within it.
 void offer(overload_cluster& c, const std::string& key, span period, span duration,
-           milliseconds deadline = timeout) {
+           milliseconds deadline = timeout, std::size_t node = 0) {
   for (span at{0}; at < duration; at += period)
     c.run.after(at + span{c.run.any(period.count())},
-                [&c, key, deadline] { c.ask(0, key, request_kind::normal, deadline); });
+                [&c, key, deadline, node] { c.ask(node, key, request_kind::normal, deadline); });
 }
 
 double count(const overload_cluster& c, const std::function<bool(const request_record&)>& matches) {
@@ -124,4 +124,37 @@ TEST_CASE("a pool grows when all of its callers are on a node without replicas")
   CHECK(c.group_state(1)->copies + c.group_state(2)->copies >= 10);
   c.run.advance(62s);
   CHECK(c.group_state(1)->copies + c.group_state(2)->copies == 2);
+}
+
+TEST_CASE("pools that are overloaded on all nodes do not pass their requests to each other") {
+  constexpr milliseconds work = 200ms, load_time = 12s;
+  constexpr double capacity = 3 * 1.0s / work, offered = 200;  // per node and second
+  overload_cluster c{1, {.group = {.id = "workers", .in_hand = 1, .max_copies = 3}, .work = work}};
+  const span from = c.run.now() + 4 * timeout, to = c.run.now() + load_time;
+  for (std::size_t node = 0; node < overload_cluster::nodes; ++node)
+    offer(c, "any", 5ms, load_time, timeout, node);
+  c.run.advance(load_time - 1s);
+  for (std::size_t node = 0; node < overload_cluster::nodes; ++node)
+    CHECK(c.group_state(node)->wanted.value() ==
+          doctest::Approx(3 * offered / capacity).epsilon(0.4));
+  c.run.advance(2 * timeout);
+
+  const double seconds = std::chrono::duration<double>{to - from}.count();
+  CHECK(count(c, [&](auto& r) { return r.succeeded() && r.answered >= from && r.answered < to; }) >=
+        0.9 * overload_cluster::nodes * capacity * seconds);
+  const double executed = count(c, [&](auto& r) { return r.sent >= from && r.starts > 0; });
+  CHECK(count(c, [&](auto& r) { return r.sent >= from && !r.succeeded() && !r.was_shed(); }) <
+        0.02 * executed);
+}
+
+TEST_CASE("a node without replicas reports those that its waiting requests lack") {
+  service_spec service = remote(receiver_kind::pool, 100ms);
+  service.group.in_hand = 1;
+  overload_cluster c{1, service};
+  offer(c, "any", 10ms, 5s);  // would keep ten replicas busy
+  c.run.advance(4s);
+  double wanted = 0;
+  for (std::size_t node = 0; node < overload_cluster::nodes; ++node)
+    wanted += c.group_state(node)->wanted.value();
+  CHECK(wanted == doctest::Approx(10).epsilon(0.25));
 }
