@@ -33,6 +33,7 @@ open_hall() {
     text=${text//:$shown\"/:$port\"}
   done
   free_port && door=$port  # of those that have one
+  ports[8080]=$door
   text=${text//:8080\"/:$door\"}
   start_servers "$example" || { echo "the servers have not started"; return 1; }
   printf '%s\n' "$text" "$served" >cluster.toml

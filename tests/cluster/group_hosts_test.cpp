@@ -21,12 +21,13 @@ std::vector<std::byte> from_hex(const std::string& text) {
 
 }  // namespace
 
-TEST_CASE("ranks and the store are appended to what nodes tell each other") {
+TEST_CASE("ranks, a pool's maximum and the store are appended to what nodes tell each other") {
   std::vector<std::byte> bytes;
   detail::writer to{bytes};
-  detail::encode(to, hosting{"beta", {{"/a", 4, 7, false}}, false, true, {"ab", 9, true, false}});
+  detail::encode(to,
+                 hosting{"beta", {{"/a", 4, 7, false, 16}}, false, true, {"ab", 9, true, false}});
   CHECK(bytes == from_hex("95a46265746191"
-                          "94a22f610407c2"
+                          "95a22f610407c210"
                           "c2c3"
                           "94a2616209c3c2"));
   CHECK(std::string{hosting::name} == "coppice.hosting");
@@ -47,6 +48,7 @@ TEST_CASE("what nodes of the first release tell of their groups is read") {
   CHECK(read.groups.size() == 2);
   CHECK(read.groups[1].copies == 4);
   CHECK(read.groups[1].may_be_queue);
+  CHECK(read.groups[1].max_copies == 0);
   CHECK(read.ready);
   CHECK(read.store.id.empty());
 }

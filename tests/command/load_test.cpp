@@ -238,7 +238,7 @@ TEST_CASE("a second signal abandons the requests in flight") {
     for (const int number : {SIGINT, SIGTERM}) ::pthread_kill(runner, number);
   }};
   const json_run run{{server.url(), "--rate", "1", "--for", "1m", "--connections", "1"}};
-  CHECK(run.code == 1);
+  CHECK((run.code == 128 + SIGINT || run.code == 128 + SIGTERM));
   CHECK(run.count("abandoned") == 1);
   CHECK(run.count("cancelled") == 59);
 }

@@ -273,7 +273,8 @@ TEST_CASE("two nodes that dial each other at the same moment share one link") {
     for (int i = 0; i < 20; ++i) {
       s.run.reset(0, 1);
       REQUIRE(s.run.advance_until([&] { return s.run.links(0, 1) == 1 && s.run.all_up(); }, 10s));
-      s.run.advance(std::chrono::microseconds{s.run.any(3'000'000)});
+      // The first link to open may still lose to the other one.
+      s.run.advance(1s + std::chrono::microseconds{s.run.any(3'000'000)});
       CHECK(s.run.links(0, 1) == 1);
     }
     CHECK(s.ended(0, 1) == 0);
