@@ -16,6 +16,7 @@ struct shared_problem {
   std::string path;
   std::string what;  ///< see `health_problem`
 
+  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the generated comparison with 0
   auto operator<=>(const shared_problem&) const = default;
 };
 

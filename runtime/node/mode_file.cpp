@@ -19,6 +19,7 @@ namespace coppice::detail {
 std::filesystem::path mode_file_path(const std::string& store_file, const std::string& cluster,
                                      const std::string& node) {
   std::filesystem::path directory = std::filesystem::path{store_file}.parent_path();
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): a node never changes its environment
   if (const char* const given = std::getenv("STATE_DIRECTORY"); given && *given == '/') {
     const std::string_view all = given;  // a unit may have several, separated by colons
     directory = all.substr(0, all.find(':'));

@@ -76,7 +76,7 @@ echo "$(wc -w <<<"$changed") files have changed since ${base:0:10}"
 
 # For a file that the build does not compile, clang-tidy borrows the options of a similar one, which
 # may belong to a lower layer.
-includes=()
+includes=("--extra-arg=-I$PWD/tests/support")
 for layer in "$build"/include/*; do includes+=("--extra-arg=-I$layer"); done
 printf '%s\n' "${units[@]}" |
   xargs -P "$(nproc)" -n 1 clang-tidy --quiet -p "$build" --checks='-clang-analyzer-*' \
