@@ -11,7 +11,11 @@ std::chrono::steady_clock::time_point now(const actor_base& here) noexcept {
 }
 
 std::chrono::system_clock::time_point wall_time(const actor_base& here) noexcept {
-  const auto* const test = detail::system_access::of(detail::cell_of::get(here).home()).steps();
+  return detail::wall_time_of(detail::cell_of::get(here));
+}
+
+std::chrono::system_clock::time_point detail::wall_time_of(const cell& here) noexcept {
+  const auto* const test = system_access::of(here.home()).steps();
   return test ? test->wall_time() : std::chrono::system_clock::now();
 }
 

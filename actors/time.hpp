@@ -19,4 +19,8 @@ std::chrono::steady_clock::time_point now(const actor_base& here) noexcept;
 /// Wall-clock time, for people and other programs. It jumps when the machine's clock is set.
 std::chrono::system_clock::time_point wall_time(const actor_base& here) noexcept;
 
+namespace detail {
+std::chrono::system_clock::time_point wall_time_of(const cell& here) noexcept;
+}
+
 }  // namespace coppice

@@ -40,6 +40,8 @@ namespace coppice {
 namespace detail {
 template <class E>
 struct queue_builder;
+template <class E>
+struct topic_builder;
 template <class T, class... As>
 class single_group;
 }  // namespace detail
@@ -273,8 +275,10 @@ class children {
     constexpr const detail::actor_type& type = detail::keyed_type_of<T, made>;
     check_names(spec, type.events.first(
                           T::template events<detail::keyed_events<made>::template of>::keyed));
-    return detail_ref::make<keyed_ref<T>>(
-        add_keyed<made>(type, of, std::tuple<std::decay_t<As>...>{std::forward<As>(arguments)...}));
+    detail::cell* const group =
+        add_keyed<made>(type, of, std::tuple<std::decay_t<As>...>{std::forward<As>(arguments)...});
+    if constexpr (made::has_inbox) T::durable_turns::template declare<T>(*group, spec, false);
+    return detail_ref::make<keyed_ref<T>>(group);
   }
   template <class T, class... As>
   keyed_ref<T> keyed(std::string_view id, As&&... arguments) {
@@ -300,9 +304,11 @@ class children {
     static_assert(
         requires { sizeof(made); },
         "coppice: include <coppice/runtime/single/single.hpp> to use a single");
-    return detail_ref::make<single_ref<T>>(
+    detail::cell* const group =
         add_keyed<made>(detail::keyed_type_of<T, made>, made::fitted(parent_, spec),
-                        std::tuple<std::decay_t<As>...>{std::forward<As>(arguments)...}));
+                        std::tuple<std::decay_t<As>...>{std::forward<As>(arguments)...});
+    if constexpr (made::has_inbox) T::durable_turns::template declare<T>(*group, spec, true);
+    return detail_ref::make<single_ref<T>>(group);
   }
   template <class T, class... As>
   single_ref<T> single(std::string_view id, As&&... arguments) {
@@ -351,6 +357,44 @@ class children {
     queue_spec spec;
     spec.id = id;
     return queue<E>(spec, consumer);
+  }
+
+  /// Adds a topic: each message that is published to its ref is stored once for every subscription.
+  ///
+  ///     coppice::ref<bid_placed> bids = top.topic<bid_placed>("bids");
+  ///     top.subscribe("mail", bids, mailers);
+  ///
+  /// Needs `#include <coppice/runtime/queue/topic.hpp>`.
+  template <class E>
+  ref<E> topic(const group_spec& spec) {
+    static_assert(
+        requires { sizeof(detail::topic_builder<E>); },
+        "coppice: include <coppice/runtime/queue/topic.hpp> to use a topic");
+    return detail::topic_builder<E>::add(*this, spec);
+  }
+  template <class E>
+  ref<E> topic(std::string_view id) {
+    group_spec spec;
+    spec.id = id;
+    return topic<E>(spec);
+  }
+  /// Adds a queue that gets every message of the topic. The subscription is stored, and remains
+  /// until an operator removes it.
+  template <class E, class... Cs>
+  void subscribe(const queue_spec& spec, const ref<E>& of_topic, const ref<Cs...>& consumer) {
+    detail::topic_builder<E>::subscribe(*this, spec, of_topic, ref<E>{consumer});
+  }
+  template <class E, class... Cs>
+  void subscribe(std::string_view id, const ref<E>& of_topic, const ref<Cs...>& consumer) {
+    queue_spec spec;
+    spec.id = id;
+    subscribe(spec, of_topic, consumer);
+  }
+  /// Sends the topic's messages to `listener` on every node that calls this. Nothing is stored or
+  /// retried, so messages are missed during failures.
+  template <class E, class... Cs>
+  void subscribe_volatile(std::string_view id, const ref<E>& of_topic, const ref<Cs...>& listener) {
+    detail::topic_builder<E>::subscribe_volatile(*this, id, of_topic, ref<E>{listener});
   }
 
   /// Adds a guard before an actor that fails now and then: the holder of its ref asks as if it were

@@ -13,6 +13,7 @@ constexpr std::size_t longest_id = 64;
 constexpr std::uint32_t largest_capacity = 60'000;
 constexpr unsigned most_restarts = 1'000'000;
 constexpr milliseconds longest_wait = std::chrono::hours{24};
+constexpr milliseconds longest_life = std::chrono::hours{24} * 3'650;
 
 error invalid(std::string what) { return error{errc::invalid, std::move(what)}; }
 
@@ -182,6 +183,12 @@ result<void> validate(const group_spec& spec) {
     return invalid(group +
                    "its replicas are temporary, but a replica that ends is always restarted: make "
                    "them permanent or transient");
+  if (auto inbox = validate(detail::as_queue(spec.inbox, spec.id, {})); !inbox)
+    return invalid(group + "its `inbox`, which is a " + inbox.error().why()->what);
+  if (spec.idempotency_ttl < milliseconds{1'000} || spec.idempotency_ttl > longest_life)
+    return invalid(group + "`idempotency_ttl` is " + std::to_string(spec.idempotency_ttl.count()) +
+                   " ms: choose 1000 ms to " + std::to_string(longest_life.count()) +
+                   " ms (10 years)");
   const child_spec first = detail::copy_spec(spec, 1);
   if (auto like = validate(first); !like)
     return invalid(group + "for its replicas, " + like.error().why()->what);
@@ -212,7 +219,6 @@ result<void> validate(const guard_spec& spec) {
 
 result<void> validate(const queue_spec& spec) {
   constexpr std::uint64_t most_events = 100'000'000, lanes = 32;
-  constexpr milliseconds longest_life = std::chrono::hours{24} * 3'650;
   if (auto own = validate(child_spec{.id = spec.id}); !own) return own;
   const std::string queue = "queue \"" + spec.id + "\": ";
   if (auto retry = validate(spec.retry, queue + "its retry"); !retry) return retry;
@@ -229,6 +235,11 @@ result<void> validate(const queue_spec& spec) {
     return invalid(queue + "at most " + std::to_string(spec.most) + " events: choose " +
                    std::to_string(lanes) + " to " + std::to_string(most_events));
   return {};
+}
+
+queue_spec detail::as_queue(const inbox_spec& inbox, std::string id, std::string role) {
+  return {std::move(id), std::move(role), inbox.retry, inbox.each,
+          longest_life,  inbox.in_hand,   inbox.most};
 }
 
 child_spec detail::copy_spec(const group_spec& spec, std::uint32_t number) {

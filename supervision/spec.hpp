@@ -214,6 +214,22 @@ struct dynamic_spec {
   std::uint32_t most = 1'000'000;
 };
 
+/// The queue that holds the messages and due reminders of a durable group; see
+/// docs/concepts/outbox.md.
+struct inbox_spec {
+  /// As `queue_spec::retry`.
+  backoff retry{std::chrono::milliseconds{1'000}, std::chrono::milliseconds{3'600'000}, 20};
+
+  /// As `queue_spec::each`.
+  std::chrono::milliseconds each{60'000};
+
+  /// Messages in flight from each node; one actor gets a quarter of them at most. 1 to 60,000.
+  std::uint32_t in_hand = 512;
+
+  /// The backlog at which senders are refused with `limit`. 32 to 100,000,000.
+  std::uint64_t most = 1'000'000;
+};
+
 /// What a group is made of, see `children::replicas`.
 struct group_spec {
   /// Names the group as a child; its copies are numbered from 1.
@@ -250,6 +266,13 @@ struct group_spec {
   /// Lets a pool grow up to this many replicas on each node while requests wait, and shrink back to
   /// `copies`. Requires `in_hand`. From `copies` to 1,000; 0: the size is fixed.
   std::uint32_t max_copies = 0;
+
+  /// Of a durable group: how messages from `deliver` and reminders reach its actors.
+  inbox_spec inbox{};
+
+  /// Of a durable group: how long the reply to a request with an `idempotency_key` is kept. 1 s to
+  /// 10 years.
+  std::chrono::milliseconds idempotency_ttl{86'400'000};
 };
 
 /// What a guard does for those who ask through it, see `children::guard`.
@@ -324,6 +347,8 @@ namespace detail {
 
 /// Of the copy with this number.
 child_spec copy_spec(const group_spec& spec, std::uint32_t number);
+/// An inbox as a queue. Its messages do not expire.
+queue_spec as_queue(const inbox_spec& inbox, std::string id, std::string role);
 
 }  // namespace detail
 }  // namespace coppice

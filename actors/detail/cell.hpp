@@ -76,6 +76,7 @@ struct actor_type {
   void (*killed)(void* object);
   const proxy_type* proxy;  ///< null: it is the actor itself
   bool forwards;  ///< a group or a guard: taking a request is not the start of its handler
+  bool durable;  ///< a group of durable actors, a queue or a topic
 };
 
 /// One constant per actor class and constructor signature: how an incarnation is made, afresh

@@ -17,7 +17,7 @@
 ///     auto s = seen.next<shipped>();                 // std::optional<shipped>
 ///
 /// Under the deterministic executor or in a system with threads; `next` may be called from any
-/// thread and never waits.
+/// thread and never waits. A request is answered with a default-constructed reply.
 namespace coppice::testing {
 
 namespace detail_probe {
@@ -43,9 +43,10 @@ class probe_actor : public actor<Es..., do_watch> {
 
   template <class E>
     requires detail::one_of<E, Es...>
-  void on(const E& event) {
+  auto on(const E& event) {
     std::lock_guard lock{record_->guard};
     std::get<std::deque<E>>(record_->events).push_back(event);
+    if constexpr (detail::request_event<E>) return typename E::reply{};
   }
   void on(const do_watch& w) {
     if (w.link) this->cell_->link(w.other.get());

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/detail/dedup_table.hpp>
 #include <coppice/runtime/durable/detail/output_gate.hpp>
+#include <coppice/runtime/durable/store_keys_private.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -115,12 +116,14 @@ void dedup_table::delivered(const call_mark& delivery, bool overran) {
   c.last = std::max(c.last, delivery.event);
   if (!c.log) return;
   c.log->record(delivery.event, progress_in(delivery));
-  c.log->overran = overran;
+  c.log->overran = overran || (c.log->floor != 0 && c.log->overran);
 }
 
 bool dedup_table::has_unacknowledged() const noexcept {
   return std::any_of(all_.begin(), all_.end(), [](const caller& c) {
-    return c.log && !c.log->applied.ranges.empty() && !c.log->is_only(c.last);
+    if (!c.log || c.log->applied.ranges.empty()) return false;
+    // An inbox reports a floor, and its last messages always remain in the log.
+    return c.log->floor != 0 ? c.log->overran : !c.log->is_only(c.last);
   });
 }
 
@@ -141,8 +144,12 @@ void dedup_table::write(writer& to, std::string_view names) const {
     if (appended > 0) at = to.text(at, with_names);
     to.close(with_log ? put_nested(to, at, *e.log, 0) : at);
   };
-  to.array(all_.size() + !names.empty());
+  to.array(all_.size() + !names.empty() + (outbox.counter != 0) + outbox.reminders.size());
   for (const caller& c : all_) write_entry(c, {});
+  if (outbox.counter != 0) write_entry({"#", outbox.counter}, {});
+  for (const auto& [name, r] : outbox.reminders)
+    write_entry(
+        {'#' + key_segment(name), r.nonce, static_cast<std::uint64_t>(r.due), r.fingerprint}, {});
   if (!names.empty()) write_entry({}, names);
 }
 
@@ -151,14 +158,20 @@ bool dedup_table::read(reader& from, std::string& names) {
   if (!decode(from, stored)) return false;
   all_.clear();
   bytes_ = 0;
+  outbox = {};
   for (entry& e : stored) {
     if (e.node.empty()) {
       names = std::move(e.names);
-      continue;
+    } else if (e.node == "#") {
+      outbox.counter = e.last;
+    } else if (e.node.starts_with('#') && e.node.find('/') == std::string::npos) {
+      outbox.reminders[from_key_segment(std::string_view{e.node}.substr(1))] = {
+          static_cast<std::int64_t>(e.oldest), e.last, e.commit};
+    } else {
+      caller& c = all_.emplace_back(caller{std::move(e)});
+      for (const outcome& o : c.answers) c.bytes += o.bytes.size() + answer_overhead;
+      bytes_ += c.bytes;
     }
-    caller& c = all_.emplace_back(caller{std::move(e)});
-    for (const outcome& o : c.answers) c.bytes += o.bytes.size() + answer_overhead;
-    bytes_ += c.bytes;
   }
   return true;
 }

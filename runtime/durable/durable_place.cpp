@@ -67,6 +67,17 @@ void durable_turns::check(const cell& parent, const group_spec& spec, const sche
     throw bad_result{error{errc::invalid, added.error().why()->what, parent.path()}};
 }
 
+void durable_turns::declare(cell& group, const group_spec& spec, bool is_singleton, bool is_topic) {
+  using enum receiver::kind;
+  durable_registry::of(group.home())
+      .declare(spec.id, {.what = is_topic       ? topic
+                                 : is_singleton ? singleton
+                                                : keyed,
+                         .address = cell_ptr{&group},
+                         .queue = as_queue(spec.inbox, derived_id(spec.id, ".inbox"), spec.role),
+                         .idempotency_ttl = spec.idempotency_ttl});
+}
+
 std::shared_ptr<durable_place> durable_turns::place_of(const cell& group, const std::string& key,
                                                        bool keyed) {
   auto place = std::make_shared<durable_place>();

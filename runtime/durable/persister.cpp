@@ -2,6 +2,7 @@
 // The commits of a durable actor: the shell around `commit_state`.
 #include <coppice/runtime/durable/detail/persister.hpp>
 
+#include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <iterator>
@@ -40,6 +41,7 @@ persister::~persister() {
   place_->sent = sent_.left_behind();
   place_->sent_on = commits_.version();
   place_->commit = commit_id_;
+  place_->deleted = commits_.current() == commit_state::phase::deleting;
   place_->unsent = unsent_.left_behind();
 }
 
@@ -80,6 +82,7 @@ void persister::start_commit(bool writes) {
   auto phase = commit_state::phase::checking;
   if (writes) {
     if (hook_) hook_->before_commit();
+    if (outbox_) add_outbox_to_commit();
     if (shared_) dedup_.wrote(context_.node, commit_id_ = ++context_.last_request_id);
     std::optional<std::string> value = encoded();
     if (!value) {
@@ -146,7 +149,7 @@ void persister::retry_later() {
 }
 
 task<> persister::flush() {
-  const bool deletable = erased_ && !dedup_.has_deliveries();
+  const bool deletable = erased_ && !dedup_.outlives_state();
   if (is_idle() && commits_.version() != 0 && (deletable || record_has_replies_) &&
       here_.now() - last_request_at_ > replies_are_kept_ms) {
     commits_.on_cleanup();

@@ -40,10 +40,10 @@ bool persister::load(const store::record& found) {
   }
   if (state_.allows_stale_reads) committed_ = found.value;
   commits_.on_loaded(found.version);
-  // Without other nodes only this actor can have changed the record.
+  // Without other nodes only this actor can have changed the record, unless a tombstone expired.
   const bool written =
       shared_ ? place_->commit != 0 && dedup_.last_commit_of(context_.node) == place_->commit
-              : found.version != place_->sent_on;
+              : found.version != place_->sent_on && (found.version != 0 || place_->deleted);
   if (written) place_->sent.release_all();
   place_->replay(here_);
   place_->sent = {};
@@ -80,10 +80,10 @@ std::optional<std::string> persister::encoded() {
   record_content content{.preserved = (current ? preserved_ : preserved_before_turn_).get(),
                          .encoded_state = current ? nullptr : &state_before_turn_};
   if (current ? erased_ : state_before_turn_.empty()) {
-    if (!dedup_.has_deliveries() && (commits_.is_cleaning_up() || !shared_)) return std::string{};
+    if (!dedup_.outlives_state() && (commits_.is_cleaning_up() || !shared_)) return std::string{};
     // A tombstone expires after a day, and with it the knowledge of what has been applied.
-    const bool may_expire =
-        place_->scope == consumer_scope::one_key && !dedup_.has_unacknowledged();
+    const bool may_expire = place_->scope == consumer_scope::one_key &&
+                            !dedup_.has_unacknowledged() && dedup_.outbox.reminders.empty();
     content.what = may_expire ? record_content::kind::tombstone : record_content::kind::erased;
   }
   return encode_record(dedup_, state_, content, buffer_);

@@ -2,6 +2,7 @@
 // The turns of a durable actor: deduplicating requests, and collecting what a handler does.
 #include <coppice/runtime/durable/detail/persister.hpp>
 
+#include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <iterator>
@@ -9,6 +10,22 @@
 #include <utility>
 
 namespace coppice::detail {
+
+namespace {
+
+/// Null: `x` did not come from an inbox.
+const stored_message* stored_in(const request& x) noexcept {
+  if (x.type != &request_node<stored_message>::as_request) return nullptr;
+  return &static_cast<const request_node<stored_message>&>(x).value;
+}
+
+/// A reminder is recognised by its nonce instead.
+bool is_logged_delivery(const request& x, const call_mark& which) noexcept {
+  const stored_message* const stored = stored_in(x);
+  return !which.lane.empty() && (!stored || stored->reminder.empty());
+}
+
+}  // namespace
 
 // ---- before the handler -------------------------------------------------------------------------
 
@@ -38,9 +55,10 @@ void persister::answer_from_record(request* x, std::vector<std::byte> outcome) {
 }
 
 bool persister::intercept_delivery(request* x, const call_mark& which) {
-  if (which.lane.empty() || !context_.rules.deduplicate_deliveries) return false;
-  const consumer_scope scope =
-      context_.rules.track_delivery_ranges ? place_->scope : consumer_scope::one_key;
+  if (!is_logged_delivery(*x, which) || !context_.rules.deduplicate_deliveries) return false;
+  // An inbox orders messages by sender, so those of different senders overtake each other.
+  consumer_scope scope = stored_in(*x) ? consumer_scope::many_keys : place_->scope;
+  if (!context_.rules.track_delivery_ranges) scope = consumer_scope::one_key;
   switch (dedup_.judge(which, scope)) {
     case delivery_verdict::fresh: return false;
     case delivery_verdict::duplicate: answer_from_record(x, success_outcome()); break;
@@ -82,14 +100,28 @@ bool persister::intercept_request(request* x, const call_mark& which) {
 
 // ---- in the handler -----------------------------------------------------------------------------
 
-void persister::will_change() {
+void persister::check_in_turn() const {
   if (!in_turn())
     throw std::logic_error{
-        "a durable actor can change its state only in a handler, or in `started`"};
+        "a durable actor can change its state only in a handler, or in `started`; the same goes "
+        "for `deliver` and reminders"};
+}
+
+void persister::check_may_write() const {
+  check_in_turn();
   if (replays_read_)
     throw std::runtime_error{
         "the reply was lost in a failover, and replaying this read-only request would now change "
         "state; nothing was changed, send it again"};
+}
+
+void persister::will_add_rows() {
+  check_may_write();
+  turn_.adds_rows = true;
+}
+
+void persister::will_change() {
+  check_may_write();
   // A commit may start while this turn is suspended, and must write what the earlier turns made.
   const bool commit_may_follow =
       commits_.is_dirty() || commits_.current() != commit_state::phase::idle;
@@ -107,6 +139,13 @@ void persister::erase() {
   will_change();
   erased_ = true;
   preserved_.reset();
+  if (outbox_ || !dedup_.outbox.reminders.empty()) outbox().cancel_all_reminders();
+}
+
+void persister::refuse_turn(error why) {
+  // Without a request to fail, the same turn might follow at once: the restart needs its backoff.
+  if (turn_.by != trigger::event) throw bad_result{std::move(why)};
+  if (!refusal_) refusal_ = std::move(why);
 }
 
 void persister::watch_state() {
@@ -144,6 +183,12 @@ void persister::ask(cell* to, request* x, waiting& w, std::int64_t ms) {
 
 task<> persister::save() {
   if (!in_turn()) throw std::logic_error{"`save_so_far` can be called only in a handler"};
+  if (refusal_) {
+    roll_back(here_.take_waiting_event(), *refusal_, exit_reason::kind::renewed);
+    idle_wait never;  // the incarnation ends instead
+    here_.expect(never, 0);
+    co_await never;
+  }
   detect_changes();
   watch_state();
   turn_.saved = true;
@@ -160,10 +205,21 @@ void persister::end(deferred_output* x) {
   turn_.now = turn_state::phase::closed;
   mark_ = nullptr;
   if (commits_.has_failed()) return x ? unsent_.add(x) : void();
+  std::unique_ptr<deferred_output> owned{x};
+  const auto event = [x] { return x ? x->take_back() : nullptr; };
+  if (refusal_) [[unlikely]]
+    return roll_back(event(), *refusal_, exit_reason::kind::renewed);
   remember_outcome(x);
   if (turn_.changed) source_ = source::current;
-  if (turn_.changed && place_->measures_turns && !encoded()) return refuse_too_large(x);
-  if (x) turn_output_.add(x);
+  if (turn_.changed && place_->measures_turns && !encoded())
+    return roll_back(
+        event(),
+        error_access::declined(error{errc::limit,
+                                     "this event would make the actor's state too large for a "
+                                     "record (at most 1 MiB and 400 levels of nesting)",
+                                     here_.path()}),
+        exit_reason::kind::failed);
+  if (x) turn_output_.add(owned.release());
   stage_turn();
   replays_read_ = false;
   commits_.on_turn_ended();
@@ -177,7 +233,7 @@ void persister::remember_outcome(const deferred_output* reply) {
   const call_mark* const which = asked ? asked->mark() : nullptr;
   if (!which) return;
   const bool had_effects = has_effects() || turn_.saved;
-  if (!which->lane.empty() && reply->succeeded() && had_effects) {
+  if (is_logged_delivery(*asked, *which) && reply->succeeded() && had_effects) {
     turn_.changed = true;
     dedup_.delivered(*which, which->delivery && which->delivery->deadline() <= here_.now());
   }
@@ -192,6 +248,8 @@ void persister::stage_turn() {
     source_ = source::current;
     commits_.on_changed();
   }
+  if (std::exchange(turn_.adds_rows, false)) commits_.on_changed();
+  if (outbox_) stage_outbox();
   unsent_.add(std::move(turn_output_));
   if (turn_rows_.empty()) return;
   rows_.insert(rows_.end(), std::make_move_iterator(turn_rows_.begin()),
@@ -200,23 +258,22 @@ void persister::stage_turn() {
 }
 
 /// The turn is rejected, and the uncommitted ones before it are handled again.
-void persister::refuse_too_large(deferred_output* x) {
-  const std::string what =
-      "this event would make the actor's state too large for a record (at most 1 MiB and 400 "
-      "levels of nesting)";
-  if (node* event = x ? x->take_back() : nullptr) {
-    if (event->type->kind == node_kind::request) {
-      // The turn is rolled back, but what it has saved or asked of others stays.
-      if (!turn_.saved && turn_.asks == turn_state::requests::none)
-        static_cast<request*>(event)->stage = request_stage::declined;
-      answer_failed(static_cast<request*>(event), errc::limit, make_cause(what, here_.path()));
-    } else {
-      here_.home().dead(dead_letter_reason::crashed, event->type->event, &here_);
-      destroy(event);
-    }
+void persister::roll_back(node* event, const error& why, exit_reason::kind how) {
+  if (event && event->type->kind == node_kind::request) {
+    auto* const asked = static_cast<request*>(event);
+    errc code = why.code();
+    // What the turn has saved or asked of others stays.
+    if (!turn_.saved && turn_.asks == turn_state::requests::none) asked->note_error(why);
+    else if (error_access::of(why) == execution::refused && attempt_of(*asked))
+      code = errc::later;  // uses no attempt
+    answer_failed(asked, code, why.why());
+  } else if (event) {
+    const bool is_full = error_access::of(why) == execution::refused;
+    here_.home().dead(is_full ? dead_letter_reason::overflow : dead_letter_reason::crashed,
+                      event->type->event, &here_);
+    destroy(event);
   }
-  delete x;
-  fail(exit_reason::kind::failed, error{errc::limit, what, here_.path()});
+  fail(how, why);
 }
 
 }  // namespace coppice::detail

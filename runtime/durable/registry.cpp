@@ -33,4 +33,43 @@ result<const schema*> durable_registry::state_schema_of(const std::string& id) c
   return error{errc::not_found, "this node has no durable group '" + id + "'" + others};
 }
 
+void durable_registry::declare(const std::string& id, receiver what) {
+  what.backlog = backlog_of(what.address->home(), id);
+  what.backlog->limit = what.queue.most;
+  what.at = open_store();
+  const auto declared = std::make_shared<const receiver>(std::move(what));
+  receiver_ptr earlier;  // destroyed without the lock
+  {
+    const std::lock_guard lock{mutex_};
+    earlier = std::exchange(receivers_[id], declared);
+    if (earlier) receivers_by_address_.erase(earlier->address.get());
+    receivers_by_address_[declared->address.get()] = declared;
+  }
+  tell_relay(receiver_declared{declared});
+}
+
+receiver_ptr durable_registry::receiver_at(const cell& address) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = receivers_by_address_.find(&address);
+  return found == receivers_by_address_.end() ? nullptr : found->second;
+}
+
+receiver_ptr durable_registry::receiver_named(const std::string& id) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = receivers_.find(id);
+  return found == receivers_.end() ? nullptr : found->second;
+}
+
+std::shared_ptr<receiver_backlog> durable_registry::backlog_of(core& home, const std::string& id) {
+  const std::lock_guard lock{mutex_};
+  std::shared_ptr<receiver_backlog>& backlog = backlogs_[id];
+  if (!backlog) backlog = std::make_shared<receiver_backlog>(home, id);
+  return backlog;
+}
+
+bool durable_registry::is_first_hint(std::string_view group) {
+  const std::lock_guard lock{mutex_};
+  return !hinted_.contains(group) && hinted_.emplace(group).second;
+}
+
 }  // namespace coppice::detail

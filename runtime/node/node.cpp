@@ -7,6 +7,7 @@
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
+#include <coppice/runtime/queue/relay_private.hpp>
 
 #include <cstdlib>
 #include <thread>
@@ -76,6 +77,7 @@ node::implementation::implementation(node_options given, children::builder to_bu
     audit.start();
     return store->engine();
   };
+  detail::start_outbox_relay(*home);
   cluster_options part;
   std::unique_ptr<wire::carrier> carrier;
   if (options.config) {

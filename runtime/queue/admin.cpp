@@ -50,14 +50,20 @@ struct collected {
 }  // namespace
 
 void queue_office::on(const queue_question& q, reply_slot<detail::queue_report> slot) {
-  const detail::cell_ptr queue = detail::queue_registry::of(cell_->home()).find(q.queue);
+  const detail::queue_registry& registry = detail::queue_registry::of(cell_->home());
+  const detail::cell_ptr queue = registry.find(q.queue);
   if (!queue)
     return slot.answer(error{errc::not_found, "there is no queue '" + q.queue + "' on this node"});
   if (q.number != 0 && q.number < queue_lanes) return slot.answer(detail::queue_report{.lanes = 1});
   const auto to = detail_ref::make<ref<detail::queue_call>>(queue.get());
   const auto sum = std::make_shared<collected>(std::move(slot));
+  const std::uint32_t partitions = registry.partition_count(q.queue);
   for (std::uint32_t lane = 0; lane < queue_lanes; ++lane) {
     if (q.number != 0 && q.number % queue_lanes != lane) continue;
+    if (lane >= partitions) {  // an inbox has fewer, and the others count as empty
+      sum->add({}, lane);
+      continue;
+    }
     ask(to, detail::queue_call{lane, q.what, q.number / queue_lanes}, q.timeout)
         .then([sum, lane](result<detail::queue_report> one) {
           if (one) sum->add(std::move(*one), lane);

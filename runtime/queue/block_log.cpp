@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/queue/detail/block_log.hpp>
 
 #include <algorithm>
@@ -16,11 +17,6 @@ constexpr std::size_t max_block_bytes = std::size_t{256} << 10;
 constexpr std::size_t max_gaps = 200;
 
 }  // namespace
-
-void append_hex(std::string& to, std::uint64_t x, int digits) {
-  constexpr char all[] = "0123456789abcdef";
-  for (int shift = 4 * (digits - 1); shift >= 0; shift -= 4) to += all[x >> shift & 15];
-}
 
 std::string block_log::key_of(char kind, std::uint64_t first) const {
   std::string key;

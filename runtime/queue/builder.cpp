@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/queue/detail/builder.hpp>
 
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 namespace coppice::detail {
@@ -36,6 +37,20 @@ std::shared_ptr<event_broker> open_publisher(const cell& parent, const std::stri
                 "over redeliveries: remove its [[queue]] entry from the cluster file, "
                 "so that it is kept in the store",
             parent.path()}};
+}
+
+queue_spec broker_inbox_of(const queue_spec& spec) {
+  return as_queue({.most = spec.most}, derived_id(spec.id, ".inbox"), {});
+}
+
+void declare_queue(const queue_spec& spec, cell& address,
+                   std::function<void(children&)> build_broker_inbox) {
+  queue_spec adopter = build_broker_inbox ? broker_inbox_of(spec) : spec;
+  durable_registry::of(address.home())
+      .declare(spec.id, {.what = receiver::kind::queue,
+                         .address = cell_ptr{&address},
+                         .queue = std::move(adopter),
+                         .build_broker_inbox = std::move(build_broker_inbox)});
 }
 
 }  // namespace coppice::detail

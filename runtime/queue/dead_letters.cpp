@@ -42,9 +42,9 @@ void partition::make_dead_letter(pending_delivery& p, errc code, bool begun, std
 }
 
 /// The message will not be delivered under this number again.
-void partition::settle_permanently(std::uint64_t number) {
+void partition::settle_permanently(std::uint64_t number, std::uint64_t receiver) {
   if (ledger_.origin_of(number)) erase(key_of('o', number));
-  ledger_.settle(number);
+  ledger_.settle(number, receiver);
 }
 
 void partition::remove_letter(letter_map::iterator at) {

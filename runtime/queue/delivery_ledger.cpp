@@ -9,6 +9,7 @@ namespace coppice::detail {
 namespace {
 
 constexpr std::size_t ranges_per_delivery = 16, max_unreported_ranges = 1'024;
+constexpr std::size_t max_unreported_by_receiver = 16'384;
 
 }  // namespace
 
@@ -24,13 +25,34 @@ const letter_origin* delivery_ledger::origin_of(std::uint64_t number) const noex
   return found == origins_.end() ? nullptr : &found->second;
 }
 
-void delivery_ledger::settle(std::uint64_t number) {
+void delivery_ledger::settle(std::uint64_t number, std::uint64_t receiver) {
   if (const auto tracked = origins_.extract(number)) {
     number = tracked.mapped().number;
     pinned_.erase(number);
     pinned_by_key_.erase({tracked.mapped().key, number});
   }
-  report_around(number);
+  if (receiver == 0) return report_around(number);
+  unreported_by_receiver_.emplace(receiver, number);
+  settled_by_age_.emplace_back(receiver, number);
+  const std::uint64_t floor = open_from(0);
+  while (!settled_by_age_.empty() && (settled_by_age_.front().second < floor ||
+                                      settled_by_age_.size() > max_unreported_by_receiver)) {
+    unreported_by_receiver_.erase(settled_by_age_.front());
+    settled_by_age_.pop_front();
+  }
+}
+
+/// An inbox has many consumers, and a report helps only the one that has applied the message.
+void delivery_ledger::report_to(std::uint64_t receiver, delivery_progress& told) {
+  auto at = unreported_by_receiver_.lower_bound({receiver, told.floor});
+  for (; at != unreported_by_receiver_.end() && at->first == receiver;
+       at = unreported_by_receiver_.erase(at)) {
+    const std::uint64_t number = at->second, after = open_from(number);
+    if (after == number || (!told.settled.empty() && number <= told.settled.back().second))
+      continue;
+    if (told.settled.size() + 1 == ranges_per_delivery) break;
+    told.settled.emplace_back(open_before(number) + 1, after - 1);
+  }
 }
 
 /// 0: there is none.
@@ -57,7 +79,7 @@ void delivery_ledger::report(std::uint64_t from, std::uint64_t to) {
   if (unreported_.ranges.size() < max_unreported_ranges) unreported_.add(from, to);
 }
 
-delivery_progress delivery_ledger::progress_for(std::uint64_t number) {
+delivery_progress delivery_ledger::progress_for(std::uint64_t number, std::uint64_t receiver) {
   delivery_progress told{.floor = open_from(0), .epoch = last_ - schedule_.size()};
   if (!origins_.empty()) {
     if (const letter_origin* const origin = origin_of(number)) told.origin = origin->number;
@@ -65,6 +87,7 @@ delivery_progress delivery_ledger::progress_for(std::uint64_t number) {
     auto pin = pinned_by_key_.lower_bound({key, number});
     if (pin != pinned_by_key_.begin() && (--pin)->first == key) told.previous = pin->second;
   }
+  if (receiver != 0) report_to(receiver, told);
   // Reports are lost in a failover, so all settled ranges are repeated in turn.
   if (told.floor < number) {
     swept_ = open_from(swept_ + 1);

@@ -32,7 +32,7 @@ metric_series& series(cell& group, const queue_spec& q, metric_kind kind, const 
 }  // namespace
 
 delivery_limiter::delivery_limiter(cell& group, const queue_spec& how, cell_ptr to,
-                                   const event_type& what, const schema& fields)
+                                   const event_type& what, const schema& fields, outbox_source rows)
     : spec(how),
       gate_slot(group.home().attempts.slot_of(how.id)),
       path(group.path() + '/' + how.id),
@@ -40,6 +40,7 @@ delivery_limiter::delivery_limiter(cell& group, const queue_spec& how, cell_ptr 
       event(what),
       event_schema(fields),
       incarnation(new_incarnation_id(group.home())),
+      source(std::move(rows)),
       waiting(series(group, how, metric_kind::gauge, "coppice_queue_waiting",
                      "Events waiting in the queue's partitions on this node.")),
       awaiting_retry(series(group, how, metric_kind::gauge, "coppice_queue_aside",

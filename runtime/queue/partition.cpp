@@ -55,13 +55,15 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
       waiter_{cell_ptr{&here_}},
       engine_(base_, state.gone),
       loader_(std::make_unique<partition_loader>(base_, limiter_->spec, engine_)),
+      receivers_(std::max<std::size_t>(limiter_->spec.in_hand / 4, 1)),
       random_(here_.home().clock.rouse
                   ? std::random_device{}()
                   : static_cast<std::minstd_rand::result_type>(here_.home().seed ^ here_.number())),
       backlog_(here_.home().health,
                {limiter_->path, "has a due message that has waited for over a minute", true}) {
   record_.set_commit_hook(this);
-  if (context_of(here_).nodes > 1) quota_.emplace(limiter_->spec.most);
+  if (context_of(here_).nodes > 1 && !limiter_->source.is_inbox)
+    quota_.emplace(limiter_->spec.most);
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<wait&>(w).owner->on_alarm(); };
   metric_series* const all[] = {&limiter_->waiting, &limiter_->awaiting_retry, &limiter_->in_flight,
@@ -112,6 +114,7 @@ bool partition::is_gate_closed() const noexcept {
 
 void partition::give_back(const pending_delivery& p) {
   schedule_.give_back(p.number);
+  leave_receiver(p);
   limiter_->give_back();
 }
 
@@ -120,6 +123,7 @@ void partition::dispatch() {
   if (!letters_.empty()) wake_at(std::max(expire_at_, now + 1));
   watch_quota();
   watch_predecessor();
+  scan_outbox();
   const bool gate_closed = is_gate_closed();
   if (gate_closed && schedule_.size() > 0) wake_at(now + gate_poll_ms);
   if (closed_ || state_.paused || !limiter_->consumer || gate_closed) {
@@ -181,6 +185,7 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
   if (!what)
     return make_dead_letter(p, errc::invalid, false,
                             std::string{"it is damaged: "} + from.failure());
+  if (limiter_->source.is_inbox && !enter_receiver(p, *what)) return destroy(what);
   if (serial_deliveries_ > 0) {
     touch();
     state_.alone = p.number;
@@ -196,7 +201,7 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
   const tick timeout = limiter_->spec.each.count();
   call_mark mark{.from = {}, .lane = name_, .event = p.number};
   mark.delivery = std::make_shared<attempt>(here_.home(), limiter_->gate_slot, timeout,
-                                            ledger_.progress_for(p.number));
+                                            ledger_.progress_for(p.number, p.receiver));
   if (verdicts_[e.shape].newer) {
     const stored_schema of = schema_at(e.shape);
     mark.original = std::make_shared<const original_message>(
@@ -256,8 +261,10 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
     ++handled_;
     limiter_->handled.add(1);
     finish(p);
-    return settle_permanently(p.number);
+    return settle_permanently(p.number, p.receiver);
   }
+  // The receiver is on a node of an earlier release.
+  if (code == errc::unknown_event && !begun && limiter_->source.is_inbox) code = errc::later;
   if (code == errc::later && !begun && is_gate_closed()) return give_back(p);
   const retry_decision next =
       decide_retry(limiter_->spec, p.past,
@@ -286,6 +293,7 @@ void partition::finish(const pending_delivery& p) {
   else acknowledge(p.number);
   std::erase_if(state_.suspects, [&p](const queue_suspect& s) { return s.number == p.number; });
   schedule_.end(p.number);
+  leave_receiver(p);
   --limiter_->messages;
   if (quota_) quota_->shrink(schedule_.size());
   limiter_->leave(here_.now(), delivery_limiter::outcome::answered, p.probe, random_());
@@ -304,8 +312,13 @@ void partition::retry_later(pending_delivery& p, retry_decision how, bool begun,
   if (schedule_.find(p.number)->due == 0) acknowledge(p.number);
   write(key_of('t', p.number), t);
   schedule_.retry_at(p.number, here_.now() + pause);
+  leave_receiver(p);
   using outcome = delivery_limiter::outcome;
-  const bool has_answered = how.what != retry_decision::kind::consumer_unavailable;
+  // These concern one actor, and must not open the breaker for its whole group.
+  const bool is_local =
+      limiter_->source.is_inbox &&
+      (how.code == errc::parked || how.code == errc::limit || how.code == errc::restarting);
+  const bool has_answered = how.what != retry_decision::kind::consumer_unavailable || is_local;
   const auto refusal = how.code == errc::overloaded ? outcome::shed : outcome::unavailable;
   limiter_->leave(here_.now(), has_answered ? outcome::answered : refusal, p.probe, random_());
 }

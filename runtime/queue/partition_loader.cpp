@@ -2,8 +2,8 @@
 #include <coppice/runtime/queue/partition_loader_private.hpp>
 
 #include <coppice/actors/backoff.hpp>
+#include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/queue/detail/retry_policy.hpp>
-#include <coppice/runtime/queue/row_codec_private.hpp>
 
 #include <algorithm>
 #include <memory>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/queue/detail/partition.hpp>
-#include <coppice/runtime/queue/row_codec_private.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -36,6 +36,7 @@ struct partition::pending_delivery : waiting {
   block_log::taken what;
   retry_record past;
   attempt_timer timer;
+  std::uint64_t receiver = 0;  ///< in an inbox: the hash of its key, never 0
   std::size_t slot = 0;  ///< in `in_flight_`
 };
 

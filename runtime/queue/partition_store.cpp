@@ -197,14 +197,17 @@ void partition::read_next() {
   look({std::move(key)}, [this](const store::record& found) { have_read(found); });
 }
 
-void partition::look(store::look what, std::function<void(const store::record&)> then) {
-  struct after_commit {
+void partition::look(store::look what, std::function<void(const store::record&)> then,
+                     bool after_commit) {
+  struct deferring_asker {
     partition& owner_partition;
+    bool defers;
     void ask(cell* to, request* x, waiting& w, std::int64_t ms) {
+      if (!defers) return owner_partition.here_.ask(to, x, w, ms);
       if (request* const ready = owner_partition.here_.prepare_ask(to, x, w, ms))
         owner_partition.hold(new deferred_send{cell_ptr{to}, ready});
     }
-  } asker{*this};
+  } asker{*this, after_commit};
   detail_asked::make(asker, detail_ref::get(record_.store_address()), std::move(what),
                      std::numeric_limits<std::int64_t>::max())
       .then([this, then = std::move(then)](const result<store::record>& found) {

@@ -27,8 +27,12 @@ void partition::take_over() {
       !context_of(here_).rules.suspect_after_death)
     return;
   predecessor_ = before;
+  // An inbox has many messages in flight. If the poison is not among these, it will be next time.
+  const std::uint32_t suspected = limiter_->source.is_inbox
+                                      ? std::min(limiter_->spec.in_hand, queue_spec{}.in_hand)
+                                      : limiter_->spec.in_hand;
   serial_deliveries_ =
-      static_cast<std::uint32_t>(std::min<std::size_t>(limiter_->spec.in_hand, schedule_.size()));
+      static_cast<std::uint32_t>(std::min<std::size_t>(suspected, schedule_.size()));
   if (alone == 0) return;
   auto at = std::find_if(state_.suspects.begin(), state_.suspects.end(),
                          [alone](const queue_suspect& s) { return s.number == alone; });

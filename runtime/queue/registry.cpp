@@ -12,15 +12,21 @@ queue_registry& queue_registry::of(core& home) {
   return context.get_or_create(context.queues);
 }
 
-void queue_registry::add(const std::string& id, cell_ptr partitions) {
+void queue_registry::add(const std::string& id, cell_ptr partitions, std::uint32_t count) {
   const std::lock_guard lock{mutex_};
-  queues_[id] = std::move(partitions);
+  queues_[id] = {std::move(partitions), count};
+}
+
+std::uint32_t queue_registry::partition_count(const std::string& id) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = queues_.find(id);
+  return found == queues_.end() ? 0 : found->second.second;
 }
 
 cell_ptr queue_registry::find(const std::string& id) const {
   const std::lock_guard lock{mutex_};
   const auto found = queues_.find(id);
-  return found == queues_.end() ? cell_ptr{} : found->second;
+  return found == queues_.end() ? cell_ptr{} : found->second.first;
 }
 
 std::vector<std::string> queue_registry::ids() const {
@@ -29,6 +35,17 @@ std::vector<std::string> queue_registry::ids() const {
   all.reserve(queues_.size());
   for (const auto& queue : queues_) all.push_back(queue.first);
   return all;
+}
+
+void queue_registry::add_topic(const std::string& id, std::shared_ptr<topic_context> topic) {
+  const std::lock_guard lock{mutex_};
+  topics_[id].swap(topic);
+}
+
+std::shared_ptr<topic_context> queue_registry::find_topic(const std::string& id) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = topics_.find(id);
+  return found == topics_.end() ? nullptr : found->second;
 }
 
 }  // namespace coppice::detail

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/queue/partition_private.hpp>
+#include <coppice/supervision/groups/detail/stored_message.hpp>
 
 #include <utility>
 
@@ -9,6 +10,16 @@ namespace coppice::detail {
 namespace {
 
 constexpr std::uint32_t letters_at_once = 100;
+
+std::string inbox_letter_json(std::string_view body) {
+  stored_message x;
+  if (!read_value(body, x)) return as_json(body);
+  const auto quoted = [](const std::string& text) { return as_json(row_value(text)); };
+  return "{\"to\":" + quoted(x.to) +
+         (x.reminder.empty() ? ",\"from\":" + quoted(x.from)
+                             : ",\"reminder\":" + quoted(x.reminder)) +
+         ",\"event\":" + quoted(x.event) + ",\"fields\":" + as_json(x.fields) + '}';
+}
 
 }  // namespace
 
@@ -39,7 +50,7 @@ std::optional<store::look> partition::read(const queue_call& c, const store::rec
     event_row e;
     if (block_reader event{std::make_shared<const std::string>(std::move(l.event))};
         c.what == letter && event.next(e))
-      l.what.event = as_json(e.body);
+      l.what.event = limiter_->source.is_inbox ? inbox_letter_json(e.body) : as_json(e.body);
     to.letters.push_back(std::move(l.what));
   }
   if (c.what != retry || c.number != 0 || found.rows.empty()) return std::nullopt;

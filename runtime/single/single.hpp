@@ -140,7 +140,7 @@ class single_group final : public keyed_group {
   static constexpr bool is_durable = requires { typename T::durable_turns; };
 
  public:
-  static constexpr bool is_alone = true;
+  static constexpr bool is_alone = true, has_inbox = is_durable;
   struct actor_class {
     static constexpr std::uint32_t always = 1;
     template <class E>

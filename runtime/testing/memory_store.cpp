@@ -2,6 +2,7 @@
 #include <coppice/runtime/testing/memory_store.hpp>
 
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/queue/relay_private.hpp>
 #include <coppice/runtime/single/detail/lease_manager.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
@@ -112,6 +113,7 @@ void memory_store::attach(coppice::system& home, const std::string& node) {
   const store::address address = home.spawn<connection>(
       {.id = "coppice.store", .capacity = detail::lane::max_capacity}, state_, node);
   detail::durable_registry::of(core).open_store = [address] { return store::address{address}; };
+  detail::start_outbox_relay(home);
 }
 
 void memory_store::connect(executor& run) { attach(run.system(), {}); }

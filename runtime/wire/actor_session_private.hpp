@@ -128,6 +128,7 @@ class actor_session final : public detail::ref_port {
   bool on_event(detail::reader& from);
   bool on_request(lane on, detail::reader& from);
   bool pass_on(lane on, detail::reader& from, std::span<const std::byte> start, detail::node* x);
+  bool refuse_wrapped(detail::node* x);
   detail::attempt::listener progress_reporter(lane on, const detail::request& x, tick timeout);
   bool on_progress(detail::reader& from);
   bool on_reply(detail::reader& from);

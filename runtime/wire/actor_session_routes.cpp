@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // What a session does with an event's route: delivery attempts, and the bytes of newer events.
 #include <coppice/runtime/wire/exchange_private.hpp>
+#include <coppice/supervision/groups/detail/stored_message.hpp>
 
 #include <algorithm>
 #include <memory>
@@ -43,10 +44,26 @@ detail::node* as_request(detail::node* sent, std::span<const std::byte> fields, 
 
 }  // namespace
 
+/// True if the peer may not send the event inside this `stored_message`, which is then answered.
+bool actor_session::refuse_wrapped(detail::node* x) {
+  if (x->type->kind != detail::node_kind::request) return false;  // no group accepts it one-way
+  auto* const wrapped = static_cast<detail::request_node<detail::stored_message>*>(x);
+  const std::string path = recent_.who->path();
+  if (may(path, wrapped->value.event)) return false;
+  constexpr const char* why = "the sending node may not address this actor with this event";
+  with_.counts.denied.fetch_add(1, std::memory_order_relaxed);
+  detail::answer_failed(wrapped, errc::denied, make_cause(why, path));
+  with_.violation(why);
+  return true;
+}
+
 /// Reads the route of `x`, whose fields were read from `start` on, and gives `x` to its target.
 bool actor_session::pass_on(lane on, detail::reader& from, std::span<const std::byte> start,
                             detail::node* x) {
   cell& target = *recent_.who;
+  if (x->type->event == &detail::event_type_of<detail::stored_message> && refuse_wrapped(x))
+      [[unlikely]]
+    return true;
   if (from.at_end()) [[likely]] {
     target.send(x);
     return true;

@@ -70,6 +70,11 @@ dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on) {
   return dispatch_result::kept;
 }
 
+dispatch_result keyed_group::take(request_node<stored_message>* x) {
+  const call_mark* const mark = x->mark();
+  return take(limits_.alone ? "0" : std::string{x->value.to}, x, mark && mark->is_sent_on());
+}
+
 void keyed_group::serve(std::string&& key, node* x) {
   if (entry* const e = find_or_make(std::move(key))) {
     if (const tick now = cell_->now(); e->asked_at != now) {

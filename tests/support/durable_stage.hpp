@@ -5,6 +5,7 @@
 #include <coppice/actors/testing/executor.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/queue/relay_private.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
@@ -89,6 +90,7 @@ struct stage {
     const auto engine = run.system().spawn<held_engine>({.id = "store"}, &store);
     coppice::detail::durable_registry::of(coppice::detail::core_of(run.system())).open_store =
         [engine] { return coppice::store::address{engine}; };
+    coppice::detail::start_outbox_relay(run.system());
   }
   ~stage() {
     store.write_always();

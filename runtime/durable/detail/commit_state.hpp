@@ -50,6 +50,8 @@ class commit_state {
   void on_turn_ended() noexcept {
     if (++waiting_turns_ == max_waiting_turns) congested_ = true;
   }
+  /// The next commit is as large as it should get.
+  void on_commit_full() noexcept { congested_ = true; }
   /// The action `release` has been carried out.
   void on_released() noexcept { waiting_turns_ = 0; }
   /// A request has been sent. `what`: `checking`, `writing` or `deleting`.

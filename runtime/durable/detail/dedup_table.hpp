@@ -4,6 +4,7 @@
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/actors/detail/envelope.hpp>
 #include <coppice/runtime/durable/detail/delivery_log.hpp>
+#include <coppice/runtime/durable/detail/outbox_ledger.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -55,10 +56,16 @@ class dedup_table {
   bool has_answers() const noexcept { return bytes_ > 0; }
   void forget_answers();
 
+  /// Whether the record is needed even without a state.
+  bool outlives_state() const noexcept { return has_deliveries() || outbox.counter != 0; }
+
   /// `names`: the hashes of the state's field names. They are kept in an entry without a node,
   /// because that is the one place in a record where older releases skip them.
   void write(writer& to, std::string_view names) const;
   bool read(reader& from, std::string& names);
+
+  /// Stored as entries whose names begin with `#`, which older releases preserve.
+  outbox_ledger outbox;
 
  private:
   // These are stored in records: fields may only be appended.

@@ -6,6 +6,7 @@
 #include <coppice/runtime/durable/detail/output_gate.hpp>
 #include <coppice/runtime/durable/detail/record_format.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
+#include <coppice/supervision/groups/detail/stored_message.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -17,6 +18,8 @@
 namespace coppice::detail {
 
 class node_context;
+class outbox_buffer;
+struct receiver;
 
 /// What one incarnation of a durable actor leaves to the next.
 struct durable_place {
@@ -35,6 +38,7 @@ struct durable_place {
   output_list sent;  ///< waited for a commit in flight; the record shows whether that succeeded
   std::uint64_t sent_on = 0;  ///< the version that this commit expected
   std::uint64_t commit = 0;  ///< its id, in a record that several nodes write
+  bool deleted = false;  ///< that commit deletes the record
   output_list unsent;
   bool measures_turns = false;  ///< a record was too large, so each turn is checked by itself
   bool reported = false;  ///< the log says that the record is unreadable
@@ -87,16 +91,27 @@ class persister {
   void count_refused_send(const node& x, const error& why) noexcept;
   /// Leaves further events in the mailbox.
   void pause_input(bool on) noexcept;
+  /// What a turn handles.
+  enum class trigger : std::uint8_t { event, start, other };
   /// `may_suspend`: the handler is a coroutine, so a commit may start in the middle of the turn.
-  void begin(bool may_suspend) noexcept {
-    turn_ = {may_suspend ? turn_state::phase::suspendable : turn_state::phase::synchronous};
+  void begin(bool may_suspend, trigger by = trigger::other) noexcept {
+    turn_ = {may_suspend ? turn_state::phase::suspendable : turn_state::phase::synchronous, by};
   }
+  trigger turn_trigger() const noexcept { return turn_.by; }
   bool in_turn() const noexcept { return turn_.now != turn_state::phase::closed; }
+  /// Throws outside a turn.
+  void check_in_turn() const;
   /// Whether the turn has effects that wait for a commit.
   bool has_effects() const noexcept {
-    return turn_.changed || turn_.lent || turn_.asks == turn_state::requests::deferred ||
-           !turn_output_.empty();
+    return turn_.changed || turn_.lent || turn_.adds_rows ||
+           turn_.asks == turn_state::requests::deferred || !turn_output_.empty();
   }
+  /// Whether the turn has changed or stored anything.
+  bool has_written() const noexcept {
+    return turn_.lent || turn_.changed || turn_.adds_rows || turn_.saved;
+  }
+  /// Before the turn adds rows that have to be committed even if the state stays the same.
+  void will_add_rows();
   /// Before the turn changes the state.
   void will_change();
   /// The same, and the handler gets a reference that it may use until the turn ends.
@@ -117,6 +132,36 @@ class persister {
   void end(deferred_output* x);
   /// As `cell::ask`; the request leaves when all earlier turns are committed.
   void ask(cell* to, request* x, waiting& w, std::int64_t ms);
+
+  /// When the turn ends it is rolled back, and its request fails with `why`. The first call counts.
+  /// Throws `bad_result` in a turn that handles no event.
+  void refuse_turn(error why);
+  bool is_turn_refused() const noexcept { return refusal_.has_value(); }
+  /// Logs, once for each group, that `send` to a durable receiver can lose the message.
+  void hint_at_deliver(const cell& to);
+
+  // ---- the outbox: persister_outbox.cpp ---------------------------------------------------------
+  /// The actor's group.
+  std::shared_ptr<const receiver> own_group() const;
+  /// In milliseconds since 1970.
+  std::int64_t wall_now() const noexcept;
+  outbox_buffer& outbox();
+  /// The newest row from `from` to before `to` whose commit is not acknowledged; null: there is
+  /// none.
+  const store::piece* uncommitted_row(std::string_view from, std::string_view to) const noexcept;
+  /// As `intercept`. Also true for a reminder that is not to fire.
+  bool intercept_stored(request_node<stored_message>* x);
+  /// The event in `x`, which lives until the turn ends. Null: it cannot be read, and `x` is
+  /// answered.
+  const node* unpack(request_node<stored_message>* x, const event_type& event, const schema& own);
+  /// The actor does not accept the event in `x`.
+  void refuse_unknown(request_node<stored_message>* x);
+  /// The handler of a stored message has thrown. To be called in the `catch` block.
+  void fail_stored(const event_type& event);
+  /// As `end`.
+  void end_stored(request_node<stored_message>* x, result<done> outcome);
+  /// The current turn's message; null: it did not come from an inbox.
+  const stored_message* stored_in_turn() const noexcept { return stored_; }
 
   // ---- commits ----------------------------------------------------------------------------------
   void set_commit_hook(commit_hook* x) noexcept { hook_ = x; }
@@ -143,9 +188,11 @@ class persister {
       deferred  ///< one has waited for a commit or a version check
     };
     phase now = phase::closed;
+    trigger by = trigger::other;
     requests asks = requests::none;
     bool changed = false;  ///< since the turn began or was last saved
     bool lent = false;  ///< the handler has called `change`
+    bool adds_rows = false;  ///< since the turn began or was last saved
     bool saved = false;  ///< the handler has called `save_so_far`
   };
   /// Which state a commit writes. Half a turn is never written.
@@ -180,7 +227,15 @@ class persister {
   void detect_changes();
   /// Hands the turn's changes, output and rows to the next commit.
   void stage_turn();
-  void refuse_too_large(deferred_output* x);
+  void check_may_write() const;
+  /// `event`: the turn's event, or null.
+  void roll_back(node* event, const error& why, exit_reason::kind how);
+
+  // persister_outbox.cpp
+  void answer_stored(request_node<stored_message>* x, result<done> outcome);
+  void stage_outbox();
+  void add_outbox_to_commit();
+  std::uint64_t counter_floor();
 
   // persister.cpp
   /// Starts a commit or releases output, if either is due.
@@ -200,7 +255,7 @@ class persister {
   const bool shared_;  ///< other nodes may write the record
   commit_state commits_;
   cause_ptr unreadable_;  ///< why the record is unreadable; null if it is readable
-  bool input_paused_ = false;
+  bool input_paused_ = false, hinted_ = false;
 
   // The record.
   dedup_table dedup_;
@@ -221,6 +276,10 @@ class persister {
   source source_ = source::current;
   std::vector<std::byte> state_before_turn_;  ///< empty: erased
   preserved_fields preserved_before_turn_;
+  std::optional<error> refusal_;
+  const stored_message* stored_ = nullptr;
+  std::unique_ptr<node, void (*)(node*) noexcept> unpacked_{nullptr, &destroy};  ///< its event
+  std::unique_ptr<outbox_buffer> outbox_;  ///< null until it is needed
 
   // The next commit, and the one in flight.
   commit_hook* hook_ = nullptr;

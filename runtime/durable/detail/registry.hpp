@@ -2,12 +2,17 @@
 #pragma once
 
 #include <coppice/actors/result.hpp>
+#include <coppice/runtime/durable/detail/receiver.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <mutex>
+#include <set>
 #include <string>
+#include <string_view>
+#include <utility>
 
 namespace coppice::detail {
 
@@ -21,12 +26,30 @@ class durable_registry {
   /// Opens the store at the first call, and may throw `bad_result`. The node sets it before it
   /// starts its tree. Null: this system has no store.
   std::function<store::address()> open_store;
+  /// The actor that is told about receivers and outbox rows. Set together with `open_store`.
+  cell_ptr relay;
 
   // These are thread-safe.
   /// Fails if a group at another path has this id. `state`: null if operators cannot inspect it.
   result<void> add(const std::string& id, const std::string& path, const schema* state);
   /// The error lists the groups that can be inspected.
   result<const schema*> state_schema_of(const std::string& id) const;
+
+  /// Replaces an earlier declaration of the id, and fills in `backlog` and `at`.
+  void declare(const std::string& id, receiver what);
+  /// Null: there is none.
+  receiver_ptr receiver_at(const cell& address) const;
+  receiver_ptr receiver_named(const std::string& id) const;
+  std::shared_ptr<receiver_backlog> backlog_of(core& home, const std::string& id);
+  /// True at the first call for this group.
+  bool is_first_hint(std::string_view group);
+
+  template <class E>
+  void tell_relay(E event) const noexcept {
+    if (!relay) return;
+    auto* const notice = new notice_node<E>{std::move(event), 1};  // it has one incarnation
+    if (relay->push(notice) != lane::outcome::put) destroy(notice);
+  }
 
  private:
   struct entry {
@@ -36,6 +59,10 @@ class durable_registry {
 
   mutable std::mutex mutex_;
   std::map<std::string, entry> groups_;  ///< by id
+  std::map<std::string, receiver_ptr> receivers_;  ///< by id
+  std::map<const cell*, receiver_ptr> receivers_by_address_;
+  std::map<std::string, std::shared_ptr<receiver_backlog>> backlogs_;  ///< by id
+  std::set<std::string, std::less<>> hinted_;
 };
 
 }  // namespace coppice::detail

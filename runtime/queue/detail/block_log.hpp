@@ -88,7 +88,4 @@ class block_log {
   std::uint64_t reads_ = 0;
 };
 
-/// Appends a number with a fixed width, so that keys sort in numerical order.
-void append_hex(std::string& to, std::uint64_t x, int digits);
-
 }  // namespace coppice::detail

@@ -7,6 +7,7 @@
 #include <coppice/supervision/children.hpp>
 
 #include <concepts>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -20,6 +21,12 @@ bool runs_here(const cell& parent, const group_spec& group);
 /// broker would reorder them.
 std::shared_ptr<event_broker> open_publisher(const cell& parent, const std::string& queue,
                                              bool keyed);
+
+/// Makes a queue a receiver of outbox messages. `address`: the ref that producers hold.
+void declare_queue(const queue_spec& spec, cell& address,
+                   std::function<void(children&)> build_broker_inbox);
+/// The queue that holds outbox messages until a broker has them.
+queue_spec broker_inbox_of(const queue_spec& spec);
 
 /// The body of `children::queue`.
 template <class E>
@@ -41,16 +48,40 @@ struct queue_builder {
   static ref<E> add_checked(children& to, const queue_spec& spec, const ref<E>& consumer) {
     cell& parent = *detail_ref::get(to.self());
     const group_spec group = partition_group(parent, spec, detail_ref::get(consumer) != nullptr);
-    auto queue = std::make_shared<delivery_limiter>(
-        parent, spec, cell_ptr{detail_ref::get(consumer)}, event_type_of<E>, schema_of<E>());
-    const auto made = to.keyed<partition_actor<E>>(group, queue);
-    queue_registry::of(parent.home()).add(spec.id, cell_ptr{detail_ref::get(made)});
-    ref<E> partitions = detail_ref::make<ref<E>>(detail_ref::get(made));
     auto publisher = open_publisher(parent, spec.id, keyed_event<E>);
-    if (!publisher) return partitions;
-    return to.add<broker_actor<E>>(
+    auto queue = make_limiter(parent, spec, consumer, publisher ? std::string{} : spec.id);
+    ref<E> partitions = add_partitions(to, group, queue);
+    if (!publisher) {
+      declare_queue(spec, *detail_ref::get(partitions), nullptr);
+      return partitions;
+    }
+    ref<E> bridge = to.add<broker_actor<E>>(
         {.id = spec.id + "-broker", .capacity = lane::max_capacity, .own_thread = true},
         std::move(queue), std::move(publisher), partitions, runs_here(parent, group));
+    declare_queue(spec, *detail_ref::get(bridge), [spec, bridge](children& below) {
+      cell& supervisor = *detail_ref::get(below.self());
+      const queue_spec inbox = broker_inbox_of(spec);
+      add_partitions(below, partition_group(supervisor, inbox, true),
+                     make_limiter(supervisor, inbox, bridge, spec.id));
+    });
+    return bridge;
+  }
+
+  /// `receiver`: whose outbox rows the partitions adopt; empty: none.
+  static std::shared_ptr<delivery_limiter> make_limiter(cell& parent, const queue_spec& spec,
+                                                        const ref<E>& consumer,
+                                                        std::string receiver) {
+    return std::make_shared<delivery_limiter>(parent, spec, cell_ptr{detail_ref::get(consumer)},
+                                              event_type_of<E>, schema_of<E>(),
+                                              outbox_source{std::move(receiver)});
+  }
+
+  static ref<E> add_partitions(children& to, const group_spec& group,
+                               const std::shared_ptr<delivery_limiter>& queue) {
+    const auto made = to.keyed<partition_actor<E>>(group, queue);
+    cell* const partitions = detail_ref::get(made);
+    queue_registry::of(partitions->home()).add(group.id, cell_ptr{partitions});
+    return detail_ref::make<ref<E>>(partitions);
   }
 };
 

@@ -7,6 +7,7 @@
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <set>
 #include <utility>
@@ -33,10 +34,11 @@ class delivery_ledger {
   /// Null: `number` is not tracked.
   const letter_origin* origin_of(std::uint64_t number) const noexcept;
   /// `number` has permanently left the schedule or the dead letters.
-  void settle(std::uint64_t number);
+  /// `receiver`: in an inbox, the hash of the key of the actor that has applied it; otherwise 0.
+  void settle(std::uint64_t number, std::uint64_t receiver = 0);
 
   /// The progress to attach to the next delivery of `number`, which must be in the schedule.
-  delivery_progress progress_for(std::uint64_t number);
+  delivery_progress progress_for(std::uint64_t number, std::uint64_t receiver = 0);
   /// That delivery has failed, so a later one repeats what it reported.
   void report_again(const delivery_progress& lost);
 
@@ -45,6 +47,7 @@ class delivery_ledger {
   std::uint64_t open_from(std::uint64_t number) const noexcept;
   void report_around(std::uint64_t number);
   void report(std::uint64_t from, std::uint64_t to);
+  void report_to(std::uint64_t receiver, delivery_progress& told);
 
   const partition_schedule& schedule_;
   const std::uint64_t& last_;
@@ -52,6 +55,10 @@ class delivery_ledger {
   std::set<std::uint64_t> pinned_;  ///< their first numbers
   std::set<std::pair<std::uint32_t, std::uint64_t>> pinned_by_key_;
   number_set unreported_;
+  /// Settled numbers above the floor that their receivers have not been told about, and the same
+  /// pairs in the order of settling.
+  std::set<std::pair<std::uint64_t, std::uint64_t>> unreported_by_receiver_;
+  std::deque<std::pair<std::uint64_t, std::uint64_t>> settled_by_age_;
   std::uint64_t swept_ = 0;  ///< the open number up to which settled ones were reported again
 };
 

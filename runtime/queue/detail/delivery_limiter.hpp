@@ -35,10 +35,16 @@ struct check_partition {
   using runtime_only = void;
 };
 
+/// The outbox rows that a queue's partitions adopt.
+struct outbox_source {
+  std::string receiver{};  ///< empty: none
+  bool is_inbox = false;  ///< the queue holds `stored_message`s for a durable group
+};
+
 class delivery_limiter {
  public:
   delivery_limiter(cell& group, const queue_spec& how, cell_ptr to, const event_type& what,
-                   const schema& fields);
+                   const schema& fields, outbox_source rows = {});
   ~delivery_limiter();
 
   const queue_spec spec;
@@ -48,6 +54,7 @@ class delivery_limiter {
   const event_type& event;
   const schema& event_schema;  ///< the event's schema in this build
   const std::uint64_t incarnation;  ///< the incarnation id of this process
+  const outbox_source source;
 
   /// One partition's state in the limiter.
   struct waiter {

@@ -8,6 +8,7 @@
 #include <coppice/runtime/queue/detail/delivery_limiter.hpp>
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
 #include <coppice/runtime/queue/detail/quota.hpp>
+#include <coppice/runtime/queue/detail/receiver_slots.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
 #include <coppice/runtime/queue/detail/retry_policy.hpp>
 #include <coppice/supervision/calls.hpp>
@@ -74,6 +75,8 @@ class partition final : private persister::commit_hook {
   result<done> enqueue(std::uint32_t key, const char* wrong);
   result<done> enqueue(const queue_stray& e);
   void dispatch();
+  /// A sender may have committed outbox rows for this partition.
+  partition_backlog look_for_rows();
 
   /// Stops delivering. The partition can shut down cleanly once nothing is in flight.
   void close();
@@ -115,7 +118,18 @@ class partition final : private persister::commit_hook {
   template <class F>
   void in_turn(F f);
   /// Reads from the store after what has been written so far, and calls `then` in a turn.
-  void look(store::look what, std::function<void(const store::record&)> then);
+  void look(store::look what, std::function<void(const store::record&)> then,
+            bool after_commit = true);
+
+  // Outbox rows: partition_adoption.cpp.
+  bool takes_reminders() const noexcept;
+  bool has_room_for_rows() const noexcept;
+  void scan_outbox();
+  void adopt(const store::record& found);
+  void adopt_row(const store::piece& row);
+  /// False: the receiver has enough in flight, and `p` has given up its permit.
+  bool enter_receiver(pending_delivery& p, const request& message);
+  void leave_receiver(const pending_delivery& p);
 
   // The queue's size limit: partition_limit.cpp.
   bool take_room();
@@ -162,7 +176,7 @@ class partition final : private persister::commit_hook {
   void finish(const pending_delivery& p);
   /// Deletes and counts the dead letters that have exceeded their time to live.
   void expire_letters();
-  void settle_permanently(std::uint64_t number);
+  void settle_permanently(std::uint64_t number, std::uint64_t receiver = 0);
   void remove_letter(letter_map::iterator at);
   void delete_letter(letter_map::iterator at, const char* why);
   bool requeue_letter(dead_event& letter);
@@ -197,6 +211,12 @@ class partition final : private persister::commit_hook {
   std::uint64_t published_ = 0;  ///< the size that the store has
   tick full_until_ = 0;  ///< when a full queue reads the sizes again; 0: it is not full
   bool reading_sizes_ = false, has_read_sizes_ = false;
+
+  enum class outbox_scan : std::uint8_t { idle, wanted, running, running_and_wanted };
+  outbox_scan scan_ = outbox_scan::wanted;
+  std::uint32_t rows_per_scan_ = 0;  ///< beyond the minimum
+  tick next_reminder_ = 0;  ///< 0: none is known
+  receiver_slots receivers_;
 
   std::uint64_t predecessor_ = 0;  ///< the last owner, while it is presumed dead
   tick check_predecessor_at_ = 0, opened_at_ = 0;

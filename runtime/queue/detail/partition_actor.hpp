@@ -3,7 +3,7 @@
 
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/queue/detail/partition.hpp>
-#include <coppice/supervision/groups/detail/rendezvous.hpp>
+#include <coppice/runtime/queue/detail/placement.hpp>
 
 #include <chrono>
 #include <cstdint>
@@ -13,38 +13,23 @@
 
 namespace coppice::detail {
 
-/// One of a queue's 32 partitions. They are the actors of a keyed group, so each is served by one
-/// node and fails over to another.
-template <request_event E>
-class partition_actor final : public durable<partition_state, E, queue_call, resume_partition,
-                                             check_partition, queue_stray> {
+/// One of a queue's partitions. They are the actors of a keyed group, so each is served by one node
+/// and fails over to another. `Es`: the events that enqueue a message.
+template <class... Es>
+class basic_partition_actor : public durable<partition_state, Es..., queue_call, resume_partition,
+                                             check_partition, queue_stray, adopt_rows> {
  public:
-  static constexpr std::uint32_t always = queue_lanes;
   using look_around = check_partition;
 
-  /// Events with the same key go to the same partition, which preserves their order.
-  static std::string key_for(keyed_group& group, const E& event, const call_mark* mark) {
-    if constexpr (keyed_event<E>) return std::to_string(route_hash(key_of(event)) % always);
-    else return group.any_key(mark);
-  }
+  explicit basic_partition_actor(const std::shared_ptr<delivery_limiter>& limiter)
+      : partition_(*this, record(), durable_turns::state_of(*this), limiter) {}
 
-  static std::string key_for(keyed_group& group, const queue_stray&, const call_mark* mark) {
-    return group.any_key(mark);
-  }
-
-  explicit partition_actor(const std::shared_ptr<delivery_limiter>& limiter)
-      : partition_(*this, this->keeper_, this->state_, limiter) {}
-
-  result<done> on(const E& event) {
-    writer to{partition_.blank()};
-    encode(to, event);
-    return partition_.enqueue(hash_of(event), to.failure());
-  }
   result<done> on(const queue_stray& event) { return partition_.enqueue(event); }
+  partition_backlog on(const adopt_rows&) { return partition_.look_for_rows(); }
   task<result<queue_report>> on(const queue_call& call) {
     queue_report report;
     for (auto question = partition_.question(call); question;) {
-      auto asked = this->ask(this->keeper_.store_address(), *question, reading_time);
+      auto asked = this->ask(record().store_address(), *question, reading_time);
       const auto found = co_await asked;
       if (!found) co_return found.error();
       question = partition_.read(call, *found, std::move(*question), report);
@@ -61,12 +46,12 @@ class partition_actor final : public durable<partition_state, E, queue_call, res
   }
   void on(const resume_partition&) { partition_.dispatch(); }
   /// Triggers a version check of the record.
-  void on(const check_partition&) { this->keeper_.defer(new deferred_check); }
+  void on(const check_partition&) { record().defer(new deferred_check); }
 
   task<> started() {
     while (auto question = partition_.next_question()) {
       auto asked =
-          this->actor_base::ask(this->keeper_.store_address(), std::move(*question), reading_time);
+          this->actor_base::ask(record().store_address(), std::move(*question), reading_time);
       const auto rows = co_await asked;
       partition_.take_rows(rows.value());
     }
@@ -77,23 +62,51 @@ class partition_actor final : public durable<partition_state, E, queue_call, res
     while (partition_.is_busy()) {
       auto short_pause = this->pause(std::chrono::milliseconds{5});
       co_await short_pause;
-      this->keeper_.defer(new deferred_check);  // stops it if another node took over
+      record().defer(new deferred_check);  // stops it if another node took over
       auto saved = this->save_so_far();  // it may be killed before the last delivery ends
       co_await saved;
     }
     partition_.mark_clean_shutdown();
   }
 
+ protected:
+  partition partition_;
+
  private:
   static constexpr std::chrono::milliseconds reading_time{5'000};
 
-  static std::uint32_t hash_of(const E& event) {
-    if constexpr (keyed_event<E>)
-      return static_cast<std::uint32_t>(route_hash(key_of(event)) >> 32) | 1;
-    else return partition_schedule::no_key;
+  persister& record() noexcept { return durable_turns::persister_of(*this); }
+};
+
+/// One of the 32 partitions of a queue of `E`.
+template <request_event E>
+class partition_actor final : public basic_partition_actor<E> {
+ public:
+  static constexpr std::uint32_t always = queue_lanes;
+
+  /// Events with the same key go to the same partition, which preserves their order.
+  static std::string key_for(keyed_group& group, const E& event, const call_mark* mark) {
+    if constexpr (keyed_event<E>) return std::to_string(partition_for(key_of(event)));
+    else return group.any_key(mark);
+  }
+  static std::string key_for(keyed_group& group, const queue_stray&, const call_mark* mark) {
+    return group.any_key(mark);
   }
 
-  partition partition_;
+  using basic_partition_actor<E>::basic_partition_actor;
+  using basic_partition_actor<E>::on;
+
+  result<done> on(const E& event) {
+    writer to{this->partition_.blank()};
+    encode(to, event);
+    return this->partition_.enqueue(hash_of(event), to.failure());
+  }
+
+ private:
+  static std::uint32_t hash_of(const E& event) {
+    if constexpr (keyed_event<E>) return order_hash(key_of(event));
+    else return partition_schedule::no_key;
+  }
 };
 
 template <request_event E>

@@ -54,6 +54,9 @@ class partition_schedule {
   void retry_at(std::uint64_t number, tick due);
   /// The delivery was not started.
   void give_back(std::uint64_t number);
+  /// The same, but the event is not deliverable before `resume`.
+  void suspend() noexcept { --in_flight_; }
+  void resume(std::uint64_t number) { ready_.insert(number); }
 
   std::size_t size() const noexcept { return all_.size(); }
   std::size_t in_flight() const noexcept { return in_flight_; }

@@ -2,17 +2,21 @@
 #pragma once
 
 #include <coppice/actors/detail/cell.hpp>
+#include <coppice/runtime/queue/detail/requests.hpp>
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace coppice::detail {
 
 class event_broker;
+class topic_context;
 
 /// The queues of one actor system, and their way to brokers.
 class queue_registry {
@@ -26,14 +30,20 @@ class queue_registry {
   std::function<bool(const std::string& queue)> keeps_key_order;
 
   // These are thread-safe.
-  void add(const std::string& id, cell_ptr partitions);
+  void add(const std::string& id, cell_ptr partitions, std::uint32_t count = queue_lanes);
+  /// 0 if there is no such queue.
+  std::uint32_t partition_count(const std::string& id) const;
   /// The group of the queue's partitions; null if there is no such queue.
   cell_ptr find(const std::string& id) const;
   std::vector<std::string> ids() const;
+  void add_topic(const std::string& id, std::shared_ptr<topic_context> topic);
+  /// Null if there is no such topic.
+  std::shared_ptr<topic_context> find_topic(const std::string& id) const;
 
  private:
   mutable std::mutex mutex_;
-  std::map<std::string, cell_ptr> queues_;
+  std::map<std::string, std::pair<cell_ptr, std::uint32_t>> queues_;
+  std::map<std::string, std::shared_ptr<topic_context>> topics_;
 };
 
 }  // namespace coppice::detail

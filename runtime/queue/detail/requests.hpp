@@ -60,6 +60,20 @@ struct queue_call {
   static constexpr auto key = &queue_call::lane;
 };
 
+struct partition_backlog {
+  std::uint64_t messages = 0;
+  bool is_full = false;  ///< outbox rows wait because the queue has reached its limit
+};
+
+/// Makes a partition look for outbox rows.
+struct adopt_rows {
+  static constexpr std::string_view name = "coppice.adopt";
+  std::uint32_t lane = 0;
+  static constexpr auto priority = never_shed;
+  using reply = partition_backlog;
+  static constexpr auto key = &adopt_rows::lane;
+};
+
 /// A broker's message that this build cannot read.
 struct queue_stray {
   static constexpr std::string_view name = "coppice.stray";

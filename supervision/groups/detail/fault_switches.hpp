@@ -20,6 +20,13 @@ struct fault_switches {
   bool deduplicate_deliveries = true;  ///< a durable consumer applies each message once
   bool settle_first = true;  ///< a message's outcome is committed before the next of its key
   bool suspect_after_death = true;  ///< after a crash, messages are delivered one by one at first
+  // The outbox, reminders and idempotency keys:
+  bool scan_after_adoption = true;  ///< a partition scans for rows only after its last commit
+  bool poll_outbox = true;  ///< rows are found even if the sender's notification is lost
+  bool keep_outbox_counter = true;  ///< a sender's rows sort in order, whatever the clocks say
+  bool check_reminder_nonce = true;  ///< a reminder that was replaced or has fired is dropped
+  bool check_reminder_time = true;  ///< the actor's own clock decides that a reminder is due
+  bool see_uncommitted_keys = true;  ///< an idempotency key counts before it is committed
   // Singletons:
   bool end_with_lease = true;  ///< no turn begins after the lease has expired
 };

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/supervision/groups/detail/replicas.hpp>
+#include <coppice/supervision/groups/detail/stored_message.hpp>
 
 #include <array>
 #include <chrono>
@@ -130,6 +131,7 @@ class keyed_group : public supervisor {
 
   /// Routes an event. `sent_on`: the group on another node has forwarded it.
   dispatch_result take(std::string&& key, node* x, bool sent_on);
+  dispatch_result take(request_node<stored_message>* x);
   /// Whether the key's actor runs on this node, or would.
   bool serves(const std::string& key);
   /// Picks a key for an event that any always-on actor can handle, preferring local actors. A
@@ -194,6 +196,8 @@ template <class T, class... As>
 class keyed_group_of final : public keyed_group {
  public:
   using actor_class = T;
+  static constexpr bool has_inbox =
+      requires { typename T::durable_turns; } && !is_queue_partition<T>;
 
   keyed_group_of(const supervisor_place& where, builder build, const keyed_limits& limits,
                  std::tuple<As...> arguments)
@@ -237,15 +241,19 @@ struct keyed_events {
     static dispatch_result dispatch(void* object, node* x, cell& here) {
       auto outcome = dispatch_result::unknown;
       if ((take_if<bare_t<Es>>(*static_cast<Group*>(object), x, outcome) || ...)) return outcome;
+      if (Group::has_inbox && x->type == &request_node<stored_message>::as_request)
+        return static_cast<Group*>(object)->take(static_cast<request_node<stored_message>*>(x));
       return actor_type_of<Group>.dispatch(object, x, here);
     }
     static constexpr std::size_t keyed = (std::size_t{is_routed<bare_t<Es>>} + ... + 0);
     static constexpr auto table = [] {
       const auto calls = actor_type_of<Group>.events;
-      std::array<const event_type*, keyed + actor_type_of<Group>.events.size()> all{};
+      std::array<const event_type*, keyed + actor_type_of<Group>.events.size() + Group::has_inbox>
+          all{};
       std::size_t n = 0;
       ((is_routed<bare_t<Es>> ? void(all[n++] = &event_type_of<bare_t<Es>>) : void()), ...);
       for (const event_type* each : calls) all[n++] = each;
+      if constexpr (Group::has_inbox) all[n] = &event_type_of<stored_message>;
       return all;
     }();
   };
@@ -296,6 +304,7 @@ constexpr actor_type describe_keyed() {
   t.dispatch = &table::dispatch;
   t.events = table::table;
   t.forwards = true;
+  t.durable = requires { typename T::durable_turns; };
   return t;
 }
 template <class T, class Group>

@@ -11,8 +11,14 @@
 #include <string_view>
 #include <vector>
 
-/// The keys and values of a partition's rows.
+/// The keys and values of rows in the store.
 namespace coppice::detail {
+
+/// Appends a number with a fixed width, so that keys sort in numerical order.
+inline void append_hex(std::string& to, std::uint64_t x, int digits) {
+  constexpr char all[] = "0123456789abcdef";
+  for (int shift = 4 * (digits - 1); shift >= 0; shift -= 4) to += all[x >> shift & 15];
+}
 
 template <class T>
 T hex_in(std::string_view text) {

@@ -1,0 +1,356 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/deadline.hpp>
+#include <coppice/runtime/durable/detail/idempotency.hpp>
+#include <coppice/runtime/durable/detail/persister.hpp>
+#include <coppice/supervision/children.hpp>
+
+#include <concepts>
+#include <memory>
+#include <string>
+#include <type_traits>
+#include <utility>
+
+/// The typed part of a durable actor's turns: it calls the handlers, and tells the persister.
+namespace coppice {
+
+template <class State, class... Es>
+class durable;
+
+namespace detail {
+
+/// A request allows a stale read, of the committed state, by declaring
+/// `static constexpr bool may_be_old = true;`.
+template <class E>
+consteval bool may_be_old() {
+  if constexpr (requires {
+                  { *&E::may_be_old } -> std::convertible_to<bool>;
+                })
+    return E::may_be_old;
+  else return false;
+}
+
+/// An event that an inbox can hold: it has a name, and its reply is `done` if it has one.
+template <class E>
+concept storable_event =
+    !wire_name<E>().empty() && (!request_event<E> || std::same_as<typename E::reply, done>);
+
+/// Specialised by the queue module.
+template <class T>
+inline constexpr bool is_topic_partition = false;
+
+/// How the turns of a durable actor run; see `handle` and `describe` in actor.hpp.
+struct durable_turns {
+  /// Registers a group of `T`. Throws unless there is a store.
+  template <class T>
+  static void check(const cell& parent, const group_spec& spec) {
+    check(parent, spec,
+          is_queue_partition<T> ? nullptr : &state_schema(static_cast<const T*>(nullptr)));
+  }
+  /// Makes the group a receiver of outbox messages.
+  template <class T>
+  static void declare(cell& group, const group_spec& spec, bool is_singleton) {
+    declare(group, spec, is_singleton, is_topic_partition<T>);
+  }
+  template <class State, class... Es>
+  static persister& persister_of(durable<State, Es...>& actor) noexcept {
+    return actor.keeper_;
+  }
+  template <class State, class... Es>
+  static State& state_of(durable<State, Es...>& actor) noexcept {
+    return actor.state_;
+  }
+  /// `keyed`: the actor gets the events of one key only.
+  static std::shared_ptr<durable_place> place_of(const cell& group, const std::string& key,
+                                                 bool keyed);
+
+  /// As `detail::factory`, with the place.
+  template <class T, class... As>
+  struct factory {
+    std::shared_ptr<durable_place> place;
+    detail::factory<T, As...> own;
+
+    static void construct(const void* self, void* where) {
+      const auto& x = *static_cast<const factory*>(self);
+      const place_of_new here{x.place};
+      detail::factory<T, As...>::construct(&x.own, where);
+    }
+    static void move(void* from, void* to) noexcept {
+      ::new (to) factory(std::move(*static_cast<factory*>(from)));
+    }
+    static void destroy(void* self) noexcept { static_cast<factory*>(self)->~factory(); }
+    static void return_events(const void* self, cell& here, bool final) noexcept {
+      static_cast<const factory*>(self)->place->return_events(here, final);
+    }
+    static const factory_type record;
+  };
+
+  template <class T>
+  static constexpr void install(actor_type& t) {
+    t.started = &started<T>;
+    t.stopping = &stopping<T>;
+    if constexpr (!is_queue_partition<T>) t.dispatch = &dispatch<T>;
+  }
+
+  template <class T, class E>
+  static dispatch_result handle(T& object, node* x, const E& event, bool asked_for, cell& here) {
+    static_assert(
+        requires { object.on(event); },
+        "coppice: a durable actor needs a public `on(const E&)` for each event, which replies with "
+        "its return value, because the event may be handled again");
+    using returned = decltype(run(object, event));
+    persister& k = object.keeper_;
+    if (!k.is_readable()) [[unlikely]]
+      return k.refuse_unreadable(x);
+    if constexpr (may_be_old<E>()) {
+      static_assert(request_event<E> && !is_task<returned>,
+                    "coppice: an event with `may_be_old` must be a request, and its handler must "
+                    "not be a coroutine");
+      object.with_confirmed([&] {
+        auto outcome = object.on(event);
+        if (!asked_for) return;
+        here.detach_in_hand();
+        answer_with<E>(static_cast<request_node<E>*>(x), std::move(outcome));
+      });
+      return asked_for ? dispatch_result::kept : dispatch_result::done;
+    }
+    if (asked_for && k.intercept(static_cast<request*>(x))) return dispatch_result::kept;
+    k.begin(is_task<returned>, persister::trigger::event);
+    if constexpr (is_task<returned>) {
+      auto t = run(object, event);
+      return here.begin_turn(t.release(), x, &finish<T, E, typename task_value<returned>::type>);
+    } else if constexpr (std::is_void_v<returned>) {
+      object.on(event);
+      return end(k, x, here);
+    } else {
+      auto outcome = object.on(event);
+      if constexpr (std::is_same_v<returned, result<done>>)
+        if (!asked_for && !outcome) k.count_refused_send(*x, outcome.error());
+      if (!asked_for) return end(k, x, here);
+      here.detach_in_hand();
+      k.end(new deferred_reply<E>{static_cast<request_node<E>*>(x), std::move(outcome)});
+      return dispatch_result::kept;
+    }
+  }
+
+ private:
+  static void check(const cell& parent, const group_spec& spec, const schema* of_state);
+  static void declare(cell& group, const group_spec& spec, bool is_singleton, bool is_topic);
+  template <class State, class... Es>
+  static const schema& state_schema(const durable<State, Es...>*) {
+    return schema_of<State>();
+  }
+
+  /// Calls the handler. Queues and topics leave idempotency keys to their consumers.
+  template <class T, class E>
+  static auto run(T& object, const E& event) {
+    if constexpr (has_idempotency_key<E> && !may_be_old<E>() && !is_queue_partition<T> &&
+                  !is_topic_partition<T>) {
+      static_assert(request_event<E>,
+                    "coppice: an event with an idempotency key must be a request: give it a `using "
+                    "reply = coppice::done;`");
+      return itself().run_once(object, event);
+    } else {
+      return object.on(event);
+    }
+  }
+
+  template <class T, class E>
+  task<result<typename E::reply>> run_once(T& object, const E& event) const {
+    using reply = typename E::reply;
+    persister& k = object.keeper_;
+    idempotent_turn once{k, event};
+    if (auto question = once.question()) {
+      auto asked = object.actor_base::ask(k.store_address(), std::move(*question), longest_wait);
+      const auto found = co_await asked;
+      once.take(found.value());
+    }
+    if (!once.is_new()) co_return once.template stored_reply<reply>();
+    if constexpr (is_task<decltype(object.on(event))>) {
+      auto own = object.on(event);
+      auto returned = co_await own;
+      result<reply> outcome{std::move(returned)};
+      once.remember(outcome);
+      co_return outcome;
+    } else {
+      result<reply> outcome{object.on(event)};
+      once.remember(outcome);
+      co_return outcome;
+    }
+  }
+
+  // ---- messages and reminders from the group's inbox --------------------------------------------
+  using stored_request = request_node<stored_message>;
+
+  template <class T>
+  static dispatch_result dispatch(void* object, node* x, cell& here) {
+    if (x->type != &stored_request::as_request) [[likely]]
+      return T::template events<handlers>::template dispatch<T>(object, x, here);
+    return T::template events<stored_events>::handle(*static_cast<T*>(object),
+                                                     static_cast<stored_request*>(x), here);
+  }
+
+  template <class... Es>
+  struct stored_events {
+    template <class T>
+    static dispatch_result handle(T& object, stored_request* x, [[maybe_unused]] cell& here) {
+      persister& k = persister_of(object);
+      if (!k.is_readable()) return k.refuse_unreadable(x);
+      if (!k.intercept_stored(x) && !(handle_stored<T, Es>(object, x, here) || ...))
+        k.refuse_unknown(x);
+      return dispatch_result::kept;
+    }
+  };
+
+  /// False: `x` does not hold an `E`.
+  template <class T, class E>
+  static bool handle_stored([[maybe_unused]] T& object, [[maybe_unused]] stored_request* x,
+                            [[maybe_unused]] cell& here) {
+    if constexpr (storable_event<E>) {
+      if (x->value.event != wire_name<E>()) return false;
+      persister& k = object.keeper_;
+      if (const node* const inner = k.unpack(x, event_type_of<E>, schema_of<E>()))
+        run_stored(object, static_cast<const event_node<E>*>(inner)->value, x, here);
+    }
+    return storable_event<E>;
+  }
+
+  template <class T, class E>
+  static void run_stored(T& object, const E& event, stored_request* x, cell& here) {
+    using returned = decltype(run(object, event));
+    persister& k = object.keeper_;
+    k.begin(is_task<returned>, persister::trigger::event);
+    if constexpr (is_task<returned>) {
+      auto t = itself().await_stored(object, event);
+      here.begin_turn(t.release(), x, &finish_stored<T>);
+    } else {
+      result<done> outcome = done{};
+      try {
+        if constexpr (std::is_void_v<returned>) object.on(event);
+        else outcome = object.on(event);
+      } catch (...) {
+        k.fail_stored(event_type_of<E>);
+      }
+      here.detach_in_hand();
+      k.end_stored(x, std::move(outcome));
+    }
+  }
+
+  template <class T, class E>
+  task<result<done>> await_stored(T& object, const E& event) const {
+    result<done> outcome = done{};
+    try {
+      auto own = run(object, event);
+      if constexpr (request_event<E>) {
+        auto returned = co_await own;
+        outcome = std::move(returned);
+      } else {
+        co_await own;
+      }
+    } catch (...) {
+      object.keeper_.fail_stored(event_type_of<E>);
+    }
+    co_return outcome;
+  }
+
+  template <class T>
+  static void finish_stored(turn& t) {
+    static_cast<T*>(t.here->object())
+        ->keeper_.end_stored(static_cast<stored_request*>(std::exchange(t.envelope, nullptr)),
+                             task<result<done>>::take(*t.root));
+  }
+
+  // ---- the end of a turn, and the actor's lifecycle ---------------------------------------------
+  /// Ends the turn of an event that needs no reply. A notice is addressed to one incarnation, so it
+  /// is never replayed.
+  static dispatch_result end(persister& k, node* x, cell& here) {
+    if ((!k.has_effects() && !k.is_turn_refused()) || !x->type->counted()) {
+      k.end(nullptr);
+      return dispatch_result::done;
+    }
+    here.detach_in_hand();
+    k.end(new deferred_event{here.home(), x});
+    return dispatch_result::kept;
+  }
+
+  template <class T, class E, class R>
+  static void finish(turn& t) {
+    persister& k = static_cast<T*>(t.here->object())->keeper_;
+    node* const x = std::exchange(t.envelope, nullptr);
+    if constexpr (!std::is_void_v<R>) {
+      if (x && x->type->kind == node_kind::request)
+        return k.end(
+            new deferred_reply<E>{static_cast<request_node<E>*>(x), task<R>::take(*t.root)});
+      if constexpr (is_topic_partition<T>)
+        if (const R outcome = task<R>::take(*t.root); x && !outcome)
+          k.count_refused_send(*x, outcome.error());
+    }
+    if (x && x->type->counted()) return k.end(new deferred_event{t.here->home(), x});
+    if (x) destroy(x);
+    k.end(nullptr);
+  }
+
+  /// Coroutines that are templates are members of an object: clang 14 cannot compile others with
+  /// -fsanitize=function, which is part of -fsanitize=undefined.
+  static const durable_turns& itself() noexcept {
+    static constexpr durable_turns one{};
+    return one;
+  }
+
+  template <class T>
+  static void started(void* object, cell& here) {
+    auto t = itself().start(*static_cast<T*>(object));
+    here.begin_phase(t.release(), turn_kind::started);
+  }
+  template <class T>
+  task<> start(T& object) const {
+    persister& k = object.keeper_;
+    auto asked = object.actor_base::ask(k.store_address(), k.load_request(),
+                                        longest_wait);  // waits out a store outage
+    auto found = co_await asked;
+    if (!k.load(found.value())) co_return;
+    k.begin(true, persister::trigger::start);
+    if constexpr (requires { object.started(); }) {
+      if constexpr (is_task<decltype(object.started())>) {
+        auto own = object.started();
+        co_await own;
+      } else {
+        object.started();
+      }
+    }
+    k.end(nullptr);
+  }
+
+  template <class T>
+  static void stopping(void* object, cell& here, const exit_reason& why) {
+    if (!why.clean()) return;  // uncommitted events are handled again, as after any crash
+    auto t = itself().stop(*static_cast<T*>(object), why);
+    here.begin_phase(t.release(), turn_kind::stopping);
+  }
+  template <class T>
+  task<> stop(T& object, const exit_reason& why) const {
+    persister& k = object.keeper_;
+    if (!k.is_readable()) co_return;
+    if constexpr (requires { object.stopping(why); }) {
+      k.begin(true);
+      if constexpr (is_task<decltype(object.stopping(why))>) {
+        auto own = object.stopping(why);
+        co_await own;
+      } else {
+        object.stopping(why);
+      }
+      k.end(nullptr);
+    }
+    auto settled = k.flush();
+    co_await settled;
+  }
+};
+
+template <class T, class... As>
+constinit const factory_type durable_turns::factory<T, As...>::record{
+    sizeof(factory), alignof(factory), &construct, &move, &destroy, nullptr, &return_events};
+
+}  // namespace detail
+
+}  // namespace coppice

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// A durable actor's outbox and inbox: rows for its commits, and the turns of stored messages.
+#include <coppice/runtime/durable/detail/persister.hpp>
+
+#include <coppice/actors/log.hpp>
+#include <coppice/actors/time.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/outbox_buffer_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
+
+#include <chrono>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+/// With this much in the outbox, further messages wait in the mailbox for the next commit.
+constexpr std::size_t max_staged_outbox_bytes = std::size_t{4} << 20;
+
+/// Notifies the relay when its commit has ended. A commit whose outcome is unknown counts too.
+class deferred_notice final : public deferred_output {
+ public:
+  deferred_notice(const durable_registry& registry, rows_written what) noexcept
+      : registry_(registry), what_(std::move(what)) {}
+  ~deferred_notice() override { registry_.tell_relay(std::move(what_)); }
+  void release() noexcept override {}
+  bool outlives() const noexcept override { return false; }
+
+ private:
+  const durable_registry& registry_;
+  rows_written what_;
+};
+
+}  // namespace
+
+// ---- sending ------------------------------------------------------------------------------------
+
+receiver_ptr persister::own_group() const {
+  return durable_registry::of(here_.home()).receiver_named(std::string{here_.parent()->id()});
+}
+
+std::int64_t persister::wall_now() const noexcept {
+  return wall_time_of(here_).time_since_epoch() / std::chrono::milliseconds{1};
+}
+
+outbox_buffer& persister::outbox() {
+  if (!outbox_)
+    outbox_ =
+        std::make_unique<outbox_buffer>(own_group()->backlog, record().substr(2), dedup_.outbox);
+  return *outbox_;
+}
+
+/// The lowest number for the next row.
+std::uint64_t persister::counter_floor() {
+  const auto now = static_cast<std::uint64_t>(wall_time_of(here_).time_since_epoch() /
+                                              std::chrono::microseconds{1});
+  if (!context_.rules.keep_outbox_counter) dedup_.outbox.counter = 0;
+  return now;
+}
+
+void persister::stage_outbox() {
+  if (!outbox_->has_turn_changes()) return;
+  outbox_->stage_turn(counter_floor());
+  if (outbox_->staged_bytes() > max_staged_outbox_bytes) commits_.on_commit_full();
+}
+
+void persister::add_outbox_to_commit() {
+  if (!outbox_->has_staged_rows()) return;
+  outbox_buffer::commit next = outbox_->take(counter_floor());
+  for (store::piece& row : next.rows) rows_.push_back(std::move(row));
+  const durable_registry& registry = durable_registry::of(here_.home());
+  for (rows_written& notice : next.notices) {
+    if (notice.messages > 0) notice.to->count_sent(notice.messages);
+    unsent_.add(new deferred_notice{registry, std::move(notice)});
+  }
+}
+
+const store::piece* persister::uncommitted_row(std::string_view from,
+                                               std::string_view to) const noexcept {
+  if (!context_.rules.see_uncommitted_keys) return nullptr;
+  for (const std::vector<store::piece>* const rows : {&rows_, &sent_rows_})
+    for (auto row = rows->rbegin(); row != rows->rend(); ++row)
+      if (row->key >= from && row->key < to) return &*row;
+  return nullptr;
+}
+
+void persister::hint_at_deliver(const cell& to) {
+  if (std::exchange(hinted_, true) || !listens(here_, log_level::warning) ||
+      !durable_registry::of(here_.home()).is_first_hint(here_.parent()->id()))
+    return;
+  const std::string path = to.path();
+  const log_field fields[] = {{"receiver", path}};
+  log(here_, log_level::warning,
+      "`send` to a durable receiver is lost if the process dies; use `deliver` from "
+      "<coppice/runtime/queue/outbox.hpp> if it must arrive",
+      fields);
+}
+
+// ---- receiving ----------------------------------------------------------------------------------
+
+bool persister::intercept_stored(request_node<stored_message>* x) {
+  if (intercept(x)) return true;
+  const stored_message& message = x->value;
+  if (message.reminder.empty()) return false;
+  const auto found = dedup_.outbox.reminders.find(message.reminder);
+  if (found == dedup_.outbox.reminders.end() || found->second.nonce != message.nonce) {
+    if (!context_.rules.check_reminder_nonce) return false;
+    answer_stored(x, done{});
+    return true;
+  }
+  if (found->second.due <= wall_now() || !context_.rules.check_reminder_time) return false;
+  answer_stored(x, not_now("the reminder is not due yet by the clock of node " + context_.node));
+  return true;
+}
+
+const node* persister::unpack(request_node<stored_message>* x, const event_type& event,
+                              const schema& own) {
+  const stored_message& message = x->value;
+  std::string why;
+  if (message.shape != own.shape || message.names != own.names)
+    why = schema_conflict({message.shape, message.names}, own);
+  if (why.empty()) {
+    reader from{std::as_bytes(std::span{message.fields}), message.fields.size() * 64 + 65'536};
+    unpacked_.reset(event.wire->decode_event(from));
+    if (unpacked_) {
+      stored_ = &message;
+      return unpacked_.get();
+    }
+    why = from.failure() ? from.failure() : "it is damaged";
+  }
+  answer_stored(x, error{errc::invalid, "the event '" + message.event + "' cannot be read: " + why,
+                         here_.path()});
+  return nullptr;
+}
+
+void persister::refuse_unknown(request_node<stored_message>* x) {
+  answer_stored(x,
+                error{errc::invalid,
+                      "this build of the actor does not accept the event '" + x->value.event + "'",
+                      here_.path()});
+}
+
+void persister::answer_stored(request_node<stored_message>* x, result<done> outcome) {
+  here_.detach_in_hand();
+  begin(false);
+  end(new deferred_reply<stored_message>{x, std::move(outcome)});
+}
+
+/// The inbox delays the retry. A restart with backoff would also delay all other senders.
+void persister::fail_stored(const event_type& event) {
+  const exit_reason why{exit_reason::kind::crashed,
+                        cause_of_thrown(here_.path(), here_.incarnation())};
+  if (observer* const watch = here_.home().watch) watch->on_crash(crash_report{here_, &event, why});
+  refuse_turn(error{errc::crashed, why.why()});
+}
+
+void persister::end_stored(request_node<stored_message>* x, result<done> outcome) {
+  stored_ = nullptr;
+  if (x && outcome && !x->value.reminder.empty()) {
+    outbox().finish_reminder(x->value, wall_now());
+    turn_.adds_rows = true;
+  }
+  end(x ? new deferred_reply<stored_message>{x, std::move(outcome)} : nullptr);
+}
+
+}  // namespace coppice::detail

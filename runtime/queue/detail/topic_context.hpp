@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/supervision/groups/detail/replicas.hpp>
+
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <string>
+#include <vector>
+
+namespace coppice::detail {
+
+/// What the parts of one topic share on a node. Thread-safe.
+class topic_context {
+ public:
+  /// Queue ids, each with its `most`.
+  using subscriptions = std::map<std::string, std::uint64_t>;
+
+  explicit topic_context(std::string topic) : id(std::move(topic)) {}
+
+  /// Throws `bad_result` if the topic has too many.
+  void declare(const std::string& queue, std::uint64_t most);
+  /// Those that this node's tree declares, if they have changed since `version`, which is updated.
+  bool copy_declared(std::uint64_t& version, subscriptions& to) const;
+
+  // Volatile subscriptions. Each node has a feed, which sends to that node's listeners.
+  void set_feed(cell_ptr own);
+  void set_remote_feeds(const std::vector<group_peer>& all);
+  /// Also tells the feed.
+  void add_listener(const std::string& name, cell_ptr listener);
+  std::vector<cell_ptr> listeners() const;
+  /// The feeds that have listeners.
+  std::vector<cell_ptr> feeds() const;
+
+  const std::string id;
+
+ private:
+  mutable std::mutex mutex_;
+  subscriptions declared_;
+  std::uint64_t version_ = 1;
+  cell_ptr own_feed_;
+  std::vector<cell_ptr> remote_feeds_;
+  std::map<std::string, cell_ptr> listeners_;
+};
+
+/// Tells a feed that it has listeners.
+struct listener_added {
+  using runtime_only = void;
+};
+
+}  // namespace coppice::detail

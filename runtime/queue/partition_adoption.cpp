@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// How a partition takes messages from senders' outboxes. It deletes their rows in the commit that
+// enqueues them, so the version check of its record makes that happen once, even with two owners.
+#include <coppice/runtime/queue/partition_private.hpp>
+
+#include <coppice/runtime/durable/outbox_buffer_private.hpp>
+#include <coppice/runtime/queue/outbox_polling_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
+#include <coppice/supervision/groups/detail/rendezvous.hpp>
+
+#include <algorithm>
+
+namespace coppice::detail {
+
+namespace {
+
+/// A scan grows from the minimum while all its rows are adopted. Most rows in a scan for reminders
+/// may not be due yet.
+constexpr std::uint32_t fewest_message_rows = 100, fewest_reminder_rows = 8, most_added_rows = 900;
+
+}  // namespace
+
+bool partition::takes_reminders() const noexcept {
+  return limiter_->source.is_inbox && lane_ == reminder_partition;
+}
+
+/// An inbox takes all messages, because their senders are refused instead.
+bool partition::has_room_for_rows() const noexcept {
+  if (takes_reminders()) return schedule_.size() < limiter_->spec.most;
+  if (limiter_->source.is_inbox) return true;
+  return quota_ ? quota_->admits(schedule_.size()) : limiter_->messages < limiter_->spec.most;
+}
+
+partition_backlog partition::look_for_rows() {
+  if (scan_ == outbox_scan::idle) scan_ = outbox_scan::wanted;
+  if (scan_ == outbox_scan::running) scan_ = outbox_scan::running_and_wanted;
+  dispatch();
+  if (takes_reminders()) return {};
+  return {schedule_.size(), quota_ ? full_until_ != 0 : !has_room_for_rows()};
+}
+
+void partition::scan_outbox() {
+  const std::string& receiver = limiter_->source.receiver;
+  if (receiver.empty() || closed_) return;
+  if (scan_ == outbox_scan::idle && next_reminder_ != 0) {
+    if (next_reminder_ > here_.now()) return wake_at(next_reminder_);
+    scan_ = outbox_scan::wanted;
+  }
+  if (scan_ != outbox_scan::wanted || !has_room_for_rows()) return;
+  scan_ = outbox_scan::running;
+  store::look question;
+  if (takes_reminders()) {
+    question = {{}, fewest_reminder_rows + rows_per_scan_, reminder_prefix(receiver)};
+    question.to =
+        key_at_time(question.from, wall_now() + reminder_horizon(context_of(here_).nodes));
+  } else {
+    question = {{}, fewest_message_rows + rows_per_scan_, outbox_prefix(receiver, lane_)};
+    question.to = end_of_prefix(question.from);
+  }
+  // A scan before the last adoption is committed would find the same rows again.
+  look(
+      std::move(question), [this](const store::record& found) { adopt(found); },
+      context_of(here_).rules.scan_after_adoption);
+}
+
+void partition::adopt(const store::record& found) {
+  bool again = scan_ == outbox_scan::running_and_wanted;
+  const std::string reminders = takes_reminders() ? reminder_prefix(limiter_->source.receiver) : "";
+  const std::int64_t now = wall_now();
+  std::uint32_t adopted = 0;
+  std::size_t bytes = 0;
+  next_reminder_ = 0;
+  for (const store::piece& row : found.rows) {
+    if (const std::int64_t due = takes_reminders() ? time_in_key(row.key, reminders) : 0;
+        due > now) {
+      next_reminder_ = here_.now() + (due - now);
+      break;
+    }
+    if (closed_ || !has_room_for_rows()) {
+      again = true;
+      break;
+    }
+    adopt_row(row);
+    ++adopted;
+    bytes += row.value.size();
+  }
+  const std::uint32_t fewest = takes_reminders() ? fewest_reminder_rows : fewest_message_rows;
+  const bool was_cut_short = adopted == fewest + rows_per_scan_ || bytes > store::max_row_bytes / 8;
+  rows_per_scan_ = was_cut_short ? std::min(3 * adopted, most_added_rows) : rows_per_scan_ / 2;
+  scan_ = again || was_cut_short ? outbox_scan::wanted : outbox_scan::idle;
+}
+
+void partition::adopt_row(const store::piece& row) {
+  record_.will_change();
+  erase(row.key);
+  outbox_row stored;
+  std::uint32_t shape = shape_;
+  if (!read_value(row.value, stored)) {
+    stored.messages = {{partition_schedule::no_key, row.value}};
+    shape = shape_number({});  // it becomes a dead letter
+  } else if (!stored.shape.empty() && (stored.shape != limiter_->event_schema.shape ||
+                                       stored.names != limiter_->event_schema.names)) {
+    shape = shape_number({stored.shape, stored.names});
+  }
+  for (const outbox_row::message& message : stored.messages) {
+    ++limiter_->messages;
+    append(message.order, shape, message.body);
+  }
+}
+
+bool partition::enter_receiver(pending_delivery& p, const request& message) {
+  p.receiver = route_hash(static_cast<const request_node<stored_message>&>(message).value.to) | 1;
+  if (p.probe || receivers_.enter(p.number, p.receiver)) return true;
+  schedule_.suspend();
+  limiter_->give_back();
+  return false;
+}
+
+void partition::leave_receiver(const pending_delivery& p) {
+  if (!limiter_->source.is_inbox) return;
+  if (const auto next = receivers_.leave(p.number)) schedule_.resume(*next);
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/time.hpp>
+#include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/queue/detail/outgoing.hpp>
+
+#include <chrono>
+#include <string_view>
+
+/// Reminders: timers of a durable actor that survive passivation, failover and restarts. See
+/// docs/concepts/timers.md.
+///
+///     remind_at(*this, "end", auction_ends, time_is_up{});
+///
+/// Each function takes effect when the current turn is committed. A reminder replaces an earlier
+/// one with its name, never fires early, and its handler's effect is committed once. `erase()`
+/// cancels all. A name has 1 to 100 bytes, and an actor has at most 1,000 reminders; beyond that
+/// the turn is rolled back and its request fails.
+namespace coppice {
+
+namespace detail {
+
+template <class E, class State, class... Es>
+void remind(durable<State, Es...>& actor, const reminder_time& when, const E& event) {
+  constexpr bool is_own = one_of<E, Es...>, has_name = !wire_name<E>().empty();
+  static_assert(is_own, "coppice: a reminder must deliver one of the actor's own events");
+  static_assert(has_name || !is_own,
+                "coppice: a reminder outlives this program: give its event a `static constexpr "
+                "std::string_view name`");
+  static_assert(storable_event<E> || !is_own || !has_name,
+                "coppice: nobody gets the reply to a reminder: its event must have no reply, or "
+                "`using reply = coppice::done;`");
+  if constexpr (is_own && storable_event<E>)
+    set_reminder(durable_turns::persister_of(actor), when, encoded_event::of(event));
+}
+
+}  // namespace detail
+
+/// Delivers `event` to this actor at the wall time `when`, or at once if that has passed.
+template <class E, class Duration, class State, class... Es>
+void remind_at(durable<State, Es...>& actor, std::string_view name,
+               std::chrono::sys_time<Duration> when, const E& event) {
+  detail::remind(actor, {name, detail::reminder_ms(when.time_since_epoch()), 0, false}, event);
+}
+
+template <class E, class State, class... Es>
+void remind_after(durable<State, Es...>& actor, std::string_view name,
+                  std::chrono::milliseconds delay, const E& event) {
+  detail::remind(actor, {name, detail::reminder_due_in(actor, delay), 0, false}, event);
+}
+
+/// First fires after one period, which is 10 ms or more. After several missed periods it fires
+/// once. In `started()`, the same period and event as before leave the reminder's schedule alone,
+/// so that activations do not postpone it.
+template <class E, class State, class... Es>
+void remind_every(durable<State, Es...>& actor, std::string_view name,
+                  std::chrono::milliseconds period, const E& event) {
+  detail::remind(actor, {name, detail::reminder_due_in(actor, period), period.count(), true},
+                 event);
+}
+
+/// Returns whether there was such a reminder.
+template <class State, class... Es>
+bool cancel_reminder(durable<State, Es...>& actor, std::string_view name) {
+  return detail::cancel_stored_reminder(detail::durable_turns::persister_of(actor), name);
+}
+
+/// A reminder exists until its handler has succeeded.
+template <class State, class... Es>
+bool has_reminder(durable<State, Es...>& actor, std::string_view name) {
+  return detail::has_stored_reminder(detail::durable_turns::persister_of(actor), name);
+}
+
+}  // namespace coppice
