@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <span>
 #include <utility>
 
 namespace coppice::store {
@@ -186,12 +187,13 @@ result<void> etcd_reader::apply_note(etcd_spool& spool, const piece& note) const
     if (part.empty()) break;
     encoded += part;
   }
+  const std::uint64_t placed = from_decimal(spool.get(staged.progress_key()));
   if (auto intact = spool.status(); !intact) return intact;
   const auto rows = decode_etcd_rows(encoded);
-  if (!rows)
+  if (!rows || placed > rows->size())
     return error{errc::failed, "etcd: the store is damaged: the key " + note.key +
                                    " refers to rows that are missing or unreadable"};
-  for (const piece& row : *rows) {
+  for (const piece& row : std::span{*rows}.subspan(placed)) {
     if (row.value.empty()) spool.erase(keys_.record(row.key));
     else spool.put(keys_.record(row.key), row.value);
   }

@@ -190,7 +190,7 @@ result<std::vector<record>> etcd::read_together(std::span<const look> all) {
   std::vector<record> records(all.size());
   for (std::size_t i = 0; i < all.size(); ++i) {
     const etcd_entry note = first_entry(range_in(*found, 2 * i + 1));
-    if (auto done = finish_large_change(session_, all[i].key, note); !done) return done.error();
+    if (auto done = finish_large_change(session_, note); !done) return done.error();
     etcd_entry entry = first_entry(range_in(*found, 2 * i));
     records[i] = {version_of(entry.revision), std::move(entry.value)};
     if (all[i].most > 0)

@@ -4,6 +4,7 @@
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/runtime/engines/etcd/protocol_private.hpp>
 
+#include <algorithm>
 #include <random>
 #include <span>
 
@@ -66,10 +67,14 @@ etcd_note etcd_note::parse(std::string_view value) {
   return {std::string{value.substr(0, count_at)}, from_decimal(value.substr(count_at))};
 }
 
+void sort_etcd_rows(std::vector<piece>& rows) { std::ranges::sort(rows, {}, &piece::key); }
+
 std::string encode_etcd_rows(const std::vector<piece>& rows) { return to_etcd_value(rows); }
 
 std::optional<std::vector<piece>> decode_etcd_rows(std::string_view bytes) {
-  return from_etcd_value<std::vector<piece>>(bytes);
+  auto rows = from_etcd_value<std::vector<piece>>(bytes);
+  if (rows) sort_etcd_rows(*rows);
+  return rows;
 }
 
 }  // namespace coppice::store

@@ -60,9 +60,15 @@ struct etcd_note {
   static etcd_note parse(std::string_view value);
   std::string part_key(std::uint64_t index) const { return prefix + std::to_string(index); }
   std::string text() const { return part_key(parts); }
+  /// Holds in decimal how many of the sorted rows have been placed; absent while that is none. It
+  /// is beside the parts, so releases that do not know it delete it with them.
+  std::string progress_key() const { return prefix + "placed"; }
 };
 
+/// Sorts the rows of a large change into the order in which they are placed: ascending by key.
+void sort_etcd_rows(std::vector<piece>& rows);
 std::string encode_etcd_rows(const std::vector<piece>& rows);
+/// Returns the rows sorted, because earlier releases staged them in any order.
 std::optional<std::vector<piece>> decode_etcd_rows(std::string_view bytes);
 
 }  // namespace coppice::store
