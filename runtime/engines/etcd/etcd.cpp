@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/engines/etcd/abandoned_changes_private.hpp>
 #include <coppice/runtime/engines/etcd/large_change_private.hpp>
+#include <coppice/runtime/engines/etcd/scanner_private.hpp>
 #include <coppice/runtime/engines/etcd/session_private.hpp>
 #include <coppice/runtime/engines/etcd/store_private.hpp>
 
@@ -15,6 +17,8 @@ namespace coppice::store {
 namespace {
 
 constexpr std::size_t etcd_reads_per_request = 32;
+/// Limits the response, because each first page of a scan may hold several large rows.
+constexpr std::size_t etcd_first_pages_per_request = 8;
 
 /// The distance between numbers while they are ahead of the clock, as after a restore. A node's
 /// request ids must fit below its next number, see `calls_per_number`.
@@ -63,13 +67,12 @@ class etcd : public database {
   }
   result<void> write_small(std::span<const small_change> all);
   result<void> write_nested(std::span<const small_change> all);
-  result<void> read_rows(const look& l, record& into);
+  result<bool> finish_changes(std::size_t looks, bool checks, const boost::json::value& response);
 
   server_options& options_;
   etcd_session session_;
-  // The end and the zoom of the latest scan of a large range, which its caller is likely to resume.
-  std::string scan_end_;
-  std::size_t scan_zoom_ = 0;
+  etcd_scanner scanner_{session_};
+  abandoned_changes abandoned_{session_, options_};
 };
 
 std::size_t operations_of(const change& c) { return 1 + c.pieces.size(); }
@@ -178,53 +181,70 @@ result<std::uint64_t> etcd::take_number() {
 
 // ---- reading ------------------------------------------------------------------------------------
 
+/// Whether the first page of the scan is read in the same request as the records. A scan with a key
+/// is not, because its record may have a note, and the page would then be read in vain.
+bool sends_first_page(const look& l) { return l.key.empty() && l.most > 0 && l.from < l.to; }
+
+/// The leading looks that fit into one request.
+std::span<const look> looks_of_one_request(std::span<const look> all) {
+  std::size_t count = 0, pages = 0;
+  for (; count < std::min(all.size(), etcd_reads_per_request); ++count)
+    if (sends_first_page(all[count]) && ++pages > etcd_first_pages_per_request) break;
+  return all.first(count);
+}
+
+/// One transaction reads each record and its note, then the notes of all records if a check for
+/// abandoned changes is due, and then the first pages.
 result<std::vector<record>> etcd::read_together(std::span<const look> all) {
-  all = all.first(std::min(all.size(), etcd_reads_per_request));
+  all = looks_of_one_request(all);
   transaction each;
   for (const look& l : all) {
     each.get({keys().record(l.key)});
     each.get({keys().note(l.key)});
   }
+  const bool checks = std::ranges::any_of(all, [](const look& l) { return l.most > 0; }) &&
+                      abandoned_.is_check_due();
+  if (checks) each.get(abandoned_.check_request());
+  std::vector<etcd_scanner::cursor> scans;
+  for (const look& l : all) {
+    if (l.most > 0) scans.push_back(scanner_.begin(l));
+    if (sends_first_page(l)) each.get(scans.back().request(l));
+  }
   const auto found = session_.run_repeatable(std::move(each));
   if (!found) return found.error();
+  const auto pages_outdated = finish_changes(all.size(), checks, *found);
+  if (!pages_outdated) return pages_outdated.error();
   std::vector<record> records(all.size());
+  std::size_t page_index = 2 * all.size() + (checks ? 1 : 0);
+  auto scan = scans.begin();
   for (std::size_t i = 0; i < all.size(); ++i) {
-    const etcd_entry note = first_entry(range_in(*found, 2 * i + 1));
-    if (auto done = finish_large_change(session_, note); !done) return done.error();
     etcd_entry entry = first_entry(range_in(*found, 2 * i));
     records[i] = {version_of(entry.revision), std::move(entry.value)};
-    if (all[i].most > 0)
-      if (auto rows = read_rows(all[i], records[i]); !rows) return rows.error();
+    if (all[i].most == 0) continue;
+    if (sends_first_page(all[i]) && !*pages_outdated)
+      scanner_.add_page(all[i], *scan, *found, page_index++);
+    auto rows = scanner_.complete(all[i], std::move(*scan++));
+    if (!rows) return rows.error();
+    records[i].rows = std::move(*rows);
   }
   session_.reset_timeout();
   return records;
 }
 
-/// Reads a few rows first, and then as many as should fit, judging by their size.
-result<void> etcd::read_rows(const look& l, record& into) {
-  etcd_pager pager{keys().record(l.from), keys().record(l.to), l.to == scan_end_ ? scan_zoom_ : 0};
-  const std::size_t prefix_size = keys().record().size();
-  std::size_t bytes = 0, limit = l.keys_only ? 1'000 : 8;
-  while (!pager.done() && into.rows.size() < l.most) {
-    limit = std::min<std::size_t>(limit, l.most - into.rows.size());
-    const auto found = session_.get({pager.from(), pager.end(), limit, l.keys_only});
-    if (!found) return found.error();
-    std::vector<etcd_entry> page = take_page(*found, pager);
-    if (pager.zoom() > 0 || l.to == scan_end_) {
-      scan_end_ = l.to;
-      scan_zoom_ = pager.done() ? 0 : pager.zoom();
-    }
-    for (etcd_entry& entry : page) {
-      piece row{entry.key.substr(prefix_size), std::move(entry.value)};
-      bytes += row.key.size() + row.value.size();
-      if (bytes > max_row_bytes && !into.rows.empty()) return {};
-      into.rows.push_back(std::move(row));
-    }
-    if (into.rows.empty()) continue;
-    const std::size_t room = max_row_bytes - std::min(bytes, max_row_bytes);
-    limit = std::max<std::size_t>(room / (bytes / into.rows.size() + 1), 1);
+/// Finishes the large changes whose notes `read_together` has found. Returns whether rows may have
+/// changed since `response`.
+result<bool> etcd::finish_changes(std::size_t looks, bool checks,
+                                  const boost::json::value& response) {
+  bool found_any = false;
+  for (std::size_t i = 0; i < looks; ++i) {
+    const etcd_entry note = first_entry(range_in(response, 2 * i + 1));
+    found_any = found_any || note.revision != 0;
+    if (auto done = finish_large_change(session_, note); !done) return done.error();
   }
-  return {};
+  if (!checks) return found_any;
+  const auto abandoned = abandoned_.finish(range_in(response, 2 * looks), revision_in(response));
+  if (!abandoned) return abandoned.error();
+  return found_any || *abandoned;
 }
 
 result<record> etcd::read(const look& l) {

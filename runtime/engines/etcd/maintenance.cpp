@@ -15,14 +15,6 @@ constexpr auto rewrite_timeout = 30s;  ///< for operations that go through the w
 constexpr auto between_recoveries = 10s;
 constexpr auto between_warnings = 10min;
 
-void warn_seldom(server_options& options, const std::string& kind, const std::string& details) {
-  const auto now = std::chrono::steady_clock::now();
-  auto& quiet_until = options.quiet_until[kind];
-  if (!options.warn || now < quiet_until || options.stop.stop_requested()) return;
-  quiet_until = now + between_warnings;
-  options.warn(kind + ": " + details);
-}
-
 void warn_of_failure(server_options& options, const std::string& action, const error& failure) {
   if (!mentions(failure, "permission denied"))
     return warn_seldom(options, "could not " + action, failure.why()->what);
@@ -70,6 +62,14 @@ result<void> clear_space_alarms(etcd_connection& line) {
 }
 
 }  // namespace
+
+void warn_seldom(server_options& options, const std::string& kind, const std::string& details) {
+  const auto now = std::chrono::steady_clock::now();
+  auto& quiet_until = options.quiet_until[kind];
+  if (!options.warn || now < quiet_until || options.stop.stop_requested()) return;
+  quiet_until = now + between_warnings;
+  options.warn(kind + ": " + details);
+}
 
 void compact_etcd(etcd_connection& line, server_options& options) {
   if (options.maintenance) compact_history(line, options, false);

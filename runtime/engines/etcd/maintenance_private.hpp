@@ -7,6 +7,9 @@
 /// users of the servers and may need the root role. Failures go to `server_options::warn`.
 namespace coppice::store {
 
+/// Passes a problem to `server_options::warn`, at most every ten minutes for each `kind`.
+void warn_seldom(server_options& options, const std::string& kind, const std::string& details);
+
 /// Discards the history of all keys up to the current revision.
 void compact_etcd(etcd_connection& line, server_options& options);
 

@@ -105,6 +105,7 @@ std::vector<etcd_entry> take_page(const json::value& range, etcd_pager& pager) {
 std::string etcd_range::text() const {
   std::string out = '{' + key_fields(key, end);
   if (limit) out += R"(,"limit":")" + std::to_string(limit) + '"';
+  if (revision) out += R"(,"revision":")" + std::to_string(revision) + '"';
   if (keys_only) out += R"(,"keys_only":true)";
   if (count_only) out += R"(,"count_only":true)";
   return out + '}';

@@ -53,6 +53,7 @@ struct etcd_range {
   std::string key, end{};
   std::size_t limit = 0;
   bool keys_only = false, count_only = false;
+  std::uint64_t revision = 0;  ///< reads the keys as they were at this revision; 0: the current one
 
   std::string text() const;
 };
