@@ -6,6 +6,7 @@
 #include <sys/resource.h>
 
 #include <atomic>
+#include <map>
 #include <set>
 
 #include "engine_tools.hpp"
@@ -194,4 +195,34 @@ TEST_CASE("a restore into PostgreSQL keeps the fencing terms of the store that i
   cluster.succeed("restore", "copy.db");
   CHECK(opened(after)->read({lease.key})->value == "\x93\xa0" + term + '\0');
   CHECK(after.id != before.id);
+}
+
+TEST_CASE("a migration through all engines keeps binary keys and values under any prefix") {
+  std::map<std::string, std::string> rows;
+  for (const std::string prefix : {"i/", "o/", "u/", "x/"})
+    for (const char byte : {'\0', '\x03', '/', '\xff'}) {
+      rows[prefix + byte] = std::string(1, byte);
+      rows[prefix + std::string(1'998, byte)] = std::string(3'000, byte);
+    }
+  const servers::etcd first{1};
+  const servers::postgresql second;
+  const stopped_cluster cluster;
+  change all{"none", 0, {}};
+  for (const auto& [key, value] : rows) all.pieces.push_back({key, value});
+  REQUIRE(sqlite_file::open(cluster.file("old.db"), 0ms).value()->write({&all, 1}));
+
+  cluster.use_file("old.db");
+  cluster.succeed("backup", "1.db");
+  cluster.use(options_of(first));
+  cluster.succeed("restore", "1.db");
+  cluster.succeed("backup", "2.db");
+  cluster.use(options_of(second));
+  cluster.succeed("restore", "2.db");
+  cluster.succeed("backup", "3.db");
+  cluster.use_file("new.db");
+  cluster.succeed("restore", "3.db");
+
+  std::map<std::string, std::string> migrated;
+  for_each_row(cluster.file("new.db"), [&](const piece& row) { migrated[row.key] = row.value; });
+  CHECK((migrated == rows));
 }
