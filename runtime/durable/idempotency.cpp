@@ -120,7 +120,7 @@ std::vector<store::change> expired_keys_deletions(const store::record& found) {
   for (const store::piece& row : found.rows) {
     // No record has this key, so the change only deletes its rows.
     if (all.empty() || all.back().pieces.size() >= rows_per_change)
-      all.push_back({'x' + std::to_string(all.size())});
+      all.push_back({'x' + std::to_string(all.size()), 0, {}});
     if (row.key.size() > path_at)
       all.back().pieces.push_back({key_at_time(key_root.front() + row.key.substr(path_at),
                                                time_in_key(row.key, expiry_root)),

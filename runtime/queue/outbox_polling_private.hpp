@@ -10,7 +10,7 @@ namespace coppice::detail {
 
 /// A node without peers loses a notification only with its process, and scans when it starts.
 constexpr std::int64_t outbox_poll_interval(std::size_t nodes) noexcept {
-  return nodes > 1 ? 1'000 : 60'000;
+  return nodes > 1 ? 1'000 : 600'000;
 }
 
 /// Groups without an inbox take turns, so that each is checked within this many polls.

@@ -14,7 +14,9 @@
 #include <coppice/runtime/queue/outbox_polling_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
+#include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <map>
 #include <memory>
 #include <optional>
@@ -26,10 +28,12 @@ namespace coppice::detail {
 struct outbox_poll_due {};
 struct backlog_refresh_due {};
 struct key_sweep_due {};
+struct clock_check_due {};
 
 /// Notifications are hints: a poll finds whatever they miss.
-class outbox_relay final : public actor<receiver_declared, rows_written, outbox_poll_due,
-                                        backlog_refresh_due, key_sweep_due, ended> {
+class outbox_relay final
+    : public actor<receiver_declared, rows_written, outbox_poll_due, backlog_refresh_due,
+                   key_sweep_due, clock_check_due, ended> {
  public:
   void on(const receiver_declared& event) {
     route& r = route_of(event.which->backlog);
@@ -39,10 +43,12 @@ class outbox_relay final : public actor<receiver_declared, rows_written, outbox_
     if (!std::exchange(store_, r.declared->at))
       send_after("sweep", sweep_interval, key_sweep_due{});
     poll_soon(milliseconds{0});
+    watch_clock();
   }
 
   void on(const rows_written& event) {
     route& r = route_of(event.to);
+    if (event.due != 0) watch_clock();
     if (event.due > wall_now() + reminder_horizon(nodes())) return;
     r.estimate.on_rows(event.partition, event.messages);
     notify(r);
@@ -87,6 +93,17 @@ class outbox_relay final : public actor<receiver_declared, rows_written, outbox_
     });
   }
 
+  /// Reminders may have become due if the wall clock was set.
+  void on(const clock_check_due&) {
+    const std::int64_t offset = wall_now() - cell_->now();
+    if (std::abs(offset - clock_offset_) > first_clock_check.count()) {
+      clock_offset_ = offset;
+      poll_soon(milliseconds{0});
+    }
+    clock_check_ = std::min(2 * clock_check_, longest_clock_check);
+    send_after("clock", clock_check_, clock_check_due{});
+  }
+
   /// An inbox ends with its supervisor's incarnation.
   void on(const ended& event) {
     for (auto& [id, r] : routes_) {
@@ -111,7 +128,8 @@ class outbox_relay final : public actor<receiver_declared, rows_written, outbox_
   };
 
   static constexpr milliseconds notification_timeout{2'000}, refresh_interval{500},
-      retry_delay{1'000}, sweep_interval{60'000};
+      retry_delay{1'000}, sweep_interval{300'000}, first_clock_check{1'000},
+      longest_clock_check{60'000};
 
   std::size_t nodes() const { return context_of(*cell_).nodes; }
   std::int64_t wall_now() const { return wall_time(*this).time_since_epoch() / milliseconds{1}; }
@@ -191,6 +209,14 @@ class outbox_relay final : public actor<receiver_declared, rows_written, outbox_
     send_after("poll", delay, outbox_poll_due{});
   }
 
+  /// Only a node without peers polls so rarely that it needs this. The checks slow down, so that a
+  /// test can let years of virtual time pass.
+  void watch_clock() {
+    if (nodes() > 1 || clock_check_ == first_clock_check) return;
+    if (clock_check_ == milliseconds{0}) clock_offset_ = wall_now() - cell_->now();
+    send_after("clock", clock_check_ = first_clock_check, clock_check_due{});
+  }
+
   void continue_census() {
     auto question = census_.question();
     if (!question) return end_poll(true);
@@ -267,6 +293,8 @@ class outbox_relay final : public actor<receiver_declared, rows_written, outbox_
   outbox_census census_;
   std::optional<tick> next_poll_;
   std::size_t polls_ = 0;
+  milliseconds clock_check_{0};  ///< the current interval; 0: the clock is not watched
+  std::int64_t clock_offset_ = 0;  ///< of the wall clock from the monotonic one
   bool is_polling_ = false, polls_again_ = false, is_refresh_set_ = false;
 };
 

@@ -22,12 +22,17 @@ struct written {
   bool full = false;  ///< between processes: the store is full, and nothing was written
 };
 
-/// A row written atomically with its parent record and guarded by the parent's version.
+/// A row written atomically with its parent record and guarded by the parent's version. If a change
+/// names a key several times, the last one counts. A key may have 2,000 bytes of any kind.
 struct piece {
   std::string key;
   std::string value;  ///< empty: deletes the row
 };
 
+/// All its rows are visible once it is acknowledged, and to a `look` whose `key` is the record.
+/// Until then, other scans on etcd may see only the lowest keys of a large change; if its writer
+/// dies, scans complete it. With `seen` 0 and no `value` it leaves no version behind, so a retry
+/// applies it again: use that only to delete rows.
 struct change {
   std::string key;
   std::uint64_t seen = 0;  ///< the expected version; 0: the record must not exist
@@ -50,7 +55,8 @@ struct record {
   std::vector<piece> rows{};  ///< if `look::most` is not 0
 };
 
-/// A get and an optional scan. It sees all changes that were requested before it.
+/// A get and an optional scan. It sees all changes that were requested before it. The rows of one
+/// reply are one snapshot.
 struct look {
   std::string key;
   /// Also scans up to this many records in key order, from `from` to before `to`. Returns fewer if

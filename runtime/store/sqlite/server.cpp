@@ -204,7 +204,7 @@ result<void> server::read(const batch& b, outcome& o) {
       break;
     }
     bytes += found->value.size();
-    for (const piece& p : found->rows) bytes += p.value.size();
+    for (const piece& p : found->rows) bytes += p.key.size() + p.value.size();
     o.looks.push_back(std::move(*found));
   }
   return {};

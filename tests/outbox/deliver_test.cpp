@@ -1,0 +1,357 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "bank.hpp"
+
+#include <coppice/runtime/single/single.hpp>
+
+using namespace bank;
+using namespace coppice;
+
+TEST_CASE("a message arrives once and in order, wherever the process is killed") {
+  for (int kill_after = 0; kill_after < 40; ++kill_after) {
+    CAPTURE(kill_after);
+    site s{{.seed = static_cast<std::uint64_t>(kill_after),
+            .max_latency = 2ms,
+            .lose_one_reply_in = 7}};
+    s.start();
+    REQUIRE(s.tell("ann", "bob", {"1", "2"}));
+    REQUIRE(s.tell("ann", "bob", {"3"}));
+    s.run.advance(std::chrono::milliseconds{kill_after});
+    s.crash_and_start();
+    s.run.advance(2s);
+    CHECK(s.seen_by("bob") == texts{"1", "2", "3"});
+    CHECK(s.rows("o/") == 0);
+  }
+}
+
+TEST_CASE("a turn that throws delivers nothing, except what it has saved") {
+  site s;
+  s.start();
+  const std::size_t first = s.add_script([&](account& a) {
+    deliver(a, s.accounts, note{"bob", "saved"});
+  });
+  const std::size_t second = s.add_script([&](account& a) {
+    deliver(a, s.accounts, note{"bob", "lost"});
+    throw std::runtime_error{"no"};
+  });
+  CHECK(s.run.ask(s.accounts, act{"ann", first, second}).error().code() == errc::crashed);
+  s.run.advance(2s);
+  CHECK(s.seen_by("bob") == texts{"saved"});
+}
+
+TEST_CASE("a sender that erases itself keeps the order, even if the clock is set back") {
+  site s;
+  texts got;
+  const bool works = true;
+  ref<note> queue;
+  s.more = [&](children& top) { queue = top.queue("notes", ref<note>{}); };  // nothing adopts
+  s.start();
+  for (const std::string& text : numbered(5)) {
+    REQUIRE(s.in_turn("ann", [&, text](account& a) {
+      a.erase();
+      deliver(a, queue, note{"bob", text});
+    }));
+    s.run.wall_time(s.run.wall_time() - 1h);
+    s.crash_and_start();
+  }
+  CHECK(s.rows("o/notes/") == 5);
+  s.more = [&](children& top) { top.queue("notes", top.add<recorder>("recorder", &got, &works)); };
+  s.crash_and_start();
+  CHECK(s.until([&] { return got == numbered(5); }));
+}
+
+TEST_CASE("delivering creates no state") {
+  site s;
+  s.start();
+  REQUIRE(s.tell("ann", "bob", {"1"}));
+  s.run.advance(1s);
+  REQUIRE(s.in_turn("bob", [](account& a) { a.erase(); }));
+  for (const char* const record : {"s/accounts/ann", "s/accounts/bob"})
+    CHECK(s.store.records().all().at(record).value.front() == store::tombstone_format);
+}
+
+TEST_CASE("a commit is repeated if the actor's tombstone has expired meanwhile") {
+  site s;
+  s.start();
+  REQUIRE(s.tell("ann", "bob", {"1"}));
+  store::table& all = s.store.records();
+  all.write({"s/accounts/ann", all.read({"s/accounts/ann"}).version, {}});
+  s.run.advance(10ms);
+  REQUIRE(s.tell("ann", "bob", {"2"}));
+  s.run.advance(1s);
+  CHECK(s.seen_by("bob") == texts{"1", "2"});
+}
+
+TEST_CASE("a message that keeps failing becomes a dead letter, and blocks only its own sender") {
+  site s;
+  s.spec.inbox.retry = {10s, 10s, 3};
+  bool is_fixed = false, throws = false;
+  SUBCASE("by returning an error") {}
+  SUBCASE("by throwing") { throws = true; }
+  s.how.before = [&](account&, const std::string& text) -> result<done> {
+    if (is_fixed || !text.starts_with("poison")) return done{};
+    if (throws) throw std::runtime_error{"it is poison"};
+    return fail("it is poison");
+  };
+  s.start();
+  for (const std::string& sender : numbered(30)) REQUIRE(s.tell(sender, "bob", {"poison", "next"}));
+  REQUIRE(s.tell("cy", "bob", {"other"}));
+  REQUIRE(s.in_turn("bob", [](account& a) { remind_after(a, "r", 10ms, ring{"reminder"}); }));
+  s.run.advance(1s);
+  CHECK(s.seen_by("bob") == texts{"other", "reminder"});
+  CHECK(s.queue("accounts.inbox").aside == 30);
+
+  s.run.advance(30s);
+  const auto dead = s.queue("accounts.inbox", site::verb::letters);
+  CHECK(dead.lanes == detail::queue_lanes);
+  REQUIRE(dead.letters.size() == 30);
+  CHECK(dead.letters[0].causes.back().why.find("it is poison") != std::string::npos);
+  const std::string shown =
+      s.queue("accounts.inbox", site::verb::letter, dead.letters[0].number).letters.at(0).event;
+  CHECK(shown.find(R"("event":"test.note")") != std::string::npos);
+  CHECK(s.seen_by("bob").size() == 32);
+
+  is_fixed = true;
+  CHECK(s.queue("accounts.inbox", site::verb::retry).changed == 30);
+  s.run.advance(2s);
+  const texts all = s.seen_by("bob");
+  CHECK(std::count(all.begin(), all.end(), "poison") == 30);
+}
+
+TEST_CASE("a blocked sender that keeps sending does not stop the others") {
+  site s{{}};
+  s.spec.inbox.retry = {1h, 1h, 3};
+  s.how.before = [](account& a, const std::string& text) -> result<done> {
+    if (text == "poison") return fail("no");
+    a.erase();  // keeps the record small
+    return done{};
+  };
+  s.start();
+  const auto partition_of = [](const std::string& key) { return detail::route_hash(key) % 7; };
+  std::string other = "x";
+  while (partition_of(other) != partition_of("bob")) other += 'x';
+  constexpr int rounds = 2'500;
+  for (int i = 0; i < rounds; ++i) {
+    REQUIRE(s.tell("ann", "bob", {"poison"}));
+    REQUIRE(s.tell("cy", i % 2 ? "bob" : other, {"fine"}));
+    s.how.scripts.clear();
+  }
+  const auto report = s.queue("accounts.inbox");
+  CHECK(report.handled == rounds);
+  CHECK(report.aside == 1);
+  CHECK(s.store.records().all().at("s/accounts/bob").value.size() < 400);
+}
+
+TEST_CASE("a slow receiver with many senders leaves permits for other receivers") {
+  site s;
+  s.spec.inbox.in_hand = 8;
+  s.start();
+  for (const std::string& sender : numbered(20))
+    REQUIRE(s.in_turn(sender, [&, sender](account& a) {
+      deliver(a, s.accounts, slow_note{"slow", sender, 10'000});
+    }));
+  for (const std::string& receiver : numbered(20, "r")) REQUIRE(s.tell("ann", receiver, {"quick"}));
+  s.run.advance(1s);
+  CHECK(s.queue("accounts.inbox").handled == 20);
+  s.run.advance(210s);
+  CHECK(s.seen_by("slow") == numbered(20));
+}
+
+TEST_CASE("a handler that outlasts its attempt is applied once") {
+  site s;
+  s.spec.inbox.each = 100ms;
+  s.start();
+  REQUIRE(s.in_turn("ann", [&](account& a) {
+    deliver(a, s.accounts, slow_note{"bob", "slow", 500});
+    deliver(a, s.accounts, note{"bob", "next"});
+  }));
+  s.run.advance(10s);
+  CHECK(s.seen_by("bob") == texts{"slow", "next"});
+  CHECK(s.queue("accounts.inbox").dead == 0);
+}
+
+TEST_CASE("a full backlog refuses the sender's turn, and accepts it again later") {
+  site s;
+  s.spec.inbox.most = 32;
+  s.start();
+  REQUIRE(s.tell("ann", "bob", {"first"}));
+  s.run.advance(1s);
+  s.queue("accounts.inbox", site::verb::pause);
+  const std::size_t pay = s.add_script([&](account& a) {
+    a.change().seen.emplace_back("paid");
+    deliver(a, s.accounts, note{"bob", "credit"});
+  });
+  const std::size_t nothing = s.add_script([](account&) {});
+  std::size_t accepted = 0;
+  for (int i = 0; i < 100; ++i) {
+    const auto outcome =
+        s.run.ask(s.accounts, act{"ann", pay, i % 2 ? std::optional{nothing} : std::nullopt});
+    accepted += outcome.has_value();
+    if (outcome) continue;
+    CHECK(outcome.error().code() == errc::limit);
+    CHECK(outcome.error().not_executed());
+  }
+  CHECK(accepted >= 30);
+  CHECK(accepted <= 36);
+  CHECK(s.seen_by("ann").size() == accepted);
+  CHECK(metrics::value(s.run.system(), "coppice_outbox_refused_total",
+                       {{"receiver", "accounts"}}) == 100 - accepted);
+
+  s.queue("accounts.inbox", site::verb::resume);
+  s.run.advance(2s);
+  CHECK(s.seen_by("bob").size() == 1 + accepted);
+  CHECK(s.run.ask(s.accounts, act{"ann", pay}));
+}
+
+TEST_CASE("a group that delivers to itself works off a full backlog") {
+  site s;
+  s.spec.inbox.most = 32;
+  s.how.before = [](account& a, const std::string& text) -> result<done> {
+    if (text == "forward") deliver(a, own_group<note>(a), note{"cy", "arrived"});
+    return done{};
+  };
+  s.start();
+  REQUIRE(s.tell("ann", "bob", texts(40, "forward")));
+  s.run.advance(5s);
+  CHECK(s.seen_by("cy") == texts(40, "arrived"));
+}
+
+TEST_CASE("a singleton, a queue, another group and a probe are receivers") {
+  site s;
+  testing::probe<note> probe{s.run.system()};
+  texts queued;
+  const bool works = true;
+  single_ref<account> one;
+  keyed_ref<account> others;
+  s.more = [&](children& top) {
+    one = top.single<account>("one", &s.how);
+    others = top.keyed<account>("others", &s.how);
+    top.queue("notes", top.add<recorder>("recorder", &queued, &works));
+  };
+  s.start();
+  REQUIRE(s.in_turn("ann", [&](account& a) {
+    for (const std::string& text : numbered(20)) {
+      deliver(a, one, note{text, text});
+      for (const char* const id : {"others", "notes"})
+        deliver(a, find_group<note>(a, id), note{"bob", text});
+    }
+    deliver(a, probe.address(), note{"bob", "probed"});
+  }));
+  CHECK(probe.next<note>().value_or(note{}).text == "probed");
+  s.run.advance(20ms);
+  s.crash_and_start();
+  s.run.advance(2s);
+  CHECK(s.run.ask(one, get_history{"any"}).value().seen == numbered(20));
+  CHECK(s.run.ask(others, get_history{"bob"}).value().seen == numbered(20));
+  queued.erase(std::unique(queued.begin(), queued.end()), queued.end());
+  CHECK(queued == numbered(20));
+}
+
+TEST_CASE("a mistake in a delivery is an error that says what to do") {
+  site s;
+  texts unused;
+  const bool works = true;
+  ref<note> plain;
+  s.more = [&](children& top) { plain = top.add<recorder>("plain", &unused, &works); };
+  s.start();
+  CHECK(mentions(s.in_turn("a",
+                           [&](account& a) {
+                             deliver(a, plain, note{"x", "y"});
+                           }),
+                 "put a queue in front"));
+  CHECK(mentions(s.in_turn("b",
+                           [&](account& a) {
+                             deliver(a, ref<note>{}, note{"x", "y"});
+                           }),
+                 "the ref is empty"));
+  CHECK(mentions(s.in_turn("c", [](account& a) { find_group<note>(a, "nobody"); }),
+                 "with the id 'nobody'"));
+  CHECK(mentions(s.in_turn("d", [](account& a) { find_group<ring>(a, "accounts"); }),
+                 "does not accept"));
+  // Bad input neither crashes the sender nor commits half of its turn.
+  for (int i = 0; i < 20; ++i)
+    CHECK(mentions(s.tell("e", "", {"no key"}), "must have 1 to 256 bytes"));
+  CHECK(mentions(s.tell("e", "bob", {"small", std::string(600'000, 'x')}), "the event has"));
+  CHECK(mentions(s.tell("e", "bob", texts(20, std::string(500'000, 'x'))), "at most 8 MiB"));
+  s.run.advance(1s);
+  CHECK(s.seen_by("bob").empty());
+}
+
+TEST_CASE("large messages of one turn arrive in order") {
+  site s;
+  texts got, sent;
+  const bool works = true;
+  ref<note> queue;
+  s.more = [&](children& top) {
+    queue = top.queue("notes", top.add<recorder>("recorder", &got, &works));
+  };
+  s.start();
+  for (char c = 'a'; c < 'm'; ++c) sent.emplace_back(400'000, c);
+  REQUIRE(s.in_turn("ann", [&](account& a) {
+    for (const std::string& text : sent) deliver(a, queue, note{"bob", text});
+  }));
+  s.run.advance(1s);
+  CHECK((got == sent));
+}
+
+TEST_CASE("send to a durable receiver logs one hint for each group") {
+  site s;
+  testing::probe<note> probe{s.run.system()};
+  s.start();
+  REQUIRE(s.in_turn("ann", [&](account& a) { a.send(probe.address(), note{"x", "y"}); }));
+  CHECK(s.logged("use `deliver`") == 0);
+  for (const char* const sender : {"ann", "ann", "cy"})
+    REQUIRE(s.in_turn(sender, [&](account& a) { a.send(s.accounts, note{"bob", "sent"}); }));
+  CHECK(s.seen_by("bob").size() == 3);
+  CHECK(s.logged("use `deliver`") == 1);
+}
+
+TEST_CASE("a group that uses none of this gets no inbox") {
+  site s;
+  s.start();
+  REQUIRE(s.run.ask(s.accounts, note{"bob", "asked"}));
+  s.run.advance(1h);
+  CHECK(s.run.ask(s.tree->root(), count_children{})->specs == 1);
+  CHECK(s.rows("") == 1);
+}
+
+TEST_CASE("messages arrive after a graceful stop, an outage, and a restart of the supervisor") {
+  site s;
+  ref<note> inner;
+  s.more = [&](children& top) {
+    inner = top.subtree(
+        "part", [&](children& part) -> ref<note> { return part.keyed<account>("inner", &s.how); });
+  };
+  s.start();
+  const auto tell = [&](const std::string& text) {
+    REQUIRE(s.in_turn("ann", [&, text](account& a) { deliver(a, inner, note{"bob", text}); }));
+  };
+  const auto seen = [&] {
+    return s.run.ask(detail_ref::make<ref<get_history>>(detail_ref::get(inner)), get_history{"bob"})
+        .value()
+        .seen;
+  };
+  tell("0");
+  s.stop();
+  s.start();
+  tell("1");
+  s.store.outage(true);
+  s.run.advance(3min);
+  s.store.outage(false);
+  s.run.advance(3s);
+  CHECK(seen() == numbered(2));
+  REQUIRE(s.run.ask(s.tree->root(), terminate_child{"part"}));
+  tell("2");
+  s.run.advance(5s);
+  REQUIRE(s.run.ask(s.tree->root(), restart_child{"part"}));
+  s.run.advance(3s);
+  CHECK(seen() == numbered(3));
+}
+
+TEST_CASE("a damaged outbox row becomes a dead letter") {
+  site s;
+  s.store.records().write({"o/accounts/01/0000000000000001/000001/accounts/ann", 0, "\xc1"});
+  s.start();
+  s.run.advance(1s);
+  CHECK(s.queue("accounts.inbox").dead == 1);
+  CHECK(s.rows("o/") == 0);
+}

@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "bank.hpp"
+
+using namespace bank;
+using namespace coppice;
+
+namespace {
+
+/// Records when each reminder's handler has run, without activating the actor.
+struct alarm_site : site {
+  alarm_site() {
+    spec.idle = 1s;
+    how.before = [this](account&, const std::string& text) {
+      runs[text].push_back(run.wall_time());
+      return done{};
+    };
+  }
+  std::map<std::string, std::vector<std::chrono::system_clock::time_point>> runs;
+};
+
+}  // namespace
+
+TEST_CASE("a reminder activates its actor, on time and never early") {
+  for (const std::chrono::milliseconds delay : {0ms, 37ms, 5'000ms, 7'200'000ms}) {
+    for (const bool crashes : {false, true}) {
+      CAPTURE(delay.count());
+      CAPTURE(crashes);
+      alarm_site s;
+      s.start();
+      const auto when = s.run.wall_time() + delay + 300us;
+      REQUIRE(s.in_turn("ann", [when](account& a) { remind_at(a, "end", when, ring{"end"}); }));
+      if (crashes) s.crash_and_start();
+      s.run.advance(delay + 1s);
+      REQUIRE(s.runs["end"].size() == 1);
+      CHECK(s.runs["end"][0] >= when);
+      CHECK(s.runs["end"][0] < when + 500ms);
+      CHECK(s.seen_by("ann") == texts{"end"});
+      CHECK(s.rows("w/") == 0);
+    }
+  }
+}
+
+TEST_CASE("a reminder may be a year ahead") {
+  alarm_site s;
+  s.start();
+  REQUIRE(s.in_turn("ann", [](account& a) { remind_after(a, "renew", 24h * 365, ring{"renew"}); }));
+  CHECK(s.store.records().all().at("s/accounts/ann").value.front() != store::tombstone_format);
+  std::chrono::hours waited{0};
+  SUBCASE("the clock is set") {}
+  SUBCASE("the last days pass") { waited = 72h; }
+  s.run.wall_time(s.run.wall_time() + 24h * 365 - waited - 1min);
+  s.run.advance(waited);
+  s.run.advance(50s);
+  CHECK(s.runs.empty());
+  s.run.advance(11s);
+  CHECK(s.runs["renew"].size() == 1);
+}
+
+TEST_CASE("a reminder's effect is committed once, wherever the process is killed") {
+  for (int kill_after = 0; kill_after < 30; ++kill_after) {
+    CAPTURE(kill_after);
+    site s{{.seed = static_cast<std::uint64_t>(kill_after),
+            .max_latency = 2ms,
+            .lose_one_reply_in = 5}};
+    s.start();
+    REQUIRE(s.in_turn("ann", [](account& a) { remind_after(a, "end", 10ms, ring{"end"}); }));
+    s.run.advance(std::chrono::milliseconds{kill_after});
+    s.crash_and_start();
+    s.run.advance(2s);
+    CHECK(s.seen_by("ann") == texts{"end"});
+  }
+}
+
+TEST_CASE("a reminder that is cancelled, replaced or erased never fires, even if it was due") {
+  site s;
+  s.start();
+  REQUIRE(s.tell("x", "y", {"adds the inbox"}));
+  s.run.advance(1s);
+  std::chrono::milliseconds wait{0};
+  SUBCASE("before it is due") {}
+  SUBCASE("in the inbox") { wait = 2s; }
+  s.queue("accounts.inbox", site::verb::pause);
+  for (const char* const who : {"cancels", "replaces", "erases"})
+    REQUIRE(s.in_turn(who, [](account& a) { remind_after(a, "a/b", 1s, ring{"old"}); }));
+  s.run.advance(wait);
+  REQUIRE(s.in_turn("cancels", [](account& a) {
+    CHECK(cancel_reminder(a, "a/b"));
+    CHECK(!cancel_reminder(a, "a/b"));
+  }));
+  REQUIRE(s.in_turn("replaces", [](account& a) { remind_after(a, "a/b", 1s, ring{"new"}); }));
+  REQUIRE(s.in_turn("erases", [](account& a) {
+    remind_after(a, "other", 1s, ring{"old"});
+    a.erase();
+    CHECK(!has_reminder(a, "a/b"));
+    remind_after(a, "later", 1s, ring{"after erase"});
+  }));
+  CHECK(s.rows("w/") == 2);
+  s.crash_and_start();
+  s.run.advance(100ms);
+  s.queue("accounts.inbox", site::verb::resume);
+  s.run.advance(5s);
+  CHECK(s.seen_by("cancels").empty());
+  CHECK(s.seen_by("replaces") == texts{"new"});
+  CHECK(s.seen_by("erases") == texts{"after erase"});
+}
+
+TEST_CASE("a turn that throws neither sets nor cancels a reminder") {
+  site s;
+  s.start();
+  REQUIRE(s.in_turn("ann", [](account& a) { remind_after(a, "kept", 2s, ring{"kept"}); }));
+  CHECK(!s.in_turn("ann", [](account& a) {
+    cancel_reminder(a, "kept");
+    remind_after(a, "lost", 1s, ring{"lost"});
+    throw std::runtime_error{"no"};
+  }));
+  s.run.advance(5s);
+  CHECK(s.seen_by("ann") == texts{"kept"});
+}
+
+TEST_CASE("a periodic reminder keeps its phase, and fires once for several missed periods") {
+  alarm_site s;
+  s.start();
+  REQUIRE(s.in_turn("ann", [](account& a) { remind_every(a, "tick", 10s, ring{"tick"}); }));
+  s.run.advance(35s);
+  CHECK(s.runs["tick"].size() == 3);
+  s.crash();
+  s.run.advance(100s);
+  s.start();
+  s.run.advance(2s);
+  CHECK(s.runs["tick"].size() == 4);
+  s.run.advance(4s);
+  REQUIRE(s.runs["tick"].size() == 5);
+  CHECK(std::chrono::abs(s.runs["tick"][4] - s.runs["tick"][0] - 130s) < 100ms);
+  CHECK(s.rows("w/") == 1);
+}
+
+TEST_CASE("a periodic reminder that is set at each activation is not postponed by that") {
+  alarm_site s;
+  s.how.at_start = [](account& a) { remind_every(a, "tick", 10s, ring{"tick"}); };
+  s.start();
+  for (int i = 0; i < 7; ++i) {
+    s.seen_by("ann");
+    s.run.advance(5s);
+  }
+  CHECK(s.runs["tick"].size() == 3);
+}
+
+TEST_CASE("a handler may cancel or replace its own reminder") {
+  site s;
+  s.how.before = [](account& a, const std::string& text) {
+    if (text == "cancels") cancel_reminder(a, "r");
+    if (text == "replaces") remind_after(a, "r", 1s, ring{"replaced"});
+    return done{};
+  };
+  s.start();
+  for (const std::string who : {"cancels", "replaces"})
+    REQUIRE(s.in_turn(who, [who](account& a) { remind_every(a, "r", 1s, ring{who}); }));
+  s.run.advance(10s);
+  CHECK(s.seen_by("cancels") == texts{"cancels"});
+  CHECK(s.seen_by("replaces") == texts{"replaces", "replaced"});
+}
+
+TEST_CASE("a reminder whose handler fails is retried, and can be retried as a dead letter") {
+  site s;
+  s.spec.inbox.retry = {1s, 1s, 2};
+  bool is_fixed = false;
+  s.how.before = [&](account&, const std::string&) {
+    return is_fixed ? result<done>{done{}} : fail("no");
+  };
+  s.start();
+  REQUIRE(s.in_turn("ann", [](account& a) {
+    remind_after(a, "throws", 10ms, ring{"1"});
+    remind_after(a, "fails", 20ms, note{"ann", "1"});
+    remind_after(a, "suspends", 30ms, slow_note{"ann", "1", 5});
+  }));
+  s.run.advance(5s);
+  CHECK(s.queue("accounts.inbox").dead == 3);
+  is_fixed = true;
+  s.queue("accounts.inbox", site::verb::retry);
+  s.run.advance(1s);
+  CHECK(s.seen_by("ann") == texts(3, "1"));
+}
+
+TEST_CASE("a reminder waits if the clock is set back after it has left the store") {
+  alarm_site s;
+  s.start();
+  const auto when = s.run.wall_time() + 1s;
+  REQUIRE(s.in_turn("ann", [when](account& a) { remind_at(a, "end", when, ring{"end"}); }));
+  s.run.advance(100ms);
+  s.queue("accounts.inbox", site::verb::pause);
+  s.run.advance(2s);
+  s.run.wall_time(when - 10s);
+  s.queue("accounts.inbox", site::verb::resume);
+  s.run.advance(1min);
+  REQUIRE(s.runs["end"].size() == 1);
+  CHECK(s.runs["end"][0] >= when);
+}
+
+TEST_CASE("many reminders that are due together all fire") {
+  alarm_site s;
+  s.start();
+  const auto when = s.run.wall_time() + 1min;
+  for (const std::string& who : numbered(3))
+    REQUIRE(s.in_turn(who, [when](account& a) {
+      for (const std::string& name : numbered(1'000)) remind_at(a, name, when, ring{"due"});
+    }));
+  s.run.advance(70s);
+  CHECK(s.runs["due"].size() == 3'000);
+}
+
+TEST_CASE("a reminder beyond the limits fails its turn") {
+  site s;
+  s.start();
+  CHECK(mentions(s.in_turn("ann", [](account& a) { remind_after(a, "", 1s, ring{}); }),
+                 "1 to 100 bytes"));
+  CHECK(mentions(s.in_turn("ann", [](account& a) { remind_every(a, "r", 0s, ring{}); }),
+                 "from 10 ms"));
+  CHECK(mentions(s.in_turn("ann",
+                           [](account& a) {
+                             for (const std::string& name : numbered(1'001))
+                               remind_after(a, name, 1s, ring{});
+                           }),
+                 "at most 1000 reminders"));
+  CHECK(s.rows("w/") == 0);
+  CHECK(s.in_turn("ann", [](account& a) {
+    remind_at(a, "never", std::chrono::sys_seconds::max(), ring{"never"});
+    remind_after(a, "not either", std::chrono::milliseconds::max(), ring{"never"});
+    remind_at(a, "past", std::chrono::sys_seconds::min(), ring{"past"});
+  }));
+  s.run.advance(1h);
+  CHECK(s.seen_by("ann") == texts{"past"});
+}
