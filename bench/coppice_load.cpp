@@ -118,7 +118,7 @@ void use_cpu(std::chrono::nanoseconds time) {
 }
 
 loaded_node::loaded_node(const builder& build)
-    : node_({.name = "bench", .log = {.file = folder_.path / "log"}, .data = folder_.file()},
+    : node_(lone_node_options(folder_),
             [this, build](children& top) { build(top, &executions_); }) {
   node_.start().value();
   workers_ = node_.system().workers();

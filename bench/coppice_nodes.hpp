@@ -2,6 +2,7 @@
 #pragma once
 
 #include "rows.hpp"
+#include "scratch.hpp"
 
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/wire/certificates.hpp>
@@ -65,6 +66,11 @@ class forked {
  private:
   pid_t pid_;
 };
+
+/// Default options for a node without peers, whose store and log are in `folder`.
+inline node_options lone_node_options(const scratch& folder) {
+  return {.name = "bench", .log = {.file = folder.path / "log"}, .data = folder.file()};
+}
 
 struct cluster_wish {
   bool tls = false;

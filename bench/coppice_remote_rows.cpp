@@ -6,8 +6,10 @@
 #include "coppice_group_rows.hpp"
 #include "coppice_http_rows.hpp"
 #include "coppice_nodes.hpp"
+#include "coppice_outbox_rows.hpp"
 #include "coppice_overload_rows.hpp"
 #include "coppice_pool_rows.hpp"
+#include "coppice_reminder_rows.hpp"
 #include "coppice_state_rows.hpp"
 #include "coppice_trouble_rows.hpp"
 #include "peers/bare_sockets.hpp"
@@ -339,6 +341,15 @@ constexpr row<std::chrono::seconds> rows[] = {
     {"queue_put", &queue_put},
     {"queue_through", &queue_through},
     {"queue_backlog", &queue_backlog},
+    {"transfers", &transfers},
+    {"transfers_hot", &transfers_hot},
+    {"transfers_pair", &transfers_pair},
+    {"topic_through", &topic_through},
+    {"idempotent_64", &idempotent_64},
+    {"idempotent_hot", &idempotent_hot},
+    {"deliver_p50", &deliver_p50},
+    {"reminders_million", &reminders_million},
+    {"reminders_burst", &reminders_burst},
     {"confirmed_read", &confirmed_read},
     {"takeover_100k", &takeover_100k},
     {"kill_to_unreachable", &kill_to_unreachable},

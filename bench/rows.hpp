@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstdio>
+#include <ctime>
 #include <fstream>
 #include <iterator>
 #include <mutex>
@@ -124,6 +125,13 @@ inline double resident_bytes() { return status_bytes("VmRSS:"); }
 /// The most this process had resident since its start. Not `getrusage`: its figure survives
 /// `exec`, so a small program started by a large one would report its parent's.
 inline double peak_resident_bytes() { return status_bytes("VmHWM:"); }
+
+/// The CPU time that all threads of this process have used.
+inline double cpu_seconds() {
+  std::timespec used{};
+  clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used);
+  return static_cast<double>(used.tv_sec) + static_cast<double>(used.tv_nsec) / 1e9;
+}
 
 /// The sample below which `percent` of all lie. `samples` is not empty.
 inline double percentile(std::vector<double> samples, std::size_t percent) {
