@@ -30,14 +30,18 @@ bool is_final(errc code) {
 
 }  // namespace
 
-void idempotent_turn::begin(std::string_view name, std::span<const std::byte> fields,
+void idempotent_turn::begin(const event_type& event, std::span<const std::byte> fields,
                             const char* failure) {
+  // Each period of a reminder is a new request.
+  if (const stored_message* const stored = persister_.stored_in_turn();
+      stored && stored->period > 0)
+    return key_.clear();
   if (failure)
     return refuse(std::string{"a request with an idempotency key cannot be encoded: "} + failure);
   if (key_.size() > max_idempotency_key_bytes)
     return refuse("an idempotency key must have at most 256 bytes; this one has " +
                   std::to_string(key_.size()));
-  fingerprint_.push_back(route_hash(name));
+  fingerprint_.push_back(route_hash(event.wire ? event.wire_name : event.type_name));
   reader from{fields, 0};
   std::size_t count = 0;
   for (from.array(count); count > 0; --count) {

@@ -39,6 +39,11 @@ void outbox_buffer::add(outgoing_message x) {
   turn_messages_.push_back(std::move(x));
 }
 
+bool outbox_buffer::has_turn_messages_for(const receiver_backlog& to) const noexcept {
+  return std::any_of(turn_messages_.rbegin(), turn_messages_.rend(),
+                     [&to](const outgoing_message& x) { return x.to.get() == &to; });
+}
+
 bool outbox_buffer::has_reminder(std::string_view name) const {
   const auto changed = turn_reminders_.find(name);
   return changed != turn_reminders_.end() ? changed->second.has_value()

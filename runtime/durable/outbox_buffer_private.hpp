@@ -65,6 +65,7 @@ class outbox_buffer {
   bool has_turn_changes() const noexcept {
     return !turn_messages_.empty() || !turn_reminders_.empty();
   }
+  bool has_turn_messages_for(const receiver_backlog& to) const noexcept;
   std::size_t turn_bytes() const noexcept { return turn_bytes_; }
 
   /// `now`: in microseconds since 1970.

@@ -80,7 +80,9 @@ std::optional<std::string> persister::encoded() {
   record_content content{.preserved = (current ? preserved_ : preserved_before_turn_).get(),
                          .encoded_state = current ? nullptr : &state_before_turn_};
   if (current ? erased_ : state_before_turn_.empty()) {
-    if (!dedup_.outlives_state() && (commits_.is_cleaning_up() || !shared_)) return std::string{};
+    // A commit with rows leaves a version behind, which shows after a crash that it was written.
+    if (rows_.empty() && !dedup_.outlives_state() && (commits_.is_cleaning_up() || !shared_))
+      return std::string{};
     // A tombstone expires after a day, and with it the knowledge of what has been applied.
     const bool may_expire = place_->scope == consumer_scope::one_key &&
                             !dedup_.has_unacknowledged() && dedup_.outbox.reminders.empty();

@@ -33,7 +33,8 @@ class backlog_estimate {
     state& p = all_[partition];
     p.in_flight = false;
     if (reply) p.last = *reply;
-    else p.unreported += std::exchange(p.notified, 0);
+    // The rows of a full queue wait in the store, where only a scan counts them.
+    if (!reply || reply->is_full) p.unreported += std::exchange(p.notified, 0);
     return std::exchange(p.notified, 0);
   }
 

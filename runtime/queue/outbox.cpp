@@ -14,11 +14,19 @@ namespace {
 
 constexpr std::size_t max_turn_outbox_bytes = std::size_t{8} << 20, longest_receiver_key = 256;
 
+/// Whether the turn handles a message of this receiver's backlog, and has added none yet.
+bool replaces_own_message(persister& from, const receiver& to) {
+  const call_mark* const mark = from.mark();
+  const stored_message* const stored = from.stored_in_turn();
+  return mark && mark->lane.starts_with(to.queue.id + '/') &&
+         (!stored || stored->reminder.empty()) && !from.outbox().has_turn_messages_for(*to.backlog);
+}
+
 /// A turn that works off a backlog may exceed the limit. Otherwise groups that deliver to each
 /// other would stop for good once they are full.
-result<void> check_backlog(const persister& from, const receiver& to) {
+result<void> check_backlog(persister& from, const receiver& to) {
   const std::uint64_t size = to.backlog->size(), most = to.queue.most;
-  if (size < most) return {};
+  if (size < most || replaces_own_message(from, to)) return {};
   const bool has_caller = from.turn_trigger() == persister::trigger::event;
   const bool is_delivery = from.mark() && from.mark()->delivery;
   if ((is_delivery || !has_caller) && size < 2 * most) return {};

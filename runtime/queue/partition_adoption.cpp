@@ -17,6 +17,7 @@ namespace {
 /// A scan grows from the minimum while all its rows are adopted. Most rows in a scan for reminders
 /// may not be due yet.
 constexpr std::uint32_t fewest_message_rows = 100, fewest_reminder_rows = 8, most_added_rows = 900;
+constexpr tick room_poll_ms = 250;
 
 }  // namespace
 
@@ -46,7 +47,9 @@ void partition::scan_outbox() {
     if (next_reminder_ > here_.now()) return wake_at(next_reminder_);
     scan_ = outbox_scan::wanted;
   }
-  if (scan_ != outbox_scan::wanted || !has_room_for_rows()) return;
+  if (scan_ != outbox_scan::wanted) return;
+  // Another partition may make room, and does not tell this one.
+  if (!has_room_for_rows()) return wake_at(here_.now() + room_poll_ms);
   scan_ = outbox_scan::running;
   store::look question;
   if (takes_reminders()) {
@@ -64,6 +67,11 @@ void partition::scan_outbox() {
 }
 
 void partition::adopt(const store::record& found) {
+  // A commit during a command's suspended turn would store the messages, but not delete the rows.
+  if (record_.may_suspend()) {
+    scan_ = outbox_scan::wanted;
+    return;
+  }
   bool again = scan_ == outbox_scan::running_and_wanted;
   const std::string reminders = takes_reminders() ? reminder_prefix(limiter_->source.receiver) : "";
   const std::int64_t now = wall_now();

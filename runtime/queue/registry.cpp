@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/queue/detail/registry.hpp>
 
+#include <coppice/runtime/queue/detail/topic_context.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <utility>
@@ -10,6 +11,10 @@ namespace coppice::detail {
 queue_registry& queue_registry::of(core& home) {
   node_context& context = context_of(home);
   return context.get_or_create(context.queues);
+}
+
+queue_registry::~queue_registry() {
+  for (const auto& [id, topic] : topics_) topic->release_addresses();
 }
 
 void queue_registry::add(const std::string& id, cell_ptr partitions, std::uint32_t count) {
@@ -38,8 +43,11 @@ std::vector<std::string> queue_registry::ids() const {
 }
 
 void queue_registry::add_topic(const std::string& id, std::shared_ptr<topic_context> topic) {
-  const std::lock_guard lock{mutex_};
-  topics_[id].swap(topic);
+  {
+    const std::lock_guard lock{mutex_};
+    topics_[id].swap(topic);
+  }
+  if (topic) topic->release_addresses();
 }
 
 std::shared_ptr<topic_context> queue_registry::find_topic(const std::string& id) const {

@@ -229,6 +229,7 @@ class outbox_relay final
 
   void end_poll(bool is_complete) {
     if (is_complete) apply_census();
+    else poll_soon(retry_delay);
     is_polling_ = false;
     if (std::exchange(polls_again_, false)) poll_soon(milliseconds{0});
     else if (context_of(*cell_).rules.poll_outbox)
@@ -267,6 +268,8 @@ class outbox_relay final
   }
 
   void check_records(route& r) {
+    // A program may have a group of its own with the inbox's id.
+    if (durable_registry::of(cell_->home()).receiver_named(r.declared->queue.id)) return;
     const std::string records = actor_record_key(r.declared->queue.id, {});
     scan_for_any(r, {{}, 1, records, end_of_prefix(records), true}, [this, &r] { notify(r); });
   }
@@ -282,9 +285,11 @@ class outbox_relay final
 
   template <class F>
   void scan_for_any(route& r, store::look question, F if_found) {
-    read(std::move(question), [&r, if_found](const result<store::record>& found) {
-      if (!found) r.is_unchecked = true;
-      else if (!found->rows.empty()) if_found();
+    read(std::move(question), [this, &r, if_found](const result<store::record>& found) {
+      if (found && !found->rows.empty()) if_found();
+      if (found) return;
+      r.is_unchecked = true;
+      poll_soon(retry_delay);
     });
   }
 

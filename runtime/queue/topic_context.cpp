@@ -59,4 +59,12 @@ std::vector<cell_ptr> topic_context::feeds() const {
   return all;
 }
 
+void topic_context::release_addresses() {
+  topic_context released{id};  // destroyed without the lock
+  const std::lock_guard lock{mutex_};
+  std::swap(own_feed_, released.own_feed_);
+  remote_feeds_.swap(released.remote_feeds_);
+  listeners_.swap(released.listeners_);
+}
+
 }  // namespace coppice::detail

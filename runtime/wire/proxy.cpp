@@ -226,8 +226,10 @@ void proxy::put_event(draft& to, const node& x, const way_for& w) const {
     return put_route(to, x, event_schema{mark->original->shape, mark->original->names});
   }
   w.event->wire->encode(&x, to);
-  const auto of_queue = [](const table_entry& e) { return e.name == "coppice.queue"; };
-  if (w.shape.empty() || (!asks && std::none_of(table_.begin(), table_.end(), of_queue)))
+  const auto stores_it = [](const table_entry& e) {
+    return e.name == "coppice.queue" || e.name == "coppice.topic";
+  };
+  if (w.shape.empty() || (!asks && std::none_of(table_.begin(), table_.end(), stores_it)))
     return put_route(to, x);
   put_route(to, x, event_schema{w.shape, w.names});
 }

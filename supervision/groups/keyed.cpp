@@ -28,6 +28,11 @@ std::string id_of(const std::string& key) {
   return id;
 }
 
+bool is_number_below(const std::string& key, std::uint32_t end) noexcept {
+  const std::uint64_t number = number_in(key);
+  return key == "0" || (number > 0 && number < end);
+}
+
 }  // namespace
 
 keyed_group::keyed_group(const supervisor_place& where, builder build, const keyed_limits& limits,
@@ -65,6 +70,8 @@ dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on) {
     refuse(x, errc::invalid,
            "a key must have 1 to " + std::to_string(longest_key) + " bytes; this one has " +
                std::to_string(key.size()));
+  else if (limits_.always > 0 && !is_number_below(key, limits_.always))
+    refuse(x, errc::invalid, "the group has no partition '" + id_of(key) + "'");
   else if (!router_) serve(std::move(key), x);
   else router_->take(std::move(key), x, sent_on);
   return dispatch_result::kept;

@@ -15,8 +15,6 @@ namespace {
 
 /// How long a node is avoided after it has refused a request.
 constexpr backoff refusal_backoff{std::chrono::milliseconds{1}, std::chrono::milliseconds{100}, 1};
-/// The same after it has shed one.
-constexpr tick shedding_peer_backoff = 250;
 
 /// A pool grows only if requests wait at its own node, so it is sent as many as it can grow for.
 std::uint32_t capacity_of(const group_peer& there) {

@@ -62,6 +62,8 @@ class group::router {
 
   // Waiting requests: replica_waiting.cpp.
   void wait_for_replica(request* x);
+  /// How long a node gets no requests after it has shed one.
+  static constexpr tick shedding_peer_backoff = 250;
   bool shed_unless_in_time(const routed_request& x);
   void shed_waiting();
   void note_if_down();

@@ -132,8 +132,12 @@ void group::router::set_alarm() {
   if (replicas_.is_shrinking()) consider(resized_at_ + retirement_poll_interval);
   if (!wait_queue_.empty()) {
     consider(wait_queue_.first_due()->second.due);
-    for (const remote_group& r : elsewhere_)
+    for (const remote_group& r : elsewhere_) {
       if (r.backoff_until > now) consider(r.backoff_until);
+      const tick shed_at = ledger_->shed_at[place_of(r)];
+      if (shed_at != 0 && shed_at + shedding_peer_backoff > now)
+        consider(shed_at + shedding_peer_backoff);
+    }
   }
   if (!first || (alarm_.previous && alarm_.until <= *first)) return;
   alarm_.forget();

@@ -546,4 +546,38 @@ ref<reserve> build(children& all, const ref<reserve>& stock) {
   return all.guard({.id = "guard"}, stock, [](const opened&) { return true; });
 }
 
+#elif CASE == 59
+// expect only: the sender of a delivered event gets no reply
+struct sender : durable<reserved, opened> {
+  void on(const opened&) { deliver(*this, stock, reserve{}); }
+  ref<reserve> stock;
+};
+
+#elif CASE == 60
+// expect only: a delivered event outlives this program
+struct unnamed {
+  using reply = done;
+};
+struct sender : durable<reserved, opened> {
+  void on(const opened&) { deliver(*this, to, unnamed{}); }
+  ref<unnamed> to;
+};
+
+#elif CASE == 61
+// expect only: a reminder outlives this program
+struct unnamed {};
+struct sleeper : durable<reserved, unnamed> {
+  void on(const unnamed&) { remind_after(*this, "again", std::chrono::seconds{1}, unnamed{}); }
+};
+
+#elif CASE == 62
+// expect only: a reminder must deliver one of the actor's own events
+struct sleeper : durable<reserved, opened> {
+  void on(const opened&) { remind_after(*this, "close", std::chrono::seconds{1}, closed{}); }
+};
+
+#elif CASE == 63
+// expect only: a topic acknowledges an event when it is stored
+void build(children& all) { all.topic<reserve>("reservations"); }
+
 #endif

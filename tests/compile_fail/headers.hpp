@@ -17,5 +17,6 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/outside.hpp>
 #include <coppice/actors/system.hpp>
-#include <coppice/runtime/queue/queue.hpp>
+#include <coppice/runtime/queue/reminder.hpp>
+#include <coppice/runtime/queue/topic.hpp>
 #include <coppice/supervision/children.hpp>

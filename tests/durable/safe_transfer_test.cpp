@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// The pattern of "Messages that must arrive" in docs/concepts/state.md, killed after each commit.
+// A transfer made of a queue, an ask and an id, killed after each commit.
 #include "queue_stage.hpp"
 
 #include <set>

@@ -212,3 +212,12 @@ inline bool mentions(const result<done>& outcome, std::string_view part) {
 }
 
 }  // namespace bank
+
+template <>
+struct doctest::StringMaker<bank::texts> {
+  static String convert(const bank::texts& all) {
+    std::string line;
+    for (const std::string& text : all) line += text.substr(0, 20) + ';';
+    return line.substr(0, 400).c_str();
+  }
+};

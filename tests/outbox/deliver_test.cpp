@@ -1,10 +1,28 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "bank.hpp"
 
+#include <coppice/runtime/durable/outbox_keys_private.hpp>
 #include <coppice/runtime/single/single.hpp>
 
 using namespace bank;
 using namespace coppice;
+
+namespace {
+
+/// Whether a message in an outbox row is also in a row of the queue.
+bool holds_twice(const store::table& records, std::string_view outbox, std::string_view queue) {
+  for (const auto& [key, row] : records.all()) {
+    detail::outbox_row stored;
+    if (!key.starts_with(outbox) || !detail::read_value(row.value, stored)) continue;
+    for (const auto& [other, block] : records.all())
+      if (other.starts_with(queue) &&
+          block.value.find(stored.messages.at(0).body) != std::string::npos)
+        return true;
+  }
+  return false;
+}
+
+}  // namespace
 
 TEST_CASE("a message arrives once and in order, wherever the process is killed") {
   for (int kill_after = 0; kill_after < 40; ++kill_after) {
@@ -210,9 +228,87 @@ TEST_CASE("a group that delivers to itself works off a full backlog") {
     return done{};
   };
   s.start();
-  REQUIRE(s.tell("ann", "bob", texts(40, "forward")));
-  s.run.advance(5s);
-  CHECK(s.seen_by("cy") == texts(40, "arrived"));
+  REQUIRE(s.tell("ann", "bob", texts(100, "forward")));
+  s.run.advance(10s);
+  CHECK(s.seen_by("cy") == texts(100, "arrived"));
+}
+
+TEST_CASE("rows that do not fit into a queue are taken as soon as there is room") {
+  site s;
+  texts got;
+  const bool works = true;
+  ref<note> queue;
+  s.more = [&](children& top) {
+    queue = top.queue({.id = "notes", .most = 32}, top.add<recorder>("recorder", &got, &works));
+  };
+  s.start();
+  s.run.advance(3s);
+  REQUIRE(s.in_turn("ann", [&](account& a) {
+    for (const std::string& text : numbered(400)) deliver(a, queue, note{text, text});
+  }));
+  s.run.advance(10s);
+  CHECK(got.size() == 400);
+}
+
+TEST_CASE("a message that waited for room is retried soon after there is some") {
+  site s;
+  ref<note> queue;
+  texts got;
+  const bool works = true;
+  s.more = [&](children& top) {
+    queue = top.queue({.id = "notes", .most = 32}, top.add<recorder>("recorder", &got, &works));
+  };
+  s.how.before = [&](account& a, const std::string& text) -> result<done> {
+    deliver(a, queue, note{"x", text});
+    return done{};
+  };
+  s.start();
+  s.run.advance(3s);
+  s.queue("notes", site::verb::pause);
+  REQUIRE(s.tell("ann", "bob", numbered(100)));
+  s.run.advance(20min);
+  CHECK(s.seen_by("bob").size() < 70);
+  s.queue("notes", site::verb::resume);
+  s.run.advance(40s);
+  CHECK(got == numbered(100));
+  CHECK(s.queue("accounts.inbox").dead == 0);
+}
+
+TEST_CASE("a message is adopted once while an operator lists dead letters and the process dies") {
+  for (std::uint64_t seed = 0; seed < 60; ++seed) {
+    CAPTURE(seed);
+    site s{{.seed = seed, .max_latency = 1ms}};
+    s.start();
+    REQUIRE(s.tell("ann", "bob", {"0"}));
+    s.run.advance(300ms);
+    const auto inbox = detail_ref::make<ref<detail::queue_call>>(
+        detail::queue_registry::of(detail::core_of(s.run.system())).find("accounts.inbox").get());
+    const auto partition = static_cast<std::uint32_t>(1 + detail::route_hash("bob") % 7);
+    for (std::uint64_t i = 1; i < 8; ++i) {
+      if (seed >> (i % 6) & 1)
+        s.run.send(inbox, detail::queue_call{partition, site::verb::letters});
+      REQUIRE(s.tell("ann", "bob", {std::to_string(i)}));
+      s.run.send(inbox, detail::queue_call{partition, site::verb::letters});
+      // No commit may hold a message both in a row and in a block.
+      for (int ms = 0; ms < 4; ++ms) {
+        s.run.advance(1ms);
+        CHECK(!holds_twice(s.store.records(), "o/accounts/", "q/accounts.inbox/"));
+      }
+    }
+    s.crash_and_start();
+    s.run.advance(2s);
+    CHECK(s.seen_by("bob") == numbered(8));
+  }
+}
+
+TEST_CASE("a queue refuses a partition that it does not have") {
+  site s;
+  ref<note> queue;
+  s.more = [&](children& top) { queue = top.queue("notes", ref<note>{s.accounts}); };
+  s.start();
+  const auto partitions = detail_ref::make<ref<detail::adopt_rows>>(detail_ref::get(queue));
+  CHECK(s.run.ask(partitions, detail::adopt_rows{31}));
+  CHECK(s.run.ask(partitions, detail::adopt_rows{259}).error().code() == errc::invalid);
 }
 
 TEST_CASE("a singleton, a queue, another group and a probe are receivers") {

@@ -159,3 +159,9 @@ TEST_CASE("a key also counts for messages from a queue or an outbox, whose failu
   CHECK(s.runs == 2);
   CHECK(s.run.ask(s.shops, browse{"corner"}).value().number == 2);
 }
+
+TEST_CASE("a commit that stores only a reply leaves a version behind") {
+  shop_site s;
+  CHECK(!s.buy("a", "unknown"));
+  CHECK(s.store.records().all().at("s/shops/corner").value.front() == store::tombstone_format);
+}

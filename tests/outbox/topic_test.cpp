@@ -57,7 +57,7 @@ TEST_CASE("a durable actor and a queue publish exactly once") {
     }));
     s.run.advance(std::chrono::milliseconds{7 * kill_after});
     s.crash_and_start();
-    s.run.advance(3s);
+    s.run.advance(10s);
     CHECK(s.seen_by("bob") == numbered(4));
     CHECK(s.seen_by("cy") == numbered(4));
   }
@@ -100,11 +100,13 @@ TEST_CASE("a subscription that a build does not declare keeps its messages, up t
   s.has_mail = false;
   s.crash_and_start();
   texts accepted;
-  for (const std::string& text : numbered(60))
+  for (const std::string& text : numbered(60)) {
     if (s.publish(text)) accepted.push_back(text);
+    s.run.advance(100ms);
+  }
   CHECK(accepted == numbered(40));
   s.crash_and_start();
-  s.run.advance(1s);
+  s.run.advance(3s);
   CHECK(!s.publish("still full"));
   CHECK(metrics::value(s.run.system(), "coppice_outbox_waiting", {{"receiver", "mail"}}) == 40);
   s.has_mail = true;
@@ -173,6 +175,6 @@ TEST_CASE("the longest ids leave room for the children that belong to them") {
     deliver(a, news, note{"bob", "0"});
     deliver(a, s.accounts, note{"bob", "0"});
   }));
-  s.run.advance(1s);
+  s.run.advance(5s);
   CHECK(s.seen_by("bob") == texts{"0", "0"});
 }

@@ -50,7 +50,7 @@ class idempotent_turn {
     std::vector<std::byte> fields;
     writer to{fields};
     encode(to, event);
-    begin(wire_name<E>(), fields, to.failure());
+    begin(event_type_of<E>, fields, to.failure());
   }
 
   /// The read that has to precede the handler, if any. Its result goes to `take`.
@@ -82,7 +82,7 @@ class idempotent_turn {
 
  private:
   /// `failure`: why the event could not be encoded, or null.
-  void begin(std::string_view name, std::span<const std::byte> fields, const char* failure);
+  void begin(const event_type& event, std::span<const std::byte> fields, const char* failure);
   void take_row(const store::piece& row);
   void refuse(std::string why);
   error stored_error() const;

@@ -93,12 +93,13 @@ class persister {
   void pause_input(bool on) noexcept;
   /// What a turn handles.
   enum class trigger : std::uint8_t { event, start, other };
-  /// `may_suspend`: the handler is a coroutine, so a commit may start in the middle of the turn.
-  void begin(bool may_suspend, trigger by = trigger::other) noexcept {
-    turn_ = {may_suspend ? turn_state::phase::suspendable : turn_state::phase::synchronous, by};
+  /// A commit may start in the middle of a coroutine's turn.
+  void begin(bool is_coroutine, trigger by = trigger::other) noexcept {
+    turn_ = {is_coroutine ? turn_state::phase::suspendable : turn_state::phase::synchronous, by};
   }
   trigger turn_trigger() const noexcept { return turn_.by; }
   bool in_turn() const noexcept { return turn_.now != turn_state::phase::closed; }
+  bool may_suspend() const noexcept { return turn_.now == turn_state::phase::suspendable; }
   /// Throws outside a turn.
   void check_in_turn() const;
   /// Whether the turn has effects that wait for a commit.

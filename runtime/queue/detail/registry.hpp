@@ -22,6 +22,7 @@ class topic_context;
 class queue_registry {
  public:
   static queue_registry& of(core& home);
+  ~queue_registry();
 
   // The node sets these before it starts its tree. Null: no queue has a broker.
   /// A new connection; null if the queue is kept in the store. May throw `bad_result`.

@@ -33,6 +33,9 @@ class topic_context {
   /// The feeds that have listeners.
   std::vector<cell_ptr> feeds() const;
 
+  /// Breaks the reference cycles with the actors that were constructed with this context.
+  void release_addresses();
+
   const std::string id;
 
  private:

@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -48,9 +49,16 @@ class topic_publisher {
 
 struct topic_state {};
 
+/// Never sent. It shows other nodes that the group is a topic, which needs the schema of each send.
+struct topic_marker {
+  static constexpr std::string_view name = "coppice.topic";
+  std::uint32_t partition = 0;
+  static constexpr auto key = &topic_marker::partition;
+};
+
 /// One of a topic's 32 partitions.
 template <request_event E>
-class topic_partition final : public durable<topic_state, E, check_partition> {
+class topic_partition final : public durable<topic_state, E, check_partition, topic_marker> {
  public:
   static constexpr std::uint32_t always = queue_lanes;
   using look_around = check_partition;
@@ -74,6 +82,7 @@ class topic_partition final : public durable<topic_state, E, check_partition> {
   }
   /// It acts only on requests, and their commits find out if another node has written its record.
   void on(const check_partition&) {}
+  void on(const topic_marker&) {}
 
  private:
   topic_publisher publisher_;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/supervision/calls.hpp>
+#include <coppice/supervision/detail/supervisor.hpp>
 
 #include <cstdint>
 #include <string>

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// Every later build reads the rows of the outbox, reminders, subscriptions and idempotency keys.
+#include "bank.hpp"
+
+#include <coppice/runtime/store/sqlite/sqlite_private.hpp>
+
+#include <cstdlib>
+#include <filesystem>
+
+#include <unistd.h>
+
+using namespace bank;
+using namespace coppice;
+
+namespace {
+
+struct ticket {
+  int number = 0;
+};
+struct draw {
+  static constexpr std::string_view name = "test.draw";
+  std::string machine{}, request{};
+  static constexpr auto key = &draw::machine;
+  static constexpr auto idempotency_key = &draw::request;
+  using reply = ticket;
+};
+class dispenser : public durable<ticket, draw> {
+ public:
+  ticket on(const draw&) { return {++change().number}; }
+};
+
+struct golden_site : site {
+  golden_site() {
+    more = [this](children& top) {
+      news = top.topic<note>("news");
+      if (has_subscriber) top.subscribe("books", news, accounts);
+      dispensers = top.keyed<dispenser>("dispensers");
+    };
+  }
+  bool has_subscriber = true;
+  ref<note> news;
+  ref<draw> dispensers;
+};
+
+const char* const outbox_golden = COPPICE_SOURCE_DIR "/tests/store/golden/store-5.db";
+
+void write_golden_file() {
+  golden_site s;
+  s.start();
+  REQUIRE(s.tell("ann", "bob", {"applied"}));
+  s.run.advance(2s);
+  s.queue("accounts.inbox", site::verb::pause);
+  s.has_subscriber = false;
+  s.crash_and_start();
+  REQUIRE(s.run.ask(s.news, note{"cy", "published"}));
+  REQUIRE(s.run.ask(s.dispensers, draw{"hall", "a"}));
+  REQUIRE(s.tell("ann", "bob", {"adopted"}));
+  s.run.advance(2s);
+  REQUIRE(s.run.ask(s.tree->root(), terminate_child{"accounts.inbox"}));
+  REQUIRE(s.tell("ann", "bob", {"in a row"}));
+  REQUIRE(s.in_turn("dee", [](account& a) { remind_every(a, "daily", 24h, ring{"daily"}); }));
+  REQUIRE(s.rows("o/") == 2);
+  std::filesystem::remove(outbox_golden);
+  const auto file = store::sqlite_file::open(outbox_golden, 0ms);
+  for (const auto& [key, record] : s.store.records().all()) {
+    const store::change c{key, 0, record.value};
+    REQUIRE((*file)->write({&c, 1}));
+  }
+}
+
+void load_golden_file(store::table& into) {
+  const auto copy = std::filesystem::temp_directory_path() /
+                    ("golden-store-5-" + std::to_string(::getpid()) + ".db");
+  std::filesystem::copy_file(outbox_golden, copy,
+                             std::filesystem::copy_options::overwrite_existing);
+  {
+    const auto file = store::sqlite_file::open(copy, 0ms);
+    REQUIRE(file);
+    const auto all = (*file)->read({{}, 1'000, "a", "z"});
+    REQUIRE(all);
+    for (const store::piece& row : all->rows) into.write({row.key, 0, row.value});
+  }
+  std::filesystem::remove(copy);
+}
+
+}  // namespace
+
+TEST_CASE("messages, reminders, subscriptions and keys of an earlier build are read") {
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): the test has one thread
+  if (const char* const again = std::getenv("COPPICE_REGENERATE"); again && *again == '1')
+    write_golden_file();
+  golden_site s;
+  load_golden_file(s.store.records());
+  s.has_subscriber = false;
+  s.start();
+  s.run.advance(2s);
+  CHECK(s.run.ask(s.dispensers, draw{"hall", "b"}).value().number == 2);
+  CHECK(s.run.ask(s.dispensers, draw{"hall", "a"}).value().number == 1);
+  REQUIRE(s.run.ask(s.news, note{"cy", "later"}));
+  s.queue("accounts.inbox", site::verb::resume);
+  s.has_subscriber = true;
+  s.crash_and_start();
+  s.run.advance(49h);
+  CHECK(s.seen_by("bob") == texts{"applied", "adopted", "in a row"});
+  CHECK(s.seen_by("cy") == texts{"published", "later"});
+  CHECK(s.seen_by("dee") == texts{"daily", "daily"});
+  CHECK(s.rows("i/") + s.rows("x/") == 0);
+}
