@@ -68,7 +68,7 @@ struct group_hosts::others {
   wire::exchange* actors = nullptr;
   std::function<bool()> ready;
   local_store* store = nullptr;
-  std::set<std::string> served;
+  std::set<std::string> served_queues, served_groups;
 };
 
 class group_hosts::teller final
@@ -241,14 +241,18 @@ class group_hosts::teller final
 
   static std::string id_in(const std::string& path) { return path.substr(path.rfind('/') + 1); }
   void publish_served() const {
-    std::set<std::string> ids;
+    std::set<std::string> queues, all;
+    const auto add = [&](const std::string& path, bool is_queue) {
+      all.insert(id_in(path));
+      if (is_queue) queues.insert(id_in(path));
+    };
     for (const auto& [path, g] : groups_)
-      if (g.copies > 0 && g.queue) ids.insert(id_in(path));
+      if (g.copies > 0) add(path, g.queue);
     for (const peer& p : peers_)
-      for (const hosted_group& g : p.said.what.groups)
-        if (g.may_be_queue) ids.insert(id_in(g.path));
+      for (const hosted_group& g : p.said.what.groups) add(g.path, g.may_be_queue);
     std::lock_guard lock{others_->guard};
-    others_->served = std::move(ids);
+    others_->served_queues = std::move(queues);
+    others_->served_groups = std::move(all);
   }
 
   void apply_agreement() {
@@ -427,7 +431,12 @@ void group_hosts::propose_store(std::string id) {
 
 std::set<std::string> group_hosts::served_queues() const {
   std::lock_guard lock{others_->guard};
-  return others_->served;
+  return others_->served_queues;
+}
+
+std::set<std::string> group_hosts::served_groups() const {
+  std::lock_guard lock{others_->guard};
+  return others_->served_groups;
 }
 
 bool group_hosts::draining() const noexcept { return others_->leaving; }

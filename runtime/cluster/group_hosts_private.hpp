@@ -99,6 +99,8 @@ class group_hosts {
   void propose_store(std::string id);
   /// The ids of the queues that this node or a running peer serves, and of an older peer's groups.
   std::set<std::string> served_queues() const;
+  /// The ids of all groups that this node or a running peer serves.
+  std::set<std::string> served_groups() const;
 
   // These functions block, so do not call them in a handler. Like `drain`, but also waits until no
   // other node awaits a reply from a local group. `timeout`: one still does.

@@ -11,6 +11,7 @@
 #include <coppice/runtime/command/status.hpp>
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/store.hpp>
+#include <coppice/runtime/command/topics.hpp>
 #include <coppice/runtime/command/trees.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/wire/certificates.hpp>
@@ -62,6 +63,7 @@ struct options {
   int listening = -1;
   mode_request mode{};
   queue_order order{};
+  unsubscribe_request removal{};
   std::string group{};
 };
 
@@ -74,6 +76,7 @@ class command_line {
   void cluster_commands();
   void group_commands();
   void queue_commands();
+  void topic_commands();
   void state_commands();
   void store_commands();
   void config_commands();
@@ -103,6 +106,7 @@ command_line::command_line(const terminal& to) : to_(to) {
   o_.stop_deadline_ms = static_cast<std::uint64_t>(o_.up.stop_deadline.count());
   cluster_commands();
   queue_commands();
+  topic_commands();
   state_commands();
   store_commands();
   config_commands();
@@ -335,6 +339,30 @@ void command_line::queue_commands() {
   drop->add_flag("--yes", o_.order.yes, "confirm the deletion; required with --all");
   order("pause", "Pauses delivery; events stay in the queue.");
   order("resume", "Resumes delivery.");
+}
+
+void command_line::topic_commands() {
+  CLI::App* topic =
+      app_.add_subcommand("topic", "Shows topics and their subscriptions, and removes one.");
+  topic->final_callback([this, topic] {
+    if (!topic->get_subcommands().empty()) return;
+    chosen_ = [this] {
+      return with_cluster([this](const cluster_config& c) { return show_topics(c, o_.json, to_); });
+    };
+  });
+  takes_file(topic, false);
+  takes_certificate(topic);
+  topic->add_flag("--json", o_.json, "print JSON");
+  CLI::App* const remove = command(
+      *topic, "unsubscribe",
+      "Removes a subscription that no node declares, and discards its waiting messages.", [this] {
+        return with_cluster([this](const auto& c) { return unsubscribe(c, o_.removal, to_); });
+      });
+  remove->add_option("topic", o_.removal.topic, "topic name")->required();
+  remove->add_option("subscription", o_.removal.subscription, "subscription name")->required();
+  remove->add_flag("--yes", o_.removal.yes, "confirm the removal; required");
+  takes_file(remove, false);
+  takes_certificate(remove);
 }
 
 void command_line::store_commands() {

@@ -143,9 +143,11 @@ result<std::string> queues_table(std::string_view text) {
                        rate_text(q.at("per_second").to_number<double>())});
       if (q.at("paused").as_bool())
         below += name + " IS PAUSED: run `coppice queue resume " + name + "` to resume it\n";
+      const bool has_count = q.as_object().contains("partitions");  // an older node sends none
       if (const auto missing = q.at("missing_lanes").to_number<std::uint32_t>())
-        below += name + ": " + std::to_string(missing) +
-                 " of its 32 partitions did not answer and are not counted\n";
+        below += name + ": " + std::to_string(missing) + " of its " +
+                 (has_count ? count_in(q, "partitions") : "32") +
+                 " partitions did not answer and are not counted\n";
     }
     if (const auto* warnings = body.as_object().if_contains("warnings"))
       for (const json::value& warning : warnings->as_array())

@@ -60,9 +60,22 @@ int post(const cluster_config& config, const node_config& node, const std::strin
   return 0;
 }
 
+namespace {
+
+/// An inbox runs wherever its group does, although peers may not have added theirs yet. A topic's
+/// feed serves only its own node.
+bool belongs_to_other_group(const http::group_row& g, const http::group_report& all) {
+  return std::any_of(all.groups.begin(), all.groups.end(), [&g](const http::group_row& owner) {
+    return g.path == owner.path + ".feed" || g.path.starts_with(owner.path + ".inbox/");
+  });
+}
+
+}  // namespace
+
 std::string only_here(const node_groups& of, const std::set<std::string>& leaving) {
   std::string paths;
   for (const http::group_row& g : of.report.groups) {
+    if (belongs_to_other_group(g, of.report)) continue;
     const bool others =
         std::any_of(g.places.begin(), g.places.end(), [&](const http::group_row::place& p) {
           if (leaving.contains(p.node)) return false;

@@ -21,7 +21,8 @@ namespace {
 constexpr std::string_view all_paths =
     "/health/live, /health/ready, /metrics, /api/tree, /api/tree/follow, /api/members, "
     "/api/groups, /api/queues, /api/letters, /api/queue, /api/kill, /api/stop, /api/restart, "
-    "/api/state/list, /api/state/get, /api/mode, /api/drain and /api/undrain";
+    "/api/topics, /api/topic, /api/state/list, /api/state/get, /api/mode, /api/drain and "
+    "/api/undrain";
 
 response as_json(const json::value& body, unsigned status = 200) {
   return {.status = status, .body = json::serialize(body) + '\n'};
@@ -156,6 +157,8 @@ struct api::implementation {
   response queues();
   response letters(const request& asked);
   response change_queue(const request& asked);
+  response topics();
+  response change_topic(const request& asked);
   response list_state(const request& asked);
   response get_state(const request& asked);
   response set_mode(const request& asked);
@@ -191,6 +194,8 @@ response api::operator()(const request& asked) {
       {"GET", "/api/queues", false, [](auto& me, const auto&) { return me.queues(); }},
       {"GET", "/api/letters", false, [](auto& me, const auto& r) { return me.letters(r); }},
       {"POST", "/api/queue", false, [](auto& me, const auto& r) { return me.change_queue(r); }},
+      {"GET", "/api/topics", false, [](auto& me, const auto&) { return me.topics(); }},
+      {"POST", "/api/topic", false, [](auto& me, const auto& r) { return me.change_topic(r); }},
       {"POST", "/api/mode", false, [](auto& me, const auto& r) { return me.set_mode(r); }},
       // They change nothing, but only a POST requires an admin.
       {"POST", "/api/state/list", false, [](auto& me, const auto& r) { return me.list_state(r); }},
@@ -367,7 +372,8 @@ response api::implementation::queues() {
                                {"oldest_ms", q.oldest.count()},
                                {"per_second", q.per_second},
                                {"paused", q.paused},
-                               {"missing_lanes", q.missing}});
+                               {"missing_lanes", q.missing},
+                               {"partitions", q.partitions}});
   json::object body{{"node", node.status().name}, {"queues", std::move(all)}};
   if (const auto warnings = node.queue_warnings(); !warnings.empty())
     body["warnings"] = as_array(warnings);
@@ -423,6 +429,50 @@ response api::implementation::change_queue(const request& asked) {
         changed ? "done" : changed.error().message()});
   if (!changed) return refusal_of(changed.error());
   return as_json({{"queue", queue}, {"changed", *changed}});
+}
+
+response api::implementation::topics() {
+  const auto found = node.topics();
+  if (!found) return refusal_of(found.error());
+  json::array all, running;
+  for (const topic_row& t : *found) {
+    json::array subscriptions;
+    for (const topic_row::subscription& s : t.subscriptions)
+      subscriptions.push_back(json::object{{"subscription", to_utf8(s.name)},
+                                           {"declared", s.declared},
+                                           {"served", s.served},
+                                           {"removing", s.removing},
+                                           {"waiting", s.waiting},
+                                           {"more", s.more}});
+    all.push_back(
+        json::object{{"topic", to_utf8(t.topic)}, {"subscriptions", std::move(subscriptions)}});
+  }
+  for (const member& m : node.members())
+    if (m.opinion == "up" || m.opinion == "suspect") running.emplace_back(m.name);
+  return as_json({{"topics", std::move(all)}, {"running", std::move(running)}});
+}
+
+response api::implementation::change_topic(const request& asked) {
+  std::string why;
+  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
+  const std::string topic = value_of(texts, "topic"), name = value_of(texts, "subscription");
+  if (why.empty() && (topic.empty() || name.empty() || value_of(texts, "action") != "unsubscribe"))
+    why = "the body needs a topic, a subscription and the action `unsubscribe`";
+  if (!why.empty()) {
+    tell({"topic", topic, who(asked), true, why});
+    return refusal(400, why, R"({"topic":"bids","subscription":"mail","action":"unsubscribe"})");
+  }
+  const auto step = node.unsubscribe(topic, name);
+  tell({"unsubscribe", topic + ' ' + name, who(asked), true,
+        !step        ? step.error().message()
+        : step->done ? "done"
+                     : "in progress, " + std::to_string(step->discarded) + " messages discarded"});
+  if (!step) return refusal_of(step.error());
+  return as_json({{"done", step->done},
+                  {"wait_ms", step->wait.count()},
+                  {"discarded", step->discarded},
+                  {"rows_kept", step->rows_kept},
+                  {"queue_has_messages", step->queue_has_messages}});
 }
 
 response api::implementation::list_state(const request& asked) {
@@ -527,6 +577,9 @@ result<state_keys_page> node_view::state_keys(const std::string&, const std::str
   return cannot().error();
 }
 result<std::string> node_view::state_json(const std::string&, const std::string&) {
+  return cannot().error();
+}
+result<removal_step> node_view::unsubscribe(const std::string&, const std::string&) {
   return cannot().error();
 }
 result<override_outcome> node_view::set_mode(const override_row&) { return cannot().error(); }

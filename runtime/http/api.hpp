@@ -38,6 +38,8 @@
 ///   were given up; with `&number=17` that one, and its event.
 /// - `POST /api/queue` `{"queue":"hooks","action":"retry","number":"17"}`: puts a letter in again;
 ///   `drop` deletes it. Without a number: all. `pause` and `resume`: whether events are handed out.
+/// - `GET /api/topics`: topics and their subscriptions. `POST /api/topic`
+///   `{"topic":"bids","subscription":"mail","action":"unsubscribe"}`: one step of a removal.
 /// - `POST /api/state/list` `{"group":"pages","prefix":"a","after":"ab","limit":"100"}`: a page of
 ///   a durable group's keys. `POST /api/state/get` `{"group":"pages","key":"ab"}`: a key's state.
 /// - `POST /api/mode` `{"mode":"basic","set":"on"}`: overrides a degraded mode on all nodes; `set`
@@ -125,7 +127,8 @@ struct queue_row {
   std::chrono::milliseconds oldest{0};  ///< for how long the first one has waited
   double per_second = 0;  ///< handled, lately
   bool paused = false;
-  std::uint32_t missing = 0;  ///< lanes, of 32, that nobody has answered for
+  std::uint32_t missing = 0;  ///< partitions that have not answered
+  std::uint32_t partitions = 32;  ///< the inbox of a durable group or a topic has 8
 };
 /// An event that was given up.
 struct letter_row {
@@ -141,6 +144,27 @@ struct letter_row {
   std::uint32_t tries = 0;
   std::vector<cause> causes{};
   std::string event{};  ///< its fields as JSON, if it was asked for by its number
+};
+
+struct topic_row {
+  struct subscription {
+    std::string name{};
+    bool declared = false;  ///< by this node's tree
+    bool served = false;  ///< a running node delivers the messages of its queue
+    bool removing = false;  ///< its removal has begun and not ended
+    std::uint64_t waiting = 0;  ///< published messages that its queue has not taken yet
+    bool more = false;  ///< the count has stopped at its limit
+  };
+  std::string topic;
+  std::vector<subscription> subscriptions{};
+};
+/// The outcome of one request to remove a subscription.
+struct removal_step {
+  bool done = false;
+  std::chrono::milliseconds wait{0};  ///< before the next request
+  std::uint64_t discarded = 0;  ///< messages that this request has deleted
+  bool rows_kept = false;  ///< when done: its queue is still in use, so no message was deleted
+  bool queue_has_messages = false;  ///< when done: its queue holds messages or dead letters
 };
 
 struct state_keys_page {
@@ -207,7 +231,7 @@ class node_view {
   virtual result<std::uint64_t> change_queue(const std::string& queue, const std::string& action,
                                              std::uint64_t number);
 
-  /// Sentences about stored queues that no node serves, and unused `[[queue]]` entries.
+  /// Sentences about stored data that no node serves, and unused `[[queue]]` entries.
   virtual std::vector<std::string> queue_warnings() { return {}; }
   /// See `coppice::list_keys`.
   virtual result<state_keys_page> state_keys(const std::string& group, const std::string& prefix,
@@ -219,12 +243,18 @@ class node_view {
   /// With stamp 0, the node chooses one above all that it knows. `invalid`: the name or the
   /// setting is; `already_present`: the node knows a later override.
   virtual result<override_outcome> set_mode(const override_row& wanted);
+
+  /// The topics that have stored subscriptions and, in a cluster, the others of this node.
+  virtual result<std::vector<topic_row>> topics() { return std::vector<topic_row>{}; }
+  /// Returns soon, and is called again until it is done. `running`: the subscription is in use.
+  virtual result<removal_step> unsubscribe(const std::string& topic,
+                                           const std::string& subscription);
 };
 
 /// Of each attempt to change something.
 struct audit_record {
   std::string action;  ///< `kill`, `stop`, `drain`, `undrain`, `restart`; of a queue `retry`,
-                       ///< `drop`, `pause`, `resume`; `mode`
+                       ///< `drop`, `pause`, `resume`; `mode`; `unsubscribe`
   std::string target;  ///< a path, or a node's name
   std::string peer;  ///< who asked: address and port, and by whose certificate
   bool allowed = false;

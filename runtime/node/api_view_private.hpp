@@ -4,13 +4,14 @@
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/node/node_private.hpp>
 #include <coppice/runtime/queue/admin.hpp>
+#include <coppice/runtime/queue/topic_admin_private.hpp>
 
 namespace coppice {
 
 /// A node as its HTTP API sees it.
 class api_view final : public http::node_view {
  public:
-  explicit api_view(node::implementation& of) noexcept : of_(of) {}
+  explicit api_view(node::implementation& of) : of_(of) {}
 
   http::health_report health() override;
   http::node_status status() override;
@@ -31,6 +32,9 @@ class api_view final : public http::node_view {
   result<std::uint64_t> change_queue(const std::string& queue, const std::string& action,
                                      std::uint64_t number) override;
   std::vector<std::string> queue_warnings() override { return of_.audit.findings().sentences(); }
+  result<std::vector<http::topic_row>> topics() override;
+  result<http::removal_step> unsubscribe(const std::string& topic,
+                                         const std::string& subscription) override;
   result<http::state_keys_page> state_keys(const std::string& group, const std::string& prefix,
                                            const std::string& after, std::uint32_t limit) override;
   result<std::string> state_json(const std::string& group, const std::string& key) override;
@@ -44,12 +48,15 @@ class api_view final : public http::node_view {
   void add_dependencies(std::vector<http::metric>& to) const;
   result<void> check_store_answers() const;
   result<store::record> read_store(store::look question);
+  detail::topic_admin::access topic_access();
+  result<void> check_tree_is_up() const;
 
   result<void> end(bool to_begin_anew);
   result<detail::queue_report> ask_queue(const std::string& queue, detail::queue_call::verb what,
                                          std::uint64_t number = 0);
 
   node::implementation& of_;
+  detail::topic_admin topic_admin_{topic_access()};
 };
 
 }  // namespace coppice

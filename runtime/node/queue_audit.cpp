@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/durable/store_keys_private.hpp>
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/node/node_private.hpp>
 #include <coppice/runtime/queue/admin.hpp>
 
@@ -20,58 +21,54 @@ class queue_audit::scanner final : public actor<queue_audit_due> {
     const bool up =
         of_.tree_now() && of_.tree->up() && !of_.stopping && of_.store->why_not_ready().empty();
     send_after("audit", up ? poll : starting_poll, queue_audit_due{});
-    if (!up || scanning_) return;
+    if (!up || survey_) return;
     if (auto now = audit_.served(); served_ != now) {
       served_ = std::move(now);
       quiet_polls_ = 0;
     }
-    if (quiet_polls_++ % polls_per_scan != 0 || !of_.store->is_open()) return log_findings();
-    scanning_ = true;
-    found_.clear();
-    scan_from("q/");
+    const unsigned period = is_changing_ ? polls_per_quick_scan : polls_per_scan;
+    if (quiet_polls_++ % period != 0 || !of_.store->is_open()) return log_findings();
+    survey_.emplace(*served_);
+    continue_scan();
   }
 
  private:
   static constexpr milliseconds starting_poll{100}, poll{1'000};
-  static constexpr unsigned polls_per_scan = 300, polls_until_logged = 5;
+  static constexpr unsigned polls_per_scan = 300, polls_per_quick_scan = 2, polls_until_logged = 5;
 
-  /// Rows are `q/<queue>/<partition>/<kind>/...`; see docs/internals/queues.md.
-  void scan_from(std::string from) {
-    constexpr std::uint32_t rows_per_read = 100;
+  void continue_scan() {
+    auto question = survey_->question();
+    if (!question) {
+      publish(survey_->found());
+      survey_.reset();
+      return log_findings();
+    }
     const auto engine = of_.store->engine();
-    ask(engine, store::look{{}, rows_per_read, std::move(from), "q0", true}, std::chrono::hours{1})
+    ask(engine, std::move(*question), std::chrono::hours{1})
         .then([this](const result<store::record>& page) {
-          if (page && !page->rows.empty()) return scan_from(examine(page->rows));
-          scanning_ = false;
-          if (!page) return served_.reset();
-          {
-            const std::lock_guard lock{audit_.mutex_};
-            audit_.stored_ = found_;
+          if (!page) {
+            survey_.reset();
+            return served_.reset();
           }
-          log_findings();
+          survey_->take(*page);
+          continue_scan();
         });
   }
 
-  /// Returns where to continue.
-  std::string examine(const std::vector<store::piece>& rows) {
-    for (const store::piece& row : rows) {
-      const std::size_t end = row.key.find('/', 2), kind_at = row.key.find('/', end + 1);
-      if (end == std::string::npos || kind_at == std::string::npos) continue;
-      const std::string queue = from_key_segment(row.key.substr(2, end - 2));
-      if (!served_->contains(queue)) {
-        const std::string kind = row.key.substr(kind_at, 3);
-        if (kind != "/e/" && kind != "/t/" && kind != "/d/") continue;
-        found_.insert(queue);
-      }
-      return end_of_prefix(row.key.substr(0, end + 1));
-    }
-    return rows.back().key + '\0';
+  void publish(queue_findings found) {
+    is_changing_ = !found.subscriptions.empty() || !found.removals.empty();
+    const std::lock_guard lock{audit_.mutex_};
+    audit_.stored_ = std::move(found);
   }
 
   /// In a cluster, the node that serves a queue may only be starting.
   void log_findings() {
     if (of_.store->peers && quiet_polls_ <= polls_until_logged) return;
-    const std::vector<std::string> now = audit_.findings().sentences();
+    queue_findings found = audit_.findings();
+    // A removal that is still running needs no warning, and has its audit records.
+    if (std::exchange(removals_, found.removals) != found.removals) polls_of_removals_ = 0;
+    if (++polls_of_removals_ <= polls_until_logged) found.removals.clear();
+    const std::vector<std::string> now = found.sentences();
     for (const std::string& text : now)
       if (!logged_.contains(text)) of_.log.remark(cluster_options::weight::warning, text);
     logged_ = {now.begin(), now.end()};
@@ -79,10 +76,13 @@ class queue_audit::scanner final : public actor<queue_audit_due> {
 
   queue_audit& audit_;
   coppice::node::implementation& of_;
-  std::optional<std::set<std::string>> served_;
-  std::set<std::string> found_, logged_;
+  std::optional<served_ids> served_;
+  std::optional<queue_survey> survey_;  ///< while a scan runs
+  std::set<subscription_name> removals_;
+  std::set<std::string> logged_;
   unsigned quiet_polls_ = 0;  ///< since `served_` has changed
-  bool scanning_ = false;
+  unsigned polls_of_removals_ = 0;  ///< since `removals_` has changed
+  bool is_changing_ = false;  ///< the findings may change although `served_` does not
 };
 
 void queue_audit::start() {
@@ -90,10 +90,11 @@ void queue_audit::start() {
                  [this] { of_.home->spawn<scanner>({.id = "coppice.queue-audit"}, this); });
 }
 
-std::set<std::string> queue_audit::served() const {
-  if (of_.store->peers) return of_.store->peers->served_queues();
+served_ids queue_audit::served() const {
+  if (const group_hosts* const hosts = of_.store->peers)
+    return {hosts->served_queues(), hosts->served_groups()};
   const std::vector<std::string> own = queues_of(*of_.home);
-  return {own.begin(), own.end()};
+  return {.queues = std::set<std::string>(own.begin(), own.end())};
 }
 
 queue_findings queue_audit::findings() const {
@@ -101,28 +102,18 @@ queue_findings queue_audit::findings() const {
   if (!of_.tree_now() || !of_.tree->up() || of_.stopping) return all;
   {
     const std::lock_guard lock{mutex_};
-    all.unserved = stored_;
+    all = stored_;
   }
+  const served_ids now = served();
   if (of_.options.config)
-    for (const queue_config& entry : of_.options.config->queues) all.unmatched.insert(entry.name);
+    for (const queue_config& entry : of_.options.config->queues)
+      if (!now.queues.contains(entry.name)) all.unmatched.insert(entry.name);
   for (const std::string& id : queues_of(*of_.home)) all.unmatched.erase(id);
-  for (const std::string& id : served()) {
-    all.unserved.erase(id);
-    all.unmatched.erase(id);
-  }
-  return all;
-}
-
-std::vector<std::string> queue_findings::sentences() const {
-  std::vector<std::string> all;
-  all.reserve(unserved.size() + unmatched.size());
-  for (const std::string& id : unserved)
-    all.push_back("the store holds messages or dead letters of the queue '" + id +
-                  "', which no running node serves; run a node with that queue until it is empty");
-  for (const std::string& id : unmatched)
-    all.push_back("the [[queue]] entry '" + id +
-                  "' matches no queue of a running node, so its broker is "
-                  "not used; correct its name or remove it");
+  all.erase_served(now);
+  if (!of_.store->peers)  // it announces no groups
+    std::erase_if(all.receivers, [this](const std::string& id) {
+      return durable_registry::of(core_of(*of_.home)).receiver_named(id) != nullptr;
+    });
   return all;
 }
 

@@ -3,23 +3,14 @@
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/runtime/node/node.hpp>
+#include <coppice/runtime/node/queue_survey_private.hpp>
 
 #include <mutex>
-#include <set>
-#include <string>
-#include <vector>
 
 namespace coppice::detail {
 
-/// Queue names that lead nowhere, usually after a rename.
-struct queue_findings {
-  std::set<std::string> unserved;  ///< have messages in the store, and no running node serves them
-  std::set<std::string> unmatched;  ///< `[[queue]]` entries that name no queue
-
-  std::vector<std::string> sentences() const;
-};
-
-/// Looks for such names in the background, and logs them. Thread-safe.
+/// Looks in the background for stored names that no running node serves, and logs them.
+/// Thread-safe.
 class queue_audit {
  public:
   explicit queue_audit(coppice::node::implementation& of) noexcept : of_(of) {}
@@ -27,15 +18,16 @@ class queue_audit {
   /// Does nothing after the first call.
   void start();
   queue_findings findings() const;
+  /// Has no groups on a node without peers.
+  served_ids served() const;
 
  private:
   class scanner;
-  std::set<std::string> served() const;
 
   coppice::node::implementation& of_;
   std::once_flag started_;
   mutable std::mutex mutex_;
-  std::set<std::string> stored_;  ///< unserved at the last scan
+  queue_findings stored_;  ///< at the last scan
 };
 
 }  // namespace coppice::detail

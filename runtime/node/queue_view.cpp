@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/outside.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
+#include <coppice/runtime/queue/detail/registry.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -20,10 +23,29 @@ using detail::queue_lanes;
 constexpr milliseconds timeout{1'500}, change_timeout{20'000};
 constexpr const char* office = "coppice.queues";
 
+std::uint32_t partitions_of_queue(coppice::system& home, const std::string& queue) {
+  return detail::queue_registry::of(detail::core_of(home)).partition_count(queue);
+}
+
+/// Explains a name that is not a queue on this node, but belongs to a receiver with an inbox.
+result<void> check_inbox_name(coppice::system& home, const std::string& queue) {
+  if (partitions_of_queue(home, queue) > 0) return {};
+  const std::string id = detail::owner_of_inbox(queue).value_or(queue);
+  const auto owner = detail::durable_registry::of(detail::core_of(home)).receiver_named(id);
+  if (!owner || !owner->has_inbox()) return {};
+  if (queue != owner->queue.id)
+    return error{errc::not_found, "'" + queue + "' is not a queue; its inbox is '" +
+                                      owner->queue.id + "', see `coppice queue`"};
+  return error{errc::not_found, "the inbox '" + queue +
+                                    "' does not exist yet on this node; it is added with the "
+                                    "first delivered message or due reminder"};
+}
+
 }  // namespace
 
 result<detail::queue_report> api_view::ask_queue(const std::string& queue, verb what,
                                                  std::uint64_t number) {
+  if (const auto named = check_inbox_name(*of_.home, queue); !named) return named.error();
   detail::cell_ptr to = detail::spawned(*of_.home, office);
   if (!to) to = detail::cell_ptr{detail_ref::get(of_.home->spawn<queue_office>({.id = office}))};
   const bool read_only = what == verb::look || what == verb::letters || what == verb::letter;
@@ -35,8 +57,9 @@ result<detail::queue_report> api_view::ask_queue(const std::string& queue, verb 
                                        queue_question{queue, what, number, time}, time + timeout);
   const std::uint32_t asked = number == 0 ? queue_lanes : 1;
   if (!report || what == verb::look || report->lanes >= asked) return report;
-  return error{errc::timeout, std::to_string(asked - report->lanes) +
-                                  " of the queue's 32 partitions did not answer" +
+  return error{errc::timeout, std::to_string(asked - report->lanes) + " of the queue's " +
+                                  std::to_string(partitions_of_queue(*of_.home, queue)) +
+                                  " partitions did not answer" +
                                   (read_only ? "" : ", and may still apply the change") +
                                   "; check `coppice status` and try again"};
 }
@@ -48,7 +71,7 @@ std::vector<http::queue_row> api_view::queues() {
   for (const std::string& id : queues_of(*of_.home)) {
     const auto r = ask_queue(id, verb::look);
     http::queue_row row{id};
-    row.missing = queue_lanes;
+    row.missing = row.partitions = partitions_of_queue(*of_.home, id);
     if (r) {
       row.waiting = r->waiting;
       row.aside = r->aside;

@@ -62,7 +62,7 @@ TEST_CASE("a wrong command line exits with 2 and says what is wrong") {
   CHECK(unknown.err ==
         "coppice: there is no command 'kil'; there are up run status tree kill stop start groups "
         "drain "
-        "undrain restart mode queue state store config cert load help\n"
+        "undrain restart mode queue topic state store config cert load help\n"
         "Try 'coppice --help'.\n");
   const auto below = tools::coppice({"config", "chek"});
   CHECK(below.err ==

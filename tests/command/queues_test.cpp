@@ -26,6 +26,13 @@ TEST_CASE("queues are shown with what waits, and what an operator has to know") 
   CHECK_FALSE(queues_table("{}"));
 }
 
+TEST_CASE("missing partitions of an inbox are counted against its own number") {
+  const auto table = queues_table(
+      R"({"queues":[{"queue":"a.inbox","waiting":0,"aside":0,"in_hand":0,"dead":0,"oldest_ms":0,)"
+      R"("per_second":0,"paused":false,"missing_lanes":3,"partitions":8}]})");
+  CHECK(table.value().ends_with(": 3 of its 8 partitions did not answer and are not counted\n"));
+}
+
 TEST_CASE("dead letters are listed by a line each, and one is told whole") {
   ::setenv("TZ", "UTC", 1);
   ::tzset();

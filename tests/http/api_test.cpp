@@ -115,6 +115,15 @@ class fake_node final : public http::node_view {
     steered += action + ' ' + queue + ' ' + std::to_string(number) + ' ';
     return 1;
   }
+  result<std::vector<http::topic_row>> topics() override {
+    return std::vector<http::topic_row>{{"bids", {{"mail", false, true, false, 7, true}}}};
+  }
+  result<http::removal_step> unsubscribe(const std::string& topic,
+                                         const std::string& name) override {
+    if (name == "used") return error{errc::running, "it is in use"};
+    steered += topic + ' ' + name + ' ';
+    return http::removal_step{.done = steered.size() > 10, .wait = 3s, .discarded = 5};
+  }
   http::group_report all_groups;
   std::vector<http::queue_row> all_queues;
   std::vector<http::letter_row> all_letters;
@@ -304,7 +313,8 @@ TEST_CASE_FIXTURE(fixture, "a node tells its queues and letters, and changes the
   node.all_queues = {q};
   CHECK(get("/api/queues") ==
         R"(200 {"node":"alpha","queues":[{"queue":"hooks","waiting":4,"aside":1,"in_hand":2,)"
-        R"("dead":3,"oldest_ms":61000,"per_second":2.5E0,"paused":true,"missing_lanes":1}]})"
+        R"("dead":3,"oldest_ms":61000,"per_second":2.5E0,"paused":true,"missing_lanes":1,)"
+        R"("partitions":32}]})"
         "\n");
   node.all_letters = {{17, 1, 2, 3, {{2, 3, "failed", true, "no \"x\""}}, "[1,\"a\"]"}};
   http::request r;
@@ -327,6 +337,33 @@ TEST_CASE_FIXTURE(fixture, "a node tells its queues and letters, and changes the
   CHECK(post("/api/queue", R"({"action":"drop"})").starts_with("400 "));
   CHECK(node.steered == "retry hooks 17 ");
   CHECK(told.front() == "127.0.0.1:9 may retry hooks 17: done");
+}
+
+TEST_CASE_FIXTURE(fixture, "a node lists its topics and the peers that are running") {
+  CHECK(get("/api/topics") ==
+        R"(200 {"topics":[{"topic":"bids","subscriptions":[{"subscription":"mail",)"
+        R"("declared":false,"served":true,"removing":false,"waiting":7,"more":true}]}],)"
+        R"("running":["beta"]})"
+        "\n");
+  CHECK(ask("GET", "/api/topics", {}, {}, false).status == 401);
+}
+
+TEST_CASE_FIXTURE(fixture, "removing a subscription needs authorisation, and each step is audited") {
+  const std::string body = R"({"topic":"bids","subscription":"mail","action":"unsubscribe"})";
+  CHECK(ask("POST", "/api/topic", body, {}, false).status == 401);
+  CHECK(post("/api/topic", R"({"topic":"bids","subscription":"mail"})").starts_with("400 "));
+  CHECK(node.steered.empty());
+  CHECK(post("/api/topic", body) ==
+        R"(200 {"done":false,"wait_ms":3000,"discarded":5,"rows_kept":false,)"
+        R"("queue_has_messages":false})"
+        "\n");
+  CHECK(post("/api/topic", body).starts_with(R"(200 {"done":true)"));
+  CHECK(post("/api/topic", R"({"topic":"bids","subscription":"used","action":"unsubscribe"})")
+            .starts_with("409 "));
+  REQUIRE(told.size() == 5);
+  CHECK(told[0] == "127.0.0.1:9 may not topic : no valid token");
+  CHECK(told[2] == "127.0.0.1:9 may unsubscribe bids mail: in progress, 5 messages discarded");
+  CHECK(told[3] == "127.0.0.1:9 may unsubscribe bids mail: done");
 }
 
 TEST_CASE_FIXTURE(fixture, "who is not authorised is told the health and nothing else") {

@@ -46,6 +46,25 @@ trouble_migration() {
   export ETCD POSTGRESQL=$STORE
 }
 
+# For tests/command/wallets.
+wallet_request() { curl -sf "http://127.0.0.1:$door/$1" >/dev/null; }
+trouble_frozen_wallet() {
+  wallet_request 'freeze?bob' && wallet_request 'pay?bob' &&
+    until_so sh -c 'coppice queue dead wallets.inbox | grep -q frozen'
+}
+publishers_are_refused() { [ "$(curl -s "http://127.0.0.1:$door/publish?[1-40]" | grep -c limit)" = 40 ]; }
+trouble_full_subscription() { coppice queue pause mail >/dev/null && until_so publishers_are_refused; }
+trouble_retired_subscription() {
+  kill "$up"
+  sed -i 's/"--mail", "subscription"/"--mail", "none"/' cluster.toml
+  start_again && until_so publishers_are_refused
+}
+trouble_lone_wallets() {
+  wallet_request 'remind?bob' && kill "$up" || return
+  sed -zi 's/\[\[node]]\nname = "beta"[^[]*\[[^]]*]//; s/"subscription"/"queue"/' cluster.toml
+  start_again
+}
+
 visits_in() { grep -o '[0-9]* visits$' "$1" | cut -d' ' -f1 | sort -n; }
 # The count continues from where it was before the cluster was started again.
 check_visits() {
