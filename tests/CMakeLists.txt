@@ -87,7 +87,7 @@ foreach(layer durable queue single)
                 PRECOMPILE <coppice/actors/testing/executor.hpp>
                            <coppice/runtime/durable/durable.hpp> <fstream> <random>)
 endforeach()
-coppice_tests(outbox LINKS coppice_runtime_testing)
+coppice_tests(outbox LINKS coppice_runtime_testing SQLite::SQLite3)
 coppice_tests(engines LINKS coppice_runtime coppice_actors_testing rabbitmq::rabbitmq
               PostgreSQL::PostgreSQL LABELS servers)
 coppice_tests(command LINKS coppice_runtime coppice_command_parts)
@@ -192,6 +192,7 @@ if(COPPICE_EXAMPLES)
   endforeach()
   set_tests_properties(runbooks.machines runbooks.etcd runbooks.postgresql runbooks.migration
                        PROPERTIES LABELS "runbooks;servers")
+  add_subdirectory(command/wallets)
   add_executable(machine_visits EXCLUDE_FROM_ALL runbooks/visits.cpp)
   target_link_libraries(machine_visits PRIVATE coppice_runtime)
   coppice_instrument(machine_visits)

@@ -69,6 +69,8 @@ void durable_turns::check(const cell& parent, const group_spec& spec, const sche
 
 void durable_turns::declare(cell& group, const group_spec& spec, bool is_singleton, bool is_topic) {
   using enum receiver::kind;
+  // A topic has no state for operators to inspect.
+  if (is_topic) durable_registry::of(group.home()).add(spec.id, group.path(), nullptr).value();
   durable_registry::of(group.home())
       .declare(spec.id, {.what = is_topic       ? topic
                                  : is_singleton ? singleton
