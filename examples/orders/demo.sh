@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
 # Orders come in at three nodes while each of them is killed. Exits with 0 only if every order that was
-# answered has ended once, and shelves and accounts have what they should. Usage: demo.sh BUILD_DIRECTORY
-# [ORDERS]
+# answered has ended once, shelves and accounts have what they should, and no reservation is left.
+# Usage: demo.sh BUILD_DIRECTORY [ORDERS]
 set -u
 if [ $# -lt 1 ] || [ ! -x "$1/examples/orders/orders" ]; then
   echo "usage: demo.sh BUILD_DIRECTORY [ORDERS] (with examples/orders/orders in it)" >&2
@@ -29,6 +29,7 @@ web() {
   return 1
 }
 has_ended() { said=$(web GET "/order?id=$1") && [[ $said == shipped* || $said == refused* ]]; }
+has_no_reservations() { said=$(coppice state get stock "$1") && [[ $said == *'"orders":{}'* ]]; }
 
 echo "Three nodes sell nails and hammers, examples/orders/cluster.toml."
 open_hall orders || fail "the nodes have not come up"
@@ -52,6 +53,7 @@ for ((i = 0; i < orders; i++)); do
   spent[${customers[i % 3]}]=$((spent[${customers[i % 3]}] + cents))
 done
 for article in "${articles[@]}"; do
+  until_so has_no_reservations "$article" || fail "reservations of $article are left: $said"
   left=$(web GET "/stock?article=$article")
   [ "$left" -eq $((1000 - sold[$article])) ] || fail "$left $article are left, and ${sold[$article]} were sold"
 done
@@ -61,4 +63,4 @@ for customer in "${customers[@]}"; do
 done
 [ $shipped -gt 0 ] && [ $refused -gt 0 ] || fail "$shipped shipped, $refused refused"
 close_hall || fail "the nodes have not stopped in order"
-echo "DEMO PASSED: $orders orders over 3 kills: $shipped shipped, $refused refused, and nothing missing."
+echo "DEMO PASSED: $orders orders over 3 kills: $shipped shipped, $refused refused, nothing missing or reserved."

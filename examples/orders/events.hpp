@@ -37,19 +37,20 @@ struct look_up {
   using reply = progress;
 };
 
-// An order's handler may run again from its beginning. So these two carry the order's id, by which
-// the receiver knows that it has done the work already.
+// An order's handler may run again from its beginning. The next two requests therefore use the
+// order's id as their idempotency key: a repeat gets the first reply, and changes nothing.
 
 /// Of one piece.
 struct price {
   std::int64_t cents = 0;
 };
-/// Reserves goods for an order; `quantity` 0 releases them.
+/// Reserves goods until the order has ended.
 struct reserve {
   static constexpr std::string_view name = "orders.reserve";
   std::string article, order;
   std::int64_t quantity = 0;
   static constexpr auto key = &reserve::article;
+  static constexpr auto idempotency_key = &reserve::order;
   using reply = price;
 };
 
@@ -60,16 +61,22 @@ struct charge {
   std::string customer, order;
   std::int64_t cents = 0;
   static constexpr auto key = &charge::customer;
+  static constexpr auto idempotency_key = &charge::order;
   using reply = coppice::done;
 };
 
-/// The order has ended, so shelf and account may forget it soon. Sent, not asked: if it is lost
-/// with a node they remember a little more than they need.
-struct settled {
-  static constexpr std::string_view name = "orders.settled";
-  std::string of;  ///< article or customer
-  std::string order;
-  static constexpr auto key = &settled::of;
+/// Published once for each order.
+struct order_ended {
+  static constexpr std::string_view name = "orders.order_ended";
+  std::string order, customer, article;
+  bool shipped = false;
+  static constexpr auto key = &order_ended::article;
+  using reply = coppice::done;
+};
+
+/// An order's reminder to delete its record.
+struct forget {
+  static constexpr std::string_view name = "orders.forget";
 };
 
 // Read-only requests.
@@ -87,9 +94,4 @@ struct get_balance {
   std::string customer;
   static constexpr auto key = &get_balance::customer;
   using reply = amount;
-};
-
-/// To themselves, a minute later: until then requests of the order may still be in flight.
-struct forget {
-  std::string order;
 };

@@ -3,7 +3,8 @@
 
 #include "events.hpp"
 
-#include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/queue/outbox.hpp>
+#include <coppice/runtime/queue/reminder.hpp>
 
 #include <utility>
 
@@ -11,11 +12,10 @@
 ///
 /// If this handler is interrupted, by a crash or by the loss of its node, it runs again from its
 /// beginning, on another node perhaps. So every request that it sends must be safe to repeat.
-class order : public coppice::durable<progress, place, look_up> {
+class order : public coppice::durable<progress, place, forget, look_up> {
  public:
-  order(coppice::ref<reserve, settled> stock, coppice::ref<charge> payment,
-        coppice::ref<settled> accounts)
-      : stock_(std::move(stock)), payment_(std::move(payment)), accounts_(std::move(accounts)) {}
+  order(coppice::ref<reserve> stock, coppice::ref<charge> payment, coppice::ref<order_ended> ended)
+      : stock_(std::move(stock)), payment_(std::move(payment)), ended_(std::move(ended)) {}
 
   coppice::task<coppice::result<coppice::done>> on(const place& p) {
     if (state().state != "unknown") co_return coppice::done{};  // it was placed twice
@@ -26,37 +26,28 @@ class order : public coppice::durable<progress, place, look_up> {
     const std::int64_t cents = p.quantity * goods->cents;
     auto paying = ask(payment_, charge{p.customer, p.order, cents}, 5s);
     auto paid = co_await paying;
-    if (!paid) {
-      if (is_refusal(paid.error())) {  // no money: the goods go back first
-        auto giving_back = ask(stock_, reserve{p.article, p.order, 0}, 5s);
-        auto back = co_await giving_back;
-        if (!back) co_return coppice::not_now(back.error().message());
-      }
-      co_return refused_or_later(p, paid.error());
-    }
+    if (!paid) co_return refused_or_later(p, paid.error());
     co_return end(p, {.state = "shipped", .paid = cents});
   }
+  void on(const forget&) { erase(); }
   progress on(const look_up&) { return state(); }
 
  private:
-  /// The shelf or the account has refused. Any other error is a failure to reach them.
-  static bool is_refusal(const coppice::error& e) { return e.code() == coppice::errc::failed; }
-
-  /// After `not_now` the queue tries again later, for up to a week.
+  /// `failed`: the shelf or the account has refused. Any other error is a failure to reach them,
+  /// and after `not_now` the queue tries again later, for up to a week.
   coppice::result<coppice::done> refused_or_later(const place& p, const coppice::error& e) {
-    if (!is_refusal(e)) return coppice::not_now(e.message());
+    if (e.code() != coppice::errc::failed) return coppice::not_now(e.message());
     return end(p, {.state = "refused", .why = e.why()->what});
   }
+  /// The result, the message and the reminder are one commit.
   coppice::done end(const place& p, progress last) {
+    deliver(*this, ended_, order_ended{p.order, p.customer, p.article, last.state == "shipped"});
+    remind_after(*this, "forget", std::chrono::days{90}, forget{});
     change() = std::move(last);
-    // These are sent after the commit, so a kill can lose them. They only free space: anything
-    // that must happen is requested with `ask` before the order ends.
-    send(stock_, settled{p.article, p.order});
-    send(accounts_, settled{p.customer, p.order});
     return {};
   }
 
-  coppice::ref<reserve, settled> stock_;
+  coppice::ref<reserve> stock_;
   coppice::ref<charge> payment_;
-  coppice::ref<settled> accounts_;
+  coppice::ref<order_ended> ended_;
 };

@@ -11,23 +11,18 @@
 
 struct money {
   std::int64_t cents = 30'000;
-  std::set<std::string> paid{};  ///< the last orders
+  std::set<std::string> paid{};  ///< orders charged by builds without the idempotency key
 };
 
-/// One for each customer. The balance never rises, so a refused charge is refused again.
-class account : public coppice::durable<money, charge, settled, forget, get_balance> {
+/// One for each customer.
+class account : public coppice::durable<money, charge, get_balance> {
  public:
   coppice::result<coppice::done> on(const charge& c) {
-    if (!state().paid.contains(c.order)) {
-      if (c.cents > state().cents) return coppice::fail("not enough money");
-      money& now = change();
-      now.cents -= c.cents;
-      now.paid.insert(c.order);
-    }
+    if (state().paid.contains(c.order)) return coppice::done{};
+    if (c.cents > state().cents) return coppice::fail("not enough money");
+    change().cents -= c.cents;
     return coppice::done{};
   }
-  void on(const settled& s) { send_after(1min, forget{s.order}); }
-  void on(const forget& f) { change().paid.erase(f.order); }
   amount on(const get_balance&) { return {state().cents}; }
 };
 

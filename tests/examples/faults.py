@@ -85,7 +85,13 @@ class Orders:
                     f"order {number} was accepted and is lost: {outcome}")
             self.outcomes[number] = outcome
         self.unverified.clear()
+        for article in {Order.numbered(number).article for number in self.outcomes}:
+            eventually(lambda: self.check_no_reservations(article))
         self.check_books()
+
+    def check_no_reservations(self, article: str) -> None:
+        reserved = self.nodes[0].admin("/api/state/get", group="stock", key=article)["orders"]
+        require(not reserved, f"all orders have ended, but {article} is reserved for {reserved}")
 
     def read(self, path: str) -> str:
         """Reads a key through every node."""
