@@ -42,6 +42,12 @@ foreach(program hooks hooks_world)
   coppice_instrument(${program})
 endforeach()
 
+# bank: the outbox, a reminder, a topic and an idempotency key.
+add_executable(bank bank/bank.cpp)
+target_link_libraries(bank PRIVATE coppice_runtime)
+set_target_properties(bank PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/bank)
+coppice_instrument(bank)
+
 # catalog: product pages under overload.
 add_executable(catalog catalog/catalog.cpp)
 target_link_libraries(catalog PRIVATE coppice_runtime_core)
@@ -61,3 +67,10 @@ add_executable(upgrade_service EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/tests/upgr
 target_compile_definitions(upgrade_service PRIVATE APPENDED_FIELD)
 target_link_libraries(upgrade_service PRIVATE coppice_runtime)
 coppice_instrument(upgrade_service)
+
+# The variant of the bank that tests/examples/transfers.sh runs.
+if(COPPICE_TESTS)
+  enable_testing()
+endif()
+add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/transfers
+                 ${PROJECT_BINARY_DIR}/tests/examples/transfers)

@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: BSD-3-Clause
+# The service of ../transfers.py. Neither `./dev test` nor CI builds or runs it.
+add_executable(transfers_service EXCLUDE_FROM_ALL service.cpp)
+target_link_libraries(transfers_service PRIVATE coppice_runtime)
+add_dependencies(transfers_service coppice_command orders_relay)
+coppice_instrument(transfers_service)
+
+add_test(NAME build_transfers_service
+         COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR} --target transfers_service)
+set_tests_properties(build_transfers_service PROPERTIES
+                     TIMEOUT 1800 LABELS servers FIXTURES_SETUP transfers_service RUN_SERIAL ON)
+
+foreach(server etcd postgresql rabbitmq)
+  add_test(NAME transfers.${server}
+           COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/../transfers.sh ${PROJECT_BINARY_DIR}
+                   --server ${server} --transfers 5000 --faults 10)
+  set_tests_properties(transfers.${server} PROPERTIES
+                       TIMEOUT 900 LABELS servers FIXTURES_REQUIRED transfers_service RUN_SERIAL ON)
+endforeach()
