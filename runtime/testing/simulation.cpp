@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/log.hpp>
+#include <coppice/actors/readiness.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/testing/network_private.hpp>
 #include <coppice/runtime/testing/timeline_private.hpp>
@@ -83,7 +84,11 @@ struct simulated_node::implementation {
       tell = std::move(to);
       hear_from(tell ? log_level::info : log_level::off);
     }
+    void on_readiness(const readiness& r) noexcept override {
+      if (tell && report_readiness) report_readiness(r.ready);
+    }
     std::function<void(const std::string&)> tell;
+    std::function<void(bool)> report_readiness;
   };
 
   implementation(timeline& t, std::size_t i, std::string n, std::size_t nodes)
@@ -277,6 +282,10 @@ struct simulation::implementation {
     n.deferred.clear();
     say(n.name, "starts its life " + std::to_string(n.life));
     n.actors.listen([this, i](const std::string& line) { logged(i, line); });
+    if (options.on_readiness)
+      n.actors.report_readiness = [this, i](bool is_ready) {
+        options.on_readiness(*nodes[i], is_ready);
+      };
     n.executor = std::make_unique<executor>(time.draw(), system_options{.watch = &n.actors});
     n.executor->wall_time(n.executor->wall_time() + time.since_origin());  // one date for all
 
@@ -287,6 +296,7 @@ struct simulation::implementation {
       o.nodes.push_back({each, {}, options.roles[each], each + ":7000", {}});
     o.limits = options.limits;
     o.bulk = options.bulk;
+    o.allow = options.allow;
     o.liveness = options.liveness;
     o.now = [this] { return time.now(); };
     o.random = [this] { return time.draw(); };

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/testing/executor.hpp>
 #include <coppice/runtime/cluster/cluster.hpp>
+#include <coppice/runtime/cluster/permissions.hpp>
 #include <coppice/runtime/config/limits.hpp>
 #include <coppice/runtime/config/liveness_options.hpp>
 
@@ -81,6 +82,10 @@ struct simulation_options {
   std::function<void(const std::string&)> tell{};
   /// By node, as in a cluster file.
   std::map<std::string, std::vector<std::string>> roles{};
+  /// As the `[[allow]]` rules of a cluster file.
+  std::vector<permission> allow{};
+  /// An actor has called `ready` with this value.
+  std::function<void(class simulated_node&, bool is_ready)> on_readiness{};
 };
 
 /// One node. Its process comes and goes; what is asked of that needs it to be `running`.

@@ -2,13 +2,14 @@
 // Checks safety and liveness of chains that a seed generates from all parts of the runtime.
 //
 // To add a part, list it in topology/plan.hpp, choose it in generator.hpp, build it in stages.hpp
-// and state its guarantees in safety.hpp. A new fault goes into plan.hpp, generator.hpp and
-// faults.hpp.
+// and state its guarantees in safety.hpp or outbox_safety.hpp. A new fault goes into plan.hpp,
+// generator.hpp and faults.hpp.
 #include "planted_fault.hpp"
 #include "seeds.hpp"
 #include "topology/faults.hpp"
 #include "topology/generator.hpp"
 #include "topology/liveness.hpp"
+#include "topology/outbox_safety.hpp"
 #include "topology/safety.hpp"
 
 #include <doctest/doctest.h>
@@ -32,8 +33,10 @@ outcome play(const plan& p, bool verbose = false) {
   nodes.run.advance(2'500ms);  // ownership settles, so that nothing moves in a run without faults
   fault_injector{nodes}.play();
   violations found = liveness_checker{nodes}.check();
-  const violations unsafe = safety_checker{p, nodes.shared.seen}.check(found.empty());
-  found.insert(found.end(), unsafe.begin(), unsafe.end());
+  const history& seen = nodes.shared.seen;
+  for (const violations& unsafe : {safety_checker{p, seen}.check(found.empty()),
+                                   outbox_safety_checker{p, seen}.check(found.empty())})
+    found.insert(found.end(), unsafe.begin(), unsafe.end());
   return {found, nodes.run.digest()};
 }
 
@@ -48,10 +51,11 @@ std::string failure_report(const plan& p, const violations& found) {
 }
 
 /// Whether some seed shows this kind of violation while the rule is off, and not while it is on.
-bool finds(planted_fault::rule off, violation_kind expected) {
+/// Only the plans that are `relevant` are played.
+bool finds(planted_fault::rule off, violation_kind expected, bool (*relevant)(const plan&)) {
   return some_seed_fails_without(off, [&](std::uint64_t seed) {
     const plan p = generator::generate(seed);
-    if (!play(p).has(expected)) return false;
+    if (!relevant(p) || !play(p).has(expected)) return false;
     const planted_fault none{nullptr};
     return !play(p).has(expected);
   });
@@ -81,10 +85,26 @@ TEST_CASE("a topology's seed replays the same run" * doctest::skip(seeds::replay
 TEST_CASE("without one of the runtime's rules, a generated topology breaks a guarantee" *
           doctest::skip(seeds::replaying())) {
   using detail::fault_switches;
-  CHECK(finds(&fault_switches::deduplicate_deliveries, violation_kind::duplicate));
-  CHECK(finds(&fault_switches::track_delivery_ranges, violation_kind::lost));
-  CHECK(finds(&fault_switches::release_orphaned_requests, violation_kind::unreachable));
-  CHECK(finds(&fault_switches::waiting_is_no_attempt, violation_kind::needless_execution));
+  using enum violation_kind;
+  const auto no_outbox = [](const plan& p) { return !p.uses_outbox(); };
+  CHECK(finds(&fault_switches::deduplicate_deliveries, duplicate, no_outbox));
+  CHECK(finds(&fault_switches::track_delivery_ranges, lost, no_outbox));
+  CHECK(finds(&fault_switches::release_orphaned_requests, unreachable, no_outbox));
+  CHECK(finds(&fault_switches::waiting_is_no_attempt, needless_execution, no_outbox));
+}
+
+// The two rules about clocks rarely matter in a generated plan, so outbox_test.cpp tests them.
+TEST_CASE("without one of the outbox's rules, a generated topology breaks a guarantee" *
+          doctest::skip(seeds::replaying())) {
+  using detail::fault_switches;
+  using enum violation_kind;
+  const auto delivers = [](const plan& p) { return p.uses(hand_off::deliver); };
+  const auto reminds = [](const plan& p) { return p.nodes > 1 && p.uses(hand_off::reminder); };
+  const auto repeats = [](const plan& p) { return p.repeats_requests; };
+  CHECK(finds(&fault_switches::scan_after_adoption, duplicate, delivers));
+  CHECK(finds(&fault_switches::poll_outbox, stranded_row, reminds));
+  CHECK(finds(&fault_switches::check_reminder_nonce, stale_reminder, reminds));
+  CHECK(finds(&fault_switches::see_uncommitted_keys, different_reply, repeats));
 }
 
 }  // namespace topology

@@ -4,13 +4,15 @@
 #include "history.hpp"
 #include "plan.hpp"
 
-#include <coppice/runtime/durable/durable.hpp>
+#include <coppice/actors/actor.hpp>
 #include <coppice/runtime/testing/simulation.hpp>
 
 #include <map>
+#include <optional>
 #include <stdexcept>
+#include <utility>
 
-/// The messages, the producer, and the two actor classes that serve as relays and consumers.
+/// The messages, the producer, and what the actors that serve as relays and consumers share.
 namespace topology {
 
 struct payload {
@@ -18,6 +20,8 @@ struct payload {
   /// 0 from the producer, and unique each time that a relay forwards the message. Relays are
   /// at-least-once, so later stages promise to apply each forward once, not each message.
   std::size_t forward = 0;
+  std::size_t delivery = 0;  ///< its position in `history::deliveries`, from 1; 0: it has none
+  bool is_internal = false;  ///< the stage has sent it to its own group, or as a reminder
 };
 inline std::string label_of(std::size_t message) { return '#' + std::to_string(message); }
 inline std::size_t message_in(const std::string& text) {
@@ -37,9 +41,27 @@ struct keyless_message {
   using reply = done;
 };
 
+struct idempotent_message {
+  static constexpr std::string_view name = "topology.idempotent";
+  std::string account, request;
+  payload body;
+  static constexpr auto key = &idempotent_message::account;
+  static constexpr auto idempotency_key = &idempotent_message::request;
+  using reply = executed;
+};
+
+/// What an actor expects of one of its reminders. Times are in milliseconds.
+struct expected_reminder {
+  std::size_t set_by = 0;  ///< the execution
+  std::int64_t due = 0, period = 0;
+  int firings_left = 1;
+  std::optional<payload> forwards{};
+};
 struct stored_state {
   std::vector<std::size_t> executions;
   std::size_t saves = 0;
+  std::map<std::string, expected_reminder> reminders{};
+  std::vector<received_message> received{};  ///< by the consumer of a further subscription
 };
 struct read_state {
   static constexpr std::string_view name = "topology.read_state";
@@ -53,6 +75,8 @@ struct inlet {
   ref<keyed_message> keyed{};
   ref<keyless_message> keyless{};
   ref<read_state> state{};
+  ref<idempotent_message> idempotent{};
+  std::vector<ref<read_state>> subscribers{};  ///< of a topic; empty if the node lacks one
 };
 
 /// Shared by all actors of a run.
@@ -80,13 +104,8 @@ class producer : public actor<produce, receipt> {
   explicit producer(context* shared) : shared_(*shared) {}
 
   void on(const produce& p) {
-    const auto record = [this, id = p.message](const result<done>& reply) {
-      request_record& request = shared_.seen.requests[id];
-      request.acknowledged = reply.has_value();
-      request.sent_before_ack = shared_.seen.requests.size();
-      if (!reply) request.failure = reply.error();
-      shared_.run->note(label_of(id) + ": " + (reply ? "acknowledged" : reply.error().message()));
-    };
+    if (shared_.planned.repeats_requests) return ask_with_key(p, 1);
+    const auto record = [this, id = p.message](const result<done>& reply) { note(id, reply); };
     const std::string& key = shared_.seen.requests[p.message].key;
     const payload body{label_of(p.message)};
     if (key.empty()) ask(p.to.keyless, keyless_message{body}, p.timeout).then(record);
@@ -95,6 +114,26 @@ class producer : public actor<produce, receipt> {
   void on(const receipt& r) { shared_.seen.executions[r.execution].applied = true; }
 
  private:
+  template <class T>
+  void note(std::size_t id, const result<T>& reply) {
+    request_record& request = shared_.seen.requests[id];
+    if (!reply) request.failure = reply.error();
+    else if (!std::exchange(request.acknowledged, true))
+      request.sent_before_ack = shared_.seen.requests.size();
+    shared_.run->note(label_of(id) + ": " + (reply ? "acknowledged" : reply.error().message()));
+  }
+
+  void ask_with_key(const produce& p, int retries) {
+    const std::string label = label_of(p.message);
+    ask(p.to.idempotent, idempotent_message{shared_.seen.requests[p.message].key, label, {label}},
+        p.timeout)
+        .then([this, p, retries](const result<executed>& reply) {
+          shared_.seen.requests[p.message].replies.push_back(reply);
+          if (!reply && retries > 0) ask_with_key(p, retries - 1);
+          else note(p.message, reply);
+        });
+  }
+
   context& shared_;
 };
 
@@ -114,7 +153,12 @@ class handler_call {
         relays(at.stage + 1 < at.shared->planned.stages.size()),
         shared_(*at.shared),
         began_(shared_.run->now()) {
-    shared_.seen.executions.push_back({at.stage, message, body.forward});
+    shared_.seen.executions.push_back({at.stage, message, body.forward, body.delivery});
+    if (body.delivery != 0) {  // like a receipt, a delivery proves the commit of an erase
+      execution& sender =
+          shared_.seen.executions[shared_.seen.deliveries[body.delivery - 1].execution];
+      sender.applied = sender.applied || sender.erased;
+    }
     shared_.run->note(body.label + ": execution " + std::to_string(id) + " in " +
                       shared_.planned.stages[at.stage].id + " on " + node_name(at.node));
   }
@@ -127,9 +171,14 @@ class handler_call {
   handler_call(const handler_call&) = delete;
   handler_call& operator=(const handler_call&) = delete;
 
-  /// Fails or throws for some messages, at most three times for each.
+  /// Fails or throws for some messages, at most three times for each but the poison message.
   result<done> misbehave() const {
     const handler_plan& h = shared_.planned.handlers;
+    if (h.has_poison && shared_.misbehaving && !relays && message == poison_message) {
+      shared_.seen.handlers_healthy = false;
+      if (h.throws) throw std::runtime_error{"poison message"};
+      return fail("poison message");
+    }
     if (!shared_.misbehaving || message % 8 != 1 || shared_.failures[message] == 3) return done{};
     const bool enabled[] = {h.fails, h.defers, h.throws};
     const auto choice = shared_.run->any(std::size(enabled));
@@ -167,14 +216,14 @@ class handler : public Base {
   explicit handler(handler_options options) : options_(std::move(options)) {}
 
  protected:
-  /// Works on the message and, in a relay, returns the next stage's reply.
+  /// Works on the message and, in a relay that asks, returns the next stage's reply.
   task<result<done>> process(const handler_call& call) {
     if (const milliseconds time = call.work(); time > 0ms) {
       auto working = this->pause(time);
       co_await working;
     }
     result<done> reply = done{};
-    if (!call.relays) co_return reply;
+    if (!call.relays || own_stage().delivers()) co_return reply;
     history& seen = options_.shared->seen;
     const std::string account = seen.requests[call.message].key;
     const payload body{label_of(call.message), call.id + 1};
@@ -188,6 +237,8 @@ class handler : public Base {
     if (!reply) seen.handlers_healthy = false;
     co_return reply;
   }
+
+  const stage& own_stage() const { return options_.shared->planned.stages[options_.stage]; }
 
   const handler_options options_;
 
@@ -212,49 +263,6 @@ class plain_handler : public handler<actor<keyed_message, keyless_message, read_
     // A relay that passes an error on has been executed. Only `not_now` says otherwise.
     call.record().applied = reply || reply.error().code() != errc::later;
     co_return reply;
-  }
-};
-
-class durable_handler
-    : public handler<durable<stored_state, keyed_message, keyless_message, read_state>> {
- public:
-  using handler::handler;
-  task<result<done>> on(const keyed_message& m) { return apply(m.body); }
-  task<result<done>> on(const keyless_message& m) { return apply(m.body); }
-  stored_state on(const read_state&) { return state(); }
-
- private:
-  task<result<done>> apply(payload body) {
-    const handler_call call{options_, body};
-    if (auto healthy = call.misbehave(); !healthy) co_return healthy;
-    auto processing = process(call);
-    auto reply = co_await processing;
-    if (!reply) co_return reply;
-    const handler_plan& planned = options_.shared->planned.handlers;
-    if (planned.erases && call.message % 3 == 0) {
-      auto erasing = archive_and_erase(call);
-      co_await erasing;
-      co_return reply;
-    }
-    stored_state& changed = change();
-    if (planned.saves && call.message % 5 == 0) {
-      ++changed.saves;
-      auto saved = save_so_far();
-      co_await saved;
-    }
-    changed.executions.push_back(call.id);
-    co_return reply;
-  }
-
-  /// Waits until the state is committed, so that the history can take over what is erased.
-  task<> archive_and_erase(const handler_call& call) {
-    auto saved = save_so_far();
-    co_await saved;
-    for (const std::size_t id : state().executions)
-      options_.shared->seen.executions[id].applied = true;
-    erase();
-    call.record().erased = true;
-    send(options_.receipts, receipt{call.id});
   }
 };
 

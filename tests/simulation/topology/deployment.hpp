@@ -34,7 +34,10 @@ class deployment {
     std::vector<inlet> stages;
     producer::address client;
     queue_office::address office;
+    milliseconds clock_error{0};
   };
+
+  static constexpr milliseconds longest_repeat_delay = 2s;
 
   deployment(const plan& p, bool verbose)
       : shared{p}, processes(p.nodes), run{options(p, verbose)} {
@@ -52,8 +55,8 @@ class deployment {
   }
 
   /// Sends a message with a random key, unless the node is down or paused.
-  void send_from(std::size_t node, milliseconds timeout) {
-    run.run_on(node, [&](testing::simulated_node& n) {
+  bool send_from(std::size_t node, milliseconds timeout) {
+    return run.run_on(node, [&](testing::simulated_node& n) {
       const std::size_t id = shared.seen.requests.size(), keys = shared.planned.keys;
       const std::string key = keys == 0 ? "" : std::to_string(run.any(keys));
       shared.seen.requests.push_back({key, producer_on(node)});
@@ -66,8 +69,22 @@ class deployment {
   void send_burst(milliseconds delay = 0ms) {
     const plan& p = shared.planned;
     for (std::size_t i = 0; i < p.burst_size; ++i)
-      run.after(delay + milliseconds{run.any(p.burst_duration.count())},
-                [this, &p] { send_from(run.any(p.nodes), p.request_timeout); });
+      run.after(delay + milliseconds{run.any(p.burst_duration.count())}, [this, &p] {
+        if (!send_from(run.any(p.nodes), p.request_timeout) || !p.repeats_requests) return;
+        repeat_last_request(3ms);
+        repeat_last_request(longest_repeat_delay);
+      });
+  }
+
+  /// Gives the node's wall clock a new random error.
+  void set_clock(testing::simulated_node& n) {
+    const milliseconds skew = shared.planned.clock_skew;
+    if (skew == 0ms) return;
+    const milliseconds wrong_by = milliseconds{run.any(2 * skew.count())} - skew;
+    run.note("the clock of " + n.name() + " is wrong by " + std::to_string(wrong_by.count()) +
+             " ms");
+    n.run().wall_time(n.run().wall_time() + wrong_by -
+                      std::exchange(processes[n.index()].clock_error, wrong_by));
   }
 
   std::string producer_on(std::size_t node) {
@@ -94,6 +111,16 @@ class deployment {
   testing::simulation run;  ///< last, because its nodes use the other members
 
  private:
+  void repeat_last_request(milliseconds within) {
+    run.after(milliseconds{run.any(within.count())}, [this, id = shared.seen.requests.size() - 1] {
+      run.run_on(run.any(processes.size()), [&](testing::simulated_node& n) {
+        const process& here = processes[n.index()];
+        run.note(label_of(id) + ": repeated by " + n.name());
+        n.run().send(here.client, produce{here.stages[0], id, shared.planned.request_timeout});
+      });
+    });
+  }
+
   testing::simulation_options options(const plan& p, bool verbose) {
     testing::simulation_options o{.seed = p.seed, .nodes = {}};
     for (std::size_t node = 0; node < p.nodes; ++node) o.nodes.push_back(node_name(node));
@@ -109,6 +136,7 @@ class deployment {
 
   void boot(testing::simulated_node& n) {
     planted_fault::apply_to(n.system());
+    set_clock(n);
     store.connect(n);
     process& here = processes[n.index()];
     here.client = n.system().spawn<producer>({.id = "producer"}, &shared);

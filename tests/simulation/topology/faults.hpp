@@ -26,6 +26,7 @@ class fault_injector {
     }
     run_.advance_until([this] { return unhealed_ == 0; }, 1h);
     run_.advance(plan_.burst_duration);
+    if (plan_.repeats_requests) run_.advance(deployment::longest_repeat_delay);
   }
 
  private:
@@ -37,6 +38,9 @@ class fault_injector {
         run_.advance(f.duration);
         target_.send_burst();
         return set_drained(node, false);
+      case fault_kind::clock_step:
+        run_.run_on(node, [this](testing::simulated_node& n) { target_.set_clock(n); });
+        return;
       case fault_kind::restart: return restart(node, f.duration);
       case fault_kind::rolling_restart:
         for (std::size_t i = 0; i < plan_.nodes; ++i)
@@ -47,6 +51,9 @@ class fault_injector {
         run_.end(node,
                  f.kind == fault_kind::kill ? testing::crash::killed : testing::crash::powered_off);
         return heal_later(f, [this, node] { run_.start(node); });
+      case fault_kind::kill_all:
+        for (std::size_t i = 0; i < plan_.nodes; ++i) run_.end(i, testing::crash::killed);
+        return heal_later(f, [this] { run_.start(); });
       case fault_kind::pause: run_.stall(node, f.duration); return heal_later(f, [] {});
       case fault_kind::store_outage:
         target_.store.outage(true);
@@ -69,7 +76,8 @@ class fault_injector {
 
   void heal_later(const fault& f, const std::function<void()>& heal) {
     ++unhealed_;
-    target_.send_burst(std::max(f.duration - plan_.burst_duration / 4, 0ms));
+    if (!plan_.is_quiet_after_faults)
+      target_.send_burst(std::max(f.duration - plan_.burst_duration / 4, 0ms));
     run_.after(f.duration, [this, heal] {
       heal();
       --unhealed_;
@@ -87,7 +95,7 @@ class fault_injector {
     run_.shut_down(node);
     run_.advance_until([&] { return !run_[node].running(); }, 1min);
     run_.advance(downtime);
-    target_.send_burst();
+    if (!plan_.is_quiet_after_faults) target_.send_burst();
     target_.start_all();
   }
 

@@ -26,6 +26,7 @@ class generator {
     choose_faults();
     choose_workload();
     if (one_in(7)) make_backlog();
+    else if (one_in(2)) make_outbox();
   }
 
   std::uint64_t below(std::uint64_t limit) { return random_() % limit; }
@@ -81,13 +82,15 @@ class generator {
   void add_stage(part kind) {
     stage s{kind, name_of(kind) + std::to_string(plan_.stages.size())};
     s.group.id = s.group.child.id = s.guard.id = s.queue.id = s.id;
-    s.queue.each = plan_.attempt_timeout;
+    if (kind == part::topic) s.queue.id += "_next";
+    s.queue.each = s.group.inbox.each = plan_.attempt_timeout;
     if (kind == part::replicas) s.group.copies = pick({1u, 3u});
     if (kind == part::plain) {  // otherwise a few exceptions would stop the whole tree
       s.group.child.backoff = {};
       s.group.child.park = true;
     }
     if (plan_.small_limits) shrink_limits(s);
+    if (kind == part::topic) add_subscriptions(s.id);
     plan_.stages.push_back(std::move(s));
   }
 
@@ -149,6 +152,67 @@ class generator {
     plan_.faults.clear();
     if (one_in(3)) add_fault(true);
     choose_workload();
+  }
+
+  /// Replaces the chain with one that uses outboxes, reminders, a topic or idempotency keys.
+  void make_outbox() {
+    plan_.stages.clear();
+    for (int segments = pick({1, 2, 2, 2, 2, 2, 3, 3}); segments > 0; --segments)
+      add_outbox_segment(segments == 1);
+    for (stage& s : plan_.stages)
+      if (plan_.small_limits) shrink_inbox(s.group.inbox);
+    const std::size_t count = plan_.stages.size();
+    plan_.handlers.has_poison = count > 1 && plan_.stages[count - 2].delivers() &&
+                                plan_.stages.back().group.inbox.most == inbox_spec{}.most &&
+                                one_in(2);
+    plan_.repeats_requests = plan_.stages[0].is_durable() && (!plan_.uses_outbox() || one_in(3));
+    plan_.is_quiet_after_faults = one_in(2);
+    // The longest delays lie beyond the time for which a node looks ahead.
+    plan_.longest_reminder = pick({50ms, 1'000ms, 12'000ms});
+    if (plan_.nodes == 1 && one_in(8)) plan_.longest_reminder = 25min;
+    plan_.clock_skew = pick({0ms, 30ms, 2'000ms});
+    for (fault& f : plan_.faults) {
+      if (f.kind == fault_kind::power_off && one_in(2)) f.kind = fault_kind::kill_all;
+      if (plan_.clock_skew > 0ms && one_in(8)) f.kind = fault_kind::clock_step;
+    }
+  }
+
+  void add_outbox_segment(bool is_last) {
+    using enum part;
+    const std::vector<part> after_deliver[] = {
+        {}, {}, {}, {}, {queue}, {topic}, {queue, guard}, {topic, queue}};
+    const std::vector<part> after_ask[] = {{},      {},      {},      {},
+                                           {guard}, {queue}, {topic}, {queue, topic}};
+    const bool is_delivered = !plan_.stages.empty() && plan_.stages.back().delivers();
+    const std::vector<part>& front = (is_delivered ? after_deliver : after_ask)[below(8)];
+    // Each subscription has 32 partitions, so a second topic would make the run costly.
+    for (const part kind : front)
+      add_stage(kind == topic && !plan_.subscriptions.empty() ? queue : kind);
+    const bool delivers = !is_last && !one_in(8);
+    const bool needs_durable = delivers || (front.empty() && (is_delivered || is_last));
+    if (!needs_durable) return add_handler();
+    add_stage(plan_.keys > 0 && !one_in(4) ? durable_keyed : durable_singleton);
+    if (delivers)
+      plan_.stages.back().forwards =
+          pick({hand_off::deliver, hand_off::deliver, hand_off::own_group, hand_off::reminder,
+                hand_off::reminder});
+  }
+
+  void shrink_inbox(inbox_spec& inbox) {
+    inbox.in_hand = pick({1u, 8u, 512u});
+    inbox.retry = {20ms, 400ms, pick({1u, 3u, 1'000u, 1'000u})};
+    if (inbox.retry.tries == 1'000 && one_in(2)) inbox.most = 32;
+  }
+
+  void add_subscriptions(const std::string& topic) {
+    const backoff retry{500ms, 20s, 1'000};
+    subscription_plan troubled{.queue = {.id = topic + "_troubled", .retry = retry}};
+    troubled.is_stuck = one_in(2);
+    if (!troubled.is_stuck) troubled.work = 40ms;
+    if (!troubled.is_stuck && one_in(2)) troubled.queue.most = 32;
+    plan_.subscriptions = {troubled,
+                           {.queue = {.id = topic + "_partial", .retry = retry},
+                            .first_node = plan_.nodes == 1 ? 0 : 1 + below(plan_.nodes - 1)}};
   }
 
   std::mt19937_64 random_;

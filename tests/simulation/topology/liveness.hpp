@@ -2,6 +2,9 @@
 #pragma once
 
 #include "deployment.hpp"
+#include "stored_rows.hpp"
+
+#include <set>
 
 namespace topology {
 
@@ -18,15 +21,20 @@ class liveness_checker {
     if (!target_.start_all()) return {{violation_kind::unreachable, "the nodes do not reconnect"}};
     eventually(violation_kind::in_flight, 1min, [this] { return unanswered_request(); });
     eventually(violation_kind::unreachable, 1min, [this] { return unreachable_partition(); });
-    if (found_.empty()) drain_queues();
+    if (found_.empty()) drain_queues();  // before any request activates a sender again
     target_.shared.misbehaving = false;
     for (std::size_t node = 0; node < plan_.nodes && found_.empty(); ++node)
       eventually(violation_kind::unreachable, backlog_time(),
                  [&] { return refused_message(node); });
-    if (found_.empty()) retry_dead_letters();
-    const milliseconds limit = found_.empty() ? backlog_time() : 0ms;
-    eventually(violation_kind::in_flight, limit, [this] { return busy_group(); });
-    eventually(violation_kind::unreachable, 1min, [this] { return unreadable_key(); });
+    finish_all_work();
+    if (found_.empty() && plan_.small_limits && plan_.uses_outbox()) {
+      target_.run.advance(2s);  // the nodes' estimates of the backlogs catch up
+      eventually(violation_kind::needless_refusal, 0ms, [this] { return needless_refusal(); });
+      finish_all_work();
+    }
+    if (found_.empty() && !pending_reminder_.empty())
+      found_.push_back({violation_kind::lost, pending_reminder_});
+    eventually(violation_kind::unreachable, 1min, [this] { return unreadable_subscriber(); });
     return found_;
   }
 
@@ -36,7 +44,9 @@ class liveness_checker {
   using problem = std::string;
 
   /// Several times what the slowest consumer and the retry delays of a plan need.
-  milliseconds backlog_time() const { return plan_.small_limits ? 7min : 30min; }
+  milliseconds backlog_time() const {
+    return (plan_.small_limits ? 7min : 30min) + plan_.longest_reminder;
+  }
 
   void eventually(violation_kind kind, milliseconds limit, const std::function<problem()>& probe) {
     const auto deadline = target_.run.now() + limit;
@@ -48,19 +58,13 @@ class liveness_checker {
     }
   }
 
-  std::vector<std::size_t> queues() const {
-    std::vector<std::size_t> all;
-    for (std::size_t i = 0; i < plan_.stages.size(); ++i)
-      if (plan_.stages[i].kind == part::queue) all.push_back(i);
-    return all;
-  }
   std::string where(std::size_t node, std::size_t i) const {
     return plan_.stages[i].id + " from " + node_name(node) + ": ";
   }
-  detail::queue_report ask_queue(std::size_t node, std::size_t i, verb what,
+  detail::queue_report ask_queue(std::size_t node, const queue_info& q, verb what,
                                  std::uint64_t letter = 0) {
-    const auto report = target_.ask(node, target_.processes[node].office,
-                                    queue_question{plan_.stages[i].id, what, letter, 5s});
+    const auto report =
+        target_.ask(node, target_.processes[node].office, queue_question{q.id, what, letter, 5s});
     return report ? *report : detail::queue_report{};
   }
 
@@ -75,10 +79,11 @@ class liveness_checker {
   }
 
   problem unreachable_partition() {
-    for (const std::size_t i : queues())
-      for (std::size_t node = 0; node < plan_.nodes; ++node)
-        if (const auto missing = detail::queue_lanes - ask_queue(node, i, verb::look).lanes)
-          return where(node, i) + std::to_string(missing) + " partition(s) do not reply";
+    for (const queue_info& q : queues_)
+      for (std::size_t node = q.first_node; node < plan_.nodes && rows_.exists(q); ++node)
+        if (const auto missing = detail::queue_lanes - ask_queue(node, q, verb::look).lanes)
+          return q.id + " from " + node_name(node) + ": " + std::to_string(missing) +
+                 " partition(s) do not reply";
     return {};
   }
 
@@ -90,20 +95,58 @@ class liveness_checker {
     return where(node, 0) + (r.failure ? r.failure->message() : "no reply");
   }
 
-  /// Returns the number of dead letters.
+  problem needless_refusal() {
+    for (std::size_t node = 0; node < plan_.nodes; ++node)
+      if (problem why = refused_message(node); why.find("the backlog of") != std::string::npos)
+        return why;
+    return {};
+  }
+
+  /// The most messages that can wait behind the poison message, with its sender and receiver.
+  std::uint64_t blocked_by_poison(const queue_info& q) const {
+    if (!plan_.handlers.has_poison || !target_.shared.misbehaving ||
+        q.receiver != plan_.stages.back().id)
+      return 0;
+    std::set<std::string> pairs;
+    std::uint64_t blocked = 0;
+    for (const delivery_record& d : seen_.deliveries) {
+      if (d.stage + 1 < plan_.stages.size()) continue;
+      if (d.message == poison_message) pairs.insert(d.pair);
+      blocked += pairs.contains(d.pair);
+    }
+    return blocked;
+  }
+
+  /// Adds the queue's dead letters to `dead` once it is empty.
+  problem backlog_in(const queue_info& q, std::uint64_t& dead) {
+    if (problem row = rows_.stranded_row(); !row.empty()) {
+      found_.push_back({violation_kind::stranded_row, std::move(row)});
+      return {};
+    }
+    if (problem row = rows_.any_row_for(q.receiver); !row.empty()) return row;
+    if (!rows_.exists(q) || (q.is_stuck && target_.shared.misbehaving)) return {};
+    const auto r = ask_queue(q.first_node, q, verb::look);
+    if (r.lanes < detail::queue_lanes) return q.id + ": some partitions do not reply";
+    if (r.waiting + r.in_hand > blocked_by_poison(q))
+      return q.id + ": " + std::to_string(r.waiting) + " waiting, " + std::to_string(r.in_hand) +
+             " in flight";
+    dead += r.dead;
+    return {};
+  }
+
+  /// Returns the number of dead letters. Messages and reminders that a stage sends to itself return
+  /// to a queue that was empty before, so the last pass must see no handler run.
   std::uint64_t drain_queues() {
-    std::uint64_t dead = 0;
-    for (const std::size_t i : queues())
-      eventually(violation_kind::backlog, backlog_time(), [&]() -> problem {
-        const auto r = ask_queue(0, i, verb::look);
-        if (r.lanes < detail::queue_lanes) return where(0, i) + "some partitions do not reply";
-        if (r.waiting + r.in_hand > 0)
-          return where(0, i) + std::to_string(r.waiting) + " waiting, " +
-                 std::to_string(r.in_hand) + " in flight";
-        dead += r.dead;
-        return {};
-      });
-    return dead;
+    for (;;) {
+      const std::size_t before = seen_.activity();
+      std::uint64_t dead = 0;
+      for (const queue_info& q : queues_)
+        if (found_.empty())
+          eventually(violation_kind::backlog, backlog_time(), [&] { return backlog_in(q, dead); });
+      const bool is_blocked = plan_.handlers.has_poison && target_.shared.misbehaving;
+      if (!plan_.uses_outbox() || is_blocked || !found_.empty() || seen_.activity() == before)
+        return dead;
+    }
   }
 
   /// Retries letters one by one, so that none leaves unrecorded. Behind a slow relay a retried
@@ -114,14 +157,29 @@ class liveness_checker {
       if (round == most_rounds)
         return found_.push_back({violation_kind::backlog, "retried dead letters keep returning"});
       if (round == 0) target_.run.advance(plan_.dead_letter_age);
-      for (const std::size_t i : queues())
-        for (const auto& listed : ask_queue(0, i, verb::letters).letters)
-          for (const auto& letter : ask_queue(0, i, verb::letter, listed.number).letters) {
-            seen_.dead_letters.push_back({i, message_in(letter.event), letter});
+      for (const queue_info& q : queues_)
+        for (const auto& listed : ask_queue(q.first_node, q, verb::letters).letters)
+          for (const auto& letter :
+               ask_queue(q.first_node, q, verb::letter, listed.number).letters) {
+            seen_.dead_letters.push_back({q.id, q.attempts, message_in(letter.event), letter});
             target_.run.note(label_of(message_in(letter.event)) + ": retrying the dead letter");
-            ask_queue(0, i, verb::retry, letter.number);
+            ask_queue(q.first_node, q, verb::retry, letter.number);
             if (round > 0) target_.run.advance(plan_.handlers.work);
           }
+    }
+  }
+
+  /// Waits until nothing is in flight, and reads the durable state. A request that has timed out
+  /// may still add to an outbox meanwhile.
+  void finish_all_work() {
+    for (bool again = true; again;) {
+      if (found_.empty()) retry_dead_letters();
+      const std::size_t before = seen_.activity();
+      const milliseconds limit = found_.empty() ? backlog_time() : 0ms;
+      eventually(violation_kind::in_flight, limit, [this] { return busy_group(); });
+      eventually(violation_kind::unreachable, 1min, [this] { return unreadable_key(); });
+      again = found_.empty() && plan_.uses_outbox() &&
+              (seen_.activity() != before || !rows_.any_row_for({}).empty());
     }
   }
 
@@ -142,6 +200,7 @@ class liveness_checker {
   }
 
   problem unreadable_key() {
+    pending_reminder_.clear();
     for (std::size_t i = 0; i < plan_.stages.size(); ++i) {
       if (!plan_.stages[i].has_handler()) continue;
       const std::size_t keys = plan_.stages[i].is_keyed() ? plan_.keys : 1;
@@ -152,14 +211,31 @@ class liveness_checker {
           if (!state)
             return where(node, i) + "key " + read.account + ": " + state.error().message();
           for (const std::size_t id : state->executions) seen_.executions[id].applied = true;
+          for (const auto& [name, reminder] : state->reminders)
+            pending_reminder_ = where(node, i) + "the reminder '" + name + "' never fired";
         }
     }
+    return {};
+  }
+
+  problem unreadable_subscriber() {
+    const std::size_t node = plan_.nodes - 1;
+    for (const inlet& at : target_.processes[node].stages)
+      for (std::size_t i = 0; i < at.subscribers.size(); ++i) {
+        const std::string& id = plan_.subscriptions[i].queue.id;
+        const auto state = target_.ask(node, at.subscribers[i], read_state{});
+        if (!state) return id + ": " + state.error().message();
+        seen_.received[id] = state->received;
+      }
     return {};
   }
 
   deployment& target_;
   const plan& plan_;
   history& seen_;
+  const std::vector<queue_info> queues_ = queues_in(plan_);
+  stored_rows rows_{target_, queues_};
+  problem pending_reminder_;  ///< from the last reading of the durable state
   violations found_;
 };
 

@@ -39,7 +39,7 @@ class safety_checker {
   /// Whether a queue lies between this stage and the relay or producer before it.
   bool is_fed_by_queue(std::size_t i) const {
     for (; i > 0 && !plan_.stages[i - 1].has_handler(); --i)
-      if (plan_.stages[i - 1].kind == part::queue) return true;
+      if (plan_.stages[i - 1].has_queue()) return true;
     return false;
   }
 
@@ -54,7 +54,8 @@ class safety_checker {
 
   /// Only a plain actor behind a queue may apply a message twice, and only after a failure.
   void check_repeats() {
-    const bool flawless = plan_.faults.empty() && seen_.handlers_healthy;
+    const bool flawless =
+        plan_.faults.empty() && seen_.handlers_healthy && !plan_.may_refuse_deliveries();
     std::set<std::tuple<std::size_t, std::size_t, std::size_t>> executed, applied;
     for (const execution& e : seen_.executions) {
       const stage& s = plan_.stages[e.stage];
@@ -68,6 +69,7 @@ class safety_checker {
   }
 
   void check_refusals() {
+    if (plan_.repeats_requests) return;  // another attempt may have been applied
     for (const execution& e : seen_.executions) {
       const auto& failure = seen_.requests[e.message].failure;
       if (e.applied && e.forward == 0 && failure && failure->not_executed())
@@ -78,12 +80,13 @@ class safety_checker {
 
   /// Two acknowledged messages with one key are first applied in order if the second was sent after
   /// the ack of the first, or if one producer sent both directly to a queue or a durable consumer.
-  /// A dead letter gives up its position.
+  /// A dead letter gives up its position, and reminders fire in any order.
   void check_order() {
-    if (plan_.keys == 0) return;
+    if (plan_.keys == 0 || plan_.uses(hand_off::reminder)) return;
     const stage& entry = plan_.stages.front();
     const bool pipelined =
-        entry.kind == part::queue || (entry.is_durable() && plan_.stages.size() == 1);
+        !plan_.repeats_requests &&
+        (entry.has_queue() || entry.delivers() || (entry.is_durable() && plan_.stages.size() == 1));
     std::set<std::size_t> skipped = dead_;
     std::map<std::string, std::vector<std::size_t>> applied;
     for (const execution& e : seen_.executions) {
@@ -104,14 +107,13 @@ class safety_checker {
   /// A dead letter has used up its attempts after real failures, or is a suspected poison message.
   void check_dead_letters() {
     const bool abrupt = plan_.has_abrupt_faults();
-    for (const auto& [i, message, letter] : seen_.dead_letters) {
-      const stage& s = plan_.stages[i];
+    for (const auto& [queue, allowed_attempts, message, letter] : seen_.dead_letters) {
       const auto code = static_cast<errc>(letter.causes.back().code);
       const bool may_fail = abrupt || !seen_.handlers_healthy;
-      if (may_fail && letter.tries >= s.queue.retry.tries) continue;
+      if (may_fail && letter.tries >= allowed_attempts) continue;
       if (abrupt && code == errc::crashed) continue;
       report(violation_kind::needless_dead_letter, message,
-             "in " + s.id + " after " + std::to_string(letter.tries) +
+             "in " + queue + " after " + std::to_string(letter.tries) +
                  " attempt(s): " + std::string{name(code)} + ": " + letter.causes.back().why);
     }
   }
