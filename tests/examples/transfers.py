@@ -146,8 +146,9 @@ class Auditor:
             self.sequences[transfer.source].append(sequence)
             self.enter("accounts", transfer.source, "debited", transfer, -transfer.cents)
             self.enter("accounts", transfer.source, "reminded", transfer, 0)
-            for group in ("accounts", *SUBSCRIBERS):
-                self.enter(group, transfer.target, "credited", transfer, transfer.cents)
+            self.enter("accounts", transfer.target, "credited", transfer, transfer.cents)
+            for group in SUBSCRIBERS:
+                self.enter(group, transfer.source, "credited", transfer, transfer.cents)
         for account, sequences in self.sequences.items():
             require(sorted(sequences) == list(range(1, len(sequences) + 1)),
                     f"the receipts of {account} skip or repeat a number")

@@ -82,7 +82,8 @@ class account : public coppice::durable<books, transfer, credit, follow_up> {
     const credit message{t.from, t.to, t.cents, t.hash, state().debited.count};
     if (to_.uses_send) send(accounts_, message);
     else deliver(*this, accounts_, message);
-    deliver(*this, to_.topic, message);
+    // Keyed by the sender: a subscription would deliver the hot receiver's messages one at a time.
+    deliver(*this, to_.topic, credit{t.from, t.from, t.cents, t.hash, message.sequence});
     if (to_.notice_topic) {
       deliver(*this, to_.notice_topic, notice{"<published " + t.id + '>'});
       deliver(*this, to_.notice_queue, notice{"<delivered " + t.id + '>'});
