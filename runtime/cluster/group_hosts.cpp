@@ -83,7 +83,7 @@ class group_hosts::teller final
 
   // ---- groups of this node ----------------------------------------------------------------------
   void on(const detail::group_opened& g) {
-    ready_ = is_ready();
+    if (const bool ready = is_ready(); std::exchange(ready_, ready) != ready) tell_groups();
     if (g.copies > 0) others_->runs_any = true;
     groups_[g.who.path()] = {g.who, g.copies, g.durable, g.singleton, g.queue, g.max_copies};
     publish_served();

@@ -96,10 +96,10 @@ result<http::call> reach(const cluster_config& config, const node_config& node, 
 }
 
 result<std::string> answer_of(const cluster_config& config, const node_config& node,
-                              const std::string& path) {
+                              const std::string& path, std::chrono::milliseconds timeout) {
   auto call = reach(config, node, path);
   if (!call) return call.error();
-  call->deadline = std::chrono::milliseconds{2'000};
+  call->deadline = timeout;
   auto got = http::get(*call);
   if (!got) return got.error();
   if (got->status != 200) return error{errc::failed, refusal_in(*got)};

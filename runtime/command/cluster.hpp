@@ -38,7 +38,8 @@ result<http::call> reach(const cluster_config& config, const node_config& node, 
 
 /// What a node answers to a GET, if that is a 200; else the error is a sentence.
 result<std::string> answer_of(const cluster_config& config, const node_config& node,
-                              const std::string& path);
+                              const std::string& path,
+                              std::chrono::milliseconds timeout = std::chrono::seconds{2});
 
 /// A node's answer that is no 200 or 202: its error, in words.
 std::string refusal_in(const http::response& answer);

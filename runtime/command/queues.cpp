@@ -86,13 +86,17 @@ void merge_queues(json::array& all, const json::value& other) {
   }
 }
 
+/// A node waits up to 3 s for the partitions of an overloaded queue.
+constexpr milliseconds listing_timeout{5'000};
+
 /// Nodes may run different programs, so each is asked.
 result<http::response> queues_of_all_nodes(const cluster_config& config) try {
   std::vector<std::future<result<std::string>>> asked;
   asked.reserve(config.nodes.size());
   for (const node_config& node : config.nodes)
-    asked.push_back(std::async(
-        std::launch::async, [&config, &node] { return answer_of(config, node, "/api/queues"); }));
+    asked.push_back(std::async(std::launch::async, [&config, &node] {
+      return answer_of(config, node, "/api/queues", listing_timeout);
+    }));
   json::value merged;
   std::string why;
   for (std::size_t i = 0; i < asked.size(); ++i) {

@@ -110,11 +110,8 @@ class subscription_removal {
     if (last.at("rows_kept").as_bool())
       return text + "no message was discarded, because the queue " + queue + " is still in use\n";
     return text + std::to_string(discarded_) +
-           (discarded_ == 1 ? " waiting message was" : " waiting messages were") + " discarded\n" +
-           (last.at("queue_has_messages").as_bool()
-                ? "the queue " + queue + " still holds messages or dead letters that it took " +
-                      "earlier; run a node with that queue until it is empty\n"
-                : "");
+           (discarded_ == 1 ? " waiting message was" : " waiting messages were") +
+           " discarded, and whatever its queue still held\n";
   }
 
   const cluster_config& config_;

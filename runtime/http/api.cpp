@@ -471,8 +471,7 @@ response api::implementation::change_topic(const request& asked) {
   return as_json({{"done", step->done},
                   {"wait_ms", step->wait.count()},
                   {"discarded", step->discarded},
-                  {"rows_kept", step->rows_kept},
-                  {"queue_has_messages", step->queue_has_messages}});
+                  {"rows_kept", step->rows_kept}});
 }
 
 response api::implementation::list_state(const request& asked) {

@@ -164,7 +164,6 @@ struct removal_step {
   std::chrono::milliseconds wait{0};  ///< before the next request
   std::uint64_t discarded = 0;  ///< messages that this request has deleted
   bool rows_kept = false;  ///< when done: its queue is still in use, so no message was deleted
-  bool queue_has_messages = false;  ///< when done: its queue holds messages or dead letters
 };
 
 struct state_keys_page {

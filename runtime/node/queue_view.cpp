@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <future>
 #include <map>
 #include <utility>
 
@@ -22,6 +23,11 @@ using detail::queue_lanes;
 /// retrying many dead letters is slow.
 constexpr milliseconds timeout{1'500}, change_timeout{20'000};
 constexpr const char* office = "coppice.queues";
+
+detail::cell_ptr queue_office_of(coppice::system& home) {
+  if (detail::cell_ptr known = detail::spawned(home, office)) return known;
+  return detail::cell_ptr{detail_ref::get(home.spawn<queue_office>({.id = office}))};
+}
 
 std::uint32_t partitions_of_queue(coppice::system& home, const std::string& queue) {
   return detail::queue_registry::of(detail::core_of(home)).partition_count(queue);
@@ -46,8 +52,7 @@ result<void> check_inbox_name(coppice::system& home, const std::string& queue) {
 result<detail::queue_report> api_view::ask_queue(const std::string& queue, verb what,
                                                  std::uint64_t number) {
   if (const auto named = check_inbox_name(*of_.home, queue); !named) return named.error();
-  detail::cell_ptr to = detail::spawned(*of_.home, office);
-  if (!to) to = detail::cell_ptr{detail_ref::get(of_.home->spawn<queue_office>({.id = office}))};
+  const detail::cell_ptr to = queue_office_of(*of_.home);
   const bool read_only = what == verb::look || what == verb::letters || what == verb::letter;
   const milliseconds time = read_only ? timeout : change_timeout;
   // A change that is accepted now would take effect whenever the store is back.
@@ -68,8 +73,18 @@ std::vector<http::queue_row> api_view::queues() {
   const milliseconds now =
       std::chrono::duration_cast<milliseconds>(std::chrono::system_clock::now().time_since_epoch());
   std::vector<http::queue_row> all;
-  for (const std::string& id : queues_of(*of_.home)) {
-    const auto r = ask_queue(id, verb::look);
+  const std::vector<std::string> ids = queues_of(*of_.home);
+  // Side by side, so that busy queues do not add up their timeouts.
+  constexpr std::size_t most_at_once = 16;
+  std::vector<std::future<result<detail::queue_report>>> reports;
+  if (!ids.empty()) queue_office_of(*of_.home);  // before several threads would spawn it
+  for (std::size_t i = 0; i < ids.size(); ++i) {
+    while (reports.size() < std::min(ids.size(), i + most_at_once))
+      reports.push_back(std::async(std::launch::async, [this, &id = ids[reports.size()]] {
+        return ask_queue(id, verb::look);
+      }));
+    const std::string& id = ids[i];
+    const auto r = reports[i].get();
     http::queue_row row{id};
     row.missing = row.partitions = partitions_of_queue(*of_.home, id);
     if (r) {

@@ -98,8 +98,7 @@ result<http::removal_step> api_view::unsubscribe(const std::string& topic,
                                     "'; if it is a subscription of '" + topic + "'" + advice};
   const auto step = topic_admin_.remove(name, is_own);
   if (!step) return step.error();
-  return http::removal_step{step->is_done, step->wait, step->discarded, step->keeps_rows,
-                            step->queue_has_messages};
+  return http::removal_step{step->is_done, step->wait, step->discarded, step->keeps_rows};
 }
 
 }  // namespace coppice

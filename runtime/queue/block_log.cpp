@@ -90,6 +90,9 @@ std::string block_log::where(std::uint64_t number) {
 }
 
 std::string block_log::with_gaps() {
+  // The removal of a subscription deletes its blocks, and leaves their numbers in the record.
+  if (blocks_.empty()) gone_ = {};
+  else if (gone_.ranges.size() > max_gaps) gone_.remove(0, blocks_.begin()->first - 1);
   return gone_.ranges.size() > max_gaps ? where(gone_.ranges.front().from) : std::string{};
 }
 

@@ -82,7 +82,8 @@ error backlog_is_full(receiver_backlog& of, std::uint64_t most) {
   of.count_refused();
   return error_access::refusal(
       error{errc::limit, "the backlog of '" + of.id + "' has reached its `most` of " +
-                             std::to_string(most) + " messages: see `coppice queue`"});
+                             std::to_string(most) +
+                             " messages: see `coppice queue` and `coppice topic`"});
 }
 
 outgoing_message message_for_queue(std::shared_ptr<receiver_backlog> to, const std::string& sender,

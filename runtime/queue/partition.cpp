@@ -24,6 +24,16 @@ constexpr tick permit_poll_ms = 1'000;
 /// A node that stops opens this queue again if it has to wait for another one.
 constexpr tick gate_poll_ms = 100;
 
+/// A full consumer may have room at any time. Its messages are retried after a second, or more
+/// slowly if a partition would otherwise make more than some hundred retries a second.
+queue_spec for_full_consumer(queue_spec spec, std::size_t awaiting_retry) {
+  constexpr tick shortest = 1'000, longest = 30'000, per_message = 4;
+  const std::chrono::milliseconds delay{
+      std::clamp(per_message * static_cast<tick>(awaiting_retry), shortest, longest)};
+  spec.retry.most = std::min(spec.retry.most, delay);
+  return spec;
+}
+
 /// Makes a node that stops wait until the outcome of a delivery is committed.
 class deferred_outcome final : public deferred_output {
  public:
@@ -301,10 +311,11 @@ void partition::finish(const pending_delivery& p) {
 
 void partition::retry_later(pending_delivery& p, retry_decision how, bool begun, std::string why) {
   retry_record& t = p.past;
-  const std::int64_t pause =
-      schedule_retry(limiter_->spec, t, how.what,
-                     {wall_now(), 1, static_cast<std::uint8_t>(how.code), begun, std::move(why)},
-                     ms_of(p.what.event.born), random_());
+  const bool was_refused = how.code == errc::limit && !begun;
+  const std::int64_t pause = schedule_retry(
+      was_refused ? for_full_consumer(limiter_->spec, schedule_.awaiting_retry()) : limiter_->spec,
+      t, how.what, {wall_now(), 1, static_cast<std::uint8_t>(how.code), begun, std::move(why)},
+      ms_of(p.what.event.born), random_());
   block_writer own;
   own.add(p.what.event);
   t.event = own.take();

@@ -123,6 +123,7 @@ class outbox_relay final
     std::uint64_t inbox = 0;  ///< the number of its supervisor's address
     bool is_adding = false, has_failed = false;
     bool is_unchecked = false;  ///< the next poll checks whether it needs its inbox
+    bool is_full = false;  ///< as last logged
     bool has_rows = false;  ///< at the last poll
     backlog_estimate estimate{};
   };
@@ -167,8 +168,21 @@ class outbox_relay final
   void publish(route& r, std::uint64_t covered) {
     r.backlog->reported = r.estimate.reported(r.backlog->limit);
     r.backlog->unreported -= covered;
+    log_fullness(r);
     if (is_nearly_full(r) && !std::exchange(is_refresh_set_, true))
       send_after(refresh_interval, backlog_refresh_due{});
+  }
+
+  void log_fullness(route& r) {
+    const std::uint64_t most = r.backlog->limit;
+    if (most > 0 && r.backlog->size() >= most && !std::exchange(r.is_full, true))
+      log(*this, log_level::warning,
+          "a backlog is full, so its senders are refused with `limit`: see `coppice queue` and "
+          "`coppice topic`",
+          {{"receiver", r.backlog->id}, {"most", most}});
+    if (!is_nearly_full(r) && std::exchange(r.is_full, false))
+      log(*this, "a backlog that was full is less than half full again",
+          {{"receiver", r.backlog->id}});
   }
 
   void add_inbox(route& r) {

@@ -56,19 +56,16 @@ void add_cause(retry_record& to, queue_cause cause) {
 
 std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_decision::kind how,
                             queue_cause cause, std::int64_t enqueued_at, std::uint64_t random) {
-  constexpr std::int64_t busy_consumer_delay = 1'000, full_consumer_delay = 30'000,
-                         past_expiry = 1'000;
+  constexpr std::int64_t busy_consumer_delay = 1'000, past_expiry = 1'000;
   const std::int64_t now = cause.at;
   const auto code = static_cast<errc>(cause.code);
   const bool only_waited = (code == errc::expired || code == errc::overloaded) && !cause.begun;
-  const bool is_full = code == errc::limit && !cause.begun;
   record.failures += !only_waited;
   record.tries += how == retry_decision::kind::retry;
   add_cause(record, std::move(cause));
-  std::int64_t backoff = only_waited
-                             ? std::min<std::int64_t>(busy_consumer_delay, spec.retry.most.count())
-                             : pause_after(spec.retry, record.failures, random).count();
-  if (is_full) backoff = std::min(backoff, full_consumer_delay);
+  const std::int64_t backoff =
+      only_waited ? std::min<std::int64_t>(busy_consumer_delay, spec.retry.most.count())
+                  : pause_after(spec.retry, record.failures, random).count();
   // The retry after its time to live makes it a dead letter.
   const std::int64_t time_left = enqueued_at + spec.life.count() + past_expiry - now;
   const std::int64_t delay =

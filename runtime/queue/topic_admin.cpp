@@ -14,7 +14,7 @@ std::string removal_key(const subscription_name& name) {
 }
 
 std::uint32_t messages_in_row(const store::piece& row) {
-  const auto key = parse_outbox_key(row.key);
+  const auto key = row.key.starts_with(outbox_root) ? parse_outbox_key(row.key) : std::nullopt;
   return key ? key->messages : 0;
 }
 
@@ -115,11 +115,11 @@ result<topic_admin::progress> topic_admin::remove(const subscription_name& name,
                other.first.topic != name.topic;
       });
   auto step = is_shared ? result<progress>{progress{.is_done = true, .keeps_rows = true}}
-                        : discard_messages(name);
+                        : discard_rows(name, outbox_prefix(name.queue));
+  // The partitions' records stay, so that numbers keep rising if the queue is added again.
+  if (step && step->is_done && !is_shared)
+    step = discard_rows(name, "q/" + key_segment(name.queue) + '/');
   if (!step || !step->is_done) return step;
-  const auto holds = has_messages(name.queue);
-  if (!holds) return holds.error();
-  step->queue_has_messages = *holds;
   if (const auto ended = delete_rows(name, {{removal_key(name), {}}}); !ended) return ended.error();
   seen_.erase(name);
   return step;
@@ -149,10 +149,10 @@ result<void> topic_admin::delete_rows(const subscription_name& name,
 }
 
 /// It is done only if it finds no row, so that a failure of the last step loses no count.
-result<topic_admin::progress> topic_admin::discard_messages(const subscription_name& name) const {
+result<topic_admin::progress> topic_admin::discard_rows(const subscription_name& name,
+                                                        const std::string& prefix) const {
   constexpr std::uint32_t rows_per_change = 50;  // fits into one etcd transaction
   constexpr std::chrono::milliseconds longest_step{500};
-  const std::string prefix = outbox_prefix(name.queue);
   const auto until = to_.now() + longest_step;
   progress step;
   std::string from = prefix;
@@ -172,19 +172,6 @@ result<topic_admin::progress> topic_admin::discard_messages(const subscription_n
       return deleted.error();
   } while (to_.now() < until);
   return step;
-}
-
-result<bool> topic_admin::has_messages(const std::string& queue) const {
-  constexpr std::uint32_t rows_per_read = 100;
-  const std::string prefix = "q/" + key_segment(queue) + '/';
-  for (std::string from = prefix;;) {
-    const auto page = to_.read({{}, rows_per_read, from, end_of_prefix(prefix), true});
-    if (!page) return page.error();
-    if (page->rows.empty()) return false;
-    for (const store::piece& row : page->rows)
-      if (is_message_row(row.key)) return true;
-    from = page->rows.back().key + '\0';
-  }
 }
 
 /// Rows are `q/<queue>/<partition>/<kind>/...`; see docs/internals/queues.md.

@@ -18,7 +18,7 @@
 namespace coppice::detail {
 
 /// The commit that deletes `u/<topic>/<queue>` moves its value to `ur/<topic>/<queue>`, where it
-/// stays until the subscription's outbox rows are deleted. An interrupted removal can thus be
+/// stays until the subscription's messages are deleted. An interrupted removal can thus be
 /// repeated, and a mistyped name cannot delete the rows of another receiver.
 inline constexpr std::string_view removal_root = "ur/";
 
@@ -54,9 +54,8 @@ class topic_admin {
   struct progress {
     bool is_done = false;
     std::chrono::milliseconds wait{0};  ///< before the next call
-    std::uint64_t discarded = 0;  ///< messages that this call has deleted
+    std::uint64_t discarded = 0;  ///< messages in the outbox rows that this call has deleted
     bool keeps_rows = false;  ///< when done: the queue has other senders, so nothing was deleted
-    bool queue_has_messages = false;  ///< when done: the queue holds messages or dead letters
   };
 
   /// Until no partition adds rows any more: its cache expires, and its last commit ends.
@@ -84,8 +83,7 @@ class topic_admin {
   result<void> begin_removal(const subscription_name& name) const;
   /// Fails unless the subscription's record is absent.
   result<void> delete_rows(const subscription_name& name, std::vector<store::piece> rows) const;
-  result<progress> discard_messages(const subscription_name& name) const;
-  result<bool> has_messages(const std::string& queue) const;
+  result<progress> discard_rows(const subscription_name& name, const std::string& prefix) const;
 
   access to_;
   /// When this object first saw each unfinished removal, and the removed record's value.

@@ -297,6 +297,7 @@ struct simulation::implementation {
     o.limits = options.limits;
     o.bulk = options.bulk;
     o.allow = options.allow;
+    if (options.is_ready) o.ready = [this, i] { return options.is_ready(*nodes[i]); };
     o.liveness = options.liveness;
     o.now = [this] { return time.now(); };
     o.random = [this] { return time.draw(); };

@@ -86,6 +86,8 @@ struct simulation_options {
   std::vector<permission> allow{};
   /// An actor has called `ready` with this value.
   std::function<void(class simulated_node&, bool is_ready)> on_readiness{};
+  /// Whether the node tells its peers that it is ready. Null: it always does.
+  std::function<bool(class simulated_node&)> is_ready{};
 };
 
 /// One node. Its process comes and goes; what is asked of that needs it to be `running`.

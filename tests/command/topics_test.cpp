@@ -96,14 +96,16 @@ TEST_CASE_FIXTURE(stored_topics, "the listing counts waiting messages up to a li
   CHECK_FALSE(all[1].has_more);
 }
 
-TEST_CASE_FIXTURE(stored_topics, "a removal deletes only the record and the outbox rows") {
+TEST_CASE_FIXTURE(stored_topics,
+                  "a removal deletes the messages, but not the partitions' records") {
   put_rows("mail", 420);
   put_rows("mail2", 1);
   put("s/mail/3");
-  put("q/mail/03/s/1");
+  put("q/mail/3/e/1");
+  put("q/mail2/3/e/1");
   const auto last = remove_mail().value();
   CHECK(last.discarded == 840);
-  CHECK_FALSE(last.queue_has_messages);
+  CHECK(rows_below("q/mail/") == 0);
   CHECK(largest_change == 50);
   CHECK(table.all().size() == 3);
   CHECK(rows_below("o/mail2/") == 1);
@@ -111,7 +113,6 @@ TEST_CASE_FIXTURE(stored_topics, "a removal deletes only the record and the outb
 }
 
 TEST_CASE_FIXTURE(stored_topics, "a removal waits for rows from partitions with an old cache") {
-  put("q/mail/03/d/1");
   topic_admin admin = new_admin();
   CHECK(admin.remove(mail, false).value().wait == topic_admin::settle_time);
   CHECK(rows_below("u/") == 0);
@@ -120,9 +121,7 @@ TEST_CASE_FIXTURE(stored_topics, "a removal waits for rows from partitions with 
   put_rows("mail", 1);
   now += 1ms;
   CHECK(admin.remove(mail, false).value().discarded == 2);
-  const auto last = admin.remove(mail, false).value();
-  CHECK(last.is_done);
-  CHECK(last.queue_has_messages);
+  CHECK(admin.remove(mail, false).value().is_done);
 }
 
 TEST_CASE("a removal can be repeated after a failure of any of its writes") {

@@ -348,14 +348,14 @@ TEST_CASE_FIXTURE(fixture, "a node lists its topics and the peers that are runni
   CHECK(ask("GET", "/api/topics", {}, {}, false).status == 401);
 }
 
-TEST_CASE_FIXTURE(fixture, "removing a subscription needs authorisation, and each step is audited") {
+TEST_CASE_FIXTURE(fixture,
+                  "removing a subscription needs authorisation, and each step is audited") {
   const std::string body = R"({"topic":"bids","subscription":"mail","action":"unsubscribe"})";
   CHECK(ask("POST", "/api/topic", body, {}, false).status == 401);
   CHECK(post("/api/topic", R"({"topic":"bids","subscription":"mail"})").starts_with("400 "));
   CHECK(node.steered.empty());
   CHECK(post("/api/topic", body) ==
-        R"(200 {"done":false,"wait_ms":3000,"discarded":5,"rows_kept":false,)"
-        R"("queue_has_messages":false})"
+        R"(200 {"done":false,"wait_ms":3000,"discarded":5,"rows_kept":false})"
         "\n");
   CHECK(post("/api/topic", body).starts_with(R"(200 {"done":true)"));
   CHECK(post("/api/topic", R"({"topic":"bids","subscription":"used","action":"unsubscribe"})")

@@ -269,8 +269,10 @@ TEST_CASE("a message that waited for room is retried soon after there is some") 
   s.run.advance(20min);
   CHECK(s.seen_by("bob").size() < 70);
   s.queue("notes", site::verb::resume);
-  s.run.advance(40s);
+  s.run.advance(5s);
   CHECK(got == numbered(100));
+  CHECK(s.logged("a backlog is full") == 1);
+  CHECK(s.logged("less than half full again") == 1);
   CHECK(s.queue("accounts.inbox").dead == 0);
 }
 

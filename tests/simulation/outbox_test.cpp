@@ -195,6 +195,7 @@ class bank {
     o.on_readiness = [this](testing::simulated_node& n, bool is_ready) {
       unready_[n.index()] += is_ready ? -1 : 1;
     };
+    o.is_ready = [this](testing::simulated_node& n) { return announces_ready[n.index()]; };
     o.on_start = [this](testing::simulated_node& n) {
       planted_fault::apply_to(n.system());
       store_.connect(n);
@@ -220,6 +221,7 @@ class bank {
   std::array<int, 3> unready_{};
 
  public:
+  std::array<bool, 3> announces_ready{true, true, true};
   testing::simulation run;  ///< last, because its nodes use the other members
 };
 
@@ -428,4 +430,34 @@ TEST_CASE("an appended field passes through a topic whose build does not know it
   nodes.run.advance(10s);
 
   CHECK(sorted(handled) == amounts{107, 207, 307});
+}
+
+TEST_CASE("a node that adds a group just as it becomes ready takes its partitions back") {
+  amounts handled;
+  supervisor_ref root;
+  ref<detail::get_group_state> partitions;
+  bank nodes{[&](children& top, testing::simulated_node& n) {
+    const ref<credit> queue = top.queue("credits", top.add<listener<credit>>("listener", &handled));
+    if (n.index() == bank::left) {
+      root = top.self();
+      partitions = detail_ref::make<ref<detail::get_group_state>>(detail_ref::get(queue));
+    }
+    return add_payers(top, queue);
+  }};
+  const auto served = [&] { return nodes.ask(bank::left, partitions, {}).value().copies; };
+  nodes.announces_ready[bank::left] = false;
+  nodes.run.advance(3s);
+  CHECK(served() == 0);
+
+  nodes.announces_ready[bank::left] = true;
+  nodes.run.run_on(bank::left, [&](testing::simulated_node& n) {
+    n.run().send(root, start_supervisor({.id = "late"}, [&handled](children& late) {
+                   late.replicas<listener<credit>>({.id = "pool"}, &handled);
+                 }));
+    n.run().run_until_idle();
+  });
+  nodes.run.advance(3s);
+  CHECK(served() > 0);
+  root = {};  // before the node's system ends
+  partitions = {};
 }
