@@ -24,6 +24,7 @@ struct continuation final : waiting {
   explicit continuation(F&& f) : body(std::move(f)) {
     resume = [](waiting& w) {
       std::unique_ptr<continuation> self{static_cast<continuation*>(&w)};
+      const trace_scope scope{self->trace.get()};
       self->body(take_answer(w));
     };
     discard = [](waiting& w) noexcept { delete static_cast<continuation*>(&w); };
@@ -38,6 +39,7 @@ struct continuation final : waiting {
   }
 
   F body;
+  const parent_span trace{current_span};
 };
 
 }  // namespace detail

@@ -94,6 +94,8 @@ class log_record {
   std::uint32_t incarnation() const noexcept { return cell_.incarnation(); }
   /// The actor's class.
   std::string_view type() const noexcept { return cell_.type().name; }
+  /// 32 hexadecimal digits; empty: the turn is not part of a trace.
+  std::string trace_id() const { return current_trace_id(); }
 
  private:
   const cell& cell_;

@@ -34,6 +34,12 @@ struct outside_wait::shared final : answer_sink {
   }
 };
 
+void sample_trace(const cell& to, traced_node& x) {
+  if (x.trace) return;
+  if (const owned_span root = to.home().traces->resume(std::nullopt, span_kind::internal))
+    x.trace = owned_span{make_child_span(*root, *x.type->event)};
+}
+
 outside_wait::outside_wait() : shared_(new shared) {}
 
 outside_wait::~outside_wait() { shared_->release(); }

@@ -32,6 +32,17 @@ class outside_wait {
   shared* shared_;
 };
 
+/// Starts a trace with `x`, if it is sampled and has none.
+void sample_trace(const cell& to, traced_node& x);
+
+/// The envelope for a message from outside.
+template <template <class> class Node, class E>
+Node<E>* entering_node(const cell* to, E&& event) {
+  auto* const x = new Node<E>(std::forward<E>(event));
+  if (is_traced<E> && to) sample_trace(*to, *x);
+  return x;
+}
+
 }  // namespace detail
 
 class outside {
@@ -42,7 +53,8 @@ class outside {
   template <class E, class... Es>
   void send(const ref<Es...>& to, E event) {
     detail::check_accepts<ref<Es...>, E>();
-    if (detail::cell* x = detail_ref::get(to)) x->send(new detail::event_node<E>(std::move(event)));
+    if (detail::cell* x = detail_ref::get(to))
+      x->send(detail::entering_node<detail::event_node>(x, std::move(event)));
     else nobody(detail::event_type_of<E>);
   }
 
@@ -52,7 +64,7 @@ class outside {
     detail::check_accepts<ref<Es...>, E>();
     detail::cell* x = detail_ref::get(to);
     if (!x) return error{errc::gone, "the ref is empty"};
-    auto* n = new detail::event_node<E>(std::move(event));
+    auto* n = detail::entering_node<detail::event_node>(x, std::move(event));
     const auto outcome = x->push(n);
     if (outcome == detail::lane::outcome::put) return {};
     return refused(*x, n, outcome);
@@ -65,8 +77,10 @@ class outside {
     detail::check_accepts<ref<Es...>, E>();
     using question = detail::request_node<E>;
     detail::outside_wait wait;
+    detail::cell* const receiver = detail_ref::get(to);
     detail::request* x =
-        wait.ask(detail_ref::get(to), new question(std::move(event)), deadline.count());
+        wait.ask(receiver, detail::entering_node<detail::request_node>(receiver, std::move(event)),
+                 deadline.count());
     if (!x) return error{errc::timeout, "no answer within the deadline", to.path()};
     std::unique_ptr<question> answered{static_cast<question*>(x)};
     return answered->outcome();

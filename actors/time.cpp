@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/time.hpp>
 
-#include <coppice/actors/caf/system_private.hpp>
 #include <coppice/actors/detail/cell_of.hpp>
+#include <coppice/actors/detail/core.hpp>
 
 namespace coppice {
 
@@ -15,8 +15,7 @@ std::chrono::system_clock::time_point wall_time(const actor_base& here) noexcept
 }
 
 std::chrono::system_clock::time_point detail::wall_time_of(const cell& here) noexcept {
-  const auto* const test = system_access::of(here.home()).steps();
-  return test ? test->wall_time() : std::chrono::system_clock::now();
+  return here.home().wall_time();
 }
 
 }  // namespace coppice

@@ -63,6 +63,9 @@ coppice_module(store SQLite::SQLite3)
 coppice_module(durable Boost::headers)
 coppice_module(queue)
 coppice_module(single)
+coppice_module(trace Boost::headers CURL::libcurl)
+target_compile_definitions(coppice_trace PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(coppice_runtime PRIVATE COPPICE_WITH_COLLECTOR)
 coppice_module(node spdlog::spdlog CLI11::CLI11)
 
 coppice_engine(etcd OpenSSL::Crypto CURL::libcurl SQLite::SQLite3)
@@ -77,6 +80,7 @@ set_source_files_properties(wire/dialler.cpp wire/listener.cpp wire/poller.cpp w
 # An object of their own, which the linker leaves out unless a program uses the HTTP client.
 set_source_files_properties(http/fetch.cpp http/redirect.cpp http/transfer.cpp
                             PROPERTIES UNITY_GROUP curl)
+set_source_files_properties(trace/http_collector.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # Of a file that is included g++ wants no base with a type of its own, and no parameter that is named
 # like a type of its neighbours. For json.cpp see there.
 set_source_files_properties(cluster/group_hosts.cpp config/liveness_options.cpp base/json.cpp
@@ -116,6 +120,7 @@ install(TARGETS coppice_command)
 
 # What reads files, command lines and HTTP is nowhere fast or slow, but an optimiser works longest on
 # the libraries that it is made of; where all is tested, with sanitizers, it is left alone.
-foreach(target coppice_base coppice_config coppice_http coppice_node coppice_command_parts coppice_command)
+foreach(target coppice_base coppice_config coppice_http coppice_trace coppice_node
+               coppice_command_parts coppice_command)
   target_compile_options(${target} PRIVATE $<$<CONFIG:Debug>:-O0>)
 endforeach()

@@ -127,6 +127,7 @@ void cell::schedule_for_event() noexcept {
   const cell_ptr alive{this};
   slice_mark* const marks = std::exchange(this_worker.mark, nullptr);  // a stall is the sender's
   const bool ended = this_worker.cell_ended;
+  const trace_scope not_the_senders{nullptr};
   std::uint32_t handled = 0;
   const bool again = run(events_within, handled);
   this_worker.mark = marks;

@@ -150,6 +150,11 @@ system::system(system_options options) : impl_(std::make_unique<implementation>(
 
 system::system(std::unique_ptr<implementation> impl) noexcept : impl_(std::move(impl)) {}
 
+std::chrono::system_clock::time_point system::implementation::wall_time() const noexcept {
+  const auto* const test = steps();
+  return test ? test->wall_time() : std::chrono::system_clock::now();
+}
+
 system::~system() {
   if (!impl_) return;
   if (!impl_->deterministic && impl_->forked()) {
@@ -158,6 +163,7 @@ system::~system() {
   }
   const auto end = [this] {
     if (impl_->stop_all(std::chrono::seconds{5}).empty()) {
+      impl_->traces->close();
       impl_.reset();
       return;
     }

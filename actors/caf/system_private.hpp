@@ -23,6 +23,7 @@ struct system::implementation final : detail::core {
   void root_ended(detail::cell* root) noexcept override;
   void run_on_own_thread(detail::cell& x) noexcept override;
   std::chrono::steady_clock::time_point time() const noexcept override;
+  std::chrono::system_clock::time_point wall_time() const noexcept override;
 
   detail::scheduler* threads() noexcept;
   detail::deterministic_scheduler* steps() const noexcept;

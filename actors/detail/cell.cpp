@@ -134,7 +134,7 @@ void cell::refused(node* x, lane::outcome why) noexcept {
     refused(static_cast<request*>(x), why);
     return;
   }
-  home().dead(as_dead_letter(why), x->type->event, this);
+  home().dead(as_dead_letter(why), *x, this);
   destroy(x);
 }
 
@@ -172,7 +172,7 @@ result<void> refuse_offer(cell& to, node* event, lane::outcome why) {
   const dead_letter_reason reason = as_dead_letter(why);
   const bool full = why == lane::outcome::full || why == lane::outcome::heavy;
   const bool dropped = full && to.policy() != overflow::reject;
-  if (dropped) to.home().dead(reason, event->type->event, &to);
+  if (dropped) to.home().dead(reason, *event, &to);
   destroy(event);
   if (dropped) return {};
   return error{as_error(reason), refusal(to, why)};
@@ -461,11 +461,40 @@ void cell::dispatch(node* x) {
       x = event;
     } else {
       if (not_for_us(x)) return;
-      if (x->type->counted()) leaves_mailbox(*x);
+      if (!x->type->counted()) return call_uncounted_handler(x);
+      leaves_mailbox(*x);
     }
+    if (screening_.load(std::memory_order_relaxed) & times_turn) [[unlikely]]
+      time_turn(*static_cast<traced_node*>(x));
   } else {
     leaves_mailbox(*x);
   }
+  if (auto* const message = static_cast<traced_node*>(x); message->trace) [[unlikely]]
+    return call_traced_handler(message);
+  call_handler(x);
+}
+
+void cell::time_turn(traced_node& x) {
+  screening_.fetch_and(static_cast<std::uint8_t>(~times_turn), std::memory_order_relaxed);
+  if (!x.trace) x.trace = home().traces->stopwatch();
+  if (x.trace->begun) return;  // it is handled again
+  x.trace->turn_times = &home().metrics.own(
+      metric_kind::histogram, "coppice_turn_seconds",
+      "Time from the start of a handler to its reply, with awaits and the commit, by actor class, "
+      "sampled.",
+      {{"class", type_->name}});
+}
+
+/// Groups, guards and proxies pass messages on, and begin a span only if they have a part in it.
+[[gnu::noinline]] void cell::call_traced_handler(traced_node* x) {
+  if (!type_->forwards && !type_->proxy) begin_span(x->trace, *this);
+  const trace_scope scope{x->trace};
+  call_handler(x);
+}
+
+[[gnu::noinline]] void cell::call_uncounted_handler(node* x) { call_handler(x); }
+
+[[gnu::always_inline]] inline void cell::call_handler(node* x) {
   handled_.store(handled_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
   if (this_worker.mark) this_worker.mark->event.store(x->type->event, std::memory_order_relaxed);
   in_hand_ = x;
@@ -493,7 +522,7 @@ void cell::not_accepted(node* x) noexcept {
     answer_failed(static_cast<request*>(x), errc::unknown_event,
                   make_cause("the actor does not accept this event", path()));
   } else {
-    home().dead(dead_letter_reason::unknown_event, x->type->event, this);
+    home().dead(dead_letter_reason::unknown_event, *x, this);
     destroy(x);
   }
 }

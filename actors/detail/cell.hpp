@@ -329,8 +329,13 @@ class cell {
   void request_stop(exit_reason why) noexcept;
   /// While it starts: it declines to run, which is no failure.
   void ignore() noexcept { ignores_ = true; }
-  /// The next event that is sent here is timed until its turn: `coppice_waiting_seconds`.
-  void time_next_event() noexcept { gate_.store(0, std::memory_order_relaxed); }
+  /// The next event that is sent here is timed until its turn: `coppice_waiting_seconds`. The next
+  /// turn is timed too: `coppice_turn_seconds`.
+  void time_next_event() noexcept {
+    gate_.store(0, std::memory_order_relaxed);
+    if (!type_->forwards && !type_->proxy)
+      screening_.fetch_or(times_turn, std::memory_order_relaxed);
+  }
   void listen(listening to) noexcept { listening_ = to; }
   /// A supervisor's: others run, then it is told to go on by a report of that kind.
   void go_on_later() noexcept;
@@ -434,7 +439,7 @@ class cell {
   bool runs_delivery() const noexcept;
 
   // Load shedding: cell_shedding.cpp.
-  static constexpr std::uint8_t evicts_oldest = 1, sheds = 2;  // of `screening_`
+  static constexpr std::uint8_t evicts_oldest = 1, sheds = 2, times_turn = 4;  // of `screening_`
   bool is_shedding() const noexcept { return screening_.load(std::memory_order_acquire) & sheds; }
   mailbox_shedding& start_shedding(std::uint32_t max_wait_ms = 0);
   lane::outcome push_or_shed(node* x) noexcept;
@@ -456,6 +461,10 @@ class cell {
   node* next_interleaved() noexcept;
   void append(node* first) noexcept;
   void dispatch(node* x);
+  void time_turn(traced_node& x);
+  void call_traced_handler(traced_node* x);
+  void call_uncounted_handler(node* x);
+  [[gnu::always_inline]] inline void call_handler(node* x);
   bool not_for_us(node* x) noexcept;
   void not_accepted(node* x) noexcept;
 

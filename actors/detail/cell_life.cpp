@@ -225,7 +225,8 @@ void cell::settle(node* x, const exit_reason& why) noexcept {
                    path(), incarnation(), why.why()));
     return;
   }
-  if (x->type->counted()) home().dead(dead_letter_reason::crashed, x->type->event, this);
+  if (trace_span* const span = span_of(*x)) fail_span(*span, errc::crashed, why.why());
+  if (x->type->counted()) home().dead(dead_letter_reason::crashed, *x, this);
   destroy(x);
 }
 
@@ -236,7 +237,7 @@ void cell::drop(node* x, dead_letter_reason why) noexcept {
       answer_failed(static_cast<request*>(x), as_error(why),
                     make_cause("dropped from the mailbox", path()));
       return;
-    case node_kind::event: home().dead(why, x->type->event, this); break;
+    case node_kind::event: home().dead(why, *x, this); break;
     default: break;
   }
   destroy(x);

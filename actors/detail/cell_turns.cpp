@@ -47,6 +47,7 @@ void drop_answer(waiting& w) noexcept {
 // ---- answers ------------------------------------------------------------------------------
 
 void answer(request* x) noexcept {
+  x->trace.end();
   if (answer_sink* sink = x->sink()) {
     sink->answered(x);
     return;
@@ -120,6 +121,7 @@ dispatch_result cell::begin_turn(frame* root, node* envelope, void (*at_end)(tur
 void cell::begin_phase(frame* root, turn_kind kind) { resume_turn(add_turn(root, kind)); }
 
 void cell::resume_turn(turn& t) {
+  const trace_scope scope{t.envelope ? span_of(*t.envelope) : nullptr};
   turn_ = &t;
   if (this_worker.mark)
     this_worker.mark->event.store(t.envelope ? t.envelope->type->event : nullptr,

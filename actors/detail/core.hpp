@@ -20,6 +20,7 @@
 #include <coppice/actors/detail/health.hpp>
 #include <coppice/actors/detail/metric_registry.hpp>
 #include <coppice/actors/detail/overload_log.hpp>
+#include <coppice/actors/detail/tracer.hpp>
 #include <coppice/actors/detail/wheel.hpp>
 #include <coppice/actors/observer.hpp>
 
@@ -185,6 +186,11 @@ struct core {
   void dead(dead_letter_reason why, const event_type* event, const cell* to) noexcept {
     letters.note(why, event, to, clock.now(), watch);
   }
+  /// The same for a message whose span has to show it.
+  void dead(dead_letter_reason why, const node& message, const cell* to) noexcept {
+    if (trace_span* const span = span_of(message)) span->fail(name(why), nullptr, to);
+    dead(why, message.type->event, to);
+  }
 
   /// A cell without a parent has ended.
   virtual void root_ended(cell* root) noexcept = 0;
@@ -192,6 +198,7 @@ struct core {
   virtual void run_on_own_thread(cell& x) noexcept = 0;
   /// The clock's time; in tests virtual time.
   virtual std::chrono::steady_clock::time_point time() const noexcept = 0;
+  virtual std::chrono::system_clock::time_point wall_time() const noexcept = 0;
   /// This process was forked from the one that made the system, and has none of its threads.
   bool forked() const noexcept;
 
@@ -205,6 +212,7 @@ struct core {
   attempt_gate attempts;
   health_board health;
   overload_log overloads;
+  const std::shared_ptr<tracer> traces = std::make_shared<tracer>(*this);
   /// The milliseconds in which all workers were running an actor.
   std::atomic<tick> saturated_time{0};
   observer* watch = nullptr;

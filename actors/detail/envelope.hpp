@@ -11,6 +11,7 @@
 
 #include <coppice/actors/detail/lane.hpp>
 #include <coppice/actors/detail/pool.hpp>
+#include <coppice/actors/detail/trace_scope.hpp>
 #include <coppice/actors/detail/weight.hpp>
 #include <coppice/actors/detail/wheel.hpp>
 #include <coppice/actors/event.hpp>
@@ -92,10 +93,23 @@ inline std::uint32_t weight_of(const node& x) noexcept {
   return x.type->weight ? x.type->weight(&x) : 0;
 }
 
+/// The base of events and requests, which are the nodes that are `counted`.
+struct traced_node : node {
+  owned_span trace{};
+};
+
+/// Null: `x` has none.
+inline trace_span* span_of(const node& x) noexcept {
+  return x.type->counted() ? static_cast<const traced_node&>(x).trace.get() : nullptr;
+}
+void fail_span(trace_span& x, errc code, const cause_ptr& why) noexcept;
+
 template <class E>
-struct event_node : node {
+struct event_node : traced_node {
   explicit event_node(E&& e) noexcept
-      : node{nullptr, &type_record}, value(std::move(e)), weight(value) {}
+      : traced_node{{nullptr, &type_record}, owned_span::below_current<E>()},
+        value(std::move(e)),
+        weight(value) {}
 
   static void* operator new(std::size_t n) { return allocate(n); }
   static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
@@ -215,8 +229,9 @@ enum class request_stage : std::uint8_t {
 };
 
 /// A request, and later its answer: one envelope goes there and back. `type->kind` tells which.
-struct request : node {
+struct request : traced_node {
   request() noexcept = default;
+  explicit request(owned_span span) noexcept : traced_node{{}, std::move(span)} {}
   request(const request&) = delete;
   request& operator=(const request&) = delete;
 
@@ -272,7 +287,7 @@ template <class E>
 struct request_node : request {
   using reply_type = typename E::reply;
 
-  explicit request_node(E&& e) noexcept : weight(e) {
+  explicit request_node(E&& e) noexcept : request(owned_span::below_current<E>()), weight(e) {
     type = &as_request;
     ::new (&value) E(std::move(e));
   }
@@ -303,6 +318,7 @@ struct request_node : request {
   static void discard(node* x) noexcept { delete static_cast<request_node*>(x); }
   static void fail_with(request* x, errc code, cause_ptr because) noexcept {
     auto* self = static_cast<request_node*>(x);
+    if (self->trace) fail_span(*self->trace, code, because);
     self->value.~E();
     self->type = &as_reply;
     self->status = code;

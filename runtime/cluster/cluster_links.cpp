@@ -247,7 +247,9 @@ void cluster_shell::carry_out(peer& p, association_action& a) {
       p.arrivals.emplace(options_.limits);
       const bool reborn = p.met && *p.met != a.peer.incarnation;
       p.met = a.peer.incarnation;
-      actors_->began(*p.actors, p.session->begin(bounds), reborn);
+      const auto& shared = a.peer.features;
+      actors_->began(*p.actors, p.session->begin(bounds), reborn,
+                     std::find(shared.begin(), shared.end(), wire::trace_feature) != shared.end());
       break;
     }
     case kind::attach: attach(p, a, nullptr); break;

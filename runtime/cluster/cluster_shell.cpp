@@ -56,6 +56,7 @@ cluster_shell::cluster_shell(system& home, cluster_options options,
   me.node = options_.node;
   me.incarnation = {incarnation_.high, incarnation_.low};
   me.digest = options_.digest;
+  me.features.emplace_back(wire::trace_feature);
 
   wire::exchange_options exchange;
   exchange.node = options_.node;

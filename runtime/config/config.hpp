@@ -153,6 +153,14 @@ struct queue_config {
   bool operator==(const queue_config&) const = default;
 };
 
+/// Which requests are traced, and where their spans go.
+struct trace_config {
+  std::string url{};  ///< of an OTLP/HTTP endpoint; empty: spans are kept only for the dashboard
+  double sample = 0;  ///< the fraction of requests
+
+  bool operator==(const trace_config&) const = default;
+};
+
 struct cluster_config {
   cluster_identity cluster{};
   tls_config tls{};
@@ -165,6 +173,7 @@ struct cluster_config {
   actors_config actors{};
   store_config store{};
   std::vector<queue_config> queues{};
+  trace_config trace{};
 
   bool operator==(const cluster_config&) const = default;
 };

@@ -252,6 +252,22 @@ std::string check_url(std::string_view text, bool of_broker) {
 std::string check_broker_url(std::string_view text) { return check_url(text, true); }
 std::string check_store_url(std::string_view text) { return check_url(text, false); }
 
+std::string check_collector_url(std::string_view text) {
+  if (std::any_of(text.begin(), text.end(), [](char c) { return control(c) || c == ' '; }))
+    return "has a blank or a control character";
+  const std::string_view scheme = scheme_of(text);
+  if (scheme != "http" && scheme != "https") return "does not begin with http:// or https://";
+  if (text.find('@') != std::string_view::npos) return "has credentials, which are not supported";
+  text.remove_prefix(scheme.size() + 3);
+  const std::size_t path = text.find('/');
+  if (path == std::string_view::npos || path + 1 == text.size())
+    return "has no path, which for OTLP is usually /v1/traces";
+  const std::string server{text.substr(0, path)};
+  const bool has_port = !server.ends_with(']') && server.find(':') != std::string::npos;
+  const std::string wrong = check_host_and_port(has_port ? server : server + ":80");
+  return wrong.empty() ? wrong : "has an invalid server: " + wrong;
+}
+
 }  // namespace
 
 const format free_text{
@@ -294,6 +310,9 @@ const format store_url{
     .expected = "\"etcd://host:port,host:port,...\" or \"postgresql://host:port/database\"",
     .check = check_store_url,
     .quotable = false};
+const format collector_url{.expected = "\"http://host:4318/v1/traces\", or https://",
+                           .check = check_collector_url,
+                           .quotable = false};
 
 bool endpoint::loopback() const {
   const bool numeric = host.find_first_not_of("0123456789.") == std::string::npos;

@@ -37,6 +37,7 @@ extern const format event_pattern;
 extern const format secret_reference;
 extern const format broker_url;     ///< of RabbitMQ, without a password
 extern const format store_url;      ///< of etcd or PostgreSQL, without a password
+extern const format collector_url;  ///< of an OTLP endpoint, without a password
 
 /// Where somebody listens or can be reached, in one spelling for each place.
 struct endpoint {

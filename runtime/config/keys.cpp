@@ -387,6 +387,24 @@ constexpr key log_keys[] = {
      .range = {1, 1'000'000}},
 };
 
+// ---- [trace] ------------------------------------------------------------------------------------
+
+constexpr key trace_keys[] = {
+    {.name = "url",
+     .field = bind<&cluster_config::trace, &trace_config::url>(),
+     .what = "The full endpoint that receives spans, as OTLP over HTTP with JSON.",
+     .why = "Without it, each node keeps its recent spans for the dashboard only.",
+     .range = text_length,
+     .looks = &collector_url,
+     .example = "\"http://127.0.0.1:4318/v1/traces\""},
+    {.name = "sample",
+     .field = bind<&cluster_config::trace, &trace_config::sample>(),
+     .what = "The fraction of requests that are traced. In addition, each node traces up to 100 "
+             "requests per second whose `traceparent` header asks for it.",
+     .why = "By default, only callers start traces.",
+     .range = {0, 1}},
+};
+
 // ---- [http] -------------------------------------------------------------------------------------
 
 constexpr key http_keys[] = {
@@ -623,6 +641,7 @@ constexpr section all_sections[] = {
              "`coppice_log_records_dropped_total` and reported with the next record. Buffered "
              "records are lost if the process crashes or is killed.",
      .keys = log_keys},
+    {.name = "trace", .what = "Tracing on each node.", .keys = trace_keys},
     {.name = "http",
      .what = "Limits of each node's HTTP server. Its address is set by node.http.",
      .keys = http_keys},

@@ -18,6 +18,7 @@ struct outbox_row {
   struct message {
     std::uint32_t order = 0;  ///< the hash of its ordering key; 0: it has none
     std::string body{};
+    std::string trace{};  ///< see `pack_context`; empty: it has none
   };
   std::string shape{}, names{};  ///< the schema of the bodies; empty: they are `stored_message`s
   std::vector<message> messages{};

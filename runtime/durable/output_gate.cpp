@@ -15,7 +15,7 @@ deferred_event::~deferred_event() {
                   make_cause("the actor ended before it could handle the event again"));
     return;
   }
-  home_.dead(dead_letter_reason::crashed, event_->type->event, nullptr);
+  home_.dead(dead_letter_reason::crashed, *event_, nullptr);
   destroy(event_);
 }
 deferred_send::~deferred_send() {
@@ -27,7 +27,7 @@ deferred_send::~deferred_send() {
 }
 
 void deferred_send::abandon() noexcept {
-  to_->home().dead(dead_letter_reason::unconfirmed, x_->type->event, to_.get());
+  to_->home().dead(dead_letter_reason::unconfirmed, *x_, to_.get());
 }
 
 std::vector<std::byte> success_outcome() {

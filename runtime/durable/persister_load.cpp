@@ -65,7 +65,7 @@ dispatch_result persister::refuse_unreadable(node* x) {
     return dispatch_result::kept;
   }
   if (x->type->kind != node_kind::request) {
-    here_.home().dead(dead_letter_reason::stopped, x->type->event, &here_);
+    here_.home().dead(dead_letter_reason::stopped, *x, &here_);
     return dispatch_result::done;
   }
   // A queued message waits for a build that can read the record, and uses no attempt.

@@ -117,11 +117,13 @@ bool persister::intercept_stored(request_node<stored_message>* x) {
 const node* persister::unpack(request_node<stored_message>* x, const event_type& event,
                               const schema& own) {
   const stored_message& message = x->value;
+  if (x->trace) x->trace->record.name = message.event;
   std::string why;
   if (message.shape != own.shape || message.names != own.names)
     why = schema_conflict({message.shape, message.names}, own);
   if (why.empty()) {
     reader from{std::as_bytes(std::span{message.fields}), message.fields.size() * 64 + 65'536};
+    const trace_scope never_sent{nullptr};
     unpacked_.reset(event.wire->decode_event(from));
     if (unpacked_) {
       stored_ = &message;

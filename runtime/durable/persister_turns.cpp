@@ -164,7 +164,7 @@ void persister::detect_changes() {
 
 void persister::count_refused_send(const node& x, const error& why) noexcept {
   if (error_access::of(why) == execution::refused || error_access::of(why) == execution::declined)
-    here_.home().dead(dead_letter_reason::overflow, x.type->event, &here_);
+    here_.home().dead(dead_letter_reason::overflow, x, &here_);
 }
 
 void persister::ask(cell* to, request* x, waiting& w, std::int64_t ms) {
@@ -201,6 +201,7 @@ task<> persister::save() {
 // ---- after the handler --------------------------------------------------------------------------
 
 void persister::end(deferred_output* x) {
+  if (x && current_span) current_span->mark_handled();
   detect_changes();
   turn_.now = turn_state::phase::closed;
   mark_ = nullptr;
@@ -269,8 +270,8 @@ void persister::roll_back(node* event, const error& why, exit_reason::kind how) 
     answer_failed(asked, code, why.why());
   } else if (event) {
     const bool is_full = error_access::of(why) == execution::refused;
-    here_.home().dead(is_full ? dead_letter_reason::overflow : dead_letter_reason::crashed,
-                      event->type->event, &here_);
+    here_.home().dead(is_full ? dead_letter_reason::overflow : dead_letter_reason::crashed, *event,
+                      &here_);
     destroy(event);
   }
   fail(how, why);

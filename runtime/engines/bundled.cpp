@@ -5,6 +5,7 @@
 #include <coppice/runtime/engines/etcd/engine.hpp>
 #include <coppice/runtime/engines/postgresql/engine.hpp>
 #include <coppice/runtime/engines/rabbitmq/engine.hpp>
+#include <coppice/runtime/trace/collector_private.hpp>
 
 #include <iterator>
 
@@ -23,6 +24,14 @@ engine_list bundled_engines() noexcept {
 #endif
       nullptr};  // an array cannot be empty
   return engine_list{all}.first(std::size(all) - 1);
+}
+
+std::unique_ptr<collector> open_bundled_collector([[maybe_unused]] const std::string& url) {
+#ifdef COPPICE_WITH_COLLECTOR
+  return open_http_collector(url);
+#else
+  return nullptr;
+#endif
 }
 
 }  // namespace coppice::detail

@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
+#include <coppice/runtime/http/http_spans_private.hpp>
 
 #include <algorithm>
 #include <cstdio>
@@ -66,6 +67,7 @@ struct door::arrival {
   request what;
   way_back answer;
   steady_clock::time_point until;
+  detail::owned_span trace{};
 
   milliseconds time_left() const {
     return std::chrono::duration_cast<milliseconds>(until - steady_clock::now());
@@ -86,8 +88,10 @@ door::door(const door_options& options, ref<request> to)
       admission_(std::make_unique<detail::admission_control>(*cell_, options_.max_wait.count())) {
   const auto take = [incoming = request_inbox_, here = detail::cell_ptr{cell_},
                      within = options_.deadline](request r, way_back back) {
+    detail::owned_span trace = server_span(*here, r);
     std::lock_guard lock{incoming->mutex};
-    incoming->arrived.push_back({std::move(r), std::move(back), steady_clock::now() + within});
+    incoming->arrived.push_back(
+        {std::move(r), std::move(back), steady_clock::now() + within, std::move(trace)});
     if (incoming->arrived.size() > 1) return;
     auto* const bell = new detail::event_node<door_bell>({});
     if (here->push(bell) == detail::lane::outcome::put) return;
@@ -160,6 +164,7 @@ void door::drop_overdue() {
     const milliseconds left = a.time_left();
     if (left <= milliseconds{0}) {
       admission_->on_miss();
+      note_refused(a.trace, *cell_, errc::expired);
     } else if (options_.max_wait > milliseconds{0} &&
                options_.deadline - left > options_.max_wait) {
       admission_->on_max_wait(detail::priority_level::normal);
@@ -181,17 +186,25 @@ void door::shed_waiting() {
 
 void door::start(arrival a) {
   const milliseconds left = a.time_left();
-  if (left <= milliseconds{0} || !a.answer.wanted()) return;
+  if (left <= milliseconds{0} || !a.answer.wanted())
+    return note_refused(a.trace, *cell_, errc::expired);
   if (!admission_->may_start(detail::priority_level::normal, cell_->deadline_in(left.count()),
                              waiting_requests_.size()))
     return shed(a);
   admission_->on_start(++in_hand_);
   const bool starts_late = 2 * left < options_.deadline;
+  if (a.trace) detail::begin_span(a.trace, *cell_);
+  const detail::trace_scope scope{a.trace};
   ask(to_, std::move(a.what), left)
-      .then([this, starts_late, to = std::move(a.answer)](result<response> r) {
+      .then([this, starts_late, to = std::move(a.answer),
+             trace = std::move(a.trace)](result<response> r) mutable {
         --in_hand_;
         if (starts_late && !r && r.error().code() == errc::timeout) note_late_timeout();
-        answered(to, r ? std::move(*r) : refuse(r.error()));
+        response with = r ? std::move(*r) : refuse(r.error());
+        if (trace && !r && with.status >= 500) fail_span(*trace, r.error().code(), r.error().why());
+        note_status(trace.get(), with.status, 500);
+        trace.end();
+        answered(to, std::move(with));
         serve();
       });
 }
@@ -204,7 +217,12 @@ void door::note_late_timeout() {
   if (2 * (cell_->now() - *timing_out_since_) >= options_.deadline.count()) admission_->on_miss();
 }
 
-void door::shed(const arrival& a) { answered(a.answer, refuse(error{errc::overloaded})); }
+void door::shed(const arrival& a) {
+  response busy = refuse(error{errc::overloaded});
+  note_refused(a.trace, *cell_, errc::overloaded);
+  note_status(a.trace.get(), busy.status, 500);
+  answered(a.answer, std::move(busy));
+}
 
 void door::answered(const way_back& to, response with) {
   const unsigned digit = std::clamp(with.status / 100, 1u, 5u);

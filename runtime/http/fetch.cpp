@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/fetch.hpp>
 
+#include <coppice/runtime/http/http_spans_private.hpp>
 #include <coppice/runtime/http/transfer_private.hpp>
 
 #include <curl/curl.h>
@@ -277,6 +278,7 @@ void client::on(fetch what, reply_slot<response> slot) {
     left = milliseconds{std::max<std::int64_t>(x->until - cell_->now() - 2, 0)};
   if (std::string wrong = validation_error(what); !wrong.empty())
     return slot.answer(error{errc::invalid, std::move(wrong)});
+  trace_fetch(what);
   engine_->begin(std::make_unique<transfer>(std::move(what), std::move(slot), clock::now() + left));
 }
 

@@ -2,6 +2,7 @@
 #include <coppice/runtime/http/transfer_private.hpp>
 
 #include <coppice/actors/detail/clipped.hpp>
+#include <coppice/runtime/http/http_spans_private.hpp>
 #include <coppice/runtime/http/message_private.hpp>
 #include <coppice/runtime/http/public_address_private.hpp>
 #include <coppice/runtime/http/redirect_private.hpp>
@@ -254,6 +255,8 @@ std::unique_ptr<transfer> transfer::finish(CURLcode how, const client_options& o
     for (const auto& [name, value] : answer.headers)
       if (name == "content-type") answer.content_type = value;
     std::erase_if(answer.headers, [](const auto& h) { return h.first == "content-type"; });
+    if (const detail::request* const x = detail_slot::peek(slot))
+      note_status(x->trace.get(), answer.status, 400);
     slot.answer(std::move(answer));
   } else if (!trouble.empty()) {
     fail(errc::failed, trouble, true);

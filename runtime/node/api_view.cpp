@@ -250,6 +250,7 @@ std::vector<metric> api_view::metrics() {
   all.push_back(std::move(silent));
   append(cluster_shell_access::of(*of_.nodes).hosts().views(timeout), all);
   add_dependencies(all);
+  of_.traces->add_metrics(all);
   std::vector<metric> process = process_metrics();
   std::move(process.begin(), process.end(), std::back_inserter(all));
   append(detail::core_of(*of_.home).metrics, all);

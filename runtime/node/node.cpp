@@ -10,6 +10,7 @@
 #include <coppice/runtime/queue/relay_private.hpp>
 
 #include <cstdlib>
+#include <random>
 #include <thread>
 #include <utility>
 
@@ -67,6 +68,7 @@ node::implementation::implementation(node_options given, children::builder to_bu
     stuck.given_up(path, std::chrono::steady_clock::now());
   };
   home.emplace(actors);
+  if (options.config) start_tracing();
   std::optional<store::server_options> servers;
   if (options.config) servers = store_servers(*options.config, options.node);
   const auto remark = [this](bool warning, const std::string& text) {
@@ -121,6 +123,27 @@ void node::implementation::keep_mode_overrides(cluster_options& part) {
       [this](const std::string& text) { log.remark(cluster_options::weight::warning, text); });
   part.saved_mode_overrides = saved_modes->load();
   part.save_mode_overrides = [this](const auto& all) { saved_modes->save(all); };
+}
+
+void node::implementation::start_tracing() {
+  using weight = cluster_options::weight;
+  const trace_config& wanted = options.config->trace;
+  std::unique_ptr<detail::span_exporter> exporter;
+  if (auto to = wanted.url.empty() ? nullptr : detail::open_bundled_collector(wanted.url))
+    exporter = std::make_unique<detail::span_exporter>(
+        std::move(to),
+        detail::span_source{options.name, options.config->cluster.name, options.node},
+        [this](bool is_warning, const std::string& text) {
+          log.remark(is_warning ? weight::warning : weight::info, text);
+        });
+  else if (!wanted.url.empty())
+    log.remark(weight::warning,
+               "trace.url is ignored, because coppice::runtime_core cannot export spans: link the "
+               "program with coppice::runtime");
+  traces = std::make_shared<detail::node_traces>(std::move(exporter));
+  std::random_device entropy;
+  detail::core_of(*home).traces->configure(wanted.sample,
+                                           std::uint64_t{entropy()} << 32 | entropy(), traces);
 }
 
 /// Lets others in: over HTTP, and as a peer.
@@ -237,6 +260,7 @@ result<void> node::stop(milliseconds deadline) {
     impl_->saved_modes->retry();
     (void)impl_->saved_modes->flush(std::min(left(), thread_time));
   }
+  if (impl_->traces) impl_->traces->stop(std::min(left(), thread_time));
   impl_->log.close();
   if (stuck.empty()) return {};
   impl_->left_behind = true;

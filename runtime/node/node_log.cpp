@@ -71,6 +71,11 @@ std::string left_out_text(std::uint64_t left_out) {
   return left_out ? " (" + std::to_string(left_out) + " similar suppressed)" : std::string{};
 }
 
+std::string trace_field() {
+  const std::string id = detail::current_trace_id();
+  return id.empty() ? id : " trace_id=" + id;
+}
+
 /// The fields of OTP's `offender`, followed by the supervisor.
 std::string offender(const supervisor_report& r) {
   std::string text = "path=" + r.child() + " incarnation=" + std::to_string(r.incarnation);
@@ -169,9 +174,10 @@ void node_log::on_crash(const crash_report& c) noexcept {
   if (const auto n = admit(topic::crash))
     log_->error(
         "path={} incarnation={} type={} event={} waiting={} handled={} links={} watchers={} "
-        "traps_exits={} crash report: {}{}",
+        "traps_exits={}{} crash report: {}{}",
         c.path(), c.incarnation(), c.type(), c.event().empty() ? "-" : c.event(), c.waiting(),
-        c.handled(), c.links(), c.watchers(), c.traps_exits(), c.reason.text(), left_out_text(*n));
+        c.handled(), c.links(), c.watchers(), c.traps_exits(), trace_field(), c.reason.text(),
+        left_out_text(*n));
 }
 
 void node_log::on_end(const exit_reason& why) noexcept {
@@ -238,7 +244,7 @@ void node_log::on_log(const log_record& r) noexcept {
     return;
   }
   const std::string line = "path=" + r.path() + " incarnation=" + std::to_string(r.incarnation()) +
-                           ' ' + to_string(as) + left_out_text(*left_out);
+                           ' ' + to_string(as) + trace_field() + left_out_text(*left_out);
   log_->log({"", 1, ""}, as_spdlog(r.level), line);
 }
 

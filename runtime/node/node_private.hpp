@@ -11,6 +11,7 @@
 #include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/node/queue_audit_private.hpp>
 #include <coppice/runtime/node/stuck_handlers_private.hpp>
+#include <coppice/runtime/trace/node_traces_private.hpp>
 
 #include <atomic>
 #include <functional>
@@ -28,6 +29,8 @@ struct node::implementation {
 
   /// Loads the mode overrides into `part`, and has their changes saved.
   void keep_mode_overrides(cluster_options& part);
+  /// Before the first actor starts.
+  void start_tracing();
   result<void> serve();
   /// Begins what `node::start` waits for.
   result<void> plant();
@@ -39,6 +42,7 @@ struct node::implementation {
   children::builder build;
   node_log log;
   std::optional<coppice::system> home;
+  std::shared_ptr<detail::node_traces> traces;  ///< null without a cluster file
   std::optional<node_store> store;
   node_brokers brokers;
   detail::queue_audit audit{*this};

@@ -6,6 +6,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/log.hpp>
+#include <coppice/actors/time.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/queue/admission_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
@@ -103,7 +104,12 @@ bool broker_bridge::is_busy() const {
          enqueued_in_flight_ > 0 || publisher_.size() > 0;
 }
 
+std::int64_t broker_bridge::wall_ms() const noexcept {
+  return wall_time(owner_).time_since_epoch() / std::chrono::milliseconds{1};
+}
+
 void broker_bridge::poll() {
+  const trace_scope serves_all_messages{nullptr};
   const auto begun = here_.home().time();
   publish();
   const auto wake = [to = cell_ptr{&here_}] { to->send(new event_node<poll_broker>({})); };
@@ -130,7 +136,7 @@ void broker_bridge::enqueue(std::string body, const char* encoding_failure, repl
         slot, error_access::refusal(error{errc::overloaded, "the broker is slow, and " +
                                                                 std::to_string(publisher_.size()) +
                                                                 " events wait for it"}));
-  publisher_.add(std::move(body), std::move(slot));
+  publisher_.add(std::move(body), std::move(slot), {current_traceparent(), wall_ms()});
   poll();
 }
 
@@ -164,8 +170,12 @@ void broker_bridge::publish() {
   broker_window::actions next = publisher_.advance(0);
   for (reply_slot<done>& slot : next.kept) slot.answer(done{});
   queue_->enqueued.add(static_cast<double>(next.kept.size()));
-  for (broker_window::message& p : next.to_store)
+  for (broker_window::message& p : next.to_store) {
+    const auto own = parse_traceparent(p.with.traceparent);
+    const trace_scope scope{own ? here_.home().traces->resume(own, span_kind::internal)
+                                : owned_span{}};
     codec_.store(here_, partitions_.get(), p.body, enqueue_timeout_ms, relay_to(std::move(p.slot)));
+  }
   if (!next.trouble.empty() && !std::exchange(publishing_fails_, true))
     log(owner_, log_level::warning, "the broker is unavailable; events go to the store instead",
         {{"queue", queue_->spec.id}, {"why", next.trouble}});
@@ -198,9 +208,11 @@ void broker_bridge::consume() {
     log(owner_, log_level::warning, next.warning, {{"queue", queue_->spec.id}});
   if (next.lost) intake_.connection_lost();
   log_suspension();
-  for (event_broker::taken& t : next.events)
+  for (event_broker::taken& t : next.events) {
+    if (!t.again && t.with.enqueued_ms > 0) queue_->observe_delay(wall_ms() - t.with.enqueued_ms);
     if (const std::uint64_t tag = t.tag; !intake_.receive(std::move(t)))
       consumer_->acknowledge(tag);
+  }
   if (delivers())
     for (broker_intake::message& m : intake_.take_ready()) deliver(std::move(m));
 }
@@ -215,7 +227,16 @@ void broker_bridge::log_suspension() {
       {{"queue", queue_->spec.id}});
 }
 
+/// Other programs publish bare messages, so their wish to be sampled is limited like a caller's.
+owned_span broker_bridge::trace_origin(const event_broker::taken& m) const {
+  tracer& traces = *here_.home().traces;
+  const auto context = parse_traceparent(m.with.traceparent);
+  return codec_.bare ? traces.enter(context, span_kind::consumer)
+                     : traces.resume(context, span_kind::consumer);
+}
+
 void broker_bridge::deliver(broker_intake::message&& m) {
+  const trace_scope scope{trace_origin(m)};
   request* const event = codec_.decode(m.body, m.names);
   if (!event) return move_undecodable_to_store(std::move(m));
   // It may have killed its last consumer, and the partitions detect poison messages.
@@ -252,6 +273,7 @@ void broker_bridge::move_to_store(broker_intake::message&& m) {
   if (!intake_.begin_write(m)) return;
   ++consumed_in_flight_;
   const std::string body = m.body;
+  const trace_scope scope{trace_origin(m)};
   codec_.store(here_, partitions_.get(), body, longest_wait.count(),
                [this, m = std::move(m)](const result<done>& stored) mutable {
                  --consumed_in_flight_;

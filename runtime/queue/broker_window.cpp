@@ -18,9 +18,9 @@ constexpr std::chrono::milliseconds first_reconnect_delay = 100ms, max_reconnect
 
 }  // namespace
 
-void broker_window::add(std::string body, reply_slot<done> slot) {
+void broker_window::add(std::string body, reply_slot<done> slot, event_broker::headers with) {
   bytes_ += body.size();
-  all_.push_back({++last_, std::move(body), std::move(slot)});
+  all_.push_back({++last_, std::move(body), std::move(slot), std::move(with)});
 }
 
 void broker_window::lose(const std::string& why, actions& to) {
@@ -71,7 +71,7 @@ void broker_window::send(actions& to) {
   while (in_flight_ < most) {
     if (in_flight_ == 0) last_progress_ = clock_();
     const message& next = all_[in_flight_++];
-    if (const auto sent = to_->publish(next.number, next.body); !sent)
+    if (const auto sent = to_->publish(next.number, next.body, next.with); !sent)
       return lose(sent.error().why()->what, to);
   }
 }

@@ -22,6 +22,7 @@ void partition::make_dead_letter(pending_delivery& p, errc code, bool begun, std
   const std::uint32_t tries = p.past.tries + (begun || code == errc::failed);
   dead_event l{{p.number, ms_of(p.what.event.born), now, tries, std::move(p.past.causes)},
                own.take()};
+  const trace_scope for_the_log{trace_origin(p.what.event)};
   log(actor_, log_level::warning, "an event is no longer retried: it is a dead letter",
       {{"queue", limiter_->spec.id},
        {"number", letter_number(p.number, lane_)},
@@ -72,7 +73,7 @@ bool partition::requeue_letter(dead_event& letter) {
   if (const letter_origin* const known = ledger_.origin_of(at->first)) origin = *known;
   remove_letter(at);
   ++limiter_->messages;
-  const std::uint64_t number = append(e.key, e.shape, e.body);
+  const std::uint64_t number = append(e.key, e.shape, e.body, e.trace);
   if (origin) {
     ledger_.track(number, *origin);
     write(key_of('o', number), *origin);

@@ -62,11 +62,18 @@ delivery_limiter::delivery_limiter(cell& group, const queue_spec& how, cell_ptr 
                  "Dead letters that were deleted: too old, too many, or dropped by a command.")),
       refused(series(group, how, metric_kind::counter, "coppice_queue_refused_total",
                      "Messages that a queue has refused: it was full, or they were too large.")),
+      delay_(series(group, how, metric_kind::histogram, "coppice_queue_delay_seconds",
+                    "Time from enqueueing a message to its first delivery.")),
       breaker_(new guard_rules{breaker_of(how)}) {
   context_of(group).check_names_of(
       what, {event_schema.names, [&fields](std::string_view shape, std::string_view names) {
                return schema_conflict({shape, names}, fields);
              }});
+}
+
+void delivery_limiter::observe_delay(std::int64_t ms) noexcept {
+  // The clock of the node that enqueued it may be ahead.
+  delay_.observe(static_cast<double>(std::max<std::int64_t>(ms, 0)) / 1'000);
 }
 
 delivery_limiter::~delivery_limiter() = default;

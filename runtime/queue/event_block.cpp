@@ -11,12 +11,15 @@ namespace coppice::detail {
 
 void block_writer::add(const event_row& e) {
   writer to{rows_};
-  to.array(5);
+  const std::size_t fields = !e.trace.empty() ? 7 : e.born_ms != 0 ? 6 : 5;
+  to.array(fields);
   to.unsigned_integer(e.number);
   to.unsigned_integer(e.key);
   to.unsigned_integer(e.born);
   to.unsigned_integer(e.shape);
   to.text(e.body);
+  if (fields > 5) to.unsigned_integer(e.born_ms);
+  if (fields > 6) to.text(e.trace);
   ++count_;
 }
 
@@ -32,13 +35,17 @@ bool block_reader::next(event_row& into) {
   const auto all = std::as_bytes(std::span{*value_});
   reader from{all.subspan(at_), 0};
   std::size_t fields = 0;
-  std::uint64_t key = 0, born = 0, shape = 0;
+  std::uint64_t key = 0, born = 0, shape = 0, born_ms = 0;
   if (!from.array(fields) || fields < 5 || !from.unsigned_integer(into.number) ||
       !from.unsigned_integer(key) || !from.unsigned_integer(born) ||
       !from.unsigned_integer(shape) || !from.text(into.body))
     return false;
-  for (; fields > 5; --fields)
+  into.trace = {};
+  if (fields > 5 && !from.unsigned_integer(born_ms)) return false;
+  if (fields > 6 && !from.text(into.trace)) return false;
+  for (; fields > 7; --fields)
     if (!from.skip()) return false;
+  into.born_ms = static_cast<std::uint32_t>(born_ms % 1'000);
   into.key = static_cast<std::uint32_t>(key);
   into.born = static_cast<std::uint32_t>(born);
   into.shape = static_cast<std::uint32_t>(shape);

@@ -49,7 +49,11 @@ outgoing_message message_for_inbox(const receiver& to, const std::string& sender
   // One partition for each receiving actor keeps that actor's deduplication table small.
   const auto partition =
       static_cast<std::uint32_t>(1 + route_hash(wrapped.to) % (inbox_partitions - 1));
-  return {to.backlog, partition, {}, {}, {order_hash(order), row_value(wrapped)}};
+  return {to.backlog,
+          partition,
+          {},
+          {},
+          {order_hash(order), row_value(wrapped), current_packed_context()}};
 }
 
 result<void> check_event(const receiver& to, const encoded_event& event) {
@@ -93,7 +97,7 @@ outgoing_message message_for_queue(std::shared_ptr<receiver_backlog> to, const s
           partition_for(key.value_or(sender)),
           std::string{of.shape},
           std::string{of.names},
-          {key ? order_hash(*key) : 0, std::string{fields}}};
+          {key ? order_hash(*key) : 0, std::string{fields}, current_packed_context()}};
 }
 
 void deliver_encoded(persister& from, cell* to, const encoded_event& event) {

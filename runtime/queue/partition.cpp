@@ -173,7 +173,8 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
   const partition_schedule::event& known = *schedule_.find(p.number);
   e.key = known.key;  // restores it for a damaged event
   e.born = known.born;
-  if (ms_of(e.born) + limiter_->spec.life.count() < wall_now())
+  const std::int64_t now = wall_now();
+  if (ms_of(e.born) + limiter_->spec.life.count() < now)
     return make_dead_letter(p, errc::expired, false,
                             "the event is older than the queue's time to live (`life`)");
   for (const queue_suspect& s : state_.suspects)
@@ -191,7 +192,7 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
     return retry_later(p, {retry_decision::kind::postpone, errc::later}, false,
                        "it has fields that this build does not know, and waits for a newer build");
   reader from{std::as_bytes(std::span{e.body}), e.body.size() * 64 + 65'536};
-  request* const what = limiter_->event.wire->decode_request(from);
+  request* const what = decode_delivery(e, from);
   if (!what)
     return make_dead_letter(p, errc::invalid, false,
                             std::string{"it is damaged: "} + from.failure());
@@ -200,7 +201,20 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
     touch();
     state_.alone = p.number;
   }
+  if (known.due == 0) limiter_->observe_delay(now - ms_of(e.born) - e.born_ms);
   send(std::move(owned), what);
+}
+
+owned_span partition::trace_origin(const event_row& e) const {
+  return here_.home().traces->resume(unpack_context(e.trace), span_kind::consumer);
+}
+
+request* partition::decode_delivery(const event_row& e, reader& from) const {
+  const trace_scope scope{trace_origin(e)};
+  request* const x = limiter_->event.wire->decode_request(from);
+  if (x && x->trace && limiter_->source.is_inbox)
+    x->trace->record.name = static_cast<request_node<stored_message>*>(x)->value.event;
+  return x;
 }
 
 void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {

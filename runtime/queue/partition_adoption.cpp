@@ -112,7 +112,7 @@ void partition::adopt_row(const store::piece& row) {
   }
   for (const outbox_row::message& message : stored.messages) {
     ++limiter_->messages;
-    append(message.order, shape, message.body);
+    append(message.order, shape, message.body, message.trace);
   }
 }
 

@@ -150,14 +150,17 @@ result<done> partition::admit(std::uint32_t key, std::optional<stored_schema> ot
     return refuse(error{errc::limit, "the queue is full: '" + limiter_->spec.id +
                                          "' has reached its `most` of " +
                                          std::to_string(limiter_->spec.most) + " messages"});
-  append(key, other ? shape_number(*other) : shape_, body);
+  append(key, other ? shape_number(*other) : shape_, body, current_packed_context());
   watch_quota();
   return done{};
 }
 
-std::uint64_t partition::append(std::uint32_t key, std::uint32_t shape, std::string_view body) {
+std::uint64_t partition::append(std::uint32_t key, std::uint32_t shape, std::string_view body,
+                                std::string_view trace) {
   record_.will_change();
-  const event_row e{++state_.last, key, seconds_of(wall_now()), shape, body};
+  const std::int64_t now = wall_now();
+  const auto milliseconds = static_cast<std::uint32_t>(now % 1'000);
+  const event_row e{++state_.last, key, seconds_of(now), shape, body, milliseconds, trace};
   schedule_.add(e.number, key, 0, e.born);
   engine_.enqueue(e);
   limiter_->enqueued.add(1);

@@ -176,7 +176,7 @@ std::uint64_t lone_term() { return store::microseconds_now(); }
 
 dispatch_result refuse_late(node* x, cell& here) {
   if (x->type->kind != node_kind::request) {
-    if (x->type->counted()) here.home().dead(dead_letter_reason::stopped, x->type->event, &here);
+    if (x->type->counted()) here.home().dead(dead_letter_reason::stopped, *x, &here);
     return dispatch_result::done;
   }
   request* const r = here.detach_in_hand();

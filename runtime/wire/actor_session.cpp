@@ -106,10 +106,12 @@ cell_ptr make_decoder(detail::core& home) {
 
 }  // namespace
 
-actor_session::actor_session(counterpart& with, std::shared_ptr<outlet> to, std::uint32_t number)
+actor_session::actor_session(counterpart& with, std::shared_ptr<outlet> to, std::uint32_t number,
+                             bool takes_traces)
     : with_(with),
       outlet_(std::move(to)),
       number_(number),
+      takes_traces_(takes_traces),
       handles_(with.options.limits.remote_addresses),
       watches_(with.options.limits.remote_addresses) {}
 
@@ -260,6 +262,7 @@ bool actor_session::handle(message_kind what, lane on, reader& from) {
     case message_kind::signal: return on_signal(from);
     case message_kind::ended: return on_ended(from);
     case message_kind::progress: return on_progress(from);
+    case message_kind::traced: return on_traced(on, from);
   }
   return true;
 }
@@ -291,6 +294,18 @@ bool actor_session::target(std::uint32_t to, std::uint32_t index, errc& code, co
   recent_.handle = to;
   recent_.index = index;
   return true;
+}
+
+bool actor_session::on_traced(lane on, reader& from) {
+  std::string_view packed;
+  std::uint8_t kind = 0;
+  if (!from.text(packed) || !get_number(from, kind)) return false;
+  if (static_cast<message_kind>(kind) == message_kind::traced)
+    return from.fail("a message has two trace contexts");
+  const auto context = detail::unpack_context(packed);
+  if (!context) return from.fail("a trace context is invalid");
+  const detail::trace_scope scope{with_.home.traces->resume(context, detail::span_kind::server)};
+  return handle(static_cast<message_kind>(kind), on, from);
 }
 
 bool actor_session::on_event(reader& from) {
@@ -447,8 +462,12 @@ bool actor_session::may(std::string_view path, std::string_view what) const {
 void actor_session::unconfirmed(std::span<const std::byte> bytes) {
   reader from{bytes, 0};
   std::uint8_t kind = 0;
+  if (!get_number(from, kind)) return;
+  if (static_cast<message_kind>(kind) == message_kind::traced &&
+      !(from.skip() && get_number(from, kind)))
+    return;
   // Asks report their own failure; of the other messages, only events are counted.
-  if (!get_number(from, kind) || static_cast<message_kind>(kind) != message_kind::event) return;
+  if (static_cast<message_kind>(kind) != message_kind::event) return;
   with_.home.dead(dead_letter_reason::unconfirmed, nullptr, nullptr);
 }
 

@@ -28,7 +28,8 @@ namespace coppice::wire {
 /// One session with one peer, as actors see it. Lives until its last request is answered.
 class actor_session final : public detail::ref_port {
  public:
-  actor_session(counterpart& with, std::shared_ptr<outlet> to, std::uint32_t number);
+  actor_session(counterpart& with, std::shared_ptr<outlet> to, std::uint32_t number,
+                bool takes_traces);
 
   // Any thread.
   outlet::outcome send(lane on, std::span<const std::byte> message) noexcept;
@@ -65,6 +66,7 @@ class actor_session final : public detail::ref_port {
   void expect_no_ends(const cell& watcher, const cell& proxy) noexcept;
 
   std::uint32_t number() const noexcept { return number_; }
+  bool takes_traces() const noexcept { return takes_traces_; }
   bool closed() const noexcept { return closed_.load(std::memory_order_acquire); }
 
   // The receiving thread only.
@@ -125,6 +127,7 @@ class actor_session final : public detail::ref_port {
   cell_ptr exported(std::uint32_t handle) const;
   void decode(lane on, std::span<const std::byte> bytes);
   bool handle(message_kind what, lane on, detail::reader& from);
+  bool on_traced(lane on, detail::reader& from);
   bool on_event(detail::reader& from);
   bool on_request(lane on, detail::reader& from);
   bool pass_on(lane on, detail::reader& from, std::span<const std::byte> start, detail::node* x);
@@ -170,6 +173,7 @@ class actor_session final : public detail::ref_port {
   counterpart& with_;
   const std::shared_ptr<outlet> outlet_;
   const std::uint32_t number_;
+  const bool takes_traces_;
   std::atomic<std::uint32_t> references_{0};
   std::atomic<bool> closed_{false};
   std::atomic<std::uint32_t> credits_{0};  ///< the peer's senders that wait for mailbox space

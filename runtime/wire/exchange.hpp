@@ -20,6 +20,9 @@
 /// `outlet`.
 namespace coppice::wire {
 
+/// The handshake feature of a node that accepts messages with a trace context.
+inline constexpr std::string_view trace_feature = "trace";
+
 /// The way to one peer, for as long as one session lasts. Any thread.
 class outlet {
  public:
@@ -90,7 +93,9 @@ class exchange {
 
   // What becomes of sessions. For one peer: in order, never two at a time.
   /// `reborn`: the peer has another incarnation than in the session before, however that ended.
-  void began(counterpart& with, std::shared_ptr<outlet> to, bool reborn = false);
+  /// `takes_traces`: both nodes have `trace_feature`.
+  void began(counterpart& with, std::shared_ptr<outlet> to, bool reborn = false,
+             bool takes_traces = false);
   /// A long one is left to a worker, and so is what comes behind it until that has been done.
   void message(counterpart& from, lane on, std::span<const std::byte> message);
   /// `restarted`: the peer has a new incarnation; what its actors were is gone permanently.

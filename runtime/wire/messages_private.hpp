@@ -37,6 +37,7 @@ enum class message_kind : std::uint8_t {
   signal = 14,
   ended = 15,
   progress = 16,
+  traced = 17,  ///< a trace context, followed by an event or a request
 };
 
 /// Names of operations that are not events but need a permission.
@@ -50,7 +51,20 @@ class draft : public detail::writer {
   draft(message_kind what, detail::ref_port* refs) : writer(blank(), refs) {
     unsigned_integer(static_cast<std::uint64_t>(what));
   }
+  draft(message_kind what, detail::ref_port* refs,
+        const std::optional<detail::trace_context>& trace)
+      : writer(blank(), refs) {
+    if (trace) [[unlikely]] {
+      unsigned_integer(static_cast<std::uint64_t>(message_kind::traced));
+      text(detail::pack_context(*trace));
+      trace_bytes_ = kept().size();
+    }
+    unsigned_integer(static_cast<std::uint64_t>(what));
+  }
   std::span<const std::byte> bytes() const noexcept { return kept(); }
+  std::span<const std::byte> bytes_without_trace() const noexcept {
+    return bytes().subspan(trace_bytes_);
+  }
 
  private:
   static std::vector<std::byte>& kept() noexcept;
@@ -58,6 +72,8 @@ class draft : public detail::writer {
     kept().clear();
     return kept();
   }
+
+  std::size_t trace_bytes_ = 0;
 };
 
 void put_causes(detail::writer& to, const cause_ptr& chain, std::string_view node);

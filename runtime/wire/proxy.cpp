@@ -64,6 +64,7 @@ class proxy final : public proxy_base {
 
   bool forward(node* x);
   bool goes_behind_others(node* x);
+  std::optional<detail::trace_context> trace_for_peer(detail::traced_node& x) const;
   bool forward_event(node* x);
   bool forward_credit(request* x);
   bool forward_end(node* x);
@@ -234,6 +235,17 @@ void proxy::put_event(draft& to, const node& x, const way_for& w) const {
   put_route(to, x, event_schema{w.shape, w.names});
 }
 
+/// A request gets a span here, which includes the network.
+std::optional<detail::trace_context> proxy::trace_for_peer(detail::traced_node& x) const {
+  if (!x.trace || !x.trace->is_in_trace()) [[likely]]
+    return std::nullopt;
+  if (x.type->kind == node_kind::request) {
+    detail::begin_span(x.trace, *cell_);
+    x.trace->record.kind = detail::span_kind::client;
+  }
+  return with_->takes_traces() ? std::optional{x.trace->context()} : std::nullopt;
+}
+
 bool proxy::forward_event(node* x) {
   if (is_absent()) {
     refuse(x, absence_);
@@ -261,7 +273,8 @@ bool proxy::forward_event(node* x) {
     refuse(x, {errc::later, {}, "the delivery was withdrawn"});
     return true;
   }
-  draft to{asks ? message_kind::request : message_kind::event, with_.get()};
+  const auto context = trace_for_peer(*static_cast<detail::traced_node*>(x));
+  draft to{asks ? message_kind::request : message_kind::event, with_.get(), context};
   to.unsigned_integer(handle_now());
   to.unsigned_integer(w.index);
   std::uint32_t correlation = 0;
@@ -292,7 +305,9 @@ bool proxy::forward_event(node* x) {
                    ": limits.pending_asks is reached"});
     return true;
   }
-  const auto outcome = to.ok() ? try_send(to.bytes()) : outlet::outcome::too_large;
+  auto outcome = to.ok() ? try_send(to.bytes()) : outlet::outcome::too_large;
+  if (outcome == outlet::outcome::too_large && to.ok() && context)
+    outcome = try_send(to.bytes_without_trace());
   if (outcome == outlet::outcome::taken) {
     auto& counted = asks ? at_->peer->counts.asks_sent : at_->peer->counts.events_sent;
     counted.fetch_add(1, std::memory_order_relaxed);

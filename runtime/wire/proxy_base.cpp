@@ -52,7 +52,7 @@ void proxy_base::refuse(detail::node* x, const refusal& why) noexcept {
     case node_kind::credit:
       detail::answer_failed(static_cast<request*>(x), why.code, make_cause(why.why, path()));
       return;
-    case node_kind::event: cell_->home().dead(why.letter, x->type->event, cell_); break;
+    case node_kind::event: cell_->home().dead(why.letter, *x, cell_); break;
     default: break;
   }
   detail::destroy(x);

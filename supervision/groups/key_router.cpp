@@ -116,7 +116,7 @@ void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
   if (!asks) {
     const remote_group* owner = nullptr;
     if (!owner_of(key, owner)) {
-      group_.cell_->home().dead(dead_letter_reason::stopped, x->type->event, group_.cell_);
+      group_.cell_->home().dead(dead_letter_reason::stopped, *x, group_.cell_);
       return destroy(x);
     }
     if (!owner) return group_.serve(std::move(key), x);

@@ -57,7 +57,7 @@ keyed_group::~keyed_group() {
 void keyed_group::refuse(node* x, errc code, std::string why) const {
   if (x->type->kind == node_kind::request)
     return answer_failed(static_cast<request*>(x), code, make_cause(std::move(why), path()));
-  cell_->home().dead(dead_letter_reason::stopped, x->type->event, cell_);
+  cell_->home().dead(dead_letter_reason::stopped, *x, cell_);
   destroy(x);
 }
 

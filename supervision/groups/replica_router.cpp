@@ -138,7 +138,7 @@ void group::router::route_event(node* event) {
         ->send(event);
     return;
   }
-  group_.cell_->home().dead(dead_letter_reason::stopped, event->type->event, group_.cell_);
+  group_.cell_->home().dead(dead_letter_reason::stopped, *event, group_.cell_);
   destroy(event);
 }
 

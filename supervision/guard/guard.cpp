@@ -40,6 +40,7 @@ guard::dispatcher::dispatcher(guard& of, cell_ptr to, const guard_spec& spec,
 
 void guard::dispatcher::take(request* x, const guarded_type& type) {
   x->stage = request_stage::waiting;  // the target has not received it yet
+  if (x->trace) begin_span(x->trace, here());
   if (x->held && x->asker()) {  // the callers in the chain will wait for the target too
     chain_link* const chain = chain_behind(*x);
     if (!chain)
@@ -69,6 +70,7 @@ void guard::dispatcher::ask(guarded_ask& x) {
   x.at = guarded_ask::stage::asked;
   x.complete = false;
   x.asked = here().now();
+  const trace_scope scope{x.what->trace};
   request* const event = x.type.copy(*x.what);
   if (!event) {
     record_outcome(x, false, name(errc::failed));

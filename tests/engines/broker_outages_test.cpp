@@ -37,7 +37,7 @@ TEST_CASE("RabbitMQ keeps a message that is redelivered more than 20 times") {
   for (int i = 0; i < 25; ++i) {
     CAPTURE(i);
     servers::wait_until("a connection", [&] { return broker->open(1).has_value(); });
-    if (i == 0) REQUIRE(broker->publish(1, "body"));
+    if (i == 0) REQUIRE(broker->publish(1, "body", {}));
     servers::wait_until("a delivery", [&] { return !broker->poll().value().events.empty(); });
   }
 }

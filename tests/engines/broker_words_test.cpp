@@ -96,7 +96,7 @@ TEST_CASE("the hashes of a message's field names pass through RabbitMQ") {
   const std::string names{"\0\xff", 2};
   broker->attach_names(names);
   REQUIRE(broker->open(1));
-  REQUIRE(broker->publish(1, "body"));
+  REQUIRE(broker->publish(1, "body", {}));
   std::vector<coppice::detail::event_broker::taken> taken;
   const auto deadline = std::chrono::steady_clock::now() + 60s;
   while (taken.empty() && std::chrono::steady_clock::now() < deadline)

@@ -37,7 +37,8 @@ class played_broker : public coppice::detail::event_broker {
     if (away) return coppice::error{coppice::errc::unreachable, "it is away"};
     return {};
   }
-  coppice::result<void> publish(std::uint64_t number, const std::string& body) override {
+  coppice::result<void> publish(std::uint64_t number, const std::string& body,
+                                const headers&) override {
     bodies[number] = body;
     if (keeps) next.kept.push_back(number);
     return {};

@@ -87,7 +87,8 @@ class mock_broker : public coppice::detail::event_broker {
     prefetch_ = prefetch;
     return {};
   }
-  coppice::result<void> publish(std::uint64_t number, const std::string& body) override {
+  coppice::result<void> publish(std::uint64_t number, const std::string& body,
+                                const headers&) override {
     queue_->ready.push_back(body);
     next_.kept.push_back(number);
     return {};

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/codec/codec.hpp>
+#include <coppice/actors/detail/trace_span.hpp>
 
 #include <cstddef>
 #include <utility>
@@ -116,6 +117,7 @@ class deferred_send final : public deferred_output {
   ~deferred_send() override;
   void release() noexcept override {
     node* const x = std::exchange(x_, nullptr);
+    if (trace_span* const span = span_of(*x)) span->mark_sent();
     if (x->type->kind == node_kind::request) to_->ask(static_cast<request*>(x));
     else to_->send(x);
   }

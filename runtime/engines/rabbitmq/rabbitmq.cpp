@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <chrono>
 #include <optional>
@@ -51,6 +52,9 @@ std::string text_of(const amqp_bytes_t& bytes) {
 
 /// The header with the hashes of a message's field names.
 constexpr const char* names_header = "coppice-fields";
+constexpr const char* trace_header = "traceparent";
+/// When a message was enqueued, in milliseconds since 1970. AMQP's `timestamp` has only seconds.
+constexpr const char* enqueued_header = "coppice-enqueued";
 
 std::string text_in(const amqp_table_t& table, std::string_view key, amqp_field_value_kind_t kind) {
   for (int i = 0; i < table.num_entries; ++i) {
@@ -63,6 +67,16 @@ std::string text_in(const amqp_table_t& table, std::string_view key, amqp_field_
 std::string names_in(const amqp_basic_properties_t& about) {
   if (!(about._flags & AMQP_BASIC_HEADERS_FLAG)) return {};
   return text_in(about.headers, names_header, AMQP_FIELD_KIND_BYTES);
+}
+event_broker::headers headers_in(const amqp_basic_properties_t& about) {
+  if (!(about._flags & AMQP_BASIC_HEADERS_FLAG)) return {};
+  event_broker::headers found{text_in(about.headers, trace_header, AMQP_FIELD_KIND_UTF8)};
+  for (int i = 0; i < about.headers.num_entries; ++i) {
+    const amqp_table_entry_t& field = about.headers.entries[i];
+    if (field.value.kind == AMQP_FIELD_KIND_I64 && text_of(field.key) == enqueued_header)
+      found.enqueued_ms = field.value.value.i64;
+  }
+  return found;
 }
 std::string id_in(const amqp_basic_properties_t& about) {
   return about._flags & AMQP_BASIC_MESSAGE_ID_FLAG ? text_of(about.message_id) : std::string{};
@@ -125,7 +139,7 @@ class rabbitmq final : public event_broker {
   ~rabbitmq() override { close(); }
 
   result<void> open(std::uint32_t prefetch) override;
-  result<void> publish(std::uint64_t number, const std::string& body) override;
+  result<void> publish(std::uint64_t number, const std::string& body, const headers& with) override;
   result<void> acknowledge(std::uint64_t tag) override;
   result<incoming> poll() override;
   void wait(std::function<void()> then) override { watch_.wait(std::move(then)); }
@@ -370,19 +384,25 @@ result<void> rabbitmq::take_probe_reply(const amqp_method_t& reply) {
                                              : failure(text_of(closed.reply_text));
 }
 
-result<void> rabbitmq::publish(std::uint64_t number, const std::string& body) {
+result<void> rabbitmq::publish(std::uint64_t number, const std::string& body, const headers& with) {
   if (alarm_) return *alarm_;
   amqp_basic_properties_t about{};
   about._flags = AMQP_BASIC_DELIVERY_MODE_FLAG | AMQP_BASIC_MESSAGE_ID_FLAG;
   about.delivery_mode = AMQP_DELIVERY_PERSISTENT;
   const std::string name = sender_ + std::to_string(number);
   about.message_id = bytes_of(name);
-  amqp_table_entry_t header{amqp_cstring_bytes(names_header), {AMQP_FIELD_KIND_BYTES, {}}};
-  if (!names_.empty()) {
-    header.value.value.bytes = bytes_of(names_);
+  std::array<amqp_table_entry_t, 3> entries{};
+  about.headers = {0, entries.data()};
+  const auto add = [&about](const char* key, amqp_field_value_kind_t kind) -> auto& {
     about._flags |= AMQP_BASIC_HEADERS_FLAG;
-    about.headers = {1, &header};
-  }
+    amqp_table_entry_t& entry = about.headers.entries[about.headers.num_entries++];
+    entry = {amqp_cstring_bytes(key), {static_cast<std::uint8_t>(kind), {}}};
+    return entry.value.value;
+  };
+  if (!names_.empty()) add(names_header, AMQP_FIELD_KIND_BYTES).bytes = bytes_of(names_);
+  if (!with.traceparent.empty())
+    add(trace_header, AMQP_FIELD_KIND_UTF8).bytes = bytes_of(with.traceparent);
+  if (with.enqueued_ms != 0) add(enqueued_header, AMQP_FIELD_KIND_I64).i64 = with.enqueued_ms;
   const int how = amqp_basic_publish(to_, out, amqp_empty_bytes, bytes_of(queue_), 1, 0, &about,
                                      bytes_of(body));
   if (how != AMQP_STATUS_OK) return failure(amqp_error_string2(how));
@@ -425,7 +445,7 @@ result<void> rabbitmq::take(const amqp_frame_t& frame, incoming& into) {
       const bool again = event.redelivered != 0;
       if (auto read = answered(amqp_read_message(to_, in, &message, 0)); !read) return read;
       into.events.push_back({tag, again, text_of(message.body), names_in(message.properties),
-                             id_in(message.properties)});
+                             id_in(message.properties), headers_in(message.properties)});
       amqp_destroy_message(&message);
       return {};
     }

@@ -15,12 +15,18 @@ namespace coppice::detail {
 /// thread-safe.
 class event_broker {
  public:
+  /// What travels beside a message's body.
+  struct headers {
+    std::string traceparent{};  ///< empty: the message has none
+    std::int64_t enqueued_ms = 0;  ///< since 1970; 0: the producer has not set it
+  };
   struct taken {
     std::uint64_t tag = 0;  ///< for `acknowledge`
     bool again = false;  ///< a redelivery: an earlier delivery was not acknowledged
     std::string body;
     std::string names{};  ///< see `attach_names`; empty: the producer has sent none
     std::string id{};  ///< the same in each delivery; empty: the producer has set none
+    headers with{};
   };
   struct incoming {
     std::vector<std::uint64_t> kept;  ///< numbers of the messages that are now durable
@@ -40,7 +46,8 @@ class event_broker {
   /// unacknowledged deliveries; with 0 the connection only publishes.
   virtual result<void> open(std::uint32_t prefetch) = 0;
   /// After an error from these functions the caller must call `open` again. `number` must increase.
-  virtual result<void> publish(std::uint64_t number, const std::string& body) = 0;
+  virtual result<void> publish(std::uint64_t number, const std::string& body,
+                               const headers& with) = 0;
   virtual result<void> acknowledge(std::uint64_t tag) = 0;
   /// Confirms that arrived before an error are returned before that error.
   virtual result<incoming> poll() = 0;

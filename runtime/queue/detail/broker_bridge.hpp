@@ -67,6 +67,8 @@ class broker_bridge {
   /// Answers the producer when the store has answered.
   broker_codec::on_stored relay_to(reply_slot<done> slot);
   void store_undecoded(queue_stray message, std::int64_t timeout_ms, broker_codec::on_stored then);
+  std::int64_t wall_ms() const noexcept;
+  owned_span trace_origin(const event_broker::taken& m) const;
   bool delivers() const;
   std::uint32_t prefetch();
   void publish();

@@ -28,6 +28,7 @@ class broker_window {
     std::uint64_t number = 0;
     std::string body;
     reply_slot<done> slot;
+    event_broker::headers with{};
   };
   /// What the caller must do.
   struct actions {
@@ -46,7 +47,7 @@ class broker_window {
   broker_window(const broker_window&) = delete;
   broker_window& operator=(const broker_window&) = delete;
 
-  void add(std::string body, reply_slot<done> slot);
+  void add(std::string body, reply_slot<done> slot, event_broker::headers with = {});
   void attach_names(const std::string& names) { to_->attach_names(names); }
   std::size_t size() const noexcept { return all_.size(); }
   std::size_t bytes() const noexcept { return bytes_; }

@@ -78,6 +78,8 @@ class delivery_limiter {
   void give_back();
   tick next_probe();
   void forget(waiter& s);
+  /// A message is delivered for the first time, `ms` after it was enqueued.
+  void observe_delay(std::int64_t ms) noexcept;
 
   /// Partitions that deliver on this node; 0 if the node is drained or the queue is paused.
   std::atomic<std::int32_t> active_partitions{0};
@@ -96,6 +98,7 @@ class delivery_limiter {
   cell_ptr grant_permit();
   static void wake_partition(const cell_ptr& who);
 
+  metric_series& delay_;
   std::mutex mutex_;
   const std::unique_ptr<guard_rules> breaker_;
   delivery_window window_{spec.in_hand};

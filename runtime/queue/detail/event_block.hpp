@@ -21,6 +21,8 @@ struct event_row {
   std::uint32_t born = 0;  ///< in seconds since 1970
   std::uint32_t shape = 0;  ///< the index of its schema
   std::string_view body{};
+  std::uint32_t born_ms = 0;  ///< the milliseconds of `born`; 0 in rows of release 6398330
+  std::string_view trace{};  ///< see `pack_context`; empty: it has none
 };
 
 /// Builds a block's value, event by event.

@@ -113,7 +113,8 @@ class partition final : private persister::commit_hook {
   stored_schema schema_at(std::size_t number) const;
   result<done> admit(std::uint32_t key, std::optional<stored_schema> other, std::string_view body);
   error refuse(error why);
-  std::uint64_t append(std::uint32_t key, std::uint32_t shape, std::string_view body);
+  std::uint64_t append(std::uint32_t key, std::uint32_t shape, std::string_view body,
+                       std::string_view trace);
   /// Runs `f` in the open turn, or in one of its own.
   template <class F>
   void in_turn(F f);
@@ -162,6 +163,9 @@ class partition final : private persister::commit_hook {
   /// Delivers an event to the consumer, after reading it if necessary.
   void start(std::uint64_t number, bool probe);
   void deliver(std::unique_ptr<pending_delivery> p);
+  /// The origin for the spans of the event's deliveries.
+  owned_span trace_origin(const event_row& e) const;
+  request* decode_delivery(const event_row& e, reader& from) const;
   void send(std::unique_ptr<pending_delivery> p, request* what);
   void answered(pending_delivery& p);
   std::unique_ptr<pending_delivery> remove_in_flight(pending_delivery& p) noexcept;

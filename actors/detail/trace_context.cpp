@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/trace_context.hpp>
+
+#include <algorithm>
+#include <charconv>
+#include <cstddef>
+
+namespace coppice::detail {
+
+namespace {
+
+constexpr std::size_t traceparent_size = 55, packed_context_size = 26;
+
+/// W3C Trace Context allows only lower case.
+std::optional<std::uint64_t> lower_hex_value(std::string_view text) noexcept {
+  const auto is_digit = [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); };
+  if (!std::all_of(text.begin(), text.end(), is_digit)) return std::nullopt;
+  std::uint64_t value = 0;
+  std::from_chars(text.data(), text.data() + text.size(), value, 16);
+  return value;
+}
+
+void append_big_endian(std::string& to, std::uint64_t x) {
+  for (int shift = 56; shift >= 0; shift -= 8) to += static_cast<char>(x >> shift & 0xff);
+}
+
+std::uint64_t big_endian_at(std::string_view bytes, std::size_t at) noexcept {
+  std::uint64_t x = 0;
+  for (const char c : bytes.substr(at, 8)) x = x << 8 | static_cast<unsigned char>(c);
+  return x;
+}
+
+}  // namespace
+
+std::string hex_of(std::uint64_t span) {
+  std::string text;
+  for (int shift = 60; shift >= 0; shift -= 4) text += "0123456789abcdef"[span >> shift & 15];
+  return text;
+}
+
+std::string hex_of(const trace_id& id) { return hex_of(id.high) + hex_of(id.low); }
+
+std::optional<trace_id> parse_trace_id(std::string_view text) noexcept {
+  if (text.size() != 32) return std::nullopt;
+  const auto high = lower_hex_value(text.substr(0, 16)), low = lower_hex_value(text.substr(16));
+  if (!high || !low || (*high == 0 && *low == 0)) return std::nullopt;
+  return trace_id{*high, *low};
+}
+
+std::string to_traceparent(const trace_context& x) {
+  return "00-" + hex_of(x.trace) + '-' + hex_of(x.parent) + (x.sampled ? "-01" : "-00");
+}
+
+std::optional<trace_context> parse_traceparent(std::string_view text) noexcept {
+  if (text.size() < traceparent_size || text[2] != '-' || text[35] != '-' || text[52] != '-')
+    return std::nullopt;
+  const auto version = lower_hex_value(text.substr(0, 2));
+  const auto trace = parse_trace_id(text.substr(3, 32));
+  const auto parent = lower_hex_value(text.substr(36, 16));
+  const auto flags = lower_hex_value(text.substr(53, 2));
+  if (!version || *version == 0xff || !trace || !parent || *parent == 0 || !flags)
+    return std::nullopt;
+  // Only a later version may append fields.
+  if (text.size() > traceparent_size && (*version == 0 || text[traceparent_size] != '-'))
+    return std::nullopt;
+  return trace_context{*trace, *parent, (*flags & 1) != 0};
+}
+
+std::string pack_context(const trace_context& x) {
+  std::string bytes;
+  bytes.reserve(packed_context_size);
+  for (const std::uint64_t word : {x.trace.high, x.trace.low, x.parent})
+    append_big_endian(bytes, word);
+  bytes += x.sampled ? '\1' : '\0';
+  return bytes += static_cast<char>(x.depth);
+}
+
+std::optional<trace_context> unpack_context(std::string_view bytes) noexcept {
+  if (bytes.size() < packed_context_size) return std::nullopt;
+  const trace_id trace{big_endian_at(bytes, 0), big_endian_at(bytes, 8)};
+  if (trace == trace_id{}) return std::nullopt;
+  return trace_context{trace, big_endian_at(bytes, 16), (bytes[24] & 1) != 0,
+                       static_cast<std::uint8_t>(bytes[25])};
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include <coppice/actors/detail/span_record.hpp>
+#include <coppice/actors/detail/trace_scope.hpp>
+#include <coppice/actors/result.hpp>
+
+namespace coppice::detail {
+
+class cell;
+class metric_series;
+class tracer;
+
+/// The measurement of one message: a span of a trace, a sample for `coppice_turn_seconds`, or both.
+/// Only the owner of the message may change it.
+struct trace_span {
+  using time_point = std::chrono::steady_clock::time_point;
+
+  trace_span(std::shared_ptr<tracer> by, const trace_context& from) noexcept;
+
+  /// False: it is only a sample for the metric.
+  bool is_in_trace() const noexcept { return origin.trace != trace_id{}; }
+  /// The context for the messages that are sent in this span. A span that has not begun passes on
+  /// its own origin, so groups and unsampled traces add no level.
+  trace_context context() const noexcept;
+  /// The first failure counts. `outcome` must be a literal.
+  void fail(std::string_view outcome, const cause_ptr& why, const cell* at = nullptr);
+  /// The message leaves only now, after its sender's commit.
+  void mark_sent() noexcept;
+  /// What follows is commit time.
+  void mark_handled() noexcept;
+  void annotate(std::string_view key, std::string_view value);
+  void annotate(std::string_view key, std::int64_t value);
+
+  std::atomic<std::uint32_t> references{1};
+  const std::shared_ptr<tracer> owner;
+  const trace_context origin;
+  span_record record;  ///< its times are set at the end
+  time_point sent{};
+  std::optional<time_point> begun{}, handled{};
+  std::uint64_t actor_number = 0;  ///< with `incarnation`: where it has begun
+  std::uint32_t incarnation = 0;
+  std::uint64_t id = 0;  ///< 0 until a sampled span begins
+  metric_series* turn_times = nullptr;
+  span_kind entry_kind = span_kind::internal;  ///< how the message has reached this node
+};
+
+/// `at` begins to handle the message. If another incarnation had begun it before, that span ends as
+/// "retried", and `x` gets a new one.
+void begin_span(owned_span& x, const cell& at);
+
+/// The context for a message that leaves the process now; nothing: there is no trace.
+std::optional<trace_context> current_context() noexcept;
+/// The same in its two encodings; empty: there is no trace.
+std::string current_packed_context();
+std::string current_traceparent();
+/// In hexadecimal digits; empty: there is no trace.
+std::string current_trace_id();
+
+}  // namespace coppice::detail

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/trace/collector_private.hpp>
+
+#include <curl/curl.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+constexpr long export_timeout_ms = 5'000;
+constexpr int give_up_poll_ms = 50;
+constexpr std::size_t max_reply_bytes = 4'096;
+
+std::size_t keep_beginning(char* data, std::size_t, std::size_t size, void* to) {
+  auto& body = *static_cast<std::string*>(to);
+  body.append(data, std::min(size, max_reply_bytes - body.size()));
+  return size;
+}
+
+class http_collector final : public collector {
+ public:
+  explicit http_collector(std::string url) : url_(std::move(url)) {}
+
+  result<reply> post(const std::string& json, const std::function<bool()>& give_up) override {
+    if (!easy_ || !multi_ || !headers_) return error{errc::failed, "libcurl could not be set up"};
+    reply got;
+    prepare(json, got.body);
+    curl_multi_add_handle(multi_.get(), easy_.get());
+    const CURLcode outcome = run(give_up);
+    long status = 0;
+    curl_easy_getinfo(easy_.get(), CURLINFO_RESPONSE_CODE, &status);
+    curl_multi_remove_handle(multi_.get(), easy_.get());
+    if (outcome != CURLE_OK) return error{errc::unreachable, curl_easy_strerror(outcome)};
+    got.status = static_cast<unsigned>(status);
+    return got;
+  }
+
+ private:
+  void prepare(const std::string& json, std::string& reply_body) {
+    const auto set = [this](CURLoption option, auto value) {
+      curl_easy_setopt(easy_.get(), option, value);
+    };
+    set(CURLOPT_URL, url_.c_str());
+    set(CURLOPT_PROTOCOLS_STR, "http,https");
+    set(CURLOPT_USERAGENT, "coppice/" COPPICE_VERSION);
+    set(CURLOPT_NOSIGNAL, 1L);
+    set(CURLOPT_QUICK_EXIT, 1L);  // a hung DNS lookup must not delay shutdown
+    set(CURLOPT_TIMEOUT_MS, export_timeout_ms);
+    set(CURLOPT_HTTPHEADER, headers_.get());
+    set(CURLOPT_POSTFIELDSIZE, static_cast<long>(json.size()));
+    set(CURLOPT_POSTFIELDS, json.data());
+    set(CURLOPT_WRITEFUNCTION, &keep_beginning);
+    set(CURLOPT_WRITEDATA, &reply_body);
+  }
+
+  CURLcode run(const std::function<bool()>& give_up) {
+    while (!give_up()) {
+      int count = 0;
+      curl_multi_perform(multi_.get(), &count);
+      if (const CURLMsg* const ended = curl_multi_info_read(multi_.get(), &count))
+        return ended->data.result;
+      curl_multi_poll(multi_.get(), nullptr, 0, give_up_poll_ms, nullptr);
+    }
+    return CURLE_OPERATION_TIMEDOUT;
+  }
+
+  const std::string url_;
+  const std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)> headers_{
+      curl_slist_append(curl_slist_append(nullptr, "Content-Type: application/json"), "Expect:"),
+      &curl_slist_free_all};
+  const std::unique_ptr<CURLM, decltype(&curl_multi_cleanup)> multi_{curl_multi_init(),
+                                                                     &curl_multi_cleanup};
+  const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> easy_{curl_easy_init(),
+                                                                  &curl_easy_cleanup};
+};
+
+}  // namespace
+
+std::unique_ptr<collector> open_http_collector(const std::string& url) {
+  [[maybe_unused]] static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
+  return std::make_unique<http_collector>(url);
+}
+
+}  // namespace coppice::detail
