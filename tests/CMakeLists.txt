@@ -88,6 +88,7 @@ foreach(layer durable queue single)
                            <coppice/runtime/durable/durable.hpp> <fstream> <random>)
 endforeach()
 coppice_tests(outbox LINKS coppice_runtime_testing SQLite::SQLite3)
+coppice_tests(trace LINKS coppice_runtime_testing)
 coppice_tests(engines LINKS coppice_runtime coppice_actors_testing rabbitmq::rabbitmq
               PostgreSQL::PostgreSQL LABELS servers)
 coppice_tests(command LINKS coppice_runtime coppice_command_parts)

@@ -59,3 +59,5 @@ batch(runtime cluster_setup metrics mode_file node program service_manager signa
       two_files)
 
 batch(outbox backlog deliver idempotency record reminder topic)
+
+batch(trace context export node stored turn wire)

@@ -485,10 +485,11 @@ void cell::time_turn(traced_node& x) {
       {{"class", type_->name}});
 }
 
-/// Groups, guards and proxies pass messages on, and begin a span only if they have a part in it.
+/// Groups, guards and proxies pass messages on, and deal with their spans themselves.
 [[gnu::noinline]] void cell::call_traced_handler(traced_node* x) {
-  if (!type_->forwards && !type_->proxy) begin_span(x->trace, *this);
-  const trace_scope scope{x->trace};
+  const bool handles = !type_->forwards && !type_->proxy;
+  if (handles) begin_span(x->trace, *this);
+  const trace_scope scope{handles ? x->trace.get() : nullptr};
   call_handler(x);
 }
 

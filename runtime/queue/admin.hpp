@@ -19,6 +19,7 @@ struct queue_question {
   std::uint64_t number = 0;
   /// Partitions that do not reply within this time are not counted in `lanes`.
   std::chrono::milliseconds timeout{1'500};
+  static constexpr auto priority = detail::never_shed;
   using reply = detail::queue_report;  ///< the sum over all partitions
 };
 

@@ -124,6 +124,7 @@ void group::router::route_event(node* event) {
   bool sent = false;
   for (std::size_t i = 0; event->type->copy && i < copies(); ++i)
     if (cell* x = replicas_.at(i)) {
+      const trace_scope as_the_original{span_of(*event)};
       x->send(event->type->copy(event));
       sent = true;
     }

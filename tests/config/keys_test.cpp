@@ -154,7 +154,7 @@ TEST_CASE("each text is taken at its longest, and refused one byte longer") {
     if (k.field.type != key_type::text) return;
     const auto longest = static_cast<std::size_t>(k.range.most);
     if (k.looks == &peer_address || k.looks == &listen_address || k.looks == &host_and_port ||
-        k.looks == &store_url || k.looks == &broker_url)
+        k.looks == &store_url || k.looks == &broker_url || k.looks == &collector_url)
       return;  // bounded by their form
     const std::string fits(longest, 'a');
     CHECK(tools::said(tools::parse(file_with(s, k, '"' + fits + '"'))) == "");

@@ -7,6 +7,7 @@
 #include <deque>
 #include <map>
 
+#include "../trace/spans.hpp"
 #include "durable_stage.hpp"
 
 using namespace groups_tools;
@@ -38,8 +39,9 @@ class played_broker : public coppice::detail::event_broker {
     return {};
   }
   coppice::result<void> publish(std::uint64_t number, const std::string& body,
-                                const headers&) override {
+                                const headers& with) override {
     bodies[number] = body;
+    last_headers = with;
     if (keeps) next.kept.push_back(number);
     return {};
   }
@@ -58,6 +60,7 @@ class played_broker : public coppice::detail::event_broker {
   std::uint32_t prefetch = 0;
   int opened = 0;
   std::map<std::uint64_t, std::string> bodies;
+  headers last_headers;
   std::vector<std::uint64_t> confirmed;
   incoming next;
 };
@@ -131,6 +134,55 @@ TEST_CASE("what the broker hands out is confirmed when it is handled, or in the 
   s.run.advance(5s);
   CHECK(s.source->confirmed == std::vector<std::uint64_t>{3});
   CHECK_FALSE(s.handled.empty());
+}
+
+TEST_CASE("a trace continues through the broker, and through the store if that is needed") {
+  queue_stage<job> s;
+  const auto seen = traced::record(s.run.system(), 0);
+  s.begin();
+  const auto enqueue = [&s](int number) {
+    const auto scope = traced::caller(s.run.system(), traced::sampled_header);
+    s.run.begin_ask(s.jobs, job{number});
+  };
+  const auto consume = [&s] {
+    s.run.advance(1s);
+    s.source->next.events = {{3, false, s.broker->bodies[1], {}, {}, s.broker->last_headers}};
+  };
+  std::size_t expected = 2;
+  SUBCASE("handled") {
+    enqueue(7);
+    consume();
+    s.run.advance(1s);
+    CHECK(coppice::detail::core_of(s.run.system())
+              .metrics.value("coppice_queue_delay_seconds_sum", {{"queue", "jobs"}}) >= 1.0);
+  }
+  SUBCASE("retried from the store") {
+    enqueue(-1);
+    consume();
+    expected = 4;
+  }
+  SUBCASE("the broker is away") {
+    s.broker->away = s.broker->breaks = true;
+    enqueue(7);
+    expected = 3;
+  }
+  s.run.advance(10s);
+  REQUIRE(seen->all.size() == expected);
+  CHECK(std::any_of(seen->all.begin(), seen->all.end(),
+                    [](const auto& x) { return x.actor == "/site/worker" && !x.has_failed(); }));
+  for (const traced::span_record& x : seen->all)
+    CHECK(coppice::detail::hex_of(x.trace) == traced::header_trace_id);
+}
+
+TEST_CASE("other producers cannot force more than 100 traces per second") {
+  queue_stage<line> s;
+  const auto seen = traced::record(s.run.system(), 0);
+  s.begin();
+  for (std::uint64_t tag = 1; tag <= 150; ++tag)
+    s.source->next.events.push_back({tag, false, "text", {}, {}, {traced::sampled_header}});
+  s.run.advance(1s);
+  CHECK(s.handled.size() == 150);
+  CHECK(seen->all.size() == 100);
 }
 
 TEST_CASE("what cannot be read is a dead letter") {

@@ -3,6 +3,7 @@
 
 #include "history.hpp"
 #include "plan.hpp"
+#include "traces.hpp"
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/runtime/testing/simulation.hpp>
@@ -154,6 +155,7 @@ class handler_call {
         shared_(*at.shared),
         began_(shared_.run->now()) {
     shared_.seen.executions.push_back({at.stage, message, body.forward, body.delivery});
+    check_trace(shared_.planned, shared_.seen, message);
     if (body.delivery != 0) {  // like a receipt, a delivery proves the commit of an erase
       execution& sender =
           shared_.seen.executions[shared_.seen.deliveries[body.delivery - 1].execution];

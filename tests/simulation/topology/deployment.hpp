@@ -61,6 +61,7 @@ class deployment {
       const std::string key = keys == 0 ? "" : std::to_string(run.any(keys));
       shared.seen.requests.push_back({key, producer_on(node)});
       run.note(label_of(id) + ": sent by " + n.name() + " with key '" + key + "'");
+      const auto traced = sending(shared.planned, n.system(), id);
       n.run().send(processes[node].client, produce{processes[node].stages[0], id, timeout});
     });
   }
@@ -116,6 +117,7 @@ class deployment {
       run.run_on(run.any(processes.size()), [&](testing::simulated_node& n) {
         const process& here = processes[n.index()];
         run.note(label_of(id) + ": repeated by " + n.name());
+        const auto traced = sending(shared.planned, n.system(), id);
         n.run().send(here.client, produce{here.stages[0], id, shared.planned.request_timeout});
       });
     });

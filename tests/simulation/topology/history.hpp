@@ -74,6 +74,7 @@ enum class violation_kind : std::uint8_t {
   unreachable,  ///< after healing, a node cannot reach a key or a partition
   backlog,  ///< after healing, a queue does not drain
   in_flight,  ///< after healing, a request never ends
+  wrong_trace,
 };
 inline const char* name_of(violation_kind kind) {
   constexpr const char* names[] = {"lost",
@@ -90,7 +91,8 @@ inline const char* name_of(violation_kind kind) {
                                    "needless_refusal",
                                    "unreachable",
                                    "backlog",
-                                   "in_flight"};
+                                   "in_flight",
+                                   "wrong_trace"};
   return names[static_cast<int>(kind)];
 }
 
