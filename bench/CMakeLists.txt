@@ -23,7 +23,7 @@ add_executable(bench_coppice_remote_rows coppice_remote_rows.cpp coppice_trouble
                                          coppice_cluster_state_rows.cpp coppice_http_rows.cpp
                                          coppice_load.cpp coppice_overload_rows.cpp
                                          coppice_pool_rows.cpp coppice_outbox_rows.cpp
-                                         coppice_reminder_rows.cpp)
+                                         coppice_reminder_rows.cpp coppice_monitoring_rows.cpp)
 target_link_libraries(bench_coppice_remote_rows PRIVATE coppice_runtime SQLite::SQLite3 CURL::libcurl)
 
 # What goes to servers, which servers.sh starts.

@@ -3,8 +3,7 @@
 // both asked by `wrk`; a client beside a loop of `curl_multi`, both asking that loop of Beast.
 
 #include "coppice_http_rows.hpp"
-#include "coppice_nodes.hpp"
-#include "process.hpp"
+#include "coppice_served.hpp"
 
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/http/fetch.hpp>
@@ -12,7 +11,6 @@
 
 #include <curl/curl.h>
 
-#include <array>
 #include <atomic>
 #include <chrono>
 #include <functional>
@@ -84,8 +82,6 @@ void accept(tcp::acceptor& at) {
   });
 }
 
-using tell = std::function<void(const std::string& address)>;
-
 void serve_bare(const tell& where) {
   asio::io_context context{1};
   tcp::acceptor acceptor{context, {asio::ip::address_v4::loopback(), 0}};
@@ -103,21 +99,6 @@ class greeter : public actor<http::request> {
   }
 };
 
-/// Tells where the door listens.
-class porter : public actor<> {
- public:
-  porter(ref<http::look_at_door> door, const tell* where) : door_(std::move(door)), where_(where) {}
-  task<> started() {
-    auto looking = ask(door_, http::look_at_door{}, 5s);
-    const auto seen = co_await looking;
-    (*where_)(seen.value().address);
-  }
-
- private:
-  ref<http::look_at_door> door_;
-  const tell* where_;
-};
-
 void serve_door(const tell& where) {
   coppice::system home;
   supervised_tree tree{home, "site", [&where](children& top) {
@@ -128,54 +109,6 @@ void serve_door(const tell& where) {
                          top.add<porter>("porter", door, &where);
                        }};
   std::this_thread::sleep_for(1h);
-}
-
-// ---- another process that serves ----------------------------------------------------------------
-
-class served {
- public:
-  explicit served(const std::function<void(const tell&)>& body)
-      : pipe_(make_pipe()), process_([this, &body] {
-          body([this](const std::string& address) {
-            check(::write(pipe_[1], address.data(), address.size()) > 0, "nobody wants to know");
-          });
-        }) {
-    std::array<char, 64> text{};
-    const auto got = ::read(pipe_[0], text.data(), text.size());
-    check(got > 0, "the server has not started");
-    url_ = "http://" + std::string{text.data(), static_cast<std::size_t>(got)} + "/";
-  }
-  ~served() {
-    ::close(pipe_[0]);
-    ::close(pipe_[1]);
-  }
-  served(const served&) = delete;
-  served& operator=(const served&) = delete;
-
-  const std::string& url() const { return url_; }
-
- private:
-  static std::array<int, 2> make_pipe() {
-    std::array<int, 2> ends{};
-    check(::pipe2(ends.data(), O_CLOEXEC) == 0, "cannot create a pipe");
-    return ends;
-  }
-
-  std::array<int, 2> pipe_;
-  forked process_;
-  std::string url_;
-};
-
-double asked_by_wrk(const std::string& url) {
-  const auto told = run({"wrk", "-t1", "-c" + std::to_string(at_a_time),
-                         "-d" + std::to_string(std::chrono::seconds{measured}.count()), url},
-                        30s);
-  constexpr std::string_view label = "Requests/sec:";
-  const auto at = told.output.find(label);
-  check(told.failure.empty() && at != std::string::npos,
-        "wrk (Debian: wrk) has not measured: " + told.failure + told.output);
-  check(told.output.find("Non-2xx") == std::string::npos, "requests have failed: " + told.output);
-  return std::stod(told.output.substr(at + label.size()));
 }
 
 // ---- those who ask ------------------------------------------------------------------------------
@@ -281,8 +214,8 @@ void by_turns(const char* row, const std::function<double()>& ours,
 void http_door(std::chrono::seconds) {
   const served door{&serve_door}, bare{&serve_bare};
   by_turns(
-      "http_door", [&] { return asked_by_wrk(door.url()); },
-      [&] { return asked_by_wrk(bare.url()); });
+      "http_door", [&] { return asked_by_wrk(door.url(), at_a_time, measured); },
+      [&] { return asked_by_wrk(bare.url(), at_a_time, measured); });
 }
 
 void http_client(std::chrono::seconds) {

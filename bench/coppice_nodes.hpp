@@ -78,6 +78,8 @@ struct cluster_wish {
   std::vector<std::string> nodes = {"alpha", "beta"};
   bool memory_keeper = false;
   std::string_view others_role = {};  ///< of all nodes but the first
+  bool admin_http = false;  ///< each node gets an `http` address
+  double trace_sample = 0;
 };
 
 /// A cluster file with free addresses, and certificates if it wants them.
@@ -90,9 +92,12 @@ class cluster_on_loopback {
                      : "insecure = true\n";
     if (wish.memory_keeper) text += "[liveness]\nmemory_keeper = true\n";
     text += "[log]\nlevel = \"error\"\n";
+    text += "[trace]\nsample = " + std::to_string(wish.trace_sample) + '\n';
     for (std::size_t i = 0; i < wish.nodes.size(); ++i)
       text += "[[node]]\nname = \"" + wish.nodes[i] + "\"\naddress = \"" +
               free_address(static_cast<unsigned>(i) + 1) + "\"\n" +
+              (wish.admin_http ? "http = \"" + free_address(static_cast<unsigned>(i) + 101) + "\"\n"
+                               : "") +
               (i > 0 && !wish.others_role.empty()
                    ? "roles = [\"" + std::string{wish.others_role} + "\"]\n"
                    : "");

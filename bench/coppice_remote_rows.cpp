@@ -5,6 +5,7 @@
 
 #include "coppice_group_rows.hpp"
 #include "coppice_http_rows.hpp"
+#include "coppice_monitoring_rows.hpp"
 #include "coppice_nodes.hpp"
 #include "coppice_outbox_rows.hpp"
 #include "coppice_overload_rows.hpp"
@@ -335,6 +336,8 @@ constexpr row<std::chrono::seconds> rows[] = {
     {"guarded_rtt_p50", &guarded_rtt},
     {"http_door", &http_door},
     {"http_client", &http_client},
+    {"traced_http", &traced_http},
+    {"dashboards_10", &dashboards_10},
     {"failover_p50", &failover},
     {"durable_64", &durable_64},
     {"durable_512", &durable_512},

@@ -75,6 +75,8 @@ constexpr target targets[] = {
     {"guarded_rtt_p50", {}, {}, 0.95},
     {"http_door", {}, {}, 0.7},
     {"http_client", {}, {}, 0.8},
+    {"traced_http", {}, {}, 0.95},
+    {"dashboards_10", {}, {}, 0.95},
     {"failover_p50", {}, 1.0},
     {"durable_64", {}, {}, 0.5},
     {"durable_512", {}, {}, 0.5},
