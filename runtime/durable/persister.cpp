@@ -16,6 +16,7 @@ namespace {
 /// After the last request. By then a caller that waits for a reply has retried.
 constexpr std::int64_t replies_are_kept_ms = 60'000;
 constexpr std::int64_t full_disk_retry_ms = 100;
+constexpr std::int64_t longest_gathering_ms = 1;
 
 }  // namespace
 
@@ -76,6 +77,14 @@ void persister::advance() {
   if (idle_wait* const waiter = std::exchange(until_idle_, nullptr)) here_.complete(*waiter);
 }
 
+/// An inbox has one message of each sender in flight. If the first of a batch started a commit
+/// alone, the others would wait for two, in the receiver and again in the inbox. The credit returns
+/// when the messages ahead of it in the mailbox have been handled.
+void persister::gather_or_advance() {
+  if (commits_.try_gathering()) here_.await_room(&here_, commit_, longest_gathering_ms);
+  else advance();
+}
+
 void persister::start_commit(bool writes) {
   commit_id_ = 0;
   store::change next{place_->record, commits_.version(), {}, !writes};
@@ -108,6 +117,11 @@ void persister::start_commit(bool writes) {
 
 void persister::on_store_reply() {
   commit_.complete = false;
+  if (commits_.current() == commit_state::phase::gathering) {
+    drop_answer(commit_);
+    commits_.on_gathered();
+    return advance();
+  }
   if (commits_.current() == commit_state::phase::backing_off) {
     commits_.on_backoff_over();
     return advance();

@@ -220,12 +220,14 @@ void persister::end(deferred_output* x) {
                                      "record (at most 1 MiB and 400 levels of nesting)",
                                      here_.path()}),
         exit_reason::kind::failed);
+  const bool is_from_inbox = x && x->asked() && stored_in(*x->asked());
   if (x) turn_output_.add(owned.release());
   stage_turn();
   replays_read_ = false;
   commits_.on_turn_ended();
   if (commits_.is_congested()) update_input();
-  advance();
+  if (always_gathers_ || (is_from_inbox && here_.depth() > 0)) gather_or_advance();
+  else advance();
 }
 
 /// Enters the turn's request into the deduplication table, which may itself need a commit.

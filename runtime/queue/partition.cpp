@@ -72,6 +72,7 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
       backlog_(here_.home().health,
                {limiter_->path, "has a due message that has waited for over a minute", true}) {
   record_.set_commit_hook(this);
+  if (limiter_->source.is_inbox) record_.always_gather();
   if (context_of(here_).nodes > 1 && !limiter_->source.is_inbox)
     quota_.emplace(limiter_->spec.most);
   alarm_.owner = this;

@@ -94,3 +94,17 @@ TEST_CASE("an incarnation that fails before its record arrives has not loaded it
   commits.on_failure();
   CHECK_FALSE(commits.is_loaded());
 }
+
+TEST_CASE("only a write that is due can gather further turns, and not a full one") {
+  commit_state commits = loaded(true);
+  CHECK_FALSE(commits.try_gathering());
+  commits.on_changed();
+  REQUIRE(commits.try_gathering());
+  CHECK_FALSE(commits.try_gathering());
+  CHECK(commits.next(true) == action::wait);
+  CHECK_FALSE(commits.is_idle(false));
+  commits.on_gathered();
+  commits.on_commit_full();
+  CHECK_FALSE(commits.try_gathering());
+  CHECK(commits.next(true) == action::write);
+}

@@ -453,3 +453,21 @@ TEST_CASE("a damaged outbox row becomes a dead letter") {
   CHECK(s.queue("accounts.inbox").dead == 1);
   CHECK(s.rows("o/") == 0);
 }
+
+TEST_CASE("a slow handler behind a batch of deliveries does not hold up their commit") {
+  site s{{.max_latency = 0ms}};
+  s.how.before = [](account&, const std::string& text) -> result<done> {
+    if (text == "changes nothing") return fail("no");
+    return done{};
+  };
+  s.start();
+  const auto stored = [&s] { return s.store.records().all().at("s/accounts/hot"); };
+  REQUIRE(s.run.ask(s.accounts, note{"hot", "first"}));
+  s.run.advance(1s);
+  s.run.send(s.accounts, slow_note{"hot", "changes nothing", 1'000});
+  for (const std::string& sender : numbered(20, "from-")) REQUIRE(s.tell(sender, "hot", {sender}));
+  s.run.advance(500ms);
+  s.run.send(s.accounts, slow_note{"hot", "behind", 5'000});
+  s.run.advance(600ms);
+  CHECK(stored().value.find("from-19") != std::string::npos);
+}

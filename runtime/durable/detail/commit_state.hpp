@@ -12,6 +12,8 @@ namespace coppice::detail {
 ///     in flight   -> idle          `on_reply`, unless it is a conflict
 ///     in flight   -> backing_off   `on_disk_full`
 ///     backing_off -> idle          `on_backoff_over`
+///     idle        -> gathering     `try_gathering`
+///     gathering   -> idle          `on_gathered`
 ///
 /// After a conflict or a failure the incarnation ends, and the next one starts from the record.
 class commit_state {
@@ -21,7 +23,8 @@ class commit_state {
     checking,  ///< a version check is in flight, for output of turns that changed nothing
     writing,
     deleting,
-    backing_off  ///< the disk is full, and the commit is retried later
+    backing_off,  ///< the disk is full, and the commit is retried later
+    gathering  ///< a write is due, and waits for the turns that are ready to run
   };
   enum class action : std::uint8_t {
     wait,
@@ -61,6 +64,13 @@ class commit_state {
   /// Nothing was written.
   void on_disk_full() noexcept;
   void on_backoff_over() noexcept { phase_ = phase::idle; }
+  /// More turns are ready to run. True: the write that is due waits for them.
+  bool try_gathering() noexcept {
+    const bool waits = next(false) == action::write && !congested_;
+    if (waits) phase_ = phase::gathering;
+    return waits;
+  }
+  void on_gathered() noexcept { phase_ = phase::idle; }
   void on_failure() noexcept { failed_ = true; }
 
   // Queries.

@@ -166,6 +166,8 @@ class persister {
 
   // ---- commits ----------------------------------------------------------------------------------
   void set_commit_hook(commit_hook* x) noexcept { hook_ = x; }
+  /// For an inbox, whose replies arrive in batches: see `gather_or_advance`.
+  void always_gather() noexcept { always_gathers_ = true; }
   // These two join the next commit, regardless of the current turn's outcome.
   void add_row_to_commit(store::piece x) { rows_.push_back(std::move(x)); }
   void defer_to_commit(deferred_output* x) noexcept { unsent_.add(x); }
@@ -241,6 +243,7 @@ class persister {
   // persister.cpp
   /// Starts a commit or releases output, if either is due.
   void advance();
+  void gather_or_advance();
   void start_commit(bool writes);
   void on_store_reply();
   void retry_later();
@@ -256,7 +259,7 @@ class persister {
   const bool shared_;  ///< other nodes may write the record
   commit_state commits_;
   cause_ptr unreadable_;  ///< why the record is unreadable; null if it is readable
-  bool input_paused_ = false, hinted_ = false;
+  bool input_paused_ = false, hinted_ = false, always_gathers_ = false;
 
   // The record.
   dedup_table dedup_;
