@@ -22,9 +22,9 @@ void drop_answer(waiting& w) noexcept;
 template <class E, class F>
 struct continuation final : waiting {
   explicit continuation(F&& f) : body(std::move(f)) {
+    span = trace.get();
     resume = [](waiting& w) {
       std::unique_ptr<continuation> self{static_cast<continuation*>(&w)};
-      const trace_scope scope{self->trace.get()};
       self->body(take_answer(w));
     };
     discard = [](waiting& w) noexcept { delete static_cast<continuation*>(&w); };

@@ -231,6 +231,7 @@ struct waiting {
   bool complete = false;
   request* answer = nullptr;  ///< owned; null after the deadline
   frame* waiter = nullptr;
+  trace_span* span = nullptr;  ///< current during `resume`; kept alive by the continuation
   void (*resume)(waiting& w) = nullptr;  ///< a continuation's body
   void (*discard)(waiting& w) noexcept = nullptr;  ///< deletes a continuation
 };

@@ -326,6 +326,7 @@ void cell::complete(waiting& w) {
     t.ready = w.waiter;
     resume_turn(t);
   } else if (w.resume) {
+    const trace_scope scope{w.span};
     try {
       w.resume(w);
     } catch (...) {

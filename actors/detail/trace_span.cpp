@@ -65,6 +65,7 @@ void release_span(trace_span* x) noexcept {
 trace_span* make_child_span(const trace_span& parent, const event_type& event) noexcept {
   const trace_context from = parent.context();
   if (!parent.is_in_trace() || from.depth >= max_trace_depth) return nullptr;
+  parent.children.fetch_add(1, std::memory_order_relaxed);
   auto* const x = new trace_span{parent.owner, from};
   x->record.kind = x->entry_kind = parent.begun ? span_kind::internal : parent.entry_kind;
   if (from.sampled) x->record.name = event.wire_name.empty() ? event.type_name : event.wire_name;
@@ -99,7 +100,9 @@ std::optional<trace_context> current_context() noexcept {
 
 std::string current_packed_context() {
   const auto context = current_context();
-  return context ? pack_context(*context) : std::string{};
+  if (!context) return {};
+  current_span->children.fetch_add(1, std::memory_order_relaxed);
+  return pack_context(*context);
 }
 
 std::string current_trace_id() {

@@ -26,8 +26,13 @@ struct trace_span {
 
   trace_span(std::shared_ptr<tracer> by, const trace_context& from) noexcept;
 
-  /// False: it is only a sample for the metric.
-  bool is_in_trace() const noexcept { return origin.trace != trace_id{}; }
+  /// A trace ends for further messages, so that a turn that loops does not record forever.
+  static constexpr std::uint32_t max_children = 1'000;
+
+  /// False: it is only a sample for the metric, or has had `max_children`.
+  bool is_in_trace() const noexcept {
+    return origin.trace != trace_id{} && children.load(std::memory_order_relaxed) < max_children;
+  }
   /// The context for the messages that are sent in this span. A span that has not begun passes on
   /// its own origin, so groups and unsampled traces add no level.
   trace_context context() const noexcept;
@@ -41,6 +46,7 @@ struct trace_span {
   void annotate(std::string_view key, std::int64_t value);
 
   std::atomic<std::uint32_t> references{1};
+  mutable std::atomic<std::uint32_t> children{0};
   const std::shared_ptr<tracer> owner;
   const trace_context origin;
   span_record record;  ///< its times are set at the end
@@ -59,7 +65,7 @@ void begin_span(owned_span& x, const cell& at);
 
 /// The context for a message that leaves the process now; nothing: there is no trace.
 std::optional<trace_context> current_context() noexcept;
-/// The same in its two encodings; empty: there is no trace.
+/// The same in its two encodings; empty: there is no trace. A stored one counts as a child.
 std::string current_packed_context();
 std::string current_traceparent();
 /// In hexadecimal digits; empty: there is no trace.

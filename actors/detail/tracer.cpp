@@ -46,6 +46,7 @@ owned_span tracer::enter(const std::optional<trace_context>& caller, span_kind k
   if (!caller) return resume(std::nullopt, kind);
   trace_context from = *caller;
   from.sampled = draw_sample() || (caller->sampled && admit_forced());
+  if (caller->sampled && !from.sampled) from.parent = new_id();  // W3C Trace Context, 3.4
   return resume(from, kind);
 }
 

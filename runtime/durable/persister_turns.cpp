@@ -226,7 +226,10 @@ void persister::end(deferred_output* x) {
   replays_read_ = false;
   commits_.on_turn_ended();
   if (commits_.is_congested()) update_input();
-  if (always_gathers_ || (is_from_inbox && here_.depth() > 0)) gather_or_advance();
+  // A replay commits at once, or the failing turns behind it could roll it back forever.
+  const bool may_be_replay = here_.handled() <= place_->replayed_up_to;
+  if (always_gathers_ || (is_from_inbox && !may_be_replay && here_.depth() > 0))
+    gather_or_advance();
   else advance();
 }
 

@@ -22,7 +22,8 @@ void partition::make_dead_letter(pending_delivery& p, errc code, bool begun, std
   const std::uint32_t tries = p.past.tries + (begun || code == errc::failed);
   dead_event l{{p.number, ms_of(p.what.event.born), now, tries, std::move(p.past.causes)},
                own.take()};
-  const trace_scope for_the_log{trace_origin(p.what.event)};
+  const trace_scope for_the_log{p.what.event.trace.empty() ? owned_span{}
+                                                           : trace_origin(p.what.event)};
   log(actor_, log_level::warning, "an event is no longer retried: it is a dead letter",
       {{"queue", limiter_->spec.id},
        {"number", letter_number(p.number, lane_)},

@@ -62,8 +62,9 @@ delivery_limiter::delivery_limiter(cell& group, const queue_spec& how, cell_ptr 
                  "Dead letters that were deleted: too old, too many, or dropped by a command.")),
       refused(series(group, how, metric_kind::counter, "coppice_queue_refused_total",
                      "Messages that a queue has refused: it was full, or they were too large.")),
-      delay_(series(group, how, metric_kind::histogram, "coppice_queue_delay_seconds",
-                    "Time from enqueueing a message to its first delivery.")),
+      delay_(series(
+          group, how, metric_kind::histogram, "coppice_queue_delay_seconds",
+          "Time from enqueueing a message, or taking it from an outbox, to its first delivery.")),
       breaker_(new guard_rules{breaker_of(how)}) {
   context_of(group).check_names_of(
       what, {event_schema.names, [&fields](std::string_view shape, std::string_view names) {

@@ -34,6 +34,8 @@ class http_collector final : public collector {
     long status = 0;
     curl_easy_getinfo(easy_.get(), CURLINFO_RESPONSE_CODE, &status);
     curl_multi_remove_handle(multi_.get(), easy_.get());
+    if (outcome == CURLE_ABORTED_BY_CALLBACK)
+      return error{errc::stopped, "it has not answered before the node's shutdown"};
     if (outcome != CURLE_OK) return error{errc::unreachable, curl_easy_strerror(outcome)};
     got.status = static_cast<unsigned>(status);
     return got;
@@ -65,7 +67,7 @@ class http_collector final : public collector {
         return ended->data.result;
       curl_multi_poll(multi_.get(), nullptr, 0, give_up_poll_ms, nullptr);
     }
-    return CURLE_OPERATION_TIMEDOUT;
+    return CURLE_ABORTED_BY_CALLBACK;
   }
 
   const std::string url_;

@@ -454,20 +454,54 @@ TEST_CASE("a damaged outbox row becomes a dead letter") {
   CHECK(s.rows("o/") == 0);
 }
 
-TEST_CASE("a slow handler behind a batch of deliveries does not hold up their commit") {
-  site s{{.max_latency = 0ms}};
+namespace {
+
+/// Lets deliveries from `senders` collect in the mailbox of the account `hot`, which is busy for
+/// less than another 500 ms.
+void queue_up_deliveries(site& s, int senders) {
   s.how.before = [](account&, const std::string& text) -> result<done> {
     if (text == "changes nothing") return fail("no");
     return done{};
   };
   s.start();
-  const auto stored = [&s] { return s.store.records().all().at("s/accounts/hot"); };
   REQUIRE(s.run.ask(s.accounts, note{"hot", "first"}));
   s.run.advance(1s);
   s.run.send(s.accounts, slow_note{"hot", "changes nothing", 1'000});
-  for (const std::string& sender : numbered(20, "from-")) REQUIRE(s.tell(sender, "hot", {sender}));
+  for (const std::string& sender : numbered(senders, "from-"))
+    REQUIRE(s.tell(sender, "hot", {sender}));
   s.run.advance(500ms);
-  s.run.send(s.accounts, slow_note{"hot", "behind", 5'000});
-  s.run.advance(600ms);
-  CHECK(stored().value.find("from-19") != std::string::npos);
+}
+
+bool has_stored(site& s, const char* text) {
+  return s.store.records().all().at("s/accounts/hot").value.find(text) != std::string::npos;
+}
+
+}  // namespace
+
+TEST_CASE(
+    "a batch of deliveries shares a commit, which a slow handler behind it does not hold up") {
+  for (std::uint64_t seed = 0; seed < 5; ++seed) {
+    site s{{.seed = seed, .max_latency = 2ms}};
+    queue_up_deliveries(s, 20);
+    s.run.send(s.accounts, slow_note{"hot", "behind", 5'000});
+    for (int ms = 0; ms < 600 && !has_stored(s, "from-"); ++ms) s.run.advance(1ms);
+    CHECK(has_stored(s, "from-19"));
+  }
+}
+
+TEST_CASE("a delivery is committed although each turn behind it fails") {
+  site s;
+  queue_up_deliveries(s, 1);
+  int executions = 0;
+  s.how.before = [&executions](account&, const std::string& text) -> result<done> {
+    if (text == "changes nothing") return fail("no");
+    ++executions;
+    return done{};
+  };
+  const std::size_t refused = s.add_script([&s](account& self) {
+    deliver(self, s.accounts, note{"", "has no key"});
+  });
+  for (int i = 0; i < 20; ++i) s.run.begin_ask(s.accounts, act{"hot", refused});
+  REQUIRE(s.until([&s] { return has_stored(s, "from-0"); }));
+  CHECK(executions <= 2);
 }

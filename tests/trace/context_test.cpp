@@ -60,6 +60,7 @@ TEST_CASE("callers can force only 100 traces per second, and the rest keep their
       const owned_span x =
           traces.enter(parse_traceparent(traced::sampled_header), span_kind::server);
       REQUIRE(hex_of(x->origin.trace) == traced::header_trace_id);
+      REQUIRE((x->origin.parent == 0xbb) == x->origin.sampled);
       sampled += x->origin.sampled ? 1 : 0;
     }
     CHECK(sampled == 100);

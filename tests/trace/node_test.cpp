@@ -53,6 +53,10 @@ class relay : public actor<http::request> {
   task<http::response> on(const http::request& r) {
     log(*this, "relaying");
     if (r.path == "/crash") throw std::runtime_error{"it has crashed"};
+    if (r.path == "/crash-later")
+      ask(web_, http::fetch{}, 10s).then([](const result<http::response>&) {
+        throw std::runtime_error{"later"};
+      });
     http::fetch next{.url = url_};
     auto asked = ask(web_, std::move(next), 10s);
     const auto got = co_await asked;
@@ -146,6 +150,11 @@ TEST_CASE("log records and crash reports carry the trace id, sampled or not") {
     CHECK(s.logs("relaying trace_id=" + id));
     CHECK(s.logs("trace_id=" + id + " crash report"));
   }
+  SUBCASE("of a continuation") {
+    const traced_service s;
+    s.get("/crash-later", traced::sampled_header);
+    CHECK(s.logs("trace_id=" + id + " crash report"));
+  }
   SUBCASE("as JSON") {
     const traced_service s{{}, true};
     s.get("/", traced::sampled_header);
@@ -175,6 +184,7 @@ TEST_CASE("a collector that never answers does not hold up the shutdown") {
   traced_service s{"http://" + silent.address() + "/v1/traces"};
   CHECK(s.get("/", traced::sampled_header).starts_with("00-"));
   s.service.reset();
+  CHECK(s.logs("it has not answered before the node's shutdown"));
   CHECK(s.logs("3 spans were not exported"));
 }
 

@@ -68,8 +68,11 @@ struct continuing {
   int pause_ms = 0;
 };
 struct scheduling {};
+struct polling {
+  int left = 0;
+};
 
-struct front : actor<awaiting, interleaved<continuing>, scheduling> {
+struct front : actor<awaiting, interleaved<continuing>, scheduling, polling> {
   explicit front(ref<work, poke> to) : to_(std::move(to)) {}
   task<header> on(const awaiting& a) {
     auto asked = ask(to_, a.what, 10s);
@@ -79,6 +82,10 @@ struct front : actor<awaiting, interleaved<continuing>, scheduling> {
   }
   void on(const continuing& c) {
     ask(to_, work{c.pause_ms}, 10s).then([this](const result<done>&) { send(to_, poke{}); });
+  }
+  void on(const polling& p) {
+    if (p.left > 0)
+      ask(to_, work{}, 10s).then([this, p](const result<done>&) { on(polling{p.left - 1}); });
   }
   void on(const scheduling&) { send_after(5ms, continuing{}); }
 
@@ -219,6 +226,11 @@ TEST_CASE("a trace does not go on forever") {
   SUBCASE("through timers") {
     o.run.send(o.entrance, scheduling{});
     CHECK(o.outline() == "scheduling /o/front\n");
+  }
+  SUBCASE("in continuations") {
+    o.run.send(o.entrance, polling{1'200});
+    o.run.advance(5s);
+    CHECK(o.seen->all.size() == 1 + detail::trace_span::max_children);
   }
   SUBCASE("in a loop") {
     o.run.send(o.single, spin{1'000});
