@@ -77,7 +77,10 @@ void connection::on_tick(clock::time_point now) {
     const bool events = records_->format() == stream_format::event_stream;
     write_records(events ? ":\n\n" : "\n", false);
   }
-  if (phase_ == phase::handling && home_.options.for_anyone && has_left()) return close();
+  if (phase_ == phase::handling && home_.options.for_anyone && has_left()) {
+    report_response(0);
+    return close();
+  }
   if (now < deadline_ || timed_out_) return;
   if (phase_ == phase::draining) return close();
   if (phase_ == phase::handling) {
@@ -189,7 +192,8 @@ void connection::parse() {
   if (phase_ == phase::waiting) {
     if (!skip_empty_lines()) return read();
     phase_ = phase::reading;
-    deadline_ = clock::now() + limits().request_deadline;
+    request_began_ = clock::now();
+    deadline_ = request_began_ + limits().request_deadline;
   }
   while (buffer_.size() > 0 && !parser_->is_done()) {
     const error_code failed = feed_parser();
@@ -390,6 +394,7 @@ void connection::respond(response answer, bool keep, bool with_body) {
     answer =
         refusal(500, "the handler returned the invalid status " + std::to_string(answer.status));
   }
+  report_response(answer.status);
   const bool has_content = allows_content(answer.status), streamed = has_content && answer.records;
   if (!has_content) answer.body.clear();
   if (answer.records && !(with_body && has_content)) std::exchange(answer.records, nullptr)->end();
@@ -404,6 +409,10 @@ void connection::respond(response answer, bool keep, bool with_body) {
   }
   body_ = with_body ? std::move(answer.body) : std::string{};
   write(head_, body_, [this] { on_written(); });
+}
+
+void connection::report_response(unsigned status) const {
+  if (home_.options.on_response) home_.options.on_response(status, clock::now() - request_began_);
 }
 
 template <class Then>

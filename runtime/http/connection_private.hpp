@@ -63,6 +63,7 @@ class connection : public std::enable_shared_from_this<connection> {
   bool may(bool post, std::string_view authorization) const;
   void refuse(unsigned status, std::string_view error, std::string_view hint);
   void respond(response answer, bool keep, bool with_body = true);
+  void report_response(unsigned status) const;
   void on_written();
   void at_work(bool now) noexcept;
   bool has_left();
@@ -86,6 +87,7 @@ class connection : public std::enable_shared_from_this<connection> {
   std::optional<boost::beast::http::request_header<>> header_;
   phase phase_ = phase::waiting;
   clock::time_point deadline_{};
+  clock::time_point request_began_ = clock::now();  ///< when its first byte was read
   bool timed_out_ = false;
   bool continued_ = false;  ///< 100 Continue was sent
   bool chunked_ = true;  ///< false for HTTP/1.0, where closing the connection ends the body

@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
+#include <coppice/runtime/http/door_metrics_private.hpp>
 #include <coppice/runtime/http/http_spans_private.hpp>
 
 #include <algorithm>
@@ -99,7 +100,9 @@ door::door(const door_options& options, ref<request> to)
     incoming->arrived.back().answer(refusal(503, "the service is temporarily unavailable"));
     incoming->arrived.clear();
   };
-  server_ = std::make_unique<server>(for_anyone(options_), server::later_handler{take});
+  server_options settings = for_anyone(options_);
+  settings.on_response = door_metrics{cell_->home().metrics, cell_->path()};
+  server_ = std::make_unique<server>(std::move(settings), server::later_handler{take});
   server_->start().value();
   log(*this, "listens", {{"address", server_->address()}});
 }

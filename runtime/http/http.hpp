@@ -117,6 +117,10 @@ struct server_options {
   bool for_anyone = false;
   /// Of a request that is answered later: after that its client is told 504.
   std::chrono::milliseconds answer_within{30'000};
+  /// Called on the server's thread once for each response, including the server's own, with the
+  /// status sent and the time since the request's first byte. Status 0: the client of a server
+  /// `for_anyone` disconnected while its request was being handled. It must not block.
+  std::function<void(unsigned status, std::chrono::steady_clock::duration took)> on_response{};
 };
 
 /// Counted since the start.

@@ -87,6 +87,7 @@ void server::implementation::accept() {
       response busy = refusal(503, "too many connections", "try again later");
       busy.headers.emplace_back("Retry-After", "1");
       const std::string all = format_head(busy, {}, std::time(nullptr)) + busy.body;
+      if (options.on_response && !tls) options.on_response(busy.status, {});
       socket.non_blocking(true, ignored);
       if (!tls) socket.write_some(asio::buffer(all), ignored);
       socket.shutdown(tcp::socket::shutdown_send, ignored);

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// The health of a node's store and brokers, as its API and metrics show it.
+// The health of a node's store, brokers and certificates, as its API and metrics show it.
+#include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
+#include <coppice/runtime/node/cluster_setup_private.hpp>
+#include <coppice/runtime/wire/tls_expiry_private.hpp>
 
+#include <algorithm>
 #include <utility>
 
 namespace coppice {
@@ -35,6 +39,22 @@ double is_up(const http::dependency_row& row) {
 }
 double is_full(const http::dependency_row& row) { return row.state == "full" ? 1 : 0; }
 
+/// Reads the certificate files, so that a renewal shows before the next connection.
+void refresh_certificate_expiry(const node_options& own, const http::node_status& now,
+                                detail::metric_registry& to) {
+  const cluster_config& config = *own.config;
+  wire::refresh_node_expiry(to, socket_part(config, own.node));
+  if (now.store && !config.store.certificate.empty())
+    wire::refresh_client_expiry(to, {{"certificate", "store"}},
+                                for_node(config.store.certificate, own.node));
+  for (const queue_config& queue : config.queues)
+    if (!queue.certificate.empty() && !queue.url.starts_with("amqp://") &&
+        std::any_of(now.brokers.begin(), now.brokers.end(),
+                    [&queue](const http::dependency_row& row) { return row.name == queue.name; }))
+      wire::refresh_client_expiry(to, {{"certificate", "broker"}, {"queue", queue.name}},
+                                  for_node(queue.certificate, own.node));
+}
+
 }  // namespace
 
 result<void> api_view::check_store_answers() const {
@@ -67,6 +87,10 @@ void api_view::add_dependencies(std::vector<http::metric>& to) const {
   constexpr auto gauge = http::metric_type::gauge;
   http::node_status now;
   add_dependencies(now);
+  refresh_certificate_expiry(of_.options, now, detail::core_of(*of_.home).metrics);
+  if (of_.view)
+    to.push_back(http::metric::of("coppice_ready", "1 while /health/ready answers 200.", gauge,
+                                  of_.view->health().ready ? 1 : 0));
   if (now.store) {
     to.push_back(http::metric::of("coppice_store_up", "1 while the cluster's store answers.", gauge,
                                   is_up(*now.store)));

@@ -36,6 +36,12 @@ class wake_scope {
 
 }  // namespace
 
+batcher::batcher(opener open, std::shared_ptr<health> state)
+    : open_(std::move(open)),
+      health_(std::move(state)),
+      commit_timer_(cell_->home().metrics, "commit"),
+      read_timer_(cell_->home().metrics, "read") {}
+
 batcher::batcher(std::shared_ptr<sqlite_file> file, std::shared_ptr<health> state)
     : batcher(
           [path = file->path(),
@@ -61,6 +67,7 @@ void batcher::gather() {
 }
 
 void batcher::on(change c, reply_slot<written> slot) {
+  commit_timer_.arrived(arrival_time());
   changes_.push_back(std::move(c));
   written_.push_back(std::move(slot));
   if (changes_.size() == max_batch_size) work();
@@ -68,12 +75,28 @@ void batcher::on(change c, reply_slot<written> slot) {
 }
 
 void batcher::on(look l, reply_slot<record> slot) {
+  read_timer_.arrived(arrival_time());
   looks_.push_back(std::move(l));
   read_.push_back(std::move(slot));
   gather();
 }
 
+/// Called after a blocking call. Messages carry no timestamp, so those that reached the mailbox
+/// during the call are assumed to have arrived halfway through it. Returns the current time.
+clock::time_point batcher::note_blocked(clock::time_point since) {
+  const auto now = clock::now();
+  if (const std::size_t depth = cell_->depth(); depth > in_mailbox_.size())
+    in_mailbox_.add(since + (now - since) / 2, depth - in_mailbox_.size());
+  return now;
+}
+
+/// When the request that is being handled reached the mailbox.
+clock::time_point batcher::arrival_time() {
+  return in_mailbox_.size() > 0 ? in_mailbox_.take(1).at : clock::now();
+}
+
 void batcher::on(const work_now&) {
+  in_mailbox_.keep_newest(cell_->depth());
   if (looks_.empty() && changes_.size() < expected_ && clock::now() < not_before_) {
     ::sched_yield();
     return send(self(), work_now{});
@@ -82,12 +105,15 @@ void batcher::on(const work_now&) {
 }
 
 void batcher::on(const probe_due&) {
+  in_mailbox_.keep_newest(cell_->depth());  // expired requests leave without reaching a handler
   if (changes_.empty() && looks_.empty()) send(self(), look{probe_key});
 }
 
 /// Writes before it reads, so that a read sees all earlier changes.
 void batcher::work() {
+  const auto since = clock::now();
   const auto ready = open();
+  note_blocked(since);
   if (!ready && handle_failure(ready.error())) return send_later();
   if (!health_->is_admitted()) {
     send_after("again", admission_poll, work_now{});
@@ -97,9 +123,10 @@ void batcher::work() {
   detail::context_of(*cell_).last_request_id.compare_exchange_strong(
       none, first_number_ << calls_per_number);
   if (!write() || !read()) return send_later();
-  if (all_ && clock::now() >= sweep_at_) {
-    sweep_at_ = clock::now() + between_sweeps;
+  if (const auto now = clock::now(); all_ && now >= sweep_at_) {
+    sweep_at_ = now + between_sweeps;
     all_->sweep();
+    note_blocked(now);
   }
 }
 
@@ -155,6 +182,7 @@ bool batcher::write() {
       health_->await();
       return write_what_fits(*all_, next);
     }();
+    const auto returned = note_blocked(since);
     if (!done && handle_failure(done.error())) {
       succeeded = false;
       break;
@@ -166,6 +194,7 @@ bool batcher::write() {
     if (done) report_available();
     if (done && std::any_of(done->begin(), done->end(), [](const written& w) { return w.full; }))
       health_->report(availability::full, "it refuses writes; free space or raise its quota");
+    commit_timer_.answered(next.size(), returned);
     const std::size_t waiting = cell_->depth();  // before the answered callers send again
     {
       const wake_scope all{*answers_};
@@ -192,15 +221,18 @@ bool batcher::read() {
   std::size_t begun = 0;
   bool succeeded = true;
   while (begun < looks_.size()) {
+    const auto since = clock::now();
     auto found = [&]() -> result<std::vector<record>> {
       if (auto ready = open(); !ready) return ready.error();
       health_->await();
       return all_->read_together(std::span{looks_}.subspan(begun));
     }();
+    const auto returned = note_blocked(since);
     if (!found && handle_failure(found.error())) {
       succeeded = false;
       break;
     }
+    read_timer_.answered(found ? found->size() : 1, returned);
     if (!found) {
       read_[begun++].answer(found.error());
       continue;

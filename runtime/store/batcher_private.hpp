@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/delivery.hpp>
 #include <coppice/runtime/store/health_private.hpp>
+#include <coppice/runtime/store/request_timer_private.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 
 #include <chrono>
@@ -29,8 +30,7 @@ class batcher : public actor<change, look, work_now, probe_due> {
   using opener = std::function<result<std::unique_ptr<database>>(std::stop_token)>;
 
   /// `open` is called at the start, and again after an error.
-  batcher(opener open, std::shared_ptr<health> state)
-      : open_(std::move(open)), health_(std::move(state)) {}
+  batcher(opener open, std::shared_ptr<health> state);
   /// Takes a file that is already open, so that errors in it are reported before the actor starts.
   batcher(std::shared_ptr<sqlite_file> file, std::shared_ptr<health> state);
 
@@ -54,6 +54,8 @@ class batcher : public actor<change, look, work_now, probe_due> {
   bool read();
   bool handle_failure(const error& why);
   void report_available();
+  std::chrono::steady_clock::time_point note_blocked(std::chrono::steady_clock::time_point since);
+  std::chrono::steady_clock::time_point arrival_time();
 
   const opener open_;
   const std::shared_ptr<health> health_;
@@ -71,6 +73,8 @@ class batcher : public actor<change, look, work_now, probe_due> {
   std::vector<look> looks_;
   std::vector<reply_slot<record>> read_;
   std::optional<detail::delivery> answers_;  ///< wakes recipients after all replies are sent
+  request_timer commit_timer_, read_timer_;
+  arrival_times in_mailbox_;  ///< see `note_blocked`
 };
 
 }  // namespace coppice::store

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/wire/files_private.hpp>
 #include <coppice/runtime/wire/handshake.hpp>
 #include <coppice/runtime/wire/tls_context_private.hpp>
+#include <coppice/runtime/wire/tls_expiry_private.hpp>
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -9,8 +11,10 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <ctime>
+#include <optional>
 #include <utility>
 
 namespace coppice::wire {
@@ -42,7 +46,14 @@ result<std::vector<certificate_ptr>> certificates_in(const std::string& path) {
   return found;
 }
 
-result<void> trust(SSL_CTX* context, const std::string& path) {
+std::time_t earliest_expiry(const std::vector<certificate_ptr>& all) {
+  std::time_t earliest = expiry_of(all.front().get());
+  for (const certificate_ptr& one : all) earliest = std::min(earliest, expiry_of(one.get()));
+  return earliest;
+}
+
+/// Returns the earliest expiry in the file.
+result<std::time_t> trust(SSL_CTX* context, const std::string& path) {
   const auto authorities = certificates_in(path);
   if (!authorities) return authorities.error();
   X509_STORE* const store = SSL_CTX_get_cert_store(context);
@@ -54,7 +65,7 @@ result<void> trust(SSL_CTX* context, const std::string& path) {
     if (X509_STORE_add_cert(store, one.get()) != 1)
       return unusable(path + " cannot be used: " + openssl_error());
   }
-  return {};
+  return earliest_expiry(*authorities);
 }
 
 result<void> use_key(SSL_CTX* context, const tls_options& files,
@@ -95,25 +106,34 @@ void remark_on_dates(const X509* certificate, const std::string& path,
                       ": issue a new one");
 }
 
-/// Not an error: the authorities that the peers trust may be others, while they are replaced.
-void remark_on_issuer(SSL_CTX* context, X509* certificate, const std::string& path,
-                      std::vector<std::string>& remarks) {
+/// Returns the expiry of the trusted authority that issued the context's certificate. Having none
+/// is not an error: the peers may trust other authorities while those are replaced.
+std::optional<std::time_t> check_issuer(SSL_CTX* context, const std::string& path,
+                                        std::vector<std::string>& remarks) {
+  X509* const certificate = SSL_CTX_get0_certificate(context);
   STACK_OF(X509)* chain = nullptr;
   SSL_CTX_get0_chain_certs(context, &chain);
   const store_context_ptr check{X509_STORE_CTX_new()};
   if (!check ||
       X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context), certificate, chain) != 1)
-    return;
+    return std::nullopt;
   X509_STORE_CTX_set_flags(check.get(), X509_V_FLAG_NO_CHECK_TIME);
-  if (X509_verify_cert(check.get()) != 1)
+  std::optional<std::time_t> expiry;
+  if (X509_verify_cert(check.get()) == 1) {
+    const STACK_OF(X509)* const verified = X509_STORE_CTX_get0_chain(check.get());
+    expiry = expiry_of(sk_X509_value(verified, sk_X509_num(verified) - 1));
+  } else {
     remarks.push_back("The certificate " + path +
                       " was not issued by an authority that this node trusts: " +
                       X509_verify_cert_error_string(X509_STORE_CTX_get_error(check.get())));
+  }
   ERR_clear_error();
+  return expiry;
 }
 
-result<void> use_certificate(SSL_CTX* context, const socket_options& options,
-                             std::vector<std::string>& remarks) {
+/// Returns the earliest expiry in the file.
+result<std::time_t> use_certificate(SSL_CTX* context, const socket_options& options,
+                                    std::vector<std::string>& remarks) {
   const std::string& path = options.tls.certificate;
   const auto chain = certificates_in(path);
   if (!chain) return chain.error();
@@ -129,8 +149,7 @@ result<void> use_certificate(SSL_CTX* context, const socket_options& options,
     if (SSL_CTX_add1_chain_cert(context, (*chain)[i].get()) != 1)
       return unusable(path + " cannot be used: " + openssl_error());
   remark_on_dates(own, path, remarks);
-  remark_on_issuer(context, own, path, remarks);
-  return {};
+  return earliest_expiry(*chain);
 }
 
 void look_at(const std::string& path, std::string& look) {
@@ -160,6 +179,11 @@ bool for_both_sides(const X509* certificate) noexcept {
   // OpenSSL computes this on first use and does not call it const.
   const auto usage = X509_get_extended_key_usage(const_cast<X509*>(certificate));
   return (usage & XKU_SSL_SERVER) != 0 && (usage & XKU_SSL_CLIENT) != 0;
+}
+
+std::time_t expiry_of(const X509* certificate) noexcept {
+  std::tm utc{};
+  return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &utc) == 1 ? ::timegm(&utc) : 0;
 }
 
 result<std::string> node_named_by(const X509* certificate, std::string_view cluster) {
@@ -210,8 +234,13 @@ result<std::shared_ptr<const tls_context>> tls_context::load(const socket_option
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_max_cert_list(context, largest_chain_bytes);
 
-  if (auto done = trust(context, options.tls.ca); !done) return done.error();
-  if (auto done = use_certificate(context, options, remarks); !done) return done.error();
+  const auto first_ca_expiry = trust(context, options.tls.ca);
+  if (!first_ca_expiry) return first_ca_expiry.error();
+  const auto own_expiry = use_certificate(context, options, remarks);
+  if (!own_expiry) return own_expiry.error();
+  made->certificate_expiry_ = *own_expiry;
+  made->ca_expiry_ =
+      check_issuer(context, options.tls.certificate, remarks).value_or(*first_ca_expiry);
   if (auto done = use_key(context, options.tls, remarks); !done) return done.error();
   return std::shared_ptr<const tls_context>{std::move(made)};
 }
@@ -222,7 +251,13 @@ result<void> tls_files::open(std::vector<std::string>& reports) {
   if (!loaded) return loaded.error();
   context_ = std::move(*loaded);
   in_use_ = look;
+  update_metrics();
   return {};
+}
+
+void tls_files::update_metrics() const {
+  if (options_.actors && context_)
+    publish_expiry(detail::core_of(*options_.actors).metrics, *context_);
 }
 
 std::shared_ptr<const tls_context> tls_files::current(std::vector<std::string>& reports) {
@@ -243,6 +278,7 @@ std::shared_ptr<const tls_context> tls_files::current(std::vector<std::string>& 
         "The TLS files have changed and cannot be used; the previous ones stay in use: " +
         to_string(loaded.error().why()));
   }
+  update_metrics();
   return context_;
 }
 

@@ -5,6 +5,7 @@
 #include <coppice/runtime/wire/openssl_private.hpp>
 #include <coppice/runtime/wire/sockets.hpp>
 
+#include <ctime>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -14,6 +15,9 @@ namespace coppice::wire {
 
 /// By its extended key usage.
 bool for_both_sides(const X509* certificate) noexcept;
+
+/// The end of a certificate's validity, in Unix time. 0 if the date is malformed.
+std::time_t expiry_of(const X509* certificate) noexcept;
 
 /// The node that a certificate names within `cluster`. Fails with what is wrong with it, said of
 /// someone else: "its certificate ...". The chain to the authority is not looked at here.
@@ -29,10 +33,16 @@ class tls_context {
 
   SSL_CTX* get() const noexcept { return context_.get(); }
   const std::string& cluster() const noexcept { return cluster_; }
+  /// The earliest expiry in the certificate file, which may include intermediate authorities.
+  std::time_t certificate_expiry() const noexcept { return certificate_expiry_; }
+  /// The expiry of the trusted authority that issued the certificate. If none did, the earliest
+  /// expiry in the CA file.
+  std::time_t ca_expiry() const noexcept { return ca_expiry_; }
 
  private:
   ssl_context_ptr context_;
   std::string cluster_;
+  std::time_t certificate_expiry_ = 0, ca_expiry_ = 0;
 };
 
 /// The context that goes with the files as they are now. Not thread-safe.
@@ -47,6 +57,8 @@ class tls_files {
   std::shared_ptr<const tls_context> current(std::vector<std::string>& reports);
 
  private:
+  void update_metrics() const;
+
   const socket_options& options_;
   std::shared_ptr<const tls_context> context_;
   std::string in_use_, reported_;  // how the files looked

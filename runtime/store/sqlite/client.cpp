@@ -21,6 +21,14 @@ constexpr auto between_tries = 10ms;
 
 }  // namespace
 
+store_client::store_client(std::string socket, std::shared_ptr<health> state,
+                           std::shared_ptr<wire::socket_watch> watch)
+    : socket_(std::move(socket)),
+      health_(std::move(state)),
+      watch_(std::move(watch)),
+      commit_timer_(cell_->home().metrics, "commit"),
+      read_timer_(cell_->home().metrics, "read") {}
+
 void store_client::started() {
   send_every(probe_interval, look_after{});
   send_pending();  // immediately, to obtain the first request id
@@ -31,11 +39,13 @@ void store_client::gather() {
 }
 
 void store_client::on(change c, reply_slot<written> slot) {
+  commit_timer_.arrived(std::chrono::steady_clock::now());
   changes_.emplace_back(std::move(c), std::move(slot));
   gather();
 }
 
 void store_client::on(look l, reply_slot<record> slot) {
+  read_timer_.arrived(std::chrono::steady_clock::now());
   looks_.emplace_back(std::move(l), std::move(slot));
   gather();
 }
@@ -86,6 +96,7 @@ void store_client::start_batch() {
          bytes < max_bytes_per_batch) {
     auto& [what, slot] = changes_.front();
     if (!what.pieces.empty() && !keeps_pieces_) {
+      commit_timer_.answered(1, q.since);
       slot.answer(
           error{errc::unreachable,
                 "the store process is an older build that does not support queues: stop it, "
@@ -158,8 +169,11 @@ void store_client::on(const look_after&) {
 void store_client::take_answer(outcome& answer) {
   question q = std::move(*asked_);
   asked_.reset();
+  const auto now = std::chrono::steady_clock::now();
+  commit_timer_.answered(q.changes.size(), now);
   if (answer.code == 0 && answer.changes.size() == q.changes.size() &&
       answer.looks.size() <= q.looks.size()) {
+    read_timer_.answered(answer.looks.size(), now);
     const auto refused = [](const written& w) { return w.full; };
     if (std::none_of(answer.changes.begin(), answer.changes.end(), refused))
       health_->report(availability::available);
@@ -176,6 +190,7 @@ void store_client::take_answer(outcome& answer) {
       q.looks[i].answer(std::move(answer.looks[i]));
     return;
   }
+  read_timer_.answered(q.looks.size(), now);
   const error why{answer.code ? static_cast<errc>(answer.code) : errc::failed, answer.why};
   health_->report(availability::unreachable, answer.why);
   for (auto& slot : q.changes) slot.answer(why);

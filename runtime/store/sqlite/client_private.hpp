@@ -4,6 +4,7 @@
 #include <coppice/runtime/base/socket_watch_private.hpp>
 #include <coppice/runtime/store/database_private.hpp>
 #include <coppice/runtime/store/health_private.hpp>
+#include <coppice/runtime/store/request_timer_private.hpp>
 #include <coppice/runtime/store/sqlite/socket_private.hpp>
 
 #include <chrono>
@@ -44,8 +45,7 @@ class store_client : public actor<change, look, ask_now, line_ready, look_after,
   using time_point = std::chrono::steady_clock::time_point;
 
   store_client(std::string socket, std::shared_ptr<health> state,
-               std::shared_ptr<wire::socket_watch> watch)
-      : socket_(std::move(socket)), health_(std::move(state)), watch_(std::move(watch)) {}
+               std::shared_ptr<wire::socket_watch> watch);
 
   void started();
   void on(change c, reply_slot<written> slot);
@@ -77,6 +77,7 @@ class store_client : public actor<change, look, ask_now, line_ready, look_after,
   std::deque<std::pair<change, reply_slot<written>>> changes_;
   std::deque<std::pair<look, reply_slot<record>>> looks_;
   std::optional<question> asked_;  ///< the batch in flight
+  request_timer commit_timer_, read_timer_;
 };
 
 }  // namespace coppice::store

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/http/door_metrics_private.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace coppice::http {
+
+namespace {
+
+/// A handler can return any number, so only standard status codes get a series of their own. The
+/// others are counted by class.
+std::string code_label(unsigned status) {
+  static constexpr std::pair<unsigned, unsigned> standard[] = {{200, 208}, {226, 226}, {300, 308},
+                                                               {400, 418}, {421, 426}, {428, 429},
+                                                               {431, 431}, {451, 451}, {500, 511}};
+  for (const auto& [first, last] : standard)
+    if (status >= first && status <= last) return std::to_string(status);
+  return std::to_string(status / 100) + "xx";
+}
+
+}  // namespace
+
+door_metrics::door_metrics(detail::metric_registry& registry, std::string door_path)
+    : registry_(registry),
+      door_(std::move(door_path)),
+      seconds_(registry.own(detail::metric_kind::histogram, "coppice_http_seconds",
+                            "Time from the first byte of a request to the start of its response.",
+                            {{"door", door_}})),
+      abandoned_(registry.own(detail::metric_kind::counter, "coppice_http_abandoned_total",
+                              "Requests whose client disconnected before the response.",
+                              {{"door", door_}})) {
+  // Prometheus sees no increase in a series that begins above zero.
+  for (const unsigned status : {200U, 500U, 503U, 504U}) responses(status);
+}
+
+void door_metrics::operator()(unsigned status, std::chrono::steady_clock::duration took) {
+  seconds_.observe(std::chrono::duration<double>(took).count());
+  (status == 0 ? abandoned_ : responses(status)).add(1);
+}
+
+detail::metric_series& door_metrics::responses(unsigned status) {
+  status = std::min(status, highest_status);  // RFC 9110, 15: clients treat higher ones as 5xx
+  detail::metric_series*& known = responses_[status];
+  if (!known)
+    known = &registry_.own(detail::metric_kind::counter, "coppice_http_responses_total",
+                           "Responses that an HTTP listener has sent, by status code.",
+                           {{"door", door_}, {"code", code_label(status)}});
+  return *known;
+}
+
+}  // namespace coppice::http

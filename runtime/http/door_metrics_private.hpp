@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/metric_registry.hpp>
+
+#include <array>
+#include <chrono>
+#include <string>
+
+namespace coppice::http {
+
+/// Records a listener's latency and response counts. Each series is looked up once. Not
+/// thread-safe: only the server's I/O thread calls it.
+class door_metrics {
+ public:
+  door_metrics(detail::metric_registry& registry, std::string door_path);
+
+  /// Serves as `server_options::on_response`.
+  void operator()(unsigned status, std::chrono::steady_clock::duration took);
+
+ private:
+  static constexpr unsigned highest_status = 599;
+
+  detail::metric_series& responses(unsigned status);
+
+  detail::metric_registry& registry_;
+  std::string door_;
+  detail::metric_series& seconds_;
+  detail::metric_series& abandoned_;
+  std::array<detail::metric_series*, highest_status + 1> responses_{};  ///< by status
+};
+
+}  // namespace coppice::http
