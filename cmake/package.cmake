@@ -37,6 +37,8 @@ set(pc_prefix "\${pcfiledir}/${up}")
 configure_file(${PROJECT_SOURCE_DIR}/cmake/coppice.pc.in ${PROJECT_BINARY_DIR}/coppice.pc @ONLY)
 install(FILES ${PROJECT_BINARY_DIR}/coppice.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/cmake/systemd/ DESTINATION lib/systemd/system)
+install(FILES ${PROJECT_SOURCE_DIR}/cmake/monitoring/alerts.yml
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/coppice/monitoring)
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)
 
 if(PROJECT_IS_TOP_LEVEL)

@@ -216,6 +216,7 @@ set_tests_properties(${all_tests} PROPERTIES SKIP_RETURN_CODE 77)
 
 add_subdirectory(layout)
 add_subdirectory(install)
+add_subdirectory(monitoring)
 add_subdirectory(tsan)
 add_subdirectory(fuzz)
 add_subdirectory(systems)

@@ -1,0 +1,167 @@
+# SPDX-License-Identifier: BSD-3-Clause
+# Prometheus alerting rules for Coppice. All nodes of a cluster, and no other targets, must have the
+# same `job` label. See docs/operating/alerts.md for the setup and for what to do about each alert.
+groups:
+  - name: coppice.nodes
+    rules:
+      # A job counts as a Coppice cluster if it has exported Coppice metrics. ALERTS keeps the alert
+      # firing when all nodes have been down for longer than a day.
+      - alert: CoppiceNodeDown
+        expr: |
+          up == 0 and on (job)
+            (last_over_time(coppice_uptime_seconds[1d]) or ALERTS{alertname="CoppiceNodeDown"})
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Node {{ $labels.instance }} of {{ $labels.job }} does not answer scrapes."
+          runbook_url: docs/operating/alerts.md#coppicenodedown
+
+      - alert: CoppiceNodeRestarting
+        expr: |
+          changes(process_start_time_seconds[15m]) >= 3
+            and on (job, instance) last_over_time(coppice_uptime_seconds[15m])
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} of {{ $labels.job }} has restarted {{ $value }} times in 15 minutes."
+          runbook_url: docs/operating/alerts.md#coppicenoderestarting
+
+      - alert: CoppicePeerUnreachable
+        expr: count by (job, member) (coppice_member_opinion{opinion=~"unreachable|unknown"} == 1)
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.member }} of {{ $labels.job }} is unreachable for {{ $value }} of its peers."
+          runbook_url: docs/operating/alerts.md#coppicepeerunreachable
+
+      - alert: CoppiceNodeNotReady
+        expr: coppice_ready == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} of {{ $labels.job }} is not ready."
+          runbook_url: docs/operating/alerts.md#coppicenodenotready
+
+      - alert: CoppiceCrashLoop
+        expr: increase(coppice_restarts_total[5m]) > 10 or coppice_parked > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Actors on {{ $labels.instance }} of {{ $labels.job }} keep crashing or are parked."
+          runbook_url: docs/operating/alerts.md#coppicecrashloop
+
+      - alert: CoppiceCertificateExpiring
+        expr: coppice_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The {{ $labels.certificate }} certificate on {{ $labels.instance }} of {{ $labels.job }}
+            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
+          runbook_url: docs/operating/alerts.md#coppicecertificateexpiring
+
+  - name: coppice.storage
+    rules:
+      - alert: CoppiceStoreUnavailable
+        expr: coppice_store_up == 0 or coppice_store_full == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The store of {{ $labels.job }} is unreachable or full for node {{ $labels.instance }}."
+          runbook_url: docs/operating/alerts.md#coppicestoreunavailable
+
+      - alert: CoppiceStoreSlow
+        expr: histogram_quantile(0.99, rate(coppice_store_seconds_bucket[5m])) > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The 99th percentile of store {{ $labels.operation }}s on {{ $labels.instance }} of {{ $labels.job }}
+            is {{ $value | humanizeDuration }}.
+          runbook_url: docs/operating/alerts.md#coppicestoreslow
+
+      - alert: CoppiceBrokerUnavailable
+        expr: count by (job, queue) (coppice_broker_up == 0 or coppice_broker_full == 1)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The broker of queue {{ $labels.queue }} in {{ $labels.job }} is unreachable or full."
+          runbook_url: docs/operating/alerts.md#coppicebrokerunavailable
+
+      # The first condition finds a stalled queue, which records no delays. The second one finds a
+      # backlog in a broker, which coppice_queue_waiting does not count.
+      - alert: CoppiceQueueBacklog
+        expr: |
+          sum by (job, queue) (coppice_queue_waiting)
+            > 300 * sum by (job, queue) (rate(coppice_queue_handled_total[5m]))
+          or
+          histogram_quantile(0.5, sum by (job, queue, le) (rate(coppice_queue_delay_seconds_bucket[5m]))) > 60
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The consumers of queue {{ $labels.queue }} in {{ $labels.job }} are not keeping up."
+          runbook_url: docs/operating/alerts.md#coppicequeuebacklog
+
+      - alert: CoppiceDeadLetters
+        expr: sum by (job, queue) (coppice_queue_dead) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Queue {{ $labels.queue }} in {{ $labels.job }} has dead letters: {{ $value }}."
+          runbook_url: docs/operating/alerts.md#coppicedeadletters
+
+  - name: coppice.requests
+    rules:
+      - alert: CoppiceOverloaded
+        expr: sum by (job, group) (rate(coppice_shed_total[5m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.group }} in {{ $labels.job }} is overloaded and sheds requests."
+          runbook_url: docs/operating/alerts.md#coppiceoverloaded
+
+      - alert: CoppiceDegradedMode
+        expr: max by (job, mode) (coppice_mode) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The degraded mode {{ $labels.mode }} is on in {{ $labels.job }}."
+          runbook_url: docs/operating/alerts.md#coppicedegradedmode
+
+      # The minimum count keeps single errors of an idle service from firing the alert.
+      - alert: CoppiceHttpErrors
+        expr: |
+          sum by (job, door) (rate(coppice_http_responses_total{code=~"5.."}[5m]))
+            / sum by (job, door) (rate(coppice_http_responses_total[5m])) > 0.05
+          and
+          sum by (job, door) (increase(coppice_http_responses_total{code=~"5.."}[5m])) >= 10
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            {{ $labels.door }} in {{ $labels.job }} answers {{ $value | humanizePercentage }} of requests with 5xx.
+          runbook_url: docs/operating/alerts.md#coppicehttperrors
+
+      - alert: CoppiceHttpSlow
+        expr: histogram_quantile(0.95, sum by (job, door, le) (rate(coppice_http_seconds_bucket[5m]))) > 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The 95th percentile of response times at {{ $labels.door }} in {{ $labels.job }}
+            is {{ $value | humanizeDuration }}.
+          runbook_url: docs/operating/alerts.md#coppicehttpslow

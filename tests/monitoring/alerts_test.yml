@@ -1,0 +1,302 @@
+# SPDX-License-Identifier: BSD-3-Clause
+# Cases for `promtool test rules`. rules_test.sh requires a firing and a silent case for each alert.
+rule_files: [../../cmake/monitoring/alerts.yml]
+evaluation_interval: 1m
+
+tests:
+  - name: a node goes down, another was never up, and a foreign job is ignored
+    interval: 1m
+    input_series:
+      - {series: 'up{job="shop",instance="a:1"}', values: 1 1 1 0x10}
+      - {series: 'up{job="shop",instance="b:1"}', values: 0x13}
+      - {series: 'coppice_uptime_seconds{job="shop",instance="a:1"}', values: 1 61 121 stale}
+      - {series: 'up{job="mail",instance="m:1"}', values: 0x13}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: CoppiceNodeDown, exp_alerts: []}
+      - eval_time: 12m
+        alertname: CoppiceNodeDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, instance: "a:1"}
+            exp_annotations:
+              summary: "Node a:1 of shop does not answer scrapes."
+              runbook_url: docs/operating/alerts.md#coppicenodedown
+          - exp_labels: {severity: critical, job: shop, instance: "b:1"}
+            exp_annotations:
+              summary: "Node b:1 of shop does not answer scrapes."
+              runbook_url: docs/operating/alerts.md#coppicenodedown
+
+  - name: three restarts count; one restart and a foreign process do not
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="shop",instance="a:1"}', values: 1 1 100 200 300x30}
+      - {series: 'coppice_uptime_seconds{job="shop",instance="a:1"}', values: 1x34}
+      - {series: 'process_start_time_seconds{job="shop",instance="b:1"}', values: 1 1 100x32}
+      - {series: 'coppice_uptime_seconds{job="shop",instance="b:1"}', values: 1x34}
+      - {series: 'process_start_time_seconds{job="mail",instance="m:1"}', values: 1 1 100 200 300x30}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: CoppiceNodeRestarting, exp_alerts: []}
+      - {eval_time: 25m, alertname: CoppiceNodeRestarting, exp_alerts: []}
+      - eval_time: 5m
+        alertname: CoppiceNodeRestarting
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, instance: "a:1"}
+            exp_annotations:
+              summary: "Node a:1 of shop has restarted 3 times in 15 minutes."
+              runbook_url: docs/operating/alerts.md#coppicenoderestarting
+
+  - name: an unreachable peer is one alert, and a peer that has left is none
+    interval: 1m
+    input_series:
+      - series: 'coppice_member_opinion{job="shop",instance="a:1",member="gamma",opinion="unreachable"}'
+        values: 0x4 1x10
+      - {series: 'coppice_member_opinion{job="shop",instance="b:1",member="gamma",opinion="unknown"}', values: 0x4 1x10}
+      - {series: 'coppice_member_opinion{job="shop",instance="a:1",member="delta",opinion="left"}', values: 1x15}
+      - {series: 'coppice_member_opinion{job="shop",instance="a:1",member="beta",opinion="up"}', values: 1x15}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: CoppicePeerUnreachable, exp_alerts: []}
+      - eval_time: 8m
+        alertname: CoppicePeerUnreachable
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, member: gamma}
+            exp_annotations:
+              summary: "Node gamma of shop is unreachable for 2 of its peers."
+              runbook_url: docs/operating/alerts.md#coppicepeerunreachable
+
+  - name: a node stays unready, and another one starts slowly
+    interval: 1m
+    input_series:
+      - {series: 'coppice_ready{job="shop",instance="a:1"}', values: 0x10}
+      - {series: 'coppice_ready{job="shop",instance="b:1"}', values: 0 0 0 1x7}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CoppiceNodeNotReady, exp_alerts: []}
+      - eval_time: 6m
+        alertname: CoppiceNodeNotReady
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, instance: "a:1"}
+            exp_annotations:
+              summary: "Node a:1 of shop is not ready."
+              runbook_url: docs/operating/alerts.md#coppicenodenotready
+
+  - name: steady restarts and a parked child count; one burst does not
+    interval: 1m
+    input_series:
+      - {series: 'coppice_restarts_total{job="shop",instance="a:1"}', values: 0+6x20}
+      - {series: 'coppice_parked{job="shop",instance="a:1"}', values: 0x20}
+      - {series: 'coppice_parked{job="shop",instance="b:1"}', values: 1x20}
+      - {series: 'coppice_restarts_total{job="shop",instance="c:1"}', values: 0 100x19}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: CoppiceCrashLoop, exp_alerts: []}
+      - eval_time: 15m
+        alertname: CoppiceCrashLoop
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, instance: "a:1"}
+            exp_annotations:
+              summary: "Actors on a:1 of shop keep crashing or are parked."
+              runbook_url: docs/operating/alerts.md#coppicecrashloop
+          - exp_labels: {severity: warning, job: shop, instance: "b:1"}
+            exp_annotations:
+              summary: "Actors on b:1 of shop keep crashing or are parked."
+              runbook_url: docs/operating/alerts.md#coppicecrashloop
+
+  - name: certificates that expire in ten days, have expired, and last a year, until they are renewed
+    interval: 1m
+    input_series:
+      - series: 'coppice_certificate_expiry_timestamp_seconds{job="shop",instance="a:1",certificate="node"}'
+        values: 864900x19 31536000x5
+      - series: 'coppice_certificate_expiry_timestamp_seconds{job="shop",instance="a:1",certificate="store"}'
+        values: 60x19 31536000x5
+      - series: 'coppice_certificate_expiry_timestamp_seconds{job="shop",instance="a:1",certificate="ca"}'
+        values: 31536000x25
+    alert_rule_test:
+      - {eval_time: 21m, alertname: CoppiceCertificateExpiring, exp_alerts: []}
+      - eval_time: 15m
+        alertname: CoppiceCertificateExpiring
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, instance: "a:1", certificate: node}
+            exp_annotations:
+              summary: "The node certificate on a:1 of shop expires in 10d 0h 0m 0s."
+              runbook_url: docs/operating/alerts.md#coppicecertificateexpiring
+          - exp_labels: {severity: warning, job: shop, instance: "a:1", certificate: store}
+            exp_annotations:
+              summary: "The store certificate on a:1 of shop has expired."
+              runbook_url: docs/operating/alerts.md#coppicecertificateexpiring
+
+  - name: the store is unreachable for one node and full for another
+    interval: 1m
+    input_series:
+      - {series: 'coppice_store_up{job="shop",instance="a:1"}', values: 1x4 0x5}
+      - {series: 'coppice_store_full{job="shop",instance="a:1"}', values: 0x10}
+      - {series: 'coppice_store_up{job="shop",instance="b:1"}', values: 1x10}
+      - {series: 'coppice_store_full{job="shop",instance="b:1"}', values: 0x4 1x5}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CoppiceStoreUnavailable, exp_alerts: []}
+      - eval_time: 7m
+        alertname: CoppiceStoreUnavailable
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, instance: "a:1"}
+            exp_annotations:
+              summary: "The store of shop is unreachable or full for node a:1."
+              runbook_url: docs/operating/alerts.md#coppicestoreunavailable
+          - exp_labels: {severity: critical, job: shop, instance: "b:1"}
+            exp_annotations:
+              summary: "The store of shop is unreachable or full for node b:1."
+              runbook_url: docs/operating/alerts.md#coppicestoreunavailable
+
+  - name: 2 % of commits are slow, and reads are fast
+    interval: 1m
+    input_series:
+      - {series: 'coppice_store_seconds_bucket{job="shop",instance="a:1",operation="commit",le="0.5"}', values: 0+98x20}
+      - {series: 'coppice_store_seconds_bucket{job="shop",instance="a:1",operation="commit",le="1"}', values: 0+100x20}
+      - series: 'coppice_store_seconds_bucket{job="shop",instance="a:1",operation="commit",le="+Inf"}'
+        values: 0+100x20
+      - {series: 'coppice_store_seconds_bucket{job="shop",instance="a:1",operation="read",le="0.5"}', values: 0+995x20}
+      - {series: 'coppice_store_seconds_bucket{job="shop",instance="a:1",operation="read",le="1"}', values: 0+1000x20}
+      - series: 'coppice_store_seconds_bucket{job="shop",instance="a:1",operation="read",le="+Inf"}'
+        values: 0+1000x20
+    alert_rule_test:
+      - {eval_time: 9m, alertname: CoppiceStoreSlow, exp_alerts: []}
+      - eval_time: 15m
+        alertname: CoppiceStoreSlow
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, instance: "a:1", operation: commit}
+            exp_annotations:
+              summary: "The 99th percentile of store commits on a:1 of shop is 750ms."
+              runbook_url: docs/operating/alerts.md#coppicestoreslow
+
+  - name: one broker is unreachable, one is full, and one is healthy
+    interval: 1m
+    input_series:
+      - {series: 'coppice_broker_up{job="shop",instance="a:1",queue="mail"}', values: 0x10}
+      - {series: 'coppice_broker_up{job="shop",instance="b:1",queue="mail"}', values: 0x10}
+      - {series: 'coppice_broker_full{job="shop",instance="a:1",queue="jobs"}', values: 1x10}
+      - {series: 'coppice_broker_up{job="shop",instance="a:1",queue="fine"}', values: 1x10}
+      - {series: 'coppice_broker_full{job="shop",instance="a:1",queue="fine"}', values: 0x10}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CoppiceBrokerUnavailable, exp_alerts: []}
+      - eval_time: 6m
+        alertname: CoppiceBrokerUnavailable
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, queue: mail}
+            exp_annotations:
+              summary: "The broker of queue mail in shop is unreachable or full."
+              runbook_url: docs/operating/alerts.md#coppicebrokerunavailable
+          - exp_labels: {severity: warning, job: shop, queue: jobs}
+            exp_annotations:
+              summary: "The broker of queue jobs in shop is unreachable or full."
+              runbook_url: docs/operating/alerts.md#coppicebrokerunavailable
+
+  - name: a stalled queue and long delays count; a busy and an idle queue do not
+    interval: 1m
+    input_series:
+      - {series: 'coppice_queue_waiting{job="shop",instance="a:1",queue="stalled"}', values: 3x25}
+      - {series: 'coppice_queue_handled_total{job="shop",instance="a:1",queue="stalled"}', values: 7x25}
+      - {series: 'coppice_queue_waiting{job="shop",instance="a:1",queue="busy"}', values: 1000x25}
+      - {series: 'coppice_queue_handled_total{job="shop",instance="a:1",queue="busy"}', values: 0+6000x25}
+      - {series: 'coppice_queue_waiting{job="shop",instance="a:1",queue="idle"}', values: 0x25}
+      - {series: 'coppice_queue_handled_total{job="shop",instance="a:1",queue="idle"}', values: 0x25}
+      - {series: 'coppice_queue_delay_seconds_bucket{job="shop",instance="a:1",queue="late",le="100"}', values: 0x25}
+      - series: 'coppice_queue_delay_seconds_bucket{job="shop",instance="a:1",queue="late",le="+Inf"}'
+        values: 0+50x25
+      - series: 'coppice_queue_delay_seconds_bucket{job="shop",instance="a:1",queue="busy",le="100"}'
+        values: 0+6000x25
+      - series: 'coppice_queue_delay_seconds_bucket{job="shop",instance="a:1",queue="busy",le="+Inf"}'
+        values: 0+6000x25
+    alert_rule_test:
+      - {eval_time: 14m, alertname: CoppiceQueueBacklog, exp_alerts: []}
+      - eval_time: 20m
+        alertname: CoppiceQueueBacklog
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, queue: stalled}
+            exp_annotations:
+              summary: "The consumers of queue stalled in shop are not keeping up."
+              runbook_url: docs/operating/alerts.md#coppicequeuebacklog
+          - exp_labels: {severity: warning, job: shop, queue: late}
+            exp_annotations:
+              summary: "The consumers of queue late in shop are not keeping up."
+              runbook_url: docs/operating/alerts.md#coppicequeuebacklog
+
+  - name: dead letters are summed over the nodes, until they are retried
+    interval: 1m
+    input_series:
+      - {series: 'coppice_queue_dead{job="shop",instance="a:1",queue="mail"}', values: 1x9 0x5}
+      - {series: 'coppice_queue_dead{job="shop",instance="b:1",queue="mail"}', values: 2x9 0x5}
+    alert_rule_test:
+      - {eval_time: 11m, alertname: CoppiceDeadLetters, exp_alerts: []}
+      - eval_time: 6m
+        alertname: CoppiceDeadLetters
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, queue: mail}
+            exp_annotations:
+              summary: "Queue mail in shop has dead letters: 3."
+              runbook_url: docs/operating/alerts.md#coppicedeadletters
+
+  - name: steady shedding counts, and one burst does not
+    interval: 1m
+    input_series:
+      - series: 'coppice_shed_total{job="shop",instance="a:1",group="/shop/prices",priority="normal"}'
+        values: 0+60x20
+      - {series: 'coppice_shed_total{job="shop",instance="a:1",group="/shop/tips",priority="normal"}', values: 0 900x19}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: CoppiceOverloaded, exp_alerts: []}
+      - eval_time: 15m
+        alertname: CoppiceOverloaded
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, group: /shop/prices}
+            exp_annotations:
+              summary: "/shop/prices in shop is overloaded and sheds requests."
+              runbook_url: docs/operating/alerts.md#coppiceoverloaded
+
+  - name: a mode stays on at one node
+    interval: 1m
+    input_series:
+      - {series: 'coppice_mode{job="shop",instance="a:1",mode="basic"}', values: 1x20}
+      - {series: 'coppice_mode{job="shop",instance="b:1",mode="basic"}', values: 0x20}
+      - {series: 'coppice_mode{job="shop",instance="a:1",mode="quiet"}', values: 0x20}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: CoppiceDegradedMode, exp_alerts: []}
+      - eval_time: 16m
+        alertname: CoppiceDegradedMode
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, mode: basic}
+            exp_annotations:
+              summary: "The degraded mode basic is on in shop."
+              runbook_url: docs/operating/alerts.md#coppicedegradedmode
+
+  - name: 10 % of 5xx count; 1 %, 4xx and the errors of an idle listener do not
+    interval: 1m
+    input_series:
+      - {series: 'coppice_http_responses_total{job="shop",instance="a:1",door="/bad",code="200"}', values: 0+90x15}
+      - {series: 'coppice_http_responses_total{job="shop",instance="a:1",door="/bad",code="503"}', values: 0+6x15}
+      - {series: 'coppice_http_responses_total{job="shop",instance="a:1",door="/bad",code="5xx"}', values: 0+4x15}
+      - {series: 'coppice_http_responses_total{job="shop",instance="a:1",door="/good",code="200"}', values: 0+490x15}
+      - {series: 'coppice_http_responses_total{job="shop",instance="a:1",door="/good",code="404"}', values: 0+500x15}
+      - {series: 'coppice_http_responses_total{job="shop",instance="a:1",door="/good",code="500"}', values: 0+10x15}
+      - {series: 'coppice_http_responses_total{job="shop",instance="a:1",door="/idle",code="500"}', values: 0+1x15}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CoppiceHttpErrors, exp_alerts: []}
+      - eval_time: 12m
+        alertname: CoppiceHttpErrors
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, door: /bad}
+            exp_annotations:
+              summary: "/bad in shop answers 10% of requests with 5xx."
+              runbook_url: docs/operating/alerts.md#coppicehttperrors
+
+  - name: 10 % of slow responses count, and 1 % do not
+    interval: 1m
+    input_series:
+      - {series: 'coppice_http_seconds_bucket{job="shop",instance="a:1",door="/slow",le="1"}', values: 0+90x20}
+      - {series: 'coppice_http_seconds_bucket{job="shop",instance="a:1",door="/slow",le="2.5"}', values: 0+100x20}
+      - {series: 'coppice_http_seconds_bucket{job="shop",instance="a:1",door="/slow",le="+Inf"}', values: 0+100x20}
+      - {series: 'coppice_http_seconds_bucket{job="shop",instance="a:1",door="/fast",le="1"}', values: 0+99x20}
+      - {series: 'coppice_http_seconds_bucket{job="shop",instance="a:1",door="/fast",le="2.5"}', values: 0+100x20}
+      - {series: 'coppice_http_seconds_bucket{job="shop",instance="a:1",door="/fast",le="+Inf"}', values: 0+100x20}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: CoppiceHttpSlow, exp_alerts: []}
+      - eval_time: 15m
+        alertname: CoppiceHttpSlow
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, door: /slow}
+            exp_annotations:
+              summary: "The 95th percentile of response times at /slow in shop is 1.75s."
+              runbook_url: docs/operating/alerts.md#coppicehttpslow
