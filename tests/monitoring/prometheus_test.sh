@@ -20,7 +20,7 @@ add_node alpha hooks 'roles = ["courier"]' 'http_tls = true'
 add_node catalog catalog 'roles = ["door", "data"]' "arguments = [\"--door\", \"$catalog_door\"]" "$token"
 add_absent_server '[[queue]]\nname = "hooks"' amqps
 start_cluster
-until_so well || fail "the cluster did not start"
+until_so coppice status || fail "the cluster did not start"  # all are ready, although degraded
 
 sed -E 's/^( +for:) .*/\1 1s/' "$rules" >alerts.yml
 {
