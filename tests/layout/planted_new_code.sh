@@ -6,7 +6,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
 mkdir -p "$root/tests/layout" "$root/build" && cd "$root" || exit 1
-cp "$here/new_code.sh" tests/layout/ && cp "$here/../../.clang-tidy" . || exit 1
+cp "$here"/{new_code.sh,tidy_lines.py} tests/layout/ && cp "$here/../../.clang-tidy" . || exit 1
 echo build >.gitignore
 failed=0
 
@@ -15,8 +15,13 @@ commit() {
     commit -qm "$1" || exit 1
 }
 check() {  # check EXPECTED WHAT: EXPECTED is `clean`, or a pattern in the output of a failure
-  local output
-  if output=$(tests/layout/new_code.sh build 2>&1); then
+  : >build/runs
+  output=$(tests/layout/new_code.sh build 2>&1)
+  status=$?
+  also "$@"
+}
+also() {  # also EXPECTED WHAT: a further expectation of the latest check
+  if [ "$status" = 0 ]; then
     [ "$1" = clean ] && return
   else
     [ "$1" != clean ] && grep -q "$1" <<<"$output" && return
@@ -24,11 +29,26 @@ check() {  # check EXPECTED WHAT: EXPECTED is `clean`, or a pattern in the outpu
   printf '%s: expected %s\n%s\n' "$2" "$1" "$output"
   failed=1
 }
-discard() { git reset -q --hard && git clean -qf; }
+runs() {  # runs COUNT WHAT: the latest check started clang-tidy COUNT times
+  [ "$(wc -l <build/runs)" = "$1" ] && return
+  printf '%s: expected %s runs of clang-tidy\n%s\n' "$2" "$1" "$(cat build/runs)"
+  failed=1
+}
+discard() { git reset -q --hard && git clean -qfd; }
 
 unset COPPICE_LINT_BASE
-echo '[{"directory":"'"$root"'","file":"old.cpp","command":"c++ -c old.cpp"}]' \
-  >build/compile_commands.json
+cat >build/clang-tidy <<END
+#!/bin/bash
+echo "\${*: -1}" >>"$root/build/runs"
+[ -z "\${CRASH:-}" ] || kill -KILL \$\$
+exec "$(command -v clang-tidy)" "\$@"
+END
+chmod +x build/clang-tidy
+PATH=$root/build:$PATH
+for source in old.cpp a.cpp lib/{b,c}.cpp tests/{a,b,c}_test.cpp larger_{1..35}.cpp new.cpp; do
+  printf '{"directory":"%s","file":"%s","command":"c++ -std=c++20 -Wall -Wshadow -Werror -c %s"}\n' \
+    "$root" "$root/$source" "$root/$source"
+done | paste -sd , | sed 's/.*/[&]/' >build/compile_commands.json
 git init -q .
 echo 'int* written_long_ago() { return 0; }' >old.cpp
 commit 2001-01-01T00:00:00Z
@@ -66,9 +86,73 @@ echo 'int* fresh() { return 0; }' >>moved.cpp
 check 'moved.cpp:2:.*nullptr' "a line after a moved function is wrong"
 discard
 
-for i in {1..35}; do printf 'int one();\nint two();\n' >"larger_$i.cpp"; done
+# Batches.
+mkdir lib
+printf 'int in_a();\nint also_in_a();' >a.cpp
+printf '#include "outer.hpp"\nnamespace unused = outer;\nint* in_b() { return 0; }\n' >lib/b.cpp
+printf '#if 1\n#if 1\n#endif\n#endif\n' >lib/c.cpp
+printf '#include "inner.hpp"\nnamespace outer {}\n' >lib/outer.hpp
+printf '\ninline int* inner() { return 0; }\n' >lib/inner.hpp
+printf 'inline int* first() { return 0; }\n' >first.hpp
+printf '\nint defined() { return 1; }\n' >lib/second.hpp
+check '/lib/b.cpp:3:22:.*nullptr' "a source in a batch is wrong"
+also '/lib/b.cpp:2:.*misc-unused-alias-decls' "a check for the main file only, in a batch"
+also '/lib/c.cpp:2:.*redundant-preprocessor' "a preprocessor check for the main file only"
+also '/lib/c.cpp:1:.*note' "the note of a finding in a batch"
+also '/lib/inner.hpp:2:.*nullptr' "a header is included indirectly"
+also '/first.hpp:1:.*nullptr' "the first header of a batch is wrong"
+also '/lib/second.hpp:2:.*definitions-in-headers' "the second header of a batch is wrong"
+runs 2 "one batch of sources and one of headers"
+discard
+
+mkdir lib
+printf '#pragma once\nnamespace n { int f(); }\n' >n.hpp
+printf '#include "n.hpp"\nusing n::f;\n#include "lib/using.hpp"\n' >a.cpp
+printf '#include "../n.hpp"\n#include "alias.hpp"\nint g() { using n::f; return f(); }\n' >lib/b.cpp
+printf 'const int unused = 1;\n' >lib/c.cpp
+printf 'namespace m { int h(); }\nusing m::h;\n' >lib/using.hpp
+printf 'namespace k {}\nnamespace alias = k;\n' >lib/alias.hpp
+check '/a.cpp:2:.*misc-unused-using-decls' "only another source uses the name"
+also '/lib/using.hpp:2:.*misc-unused-using-decls' "an included header has an unused declaration"
+also '/lib/alias.hpp:2:.*misc-unused-alias-decls' "an included header has an unused alias"
+also '/lib/c.cpp:1:.*unused-const-variable' "a compiler warning for the main file only"
+discard
+
+echo 'int* same() { return nullptr; }' | tee a.cpp >>old.cpp
+check clean "two sources define the same name"
+echo 'int* fresh() { return 0; }' >>a.cpp
+check '/a.cpp:2:.*nullptr' "a source is wrong in a batch that does not compile"
+discard
+echo 'int name;' >a.cpp
+echo 'int shadows(int name) { return name; }' >>old.cpp
+check clean "a parameter has the name of a variable in another source"
+runs 1 "shadowing between sources does not split a batch"
+echo 'int shadows_too(int name) { return name; }' >>a.cpp
+check '/a.cpp:2:.*shadow' "a parameter has the name of a variable in the same source"
+discard
+echo 'int declared_twice();' | tee a.cpp >>old.cpp
+check clean "two sources declare the same function, and a batched old line is wrong"
+CRASH=1 check 'clang-tidy failed' "clang-tidy crashes"
+discard
+
+cp "$here/../.clang-tidy" tests/
+printf '#pragma once\nstruct big { big(const big&); int n; };\n' >big.hpp
+printf '#include "../big.hpp"\nint same(big b) { return b.n; }\n' >tests/a_test.cpp
+cp tests/a_test.cpp tests/b_test.cpp
+printf 'namespace tools { int one(); }\n' >tests/tools.hpp
+printf '#include "tools.hpp"\nnamespace tools { int two() { return one(); } }\n' >tests/c_test.cpp
+check clean "batched tests define the same name, reopen a namespace and may copy"
+runs 2 "one batch of tests, and a header with another configuration"
+echo 'int* fresh() { return 0; }' >>tests/b_test.cpp
+echo 'inline int copies(big b) { return b.n; }' >>big.hpp
+check '/tests/b_test.cpp:3:.*nullptr' "a test in a batch is wrong"
+also '/big.hpp:3:.*performance' "only tests include a header that may not copy"
+discard
+
+for i in {1..35}; do printf 'int one_%s();\nint two_%s();\n' "$i" "$i" >"larger_$i.cpp"; done
 echo 'int* fresh() { return 0; }' >new.cpp
 check 'new.cpp:1:.*nullptr' "the smallest of many changes is wrong"
+runs 2 "36 sources"
 rm larger_*.cpp
 
 commit 2001-03-01T00:00:00Z
