@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// The details of the actor that is selected in the tree.
+
+import {actionButtons} from './actions.js';
+import {h} from './dom.js';
+import {count, duration} from './format.js';
+import {badge, card, code, empty, facts, name, note} from './widgets.js';
+
+function kill(node, {path, supervisor}) {
+  return {
+    label: 'Kill',
+    title: `Kill ${path} on ${node.name}`,
+    effect:
+      `${supervisor ? 'The supervisor and all its children end' : 'The actor ends'} at ` +
+      'once, and state that is not durable is lost. Its supervisor handles this like a crash, ' +
+      'and counts it towards its restart limit.',
+    route: 'kill',
+    body: {path},
+    danger: true,
+    done: () => `Killed ${path} on ${node.name}.`,
+  };
+}
+
+export function actorDetails(cluster, node, actor) {
+  if (!actor)
+    return h(
+      'aside.unselected',
+      card(
+        'Details',
+        null,
+        empty('Select an actor', 'The arrow keys move through the tree, and open supervisors.'),
+      ),
+    );
+  return h(
+    'aside',
+    card(
+      'Details',
+      actionButtons(cluster, node, [kill(node, actor)]),
+      h(
+        'div.padded',
+        name(actor.path),
+        facts([
+          ['State', badge(actor.state)],
+          ['Class', actor.kind],
+          ['Incarnation', count(actor.incarnation)],
+          ['Restarts', count(actor.restarts)],
+          ['Mailbox', count(actor.waiting)],
+          ['Handled', count(actor.handled)],
+          actor.state === 'running' && ['Uptime', duration(actor.up_ms)],
+          'next_attempt_ms' in actor && ['Next start in', duration(actor.next_attempt_ms)],
+        ]),
+        actor.last_reason &&
+          h(
+            'div',
+            note(`Last exit, ${duration(actor.last_ended_ms)} ago`),
+            code(actor.last_reason, 'Reason of the last exit'),
+          ),
+      ),
+    ),
+  );
+}

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// Requests to the node that served the page. The token is kept in this module and nowhere else.
+
+const timeoutMs = 10_000;
+let token = '';
+
+class ApiError extends Error {
+  /** Status 0 means that no response arrived. */
+  constructor(status, message, hint = '') {
+    super(message);
+    this.status = status;
+    this.hint = hint;
+  }
+}
+
+export const hasToken = () => token !== '';
+
+export function setToken(value) {
+  token = value;
+}
+
+export function clusterUrl(route, query = {}) {
+  const search = Object.entries(query)
+    .map(([k, v]) => `${k}=${encodeURIComponent(v)}`)
+    .join('&');
+  return `api/dashboard/${route}${search && '?'}${search}`;
+}
+
+export const nodeUrl = (node, route, query) =>
+  clusterUrl(`nodes/${encodeURIComponent(node)}/${route}`, query);
+
+/** States and payloads may hold 64-bit integers, which a Number would round. */
+function keepLargeIntegers(_, value, context) {
+  const rounded = typeof value === 'number' && !Number.isSafeInteger(value);
+  return rounded && /^-?\d+$/.test(context?.source) ? BigInt(context.source) : value;
+}
+
+/** GET, or POST if there is a body. Resolves to the parsed response, or throws an ApiError. */
+export async function request(url, body) {
+  const headers = {};
+  if (token) headers.Authorization = `Bearer ${token}`;
+  if (body) headers['Content-Type'] = 'application/json';
+  let response, text, parsed;
+  try {
+    response = await fetch(url, {
+      method: body ? 'POST' : 'GET',
+      headers,
+      body: JSON.stringify(body),
+      cache: 'no-store',
+      signal: AbortSignal.timeout(timeoutMs),
+    });
+    text = await response.text();
+  } catch {
+    throw new ApiError(0, 'the node did not respond');
+  }
+  try {
+    parsed = JSON.parse(text, keepLargeIntegers);
+  } catch {
+    throw new ApiError(response.status, `the response (status ${response.status}) is not JSON`);
+  }
+  if (response.ok) return parsed;
+  throw new ApiError(response.status, parsed?.error ?? `status ${response.status}`, parsed?.hint);
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// Each group, with its replicas and requests on every node.
+
+import {collect} from './cluster.js';
+import {h} from './dom.js';
+import {count, duration, latency, plural, sum} from './format.js';
+import {href} from './route.js';
+import {badge, card, empty, missingNodes, muted, note, number, table} from './widgets.js';
+
+function status(cluster, row) {
+  const {summary, status: reply} = cluster.nodes.find(node => node.name === row.node);
+  if (reply !== 'ok') return badge('not responding');
+  if (summary.overloaded.includes(row.path)) return badge('overloaded');
+  if (summary.draining) return badge('draining');
+  if (row.running < row.copies) return badge('degraded');
+  return row.copies > 0 ? badge('running') : badge('routes only', 'neutral');
+}
+
+function peers({places}) {
+  if (places.length === 0) return muted('none');
+  return places.map((place, i) =>
+    h(
+      'span',
+      {key: place.node},
+      i > 0 && ', ',
+      place.node,
+      place.state !== 'up' && [' ', badge(place.state)],
+    ),
+  );
+}
+
+function lastFailover({last_failover: last}) {
+  if (!last) return muted('none');
+  return [
+    `${duration(last.ago_ms)} ago`,
+    note(`${plural(last.asks, 'request')}, slowest ${latency(last.slowest_us)}`),
+  ];
+}
+
+function group(cluster, path, rows) {
+  const running = plural(sum(rows.map(row => row.running)), 'replica');
+  return h(
+    'div.group',
+    {key: path},
+    card(
+      path,
+      muted(`${running} running`),
+      table(
+        [
+          ['Node', row => h('a.name', {href: href('tree', {node: row.node, q: path})}, row.node)],
+          ['Status', row => status(cluster, row)],
+          ['Replicas', row => `${count(row.running)} of ${count(row.copies)}`, 'number'],
+          ['In flight', row => number(row.in_hand), 'number'],
+          ['Forwarded', row => number(row.elsewhere), 'number'],
+          ['Waiting', row => number(row.waiting), 'number'],
+          ['Resent', row => number(row.sent_again), 'number'],
+          ['Routes to', peers],
+          ['Last failover', lastFailover],
+        ],
+        rows,
+        row => row.node,
+      ),
+    ),
+  );
+}
+
+export function groups({cluster}) {
+  const found = [
+    ...collect(
+      cluster,
+      summary => summary.groups,
+      row => row.path,
+    ),
+  ];
+  return [
+    missingNodes(cluster.nodes.filter(node => !node.summary).map(node => node.name)),
+    found.length === 0 &&
+      card(
+        'Groups',
+        null,
+        empty(
+          'No groups',
+          'A group puts replicas of an actor, on one or more nodes, behind one ref.',
+        ),
+      ),
+    found.map(([path, rows]) => group(cluster, path, rows)),
+  ];
+}
