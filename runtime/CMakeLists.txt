@@ -66,6 +66,15 @@ coppice_module(single)
 coppice_module(trace Boost::headers CURL::libcurl)
 target_compile_definitions(coppice_trace PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
 target_compile_definitions(coppice_runtime PRIVATE COPPICE_WITH_COLLECTOR)
+coppice_module(dashboard Boost::headers)
+file(GLOB web_files CONFIGURE_DEPENDS dashboard/web/[a-z]*.*)
+set(embed_script ${PROJECT_SOURCE_DIR}/cmake/embed_files.cmake)
+set(embedded ${CMAKE_CURRENT_BINARY_DIR}/embedded_files.cpp)
+add_custom_command(OUTPUT ${embedded} DEPENDS ${embed_script} ${web_files} VERBATIM
+                   COMMAND ${CMAKE_COMMAND} -DOUTPUT=${embedded} "-DFILES=${web_files}"
+                           -P ${embed_script})
+target_sources(coppice_dashboard PRIVATE ${embedded})
+set_source_files_properties(${embedded} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 coppice_module(node spdlog::spdlog CLI11::CLI11)
 
 coppice_engine(etcd OpenSSL::Crypto CURL::libcurl SQLite::SQLite3)
@@ -120,7 +129,7 @@ install(TARGETS coppice_command)
 
 # What reads files, command lines and HTTP is nowhere fast or slow, but an optimiser works longest on
 # the libraries that it is made of; where all is tested, with sanitizers, it is left alone.
-foreach(target coppice_base coppice_config coppice_http coppice_trace coppice_node
-               coppice_command_parts coppice_command)
+foreach(target coppice_base coppice_config coppice_http coppice_trace coppice_dashboard
+               coppice_node coppice_command_parts coppice_command)
   target_compile_options(${target} PRIVATE $<$<CONFIG:Debug>:-O0>)
 endforeach()

@@ -5,6 +5,7 @@
 #include <coppice/runtime/command/pids.hpp>
 #include <coppice/runtime/command/store.hpp>
 #include <coppice/runtime/command/up_config.hpp>
+#include <coppice/runtime/node/cluster_setup_private.hpp>
 
 #include <signal.h>
 #include <unistd.h>
@@ -139,6 +140,9 @@ int bring_up(const cluster_config& config, const up_request& request, const term
   }
   if (auto store = store_process(config, request.config_path))
     processes->push_back(std::move(*store));
+  for (const node_config& node : *nodes)
+    if (const std::string url = dashboard_url(node); !url.empty())
+      to.out << node.name << ": dashboard at " << url << '\n';
   to.out << std::flush;
   up_config file{current_context(request.config_path, request.nodes), config};
   return run_processes(*processes, {.stop_deadline = request.stop_deadline},

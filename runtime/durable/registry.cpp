@@ -33,6 +33,14 @@ result<const schema*> durable_registry::state_schema_of(const std::string& id) c
   return error{errc::not_found, "this node has no durable group '" + id + "'" + others};
 }
 
+std::vector<std::string> durable_registry::inspectable_groups() const {
+  const std::lock_guard lock{mutex_};
+  std::vector<std::string> ids;
+  for (const auto& [id, group] : groups_)
+    if (group.state) ids.push_back(id);
+  return ids;
+}
+
 void durable_registry::declare(const std::string& id, receiver what) {
   what.backlog = backlog_of(what.address->home(), id);
   what.backlog->limit = what.queue.most;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/api.hpp>
+#include <coppice/runtime/http/api_authorisation_private.hpp>
 #include <coppice/runtime/http/followers_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
@@ -91,23 +92,6 @@ void add_modes(const mode_report& report, json::object& body) {
   body["modes"] = std::move(modes);
   if (!overrides.empty()) body["overrides"] = std::move(overrides);
   if (!report.overloaded.empty()) body["overloaded"] = as_array(report.overloaded);
-}
-
-/// For the audit: where a request comes from, and by whose certificate.
-std::string who(const request& asked) {
-  return asked.certificate.empty() ? asked.peer
-                                   : asked.peer + " with the certificate of " + asked.certificate;
-}
-
-response not_allowed(const request& asked) {
-  if (!asked.certificate.empty())
-    return refusal(
-        403, "the certificate of '" + asked.certificate + "' does not have the admin role",
-        "use the certificate of a node with the admin role, or also send this node's HTTP token");
-  response no =
-      refusal(401, "this needs the node's HTTP token", "send Authorization: Bearer <token>");
-  no.headers.emplace_back("WWW-Authenticate", "Bearer");
-  return no;
 }
 
 std::optional<std::uint64_t> number_in(const std::string& text) {
@@ -223,12 +207,7 @@ response api::operator()(const request& asked) {
     }
     if (!e.for_everyone && !asked.authorised) {
       if (e.method == "POST")
-        impl_->tell({asked.path.substr(asked.path.find('/', 1) + 1),
-                     {},
-                     who(asked),
-                     false,
-                     asked.certificate.empty() ? "no valid token"
-                                               : "no admin certificate and no valid token"});
+        impl_->tell(refused_attempt(asked.path.substr(asked.path.find('/', 1) + 1), asked));
       return not_allowed(asked);
     }
     std::unique_lock lock{impl_->guard, std::defer_lock};

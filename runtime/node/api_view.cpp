@@ -187,7 +187,8 @@ http::node_status api_view::status() {
   const node_metrics m = of_.metrics();
   s.restarts = m.restarts;
   for (const std::uint64_t n : m.dead_letters) s.dead_letters += n;
-  if (of_.tree_now() && of_.tree->up()) s.actors = count(of_.tree->snapshot(timeout));
+  if (actor_count_ == actor_count::include && of_.tree_now() && of_.tree->up())
+    s.actors = count(of_.tree->snapshot(timeout));
   if (of_.tree_now()) s.missing = sentences(of_.tree->missing(), &is_dispensable);
   for (const std::string& id : queues_of(*of_.home))
     if (detail::core_of(*of_.home).metrics.value("coppice_queue_paused", {{"queue", id}}) > 0)

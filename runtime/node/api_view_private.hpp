@@ -11,7 +11,11 @@ namespace coppice {
 /// A node as its HTTP API sees it.
 class api_view final : public http::node_view {
  public:
-  explicit api_view(node::implementation& of) : of_(of) {}
+  /// Counting the actors for `status` takes a snapshot of the whole tree.
+  enum class actor_count : std::uint8_t { include, skip };
+
+  explicit api_view(node::implementation& of, actor_count actors = actor_count::include)
+      : of_(of), actor_count_(actors) {}
 
   http::health_report health() override;
   http::node_status status() override;
@@ -56,6 +60,7 @@ class api_view final : public http::node_view {
                                          std::uint64_t number = 0);
 
   node::implementation& of_;
+  const actor_count actor_count_;
   detail::topic_admin topic_admin_{topic_access()};
 };
 

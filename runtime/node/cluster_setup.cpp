@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/http/target_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
@@ -92,6 +93,18 @@ result<std::optional<http::server_options>> http_part(const cluster_config& conf
   o.limits.request_deadline = config.http.request_deadline;
   o.limits.idle = config.http.idle;
   return std::optional{std::move(o)};
+}
+
+std::string dashboard_url(const node_config& node) {
+  const auto at = http::split_address(node.http);
+  if (!at) return {};
+  std::string host = at->host;
+  if (host == "0.0.0.0" || host == "::") {
+    const auto dialled = http::split_address(node.address);
+    host = dialled && !node.address.starts_with("unix:") ? dialled->host : "localhost";
+  }
+  if (host.find(':') != std::string::npos) host = '[' + host + ']';
+  return (node.http_tls ? "https://" : "http://") + host + ':' + at->port + '/';
 }
 
 std::string launch_digest(const cluster_config& config, const node_config& node) {

@@ -18,6 +18,9 @@ wire::socket_options socket_part(const cluster_config& config, const std::string
 result<std::optional<http::server_options>> http_part(const cluster_config& config,
                                                       const std::string& node);
 
+/// Where a browser finds the node's dashboard. Empty: the node serves no HTTP.
+std::string dashboard_url(const node_config& node);
+
 /// A hash of the settings that all nodes share and of this node's arguments. Unlike paths, they are
 /// the same in every machine's copy of the file.
 std::string launch_digest(const cluster_config& config, const node_config& node);

@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/apart.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/runtime/dashboard/service_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
@@ -71,10 +72,14 @@ node::implementation::implementation(node_options given, children::builder to_bu
   if (options.config) start_tracing();
   std::optional<store::server_options> servers;
   if (options.config) servers = store_servers(*options.config, options.node);
-  const auto remark = [this](bool warning, const std::string& text) {
-    log.remark(warning ? cluster_options::weight::warning : cluster_options::weight::info, text);
+  const auto remark_about = [this](const char* dependency) {
+    return [this, dependency](bool warning, const std::string& text) {
+      log.timeline.add(dashboard::event_kind::dependency, dependency, text);
+      log.remark(warning ? cluster_options::weight::warning : cluster_options::weight::info, text);
+    };
   };
-  store.emplace(*home, store_file(options), std::move(servers), options.engines, remark);
+  store.emplace(*home, store_file(options), std::move(servers), options.engines,
+                remark_about("store"));
   detail::durable_registry::of(detail::core_of(*home)).open_store = [this] {
     audit.start();
     return store->engine();
@@ -90,7 +95,7 @@ node::implementation::implementation(node_options given, children::builder to_bu
     store->watch = links->beside();
     store->objection = store_objection(*options.config);
     auto& queues = detail::queue_registry::of(detail::core_of(*home));
-    queues.open_broker = [this, remark](const std::string& queue) {
+    queues.open_broker = [this, remark = remark_about("broker")](const std::string& queue) {
       return brokers.open(options, queue, remark);
     };
     queues.keeps_key_order = [this](const std::string& queue) {
@@ -156,13 +161,17 @@ result<void> node::implementation::serve() {
   }
   auto http = http_part(*options.config, options.node);
   if (!http) return http.error();
+  if (!dashboard_service) start_dashboard(*http);
   if (*http) {
     view = std::make_unique<api_view>(*this);
     api = std::make_unique<http::api>(*view, [this](const http::audit_record& a) { log.audit(a); });
     (*http)->report = [this](const std::string& what) { log.http(what); };
-    (*http)->at_once = &http::api::at_once;
-    server = std::make_unique<http::server>(std::move(**http),
-                                            [this](const auto& asked) { return (*api)(asked); });
+    (*http)->at_once = [](const http::request& asked) {
+      return http::api::at_once(asked) || dashboard::service::at_once(asked);
+    };
+    server = std::make_unique<http::server>(std::move(**http), [this](const auto& asked) {
+      return dashboard::service::serves(asked) ? (*dashboard_service)(asked) : (*api)(asked);
+    });
     if (auto listening = server->start(); !listening) return listening;
     log.info("HTTP at " + server->address());
   }
@@ -252,6 +261,7 @@ result<void> node::stop(milliseconds deadline) {
       (void)cluster_shell_access::of(*impl_->nodes).hosts().leave(std::min(left() / 2, drain_time));
     impl_->tree->stop(std::max(milliseconds{1}, left() - thread_time));
   }
+  if (impl_->dashboard_service) impl_->dashboard_service->stop();
   cluster_shell_access::of(*impl_->nodes).stop(std::min(left() / 2, farewell_time));
   if (impl_->server) impl_->server->stop();
   impl_->api.reset();

@@ -2,6 +2,7 @@
 #include <coppice/runtime/node/log_format_private.hpp>
 #include <coppice/runtime/node/node_log_private.hpp>
 
+#include <algorithm>
 #include <atomic>
 #include <cstdlib>
 #include <utility>
@@ -106,7 +107,7 @@ node_log::node_log(const node_options& options)
       writer_(name_of(options), options.log.file),
       log_(make_logger(options, writer_)),
       limits_(topics, detail::rate_limit{options.log.records_per_second}) {
-  hear_from(options.log.level);
+  hear_from(std::min(options.log.level, log_level::info));  // the timeline needs these
 }
 
 void node_log::count(std::uint64_t node_metrics::*which, std::uint64_t more) noexcept {
@@ -134,6 +135,7 @@ std::optional<std::uint64_t> node_log::admit(detail::rate_limit& limit,
 }
 
 void node_log::on_report(const supervisor_report& r) noexcept {
+  if (r.about != report_context::child_terminated) timeline.on_report(r);
   switch (r.about) {
     case report_context::progress:
       if (!log_->should_log(spdlog::level::debug)) return;
@@ -145,6 +147,7 @@ void node_log::on_report(const supervisor_report& r) noexcept {
       count(&node_metrics::crashes);
       if (r.spec && r.spec->restart != restart::temporary) count(&node_metrics::restarts);
       if (logged_by_child(r)) return;
+      timeline.on_report(r);
       if (const auto n = admit(topic::crash))
         log_->error("{} child terminated: {}{}", offender(r), r.reason.text(), left_out_text(*n));
       return;
@@ -171,6 +174,7 @@ void node_log::on_report(const supervisor_report& r) noexcept {
 /// Called by the crashed actor before its supervisor is notified. Writes the only record of the
 /// crash, with what the actor was doing.
 void node_log::on_crash(const crash_report& c) noexcept {
+  timeline.on_crash(c);
   if (const auto n = admit(topic::crash))
     log_->error(
         "path={} incarnation={} type={} event={} waiting={} handled={} links={} watchers={} "
@@ -197,6 +201,7 @@ void node_log::on_stuck(const std::string& path) noexcept {
 
 /// Only the first of consecutive failures is a warning; the others repeat it.
 void node_log::on_backoff(backoff_step step, const missing_child& child) noexcept {
+  if (step == backoff_step::parked) timeline.on_parked(child);
   const auto level = step == backoff_step::parked       ? spdlog::level::err
                      : step == backoff_step::runs_again ? spdlog::level::info
                      : child.failed_in_a_row <= 1       ? spdlog::level::warn
@@ -235,6 +240,8 @@ void node_log::on_missing_worker(const std::string& why) noexcept {
 }
 
 void node_log::on_log(const log_record& r) noexcept {
+  timeline.on_log(r);
+  if (r.level < options_.log.level) return;
   const auto left_out = admit(r.type());
   if (!left_out) return;
   const detail::written_record as = detail::written(r);
@@ -270,6 +277,7 @@ void node_log::http(const std::string& text) noexcept {
 }
 
 void node_log::audit(const http::audit_record& a) noexcept {
+  timeline.on_audit(a);
   if (!log_->should_log(spdlog::level::warn)) return;
   if (const auto n = admit(a.allowed ? topic::change : topic::refused_change))
     log_->warn("audit: {} {} asked for by {}: {}{}{}", a.action, a.target, a.peer,

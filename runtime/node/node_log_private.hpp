@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/unready.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
+#include <coppice/runtime/dashboard/timeline_recorder_private.hpp>
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/node/log_writer_private.hpp>
 #include <coppice/runtime/node/node.hpp>
@@ -86,6 +87,8 @@ class node_log final : public observer, public supervision_observer {
   void close() noexcept;
   node_metrics metrics() const noexcept;
 
+  /// Gets the reports regardless of the log level.
+  dashboard::timeline_recorder timeline;
   std::function<void()> when_ended;
   /// Called before the process exits because of a stuck actor.
   std::function<void(const std::string& path)> when_stuck;

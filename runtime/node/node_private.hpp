@@ -23,6 +23,10 @@
 
 namespace coppice {
 
+namespace dashboard {
+class service;
+}
+
 struct node::implementation {
   implementation(node_options given, children::builder to_build);
   ~implementation();
@@ -32,6 +36,7 @@ struct node::implementation {
   /// Before the first actor starts.
   void start_tracing();
   result<void> serve();
+  void start_dashboard(const std::optional<http::server_options>& served);
   /// Begins what `node::start` waits for.
   result<void> plant();
   node_metrics metrics() const;
@@ -54,6 +59,8 @@ struct node::implementation {
   std::function<void(bool)> when_asked_to_stop{};
   std::unique_ptr<http::node_view> view{};
   std::unique_ptr<http::api> api{};
+  std::mutex queue_office_mutex{};  ///< so that only one thread spawns `/coppice.queues`
+  std::unique_ptr<dashboard::service> dashboard_service;  ///< null without a cluster file
   std::unique_ptr<http::server> server{};
   std::shared_ptr<const memory_keeper> keeper{};
   std::atomic<bool> stopping{false};

@@ -9,6 +9,7 @@
 #include <chrono>
 #include <future>
 #include <map>
+#include <mutex>
 #include <utility>
 
 namespace coppice {
@@ -24,7 +25,8 @@ using detail::queue_lanes;
 constexpr milliseconds timeout{1'500}, change_timeout{20'000};
 constexpr const char* office = "coppice.queues";
 
-detail::cell_ptr queue_office_of(coppice::system& home) {
+detail::cell_ptr queue_office_of(coppice::system& home, std::mutex& spawning) {
+  const std::lock_guard lock{spawning};
   if (detail::cell_ptr known = detail::spawned(home, office)) return known;
   return detail::cell_ptr{detail_ref::get(home.spawn<queue_office>({.id = office}))};
 }
@@ -52,7 +54,7 @@ result<void> check_inbox_name(coppice::system& home, const std::string& queue) {
 result<detail::queue_report> api_view::ask_queue(const std::string& queue, verb what,
                                                  std::uint64_t number) {
   if (const auto named = check_inbox_name(*of_.home, queue); !named) return named.error();
-  const detail::cell_ptr to = queue_office_of(*of_.home);
+  const detail::cell_ptr to = queue_office_of(*of_.home, of_.queue_office_mutex);
   const bool read_only = what == verb::look || what == verb::letters || what == verb::letter;
   const milliseconds time = read_only ? timeout : change_timeout;
   // A change that is accepted now would take effect whenever the store is back.
@@ -77,7 +79,6 @@ std::vector<http::queue_row> api_view::queues() {
   // Side by side, so that busy queues do not add up their timeouts.
   constexpr std::size_t most_at_once = 16;
   std::vector<std::future<result<detail::queue_report>>> reports;
-  if (!ids.empty()) queue_office_of(*of_.home);  // before several threads would spawn it
   for (std::size_t i = 0; i < ids.size(); ++i) {
     while (reports.size() < std::min(ids.size(), i + most_at_once))
       reports.push_back(std::async(std::launch::async, [this, &id = ids[reports.size()]] {

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/log.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
@@ -156,14 +157,18 @@ void group_ledger::record_failover(moment came_back) noexcept {
   constexpr std::chrono::seconds one_loss{1};  // returns within this time count as one failover
   const moment now = group->home().time();
   const auto took = std::chrono::duration_cast<std::chrono::microseconds>(now - came_back);
-  std::lock_guard lock{mutex};
-  if (last.asks == 0 || came_back > last_began + one_loss) {
+  std::unique_lock lock{mutex};
+  const bool is_first = last.asks == 0 || came_back > last_began + one_loss;
+  if (is_first) {
     last = {};
     last_began = came_back;
   }
   ++last.asks;
   ++failover_retries;
   last.slowest = std::max(last.slowest, took);
+  lock.unlock();
+  if (is_first && listens(*group, log_level::info))
+    log(*group, log_level::info, "failover: requests for a lost node were sent again", {});
 }
 
 void group_ledger::describe(group_state& to) {

@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace coppice::detail {
 
@@ -34,6 +35,8 @@ class durable_registry {
   result<void> add(const std::string& id, const std::string& path, const schema* state);
   /// The error lists the groups that can be inspected.
   result<const schema*> state_schema_of(const std::string& id) const;
+  /// The ids of the groups that can be inspected.
+  std::vector<std::string> inspectable_groups() const;
 
   /// Replaces an earlier declaration of the id, and fills in `backlog` and `at`.
   void declare(const std::string& id, receiver what);

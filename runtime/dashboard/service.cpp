@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/dashboard/service_private.hpp>
+
+#include <coppice/actors/detail/clipped.hpp>
+#include <coppice/runtime/cluster/cluster_private.hpp>
+#include <coppice/runtime/dashboard/static_files_private.hpp>
+#include <coppice/runtime/http/api_authorisation_private.hpp>
+#include <coppice/runtime/http/key_text_private.hpp>
+#include <coppice/runtime/http/target_private.hpp>
+#include <coppice/runtime/http/text_private.hpp>
+#include <coppice/runtime/wire/handshake.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace coppice::dashboard {
+
+namespace {
+
+constexpr std::string_view api_prefix = "/api/dashboard/", nodes_prefix = "nodes/";
+
+http::response as_response(node_reply reply) {
+  if (!reply.body.ends_with('\n')) reply.body += '\n';
+  return {.status = reply.status, .body = std::move(reply.body)};
+}
+
+/// Others would only defeat the cache.
+parameters known_parameters(const parameters& query) {
+  parameters known;
+  for (const char* key : {"path", "offset", "limit", "q", "queue", "number"})
+    if (const auto found = query.find(key); found != query.end()) known.insert(*found);
+  return known;
+}
+
+std::string for_audit(std::string_view text) {
+  constexpr std::size_t max_bytes = 300;
+  return http::key_to_text(
+      detail::clipped(text.substr(0, text.find_last_not_of('\n') + 1), max_bytes));
+}
+
+}  // namespace
+
+service::service(cluster_shell& cluster, const node_sources& sources, service_options options)
+    : options_(std::move(options)),
+      cluster_(cluster.options().cluster),
+      node_(cluster.options().node),
+      is_admin_(std::count(cluster.own().roles.begin(), cluster.own().roles.end(), admin_role) > 0),
+      audit_(sources.audit),
+      nodes_(cluster, sources) {}
+
+bool service::serves(const http::request& asked) {
+  return at_once(asked) || asked.path.starts_with(api_prefix);
+}
+
+bool service::at_once(const http::request& asked) { return is_static_path(asked.path); }
+
+http::response service::operator()(const http::request& asked) {
+  if (is_static_path(asked.path)) return serve_static(asked, embedded_files());
+  const std::string what = asked.path.substr(api_prefix.size());
+  if (!asked.authorised) {
+    if (asked.method == "POST")
+      audit_(http::refused_attempt("dashboard/" + for_audit(what), asked));
+    return http::not_allowed(asked);
+  }
+  if (what.starts_with(nodes_prefix)) return about_node(what.substr(nodes_prefix.size()), asked);
+  if (what != "cluster" && what != "timeline" && what != "traces" && what != "trace")
+    return http::refusal(404, "there is no " + asked.path,
+                         "below /api/dashboard/ are cluster, timeline, traces, trace and nodes/");
+  if (asked.method != "GET") return wrong_method(asked, "GET");
+  return as_response(about_cluster(what, asked));
+}
+
+node_reply service::about_cluster(const std::string& what, const http::request& asked) {
+  const auto read = [this](const node_request& r) { return nodes_.read(options_.nodes, r); };
+  if (what == "cluster")
+    return {200, cluster_json({cluster_, node_, is_admin_, may_post(asked)}, read({"summary"}))};
+  if (what == "timeline") return {200, merged_timeline_json(read({"timeline"}))};
+  if (what == "traces") return {200, slowest_traces_json(read({"traces"}))};
+  const std::string id = value_in(asked.query, "id");
+  if (!detail::parse_trace_id(id))
+    return error_reply(400, "`id` must be a trace id of 32 hexadecimal digits");
+  if (auto body = merged_trace_json(id, read({"trace", {{"id", id}}})))
+    return {200, std::move(*body)};
+  return error_reply(404, "no node that has answered has a span of the trace " + id,
+                     "nodes keep only their recent and their slowest traces");
+}
+
+http::response service::about_node(const std::string& place, const http::request& asked) {
+  const std::string node = place.substr(0, place.find('/'));
+  const auto target = std::find_if(options_.nodes.begin(), options_.nodes.end(),
+                                   [&](const node_entry& e) { return e.name == node; });
+  if (target == options_.nodes.end())
+    return http::refusal(404, "the cluster " + cluster_ + " has no node '" + node + "'");
+  const node_request request{place.substr(std::min(node.size() + 1, place.size())),
+                             known_parameters(asked.query)};
+  const route* const what = find_route(request.route);
+  if (!what) return http::refusal(404, "there is no " + asked.path, "see docs/operating/api.md");
+  const std::string_view method = what->is_post() ? "POST" : "GET";
+  if (asked.method != method) return wrong_method(asked, method);
+  if (what->is_post()) return as_response(act(*target, asked, request.route));
+  if (needs_admin(request) && node != node_ && !is_admin_)
+    return as_response({403, not_admin_json(node_, *target)});
+  return as_response(std::move(nodes_.read({&*target, 1}, request).front().reply));
+}
+
+/// The node that executes an action audits it. The serving node also audits what it passes on.
+node_reply service::act(const node_entry& target, const http::request& asked,
+                        const std::string& action) {
+  const std::string user = http::who(asked);
+  if (target.name == node_) return nodes_.act(target, {action, {}, asked.body, user});
+  const std::string subject = for_audit(asked.body) + " on node " + target.name;
+  if (!is_admin_) {
+    audit_({action, subject, user, false, "this node does not have the admin role"});
+    return {403, not_admin_json(node_, target)};
+  }
+  node_reply reply =
+      http::is_utf8(asked.body)
+          ? nodes_.act(target, {action, {}, asked.body, user + " through node " + node_})
+          : error_reply(400, "the body is not valid UTF-8");
+  audit_({action, subject, user, true, reply.status < 300 ? "done" : for_audit(reply.body)});
+  return reply;
+}
+
+/// Without TLS, a client that may read may also POST.
+bool service::may_post(const http::request& asked) const {
+  if (asked.certificate.empty()) return true;
+  const std::string shown = value_in(asked.headers, "authorization");
+  return (options_.token && http::same_secret(http::bearer_token(shown), *options_.token)) ||
+         std::any_of(options_.admins.begin(), options_.admins.end(), [&](const std::string& admin) {
+           return coppice::wire::same_name(admin, asked.certificate);
+         });
+}
+
+}  // namespace coppice::dashboard

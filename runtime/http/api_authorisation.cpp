@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/http/api_authorisation_private.hpp>
+
+#include <utility>
+
+namespace coppice::http {
+
+std::string who(const request& asked) {
+  return asked.certificate.empty() ? asked.peer
+                                   : asked.peer + " with the certificate of " + asked.certificate;
+}
+
+response not_allowed(const request& asked) {
+  if (!asked.certificate.empty())
+    return refusal(
+        403, "the certificate of '" + asked.certificate + "' does not have the admin role",
+        "use the certificate of a node with the admin role, or also send this node's HTTP token");
+  response no =
+      refusal(401, "this needs the node's HTTP token", "send Authorization: Bearer <token>");
+  no.headers.emplace_back("WWW-Authenticate", "Bearer");
+  return no;
+}
+
+audit_record refused_attempt(std::string action, const request& asked) {
+  return {std::move(action),
+          {},
+          who(asked),
+          false,
+          asked.certificate.empty() ? "no valid token" : "no admin certificate and no valid token"};
+}
+
+}  // namespace coppice::http

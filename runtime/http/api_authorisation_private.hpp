@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/http/api.hpp>
+
+#include <string>
+
+/// How the admin API and the dashboard name a client, and refuse one that is not authorised.
+namespace coppice::http {
+
+/// For the audit: where a request comes from, and by whose certificate.
+std::string who(const request& asked);
+response not_allowed(const request& asked);
+audit_record refused_attempt(std::string action, const request& asked);
+
+}  // namespace coppice::http
