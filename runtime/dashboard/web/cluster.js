@@ -74,10 +74,11 @@ export function problems(cluster) {
   for (const node of cluster.nodes) {
     const status = statusOf(cluster, node);
     if (status === 'ready' || status === 'earlier release') continue;
+    const fact = `${node.name} ${status === 'left' ? 'has' : 'is'} ${status}`;
     const reason = node.error ?? node.summary?.reasons.join('; ');
     found.push({
       tone: status === 'unreachable' || status === 'not live' ? 'bad' : 'warning',
-      text: `${node.name} ${status === 'left' ? 'has' : 'is'} ${status}${reason ? `: ${reason}` : ''}`,
+      text: reason ? `${fact}: ${reason}` : fact,
     });
   }
   for (const text of disagreements(cluster))

@@ -28,7 +28,7 @@ function pauseButton(cluster, {host, queue, paused}) {
       title: `${paused ? 'Resume' : 'Pause'} the queue ${queue}`,
       effect: paused
         ? 'The queue delivers its messages again.'
-        : 'The queue stops delivering, on all nodes. It still accepts messages, so its backlog grows.',
+        : 'Delivery stops on all nodes. The queue still accepts messages, so its backlog grows.',
       route: 'queue',
       body: {queue, action: paused ? 'resume' : 'pause'},
       done: () => `The queue ${queue} is ${paused ? 'resumed' : 'paused'}.`,

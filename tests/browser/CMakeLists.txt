@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: BSD-3-Clause
+# The dashboard in Chromium: `./dev check browser`. `./dev test` neither builds nor runs it.
+add_executable(browser_service EXCLUDE_FROM_ALL service.cpp)
+target_link_libraries(browser_service PRIVATE coppice_runtime)
+add_dependencies(browser_service coppice_command)
+coppice_instrument(browser_service)
+
+add_test(NAME build_browser_service
+         COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR} --target browser_service)
+set_tests_properties(build_browser_service PROPERTIES
+                     TIMEOUT 1800 LABELS servers FIXTURES_SETUP browser_service RUN_SERIAL ON)
+
+add_test(NAME browser.dashboard
+         COMMAND python3 -B -u ${CMAKE_CURRENT_SOURCE_DIR}/dashboard_test.py
+                 $<TARGET_FILE:coppice_command> $<TARGET_FILE:browser_service>)
+set_tests_properties(browser.dashboard PROPERTIES
+                     TIMEOUT 600 LABELS "servers;browser" FIXTURES_REQUIRED browser_service
+                     SKIP_RETURN_CODE 77 RUN_SERIAL ON ENVIRONMENT "${sanitizer_options}")

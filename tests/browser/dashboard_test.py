@@ -1,0 +1,242 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Uses the dashboard of a three-node cluster in Chromium.
+
+Usage: dashboard_test.py COPPICE_COMMAND BROWSER_SERVICE
+"""
+import signal
+import sys
+import time
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "examples"))
+
+from cluster import eventually, load, require, run_scenarios
+from shop import Shop, call, call_in_trace, dashboard_of
+from webdriver import DOWN, END, ENTER, ESCAPE, HOME, LEFT, RIGHT, TAB, Browser, is_installed
+
+
+def markup(place: str) -> str:
+    """Text that would create an element if the page parsed it as HTML."""
+    return f"<img class=planted src={place}>"
+
+
+WORKER = markup("name")
+
+
+def show(page: Browser, view: str) -> None:
+    page.click("nav a", view)
+
+
+def confirm(page: Browser, question: str, outcome: str) -> None:
+    page.see("dialog[open]", question)
+    page.click("dialog .primary")
+    page.see(".outcome", outcome)
+    page.click(".outcome button")
+
+
+def count_requests(page: Browser, part: str) -> int:
+    return int(page.run("""return performance.getEntriesByType('resource')
+                             .filter(entry => entry.name.includes(arguments[0])).length""", part))
+
+
+def signing_in_needs_the_token_and_stores_it_nowhere(page: Browser, shop: Shop) -> None:
+    page.open(dashboard_of(shop.nodes[0]))
+    page.see("input[type=password]:focus")
+    page.press("wrong" + ENTER)
+    page.see("[role=alert]", "did not accept")
+    page.run("document.activeElement.select()")
+    page.press(shop.token + ENTER)
+    page.see(".notice", "3 of 3 nodes ready")
+    stored = page.run("""return JSON.stringify([localStorage, sessionStorage, document.cookie,
+                                                location.href, document.body.outerHTML])""")
+    require(shop.token not in stored, "the token is stored outside the page's memory")
+
+
+def the_charts_show_traffic(page: Browser, shop: Shop) -> None:
+    with load([lambda: call(shop.nodes[0], "/price")], 0.05):
+        def shows_messages() -> None:
+            label, rate = page.texts("[aria-label=Throughput] .legend div")[0].split("\n")
+            require(label == "Messages" and rate not in ("–", "0"), f"{label}: {rate}")
+        eventually(shows_messages)
+        page.see("[aria-label=Latency] dd", "s")
+
+
+def a_crash_appears_with_its_cause(page: Browser, shop: Shop) -> None:
+    call(shop.nodes[1], "/crash", cause=markup("cause"))
+    show(page, "Timeline")
+    page.see("tr", "crash", "beta", WORKER, markup("cause"))
+    page.click("tr a", WORKER)
+    page.see("[aria-label='Search results']")
+    page.click("tr.actor", WORKER)
+    page.see("aside", markup("cause"))
+
+
+def the_tree_works_by_keyboard_and_survives_a_refresh(page: Browser, shop: Shop) -> None:
+    call(shop.nodes[0], "/sessions", count="120")
+    page.tab_to("nav a", "Tree")
+    page.press(ENTER)
+    page.see("[aria-label='/shop']")
+    page.tab_to("tr.actor")
+    page.press(END)
+    page.see("tr.actor:focus", "http")
+    page.press(HOME + DOWN * page.texts("tr.actor .name").index("sessions") + RIGHT)
+    page.tab_to(".pager button", "Last")
+    page.press(ENTER)
+    page.see(".pager", "101–120 of 120")
+
+    page.run("getSelection().selectAllChildren(document.querySelector('[aria-level=\"2\"] .name'));"
+             "scrollTo(0, 100)")
+    call(shop.nodes[0], "/sessions", count="1")
+    page.see(".pager", "101–121 of 121")
+    page.find("button:focus", "Last")
+    kept = page.run("return [String(getSelection()), scrollY]")
+    require(kept == ["101", 100], f"the refresh changed the selection or scroll position to {kept}")
+
+    page.click("tr[aria-level='2']", "101")
+    page.tab_to("aside button", "Kill")
+    page.press(ENTER)
+    page.see("dialog[open]", "Kill /shop/sessions/101 on alpha?")
+    page.press(ESCAPE)
+    page.see("aside button:focus", "Kill")
+    require(count_requests(page, "/kill") == 0, "a cancelled action was sent")
+    page.press(ENTER)
+    page.see("dialog button:focus", "Cancel")
+    page.press(TAB + ENTER)
+    page.see(".outcome", "Killed /shop/sessions/101")
+    page.see("aside", "Last exit", "killed")
+    page.click("tr[aria-level='2']", "101")
+    page.press(LEFT + LEFT)
+    page.see("tr[aria-expanded=false]:focus", "sessions")
+
+
+def a_retried_dead_letter_arrives(page: Browser, shop: Shop) -> None:
+    cart, item = markup("key"), markup("payload")
+    call(shop.nodes[0], "/lock", cart=cart)
+    call(shop.nodes[0], "/order", cart=cart, item=item)
+    show(page, "Queues")
+    page.see("[aria-label=Topics] tr", "sales", "reports")
+    page.click("[aria-label=Queues] a", "orders")
+    page.click("[aria-label='Dead letters'] .disclosure")
+    page.see("pre", cart, item)
+    page.see(".attempt", f"the cart is locked and cannot take {item}")
+    call(shop.nodes[0], "/unlock", cart=cart)
+    page.click("td button", "Retry")
+    confirm(page, "Retry dead letter", "Retried 1 dead letter of orders")
+    page.see(".empty", "No dead letters")
+
+    show(page, "State")
+    page.click(".keys button", cart)
+
+    def has_arrived() -> None:
+        page.click("button", "Read")
+        page.find("pre", f'"last_item": "{item}"', '"items": 1,', '"id": 9007199254740993')
+    eventually(has_arrived)
+
+
+def a_waterfall_spans_two_nodes(page: Browser, shop: Shop) -> None:
+    trace, path = "4bf92f3577b34da6a3ce929d0e0e4736", "/" + markup("path")
+    call_in_trace(shop.nodes[0], path, trace)
+    show(page, "Traces")
+    page.see("[aria-label='Slowest traces'] .meter", "s")
+    page.click("input[name=id]")
+    page.press(trace + ENTER)
+    page.see(".waterfall li", path, "alpha")
+    page.click(".waterfall button", "shop.get_price")
+    page.see(".waterfall li", "Mailbox wait", "Handler", "Commit")
+    nodes = set(page.texts(".span-node"))
+    require("alpha" in nodes and len(nodes) == 2, f"the trace covers {nodes}")
+
+
+def a_hidden_tab_requests_nothing(page: Browser, _: Shop) -> None:
+    show(page, "Groups")
+    page.see("[aria-label='/shop/prices'] tr", "beta", "running")
+    page.command("POST", "/window/minimize")
+    eventually(lambda: require(page.run("return document.hidden"), "the tab stays visible"))
+    since = page.run("return performance.now()")
+    time.sleep(2.5)  # longer than the interval of polling
+    late = page.run("""return performance.getEntriesByType('resource')
+                         .filter(entry => entry.startTime > arguments[0]).length""", since)
+    require(late == 0, f"the hidden tab made {late} requests")
+    page.command("POST", "/window/rect", width=1400, height=1000)
+
+
+def a_killed_node_appears(page: Browser, shop: Shop) -> None:
+    shop.nodes[2].process.stop(signal.SIGKILL)
+    show(page, "Overview")
+    page.see("[aria-label=Nodes] tr", "gamma", "unreachable")
+    page.see(".topology .link.bad")
+    show(page, "Timeline")
+    page.see("tr", "membership", "gamma", "unreachable")
+
+
+def the_page_reconnects_to_its_lost_node(page: Browser, shop: Shop) -> None:
+    show(page, "Overview")
+    shop.nodes[0].process.stop(signal.SIGKILL)
+    page.see(".banner", "Lost the connection to alpha")
+    page.see(".stale button[aria-disabled=true]", "Restart")
+    shop.nodes[0].process.start()
+    page.see(".title", "live from alpha")
+    page.see_none(".stale, .banner .notice")
+
+
+def a_node_without_the_admin_role_links_to_its_peers(page: Browser, shop: Shop) -> None:
+    page.open(dashboard_of(shop.nodes[1]))
+    page.see("input[type=password]:focus")
+    page.press(shop.token + ENTER)
+    page.see(f"a[href^='{dashboard_of(shop.nodes[0])}']", "Open on alpha")
+    page.click("[aria-label=Nodes] button", "Drain")
+    confirm(page, "Drain beta?", "beta is draining")
+    page.see("[aria-label=Nodes] tr", "beta", "draining", "Undrain")
+
+
+def check_page(page: Browser) -> None:
+    """Chromium logs each failed request, and some steps cause these."""
+    expected = ("status of 401", "status of 404", "status of 409", "net::ERR_CONNECTION_",
+                "net::ERR_EMPTY_RESPONSE")
+    for entry in page.console():
+        text = entry["message"]
+        is_expected = (entry["source"] == "network" and "/api/dashboard/" in text
+                       and any(part in text for part in expected))
+        require(is_expected or entry["level"] not in ("WARNING", "SEVERE"), f"console: {text}")
+    require(not page.texts(".planted"), "text became an element")
+
+
+STEPS = [
+    signing_in_needs_the_token_and_stores_it_nowhere,
+    the_charts_show_traffic,
+    a_crash_appears_with_its_cause,
+    the_tree_works_by_keyboard_and_survives_a_refresh,
+    a_retried_dead_letter_arrives,
+    a_waterfall_spans_two_nodes,
+    a_hidden_tab_requests_nothing,
+    a_killed_node_appears,
+    the_page_reconnects_to_its_lost_node,
+    a_node_without_the_admin_role_links_to_its_peers,
+]
+
+
+def use_dashboard(coppice: Path, service: Path) -> None:
+    shop = Shop()
+    with shop, Browser(shop.folder) as page:
+        shop.open(coppice, service, WORKER)
+        for step in STEPS:
+            begin = time.monotonic()
+            print(step.__name__.replace("_", " "), end=": ")
+            step(page, shop)
+            check_page(page)
+            print(f"{time.monotonic() - begin:.1f} s")
+
+
+def main() -> int:
+    if len(sys.argv) != 3:
+        print(__doc__)
+        return 2
+    if not is_installed():
+        print("skipped: chromium and chromedriver are not on the PATH; run ./dev check browser")
+        return 77
+    coppice, service = (Path(argument).resolve() for argument in sys.argv[1:])
+    return run_scenarios({"dashboard": lambda: use_dashboard(coppice, service)}, None)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// A shop with something for every view of the dashboard. dashboard_test.py drives it over HTTP:
+//
+//     /price                   asks a pool, which runs on the nodes with the role `data`
+//     /add?cart=C&item=I       adds an item to a durable cart, which publishes it to a topic
+//     /order?cart=C&item=I     does the same through a queue
+//     /lock?cart=C, /unlock    a locked cart refuses items, so its orders become dead letters
+//     /crash?cause=TEXT        crashes the worker
+//     /sessions?count=N        starts N actors
+#include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/node/node.hpp>
+#include <coppice/runtime/queue/topic.hpp>
+#include <coppice/supervision/mode.hpp>
+
+#include <cstdint>
+#include <stdexcept>
+#include <string>
+#include <utility>
+
+using namespace std::chrono_literals;
+namespace http = coppice::http;
+
+struct get_price {
+  static constexpr std::string_view name = "shop.get_price";
+  using reply = coppice::done;
+};
+struct add_item {
+  static constexpr std::string_view name = "shop.add_item";
+  std::string cart, item;
+  static constexpr auto key = &add_item::cart;
+  using reply = coppice::done;
+};
+struct set_lock {
+  static constexpr std::string_view name = "shop.set_lock";
+  std::string cart;
+  bool locked = false;
+  static constexpr auto key = &set_lock::cart;
+  using reply = coppice::done;
+};
+struct item_added {
+  static constexpr std::string_view name = "shop.item_added";
+  std::string item;
+  using reply = coppice::done;
+};
+struct crash {
+  std::string cause;
+};
+struct open_session {
+  using reply = coppice::ref<crash>;
+};
+
+class price_list : public coppice::actor<get_price> {
+ public:
+  coppice::task<coppice::done> on(const get_price&) {
+    auto waiting = pause(20ms);
+    co_await waiting;
+    co_return coppice::done{};
+  }
+};
+
+class statistics : public coppice::actor<item_added> {
+ public:
+  coppice::done on(const item_added&) { return {}; }
+};
+
+struct contents {
+  std::string last_item;
+  std::int64_t items = 0;
+  std::int64_t id = 9'007'199'254'740'993;  // a JavaScript number would round it
+  bool locked = false;
+};
+
+class cart : public coppice::durable<contents, add_item, set_lock> {
+ public:
+  explicit cart(coppice::ref<item_added> sales) : sales_(std::move(sales)) {}
+
+  coppice::result<coppice::done> on(const add_item& a) {
+    if (state().locked) return coppice::fail("the cart is locked and cannot take " + a.item);
+    change().last_item = a.item;
+    ++change().items;
+    deliver(*this, sales_, item_added{a.item});
+    return coppice::done{};
+  }
+  coppice::done on(const set_lock& s) {
+    change().locked = s.locked;
+    return {};
+  }
+
+ private:
+  coppice::ref<item_added> sales_;
+};
+
+class worker : public coppice::actor<crash> {
+ public:
+  worker() = default;
+  explicit worker(const open_session&) {}
+  void on(const crash& c) { throw std::runtime_error(c.cause); }
+};
+
+struct shop_refs {
+  coppice::ref<get_price> prices;
+  coppice::ref<add_item, set_lock> carts;
+  coppice::ref<add_item> orders;
+  coppice::ref<crash> fragile;
+  coppice::ref<open_session> sessions;
+};
+
+class gate : public coppice::actor<coppice::interleaved<http::request>> {
+ public:
+  explicit gate(shop_refs shop) : shop_(std::move(shop)) {}
+
+  coppice::task<coppice::result<http::response>> on(const http::request& r) {
+    coppice::result<coppice::done> outcome = coppice::done{};
+    if (r.path == "/crash") {
+      send(shop_.fragile, crash{parameter(r, "cause")});
+    } else if (r.path == "/sessions") {
+      for (int left = std::stoi(parameter(r, "count")); left > 0; --left) {
+        auto opening = ask(shop_.sessions, open_session{}, 10s);
+        auto opened = co_await opening;
+        if (!opened) co_return opened.error();
+      }
+    } else if (r.path == "/lock" || r.path == "/unlock") {
+      auto asked = ask(shop_.carts, set_lock{parameter(r, "cart"), r.path == "/lock"}, 10s);
+      outcome = co_await asked;
+    } else if (r.path == "/order") {
+      auto asked = ask(shop_.orders, add_item{parameter(r, "cart"), parameter(r, "item")}, 10s);
+      outcome = co_await asked;
+    } else {
+      auto pricing = ask(shop_.prices, get_price{}, 10s);
+      outcome = co_await pricing;
+      if (outcome && r.query.contains("cart")) {
+        auto asked = ask(shop_.carts, add_item{parameter(r, "cart"), parameter(r, "item")}, 10s);
+        outcome = co_await asked;
+      }
+    }
+    if (!outcome) co_return outcome.error();
+    co_return http::response{};
+  }
+
+ private:
+  static std::string parameter(const http::request& r, const char* name) {
+    const auto found = r.query.find(name);
+    return found == r.query.end() ? std::string{} : found->second;
+  }
+
+  shop_refs shop_;
+};
+
+int main(int argc, char** argv) {
+  coppice::program service{"shop", "Has something for every view of the dashboard."};
+  http::door_options door;
+  std::string worker_id = "importer";
+  service.option("--door", door.address, "the HTTP address");
+  service.option("--worker-id", worker_id, "the name of the actor that /crash crashes");
+  return service.run(argc, argv, [&](coppice::children& top) {
+    shop_refs shop;
+    shop.prices = top.replicas<price_list>(
+        {.id = "prices", .role = "data", .copies = 2, .in_hand = 1, .max_copies = 8});
+    top.mode({.id = "basic", .when = {shop.prices}});
+    auto sales = top.topic<item_added>("sales");
+    top.subscribe("reports", sales, top.replicas<statistics>({.id = "statistics"}));
+    shop.carts = top.keyed<cart>("carts", sales);
+    shop.orders =
+        top.queue({.id = "orders", .retry = {10ms, 20ms, 2}}, coppice::ref<add_item>{shop.carts});
+    shop.fragile = top.add<worker>({.id = worker_id, .backoff = {}});
+    shop.sessions = top.dynamic<worker, open_session>({.own = {.id = "sessions"}});
+    auto gates = top.add<gate>("gate", shop);
+    top.add<http::door>({.id = "http", .backoff = {}}, door, gates);
+  });
+}
