@@ -166,7 +166,7 @@ def a_killed_node_appears(page: Browser, shop: Shop) -> None:
     page.see("[aria-label=Nodes] tr", "gamma", "unreachable")
     page.see(".topology .link.bad")
     show(page, "Timeline")
-    page.see("tr", "membership", "gamma", "unreachable")
+    page.see("tr", "node unreachable", "gamma")
 
 
 def the_page_reconnects_to_its_lost_node(page: Browser, shop: Shop) -> None:

@@ -4,7 +4,7 @@
 import {actionButtons} from './actions.js';
 import {h} from './dom.js';
 import {count, duration} from './format.js';
-import {badge, card, code, empty, facts, name, note} from './widgets.js';
+import {badge, button, card, code, empty, facts, name, note} from './widgets.js';
 
 function kill(node, {path, supervisor}) {
   return {
@@ -21,7 +21,7 @@ function kill(node, {path, supervisor}) {
   };
 }
 
-export function actorDetails(cluster, node, actor) {
+export function actorDetails(cluster, node, actor, close) {
   if (!actor)
     return h(
       'aside.unselected',
@@ -35,7 +35,7 @@ export function actorDetails(cluster, node, actor) {
     'aside',
     card(
       'Details',
-      actionButtons(cluster, node, [kill(node, actor)]),
+      [actionButtons(cluster, node, [kill(node, actor)]), button('Close', close)],
       h(
         'div.padded',
         name(actor.path),

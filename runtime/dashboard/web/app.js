@@ -78,8 +78,10 @@ function lostBanner({data: cluster, error, loadedAt}) {
     `The data below is from ${clock(loadedAt)}. Reconnecting…`,
     others.length > 0 &&
       note(
-        'Other nodes:',
-        others.slice(0, 5).map(node => [' ', h('a', {href: node.url + location.hash}, node.name)]),
+        'Other dashboards',
+        others
+          .slice(0, 5)
+          .map(node => [' · ', h('a', {href: node.url + location.hash}, node.name)]),
       ),
   );
 }

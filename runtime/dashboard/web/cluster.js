@@ -31,10 +31,12 @@ export function collect(cluster, itemsOf, keyOf) {
 }
 
 /** Undefined if the observer has not reported. */
-export function opinionOf(observer, peer) {
+function memberOf(observer, peer) {
   if (observer.status !== 'ok') return undefined;
-  return observer.summary.members.find(member => member.name === peer.name)?.opinion;
+  return observer.summary.members.find(member => member.name === peer.name);
 }
+
+export const opinionOf = (observer, peer) => memberOf(observer, peer)?.opinion;
 
 export function statusOf(cluster, node) {
   if (node.status === 'unsupported') return 'earlier release';
@@ -75,7 +77,9 @@ export function problems(cluster) {
     const status = statusOf(cluster, node);
     if (status === 'ready' || status === 'earlier release') continue;
     const fact = `${node.name} ${status === 'left' ? 'has' : 'is'} ${status}`;
-    const reason = node.error ?? node.summary?.reasons.join('; ');
+    const reason = node.summary
+      ? node.summary.reasons.join('; ')
+      : memberOf(servingNode(cluster), node)?.why;
     found.push({
       tone: status === 'unreachable' || status === 'not live' ? 'bad' : 'warning',
       text: reason ? `${fact}: ${reason}` : fact,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Each group, with its replicas and requests on every node.
 
-import {collect} from './cluster.js';
+import {collect, hostsOf} from './cluster.js';
 import {h} from './dom.js';
 import {count, duration, latency, plural, sum} from './format.js';
 import {href} from './route.js';
@@ -13,7 +13,7 @@ function status(cluster, row) {
   if (summary.overloaded.includes(row.path)) return badge('overloaded');
   if (summary.draining) return badge('draining');
   if (row.running < row.copies) return badge('degraded');
-  return row.copies > 0 ? badge('running') : badge('routes only', 'neutral');
+  return row.copies > 0 ? badge('running') : badge('no actors', 'neutral');
 }
 
 function peers({places}) {
@@ -37,19 +37,29 @@ function lastFailover({last_failover: last}) {
   ];
 }
 
+/** Returns what kind of group it is, and what its actors are called. */
+function kindOf(cluster, path) {
+  const id = path.slice(path.lastIndexOf('/') + 1);
+  if (hostsOf(cluster, 'queues').has(id)) return ['queue', 'Partition'];
+  if (hostsOf(cluster, 'durable_groups').has(id)) return ['durable group', 'Active key'];
+  if (hostsOf(cluster, 'queues').has(`${id}.inbox`)) return ['topic', 'Partition'];
+  return ['group', 'Replica'];
+}
+
 function group(cluster, path, rows) {
-  const running = plural(sum(rows.map(row => row.running)), 'replica');
+  const [kind, member] = kindOf(cluster, path);
+  const running = plural(sum(rows.map(row => row.running)), member.toLowerCase());
   return h(
     'div.group',
     {key: path},
     card(
       path,
-      muted(`${running} running`),
+      muted(`${kind} · ${running}`),
       table(
         [
           ['Node', row => h('a.name', {href: href('tree', {node: row.node, q: path})}, row.node)],
           ['Status', row => status(cluster, row)],
-          ['Replicas', row => `${count(row.running)} of ${count(row.copies)}`, 'number'],
+          [`${member}s`, row => `${count(row.running)} of ${count(row.copies)}`, 'number'],
           ['In flight', row => number(row.in_hand), 'number'],
           ['Forwarded', row => number(row.elsewhere), 'number'],
           ['Waiting', row => number(row.waiting), 'number'],
@@ -65,13 +75,12 @@ function group(cluster, path, rows) {
 }
 
 export function groups({cluster}) {
-  const found = [
-    ...collect(
-      cluster,
-      summary => summary.groups,
-      row => row.path,
-    ),
-  ];
+  const byPath = collect(
+    cluster,
+    summary => summary.groups,
+    row => row.path,
+  );
+  const found = [...byPath].sort(([a], [b]) => a.localeCompare(b));
   return [
     missingNodes(cluster.nodes.filter(node => !node.summary).map(node => node.name)),
     found.length === 0 &&

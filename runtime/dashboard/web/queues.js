@@ -171,11 +171,12 @@ function oneQueue(cluster, queue) {
 
 export function queues({cluster, params}) {
   if (params.queue) return oneQueue(cluster, params.queue);
-  const withStore = reportingNodes(cluster)
-    .filter(node => node.summary.store)
-    .slice(0, 1);
-  const hosts = [...new Set([...withStore, ...hostsOf(cluster, 'queues').values()])];
-  const senders = reportingNodes(cluster).filter(node => node.summary.gauges.outbox_waiting > 0);
+  const withStore = reportingNodes(cluster).filter(node => node.summary.store);
+  const nearest = withStore.slice(0, 1);
+  const hosts = [...new Set([...nearest, ...hostsOf(cluster, 'queues').values()])];
+  const senders = withStore.filter(
+    node => withStore.length <= maxOutboxNodes || node.summary.gauges.outbox_waiting > 0,
+  );
   return [
     ui.card(
       'Queues',
@@ -184,7 +185,7 @@ export function queues({cluster, params}) {
     ),
     h(
       'div.columns',
-      ui.card('Topics', null, ui.loaded(pollAll(withStore, 'topics'), topicTable)),
+      ui.card('Topics', null, ui.loaded(pollAll(nearest, 'topics'), topicTable)),
       ui.card(
         'Outbox',
         null,

@@ -34,7 +34,7 @@ export function signIn(resource, close) {
         close && button('Cancel', close),
       ),
       h('div', {role: 'alert'}, rejected && notice('bad', 'The node did not accept this token.')),
-      note('The token stays in this tab’s memory until you reload or close it.'),
+      note('The token is kept only in this tab’s memory.'),
     ),
   );
 }

@@ -21,7 +21,11 @@ const kinds = new Map([
   ['action', {label: 'action', tone: 'neutral'}],
 ]);
 
-const kindOf = event => kinds.get(event.kind) ?? {label: event.kind, tone: 'neutral'};
+function kindOf({kind, text}) {
+  const status = kind === 'member' && /^is (\w+)/.exec(text)?.[1];
+  if (status) return {label: `node ${status}`, tone: ui.toneOf(status)};
+  return kinds.get(kind) ?? {label: kind, tone: 'neutral'};
+}
 
 function description(event) {
   return [
@@ -43,7 +47,7 @@ function eventTable(events, isFiltered) {
     [
       ['Time', event => clock(event.at_ms), 'tight'],
       ['Event', event => ui.badge(kindOf(event).label, kindOf(event).tone), 'tight'],
-      ['Node', event => event.node, 'tight'],
+      ['Seen by', event => event.node, 'tight'],
       ['Details', description, 'wide'],
     ],
     events,

@@ -35,6 +35,7 @@ function traceTable(rows) {
           ),
           ui.note(row.actor),
         ],
+        'wide',
       ],
       ['Node', row => row.node],
       ['Started', row => clock(row.at_ms)],

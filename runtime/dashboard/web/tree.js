@@ -29,6 +29,11 @@ class TreeState {
     this.node = node;
   }
 
+  select(path) {
+    this.selected = path;
+    redraw();
+  }
+
   toggle(path) {
     if (!this.open.delete(path)) this.open.add(path);
     if (this.open.size > maxOpen)
@@ -119,19 +124,18 @@ function grid(tree, lines) {
         'aria-level': level + 1,
         'aria-selected': actor.path === tree.selected,
         'aria-expanded': actor.supervisor ? line.isOpen : null,
-        onfocus() {
-          tree.selected = actor.path;
-          redraw();
-        },
+        onfocus: () => tree.select(actor.path),
         onclick: () => actor.supervisor && tree.toggle(actor.path),
         onkeydown: event => onKey(event, tree, actors, line),
       },
       h(
         'td.indented',
-        h('span.twisty', actor.supervisor && icon('chevron')),
-        ui.name(line.label),
-        ' ',
-        h('span.muted.kind', actor.kind),
+        h(
+          'div.actor-label',
+          h('span.twisty', actor.supervisor && icon('chevron')),
+          ui.name(line.label),
+          h('span.muted.kind', actor.kind.replace(/^coppice::(detail::)?/, '')),
+        ),
       ),
       h('td', ui.badge(actor.state)),
       [actor.restarts, actor.waiting, actor.handled].map(n => h('td.number', ui.number(n))),
@@ -229,6 +233,10 @@ export function tree({cluster, params}) {
         }),
       ),
     ),
-    h('div.with-sidebar', content, actorDetails(cluster, node, selected)),
+    h(
+      'div.with-sidebar',
+      content,
+      actorDetails(cluster, node, selected, () => state.select(null)),
+    ),
   ];
 }
