@@ -92,6 +92,7 @@ coppice_tests(engines LINKS coppice_runtime coppice_actors_testing rabbitmq::rab
               PostgreSQL::PostgreSQL LABELS servers)
 coppice_tests(command LINKS coppice_runtime coppice_command_parts)
 coppice_tests(runtime LINKS coppice_runtime coppice_actors_testing)
+coppice_tests(dashboard LINKS coppice_runtime_core Boost::headers)
 coppice_tests(simulation LINKS coppice_runtime_testing
               PRECOMPILE <coppice/runtime/testing/simulation.hpp> <random>)
 coppice_tests(examples LINKS coppice_runtime_testing)
@@ -219,3 +220,4 @@ add_subdirectory(install)
 add_subdirectory(tsan)
 add_subdirectory(fuzz)
 add_subdirectory(systems)
+add_subdirectory(browser)

@@ -38,6 +38,7 @@ node_reply checked_reply(const std::string& node, const result<node_reply>& repl
 
 /// Shared with the actor, which may outlive the dashboard. The pointers are null then.
 struct peers::shared_state {
+  std::string node;  ///< this one
   std::mutex mutex;
   coppice::wire::exchange* actors = nullptr;
   responder* here = nullptr;
@@ -81,9 +82,12 @@ class peers::messenger final : public actor<peer_read, peer_admin, outgoing, mem
 
   void on(const member_changed& change) {
     const std::lock_guard lock{state_->mutex};
-    if (state_->timeline && change.to != opinion::unknown && !change.reason.empty())
-      state_->timeline->add(event_kind::member, change.node,
-                            "is " + std::string{name(change.to)} + ": " + change.reason);
+    if (!state_->timeline || change.to == opinion::unknown) return;
+    const std::string status =
+        change.to == opinion::left ? "has left" : "is " + std::string{name(change.to)};
+    state_->timeline->add(
+        event_kind::member, change.node,
+        change.node == state_->node ? "has started" : status + ": " + change.reason);
   }
 
  private:
@@ -101,6 +105,7 @@ class peers::messenger final : public actor<peer_read, peer_admin, outgoing, mem
 peers::peers(cluster_shell& cluster, responder& here, timeline_recorder& timeline)
     : state_(std::make_shared<shared_state>()) {
   if (cluster.options().nodes.size() < 2) return;
+  state_->node = cluster.options().node;
   state_->actors = &cluster.actors();
   state_->here = &here;
   state_->timeline = &timeline;

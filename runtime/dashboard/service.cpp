@@ -108,7 +108,9 @@ node_reply service::act(const node_entry& target, const http::request& asked,
                         const std::string& action) {
   const std::string user = http::who(asked);
   if (target.name == node_) return nodes_.act(target, {action, {}, asked.body, user});
-  const std::string subject = for_audit(asked.body) + " on node " + target.name;
+  const bool is_about_node = asked.body.empty() || asked.body == "{}";
+  const std::string subject =
+      is_about_node ? target.name : for_audit(asked.body) + " on node " + target.name;
   if (!is_admin_) {
     audit_({action, subject, user, false, "this node does not have the admin role"});
     return {403, not_admin_json(node_, target)};

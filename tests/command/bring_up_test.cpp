@@ -48,6 +48,14 @@ TEST_CASE("up starts each node with the file and its name, and Ctrl-C stops them
   CHECK(contains(p.output(), "beta  | has stopped\n"));
 }
 
+TEST_CASE("up prints the link to the dashboard of each node that serves HTTP") {
+  const tools::folder f;
+  auto p = up({cluster(f, "exit 0", "exit 0", "http = \"127.0.0.1:8102\"\n")});
+  CHECK(p.exit_code() == 0);
+  CHECK(contains(p.output(), "beta: dashboard at http://127.0.0.1:8102/\n"));
+  CHECK(!contains(p.output(), "alpha: dashboard"));
+}
+
 TEST_CASE("a killed node is started again, by the same command line") {
   const tools::folder f;
   const std::string file = cluster(f, orderly, orderly);

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/http/client.hpp>
+#include <coppice/runtime/node/node.hpp>
+
+#include <doctest/doctest.h>
+
+#include <chrono>
+#include <fstream>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include <boost/json.hpp>
+
+#include "scratch.hpp"
+
+namespace tools {
+
+template <class Condition>
+bool eventually(Condition holds) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{60};
+  while (!holds()) {
+    if (std::chrono::steady_clock::now() > deadline) return false;
+    std::this_thread::sleep_for(std::chrono::milliseconds{20});
+  }
+  return true;
+}
+
+struct json_answer {
+  unsigned status = 0;
+  boost::json::value body;
+
+  /// Null if there is nothing at this JSON pointer.
+  boost::json::value operator[](const std::string& pointer) const {
+    boost::json::error_code failure;
+    const boost::json::value* const found = body.find_pointer(pointer, failure);
+    return found ? *found : boost::json::value{};
+  }
+  bool mentions(const std::string& text) const {
+    return boost::json::serialize(body).find(text) != std::string::npos;
+  }
+};
+
+/// Three nodes in this process. `alpha` has the admin role, and `gamma` serves no HTTP.
+struct shop_cluster {
+  shop_cluster() {
+    config.cluster.name = "shop";
+    config.tls.insecure = true;
+    config.liveness.suspect_after = std::chrono::seconds{10};
+    config.liveness.unreachable_after = config.liveness.indirect_most = std::chrono::seconds{60};
+    for (const char* name : {"alpha", "beta", "gamma"})
+      config.nodes.push_back({.name = name, .address = "unix:" + (folder.path / name).string()});
+    config.nodes[0].roles = {"admin"};
+    const auto nothing = [](const coppice::http::request&) { return coppice::http::response{}; };
+    coppice::http::server first{{}, nothing}, second{{}, nothing};
+    REQUIRE(first.start());
+    REQUIRE(second.start());
+    config.nodes[0].http = first.address();
+    config.nodes[1].http = second.address();
+  }
+
+  coppice::node_options options(const std::string& name) const {
+    coppice::node_options o;
+    o.name = "shop";
+    o.node = name;
+    o.config = std::make_shared<const coppice::cluster_config>(config);
+    o.workers = 2;
+    o.data = folder.path / "shop.db";
+    o.log.file = folder.path / (name + ".log");
+    o.log.level = log_level;
+    return o;
+  }
+  coppice::node& start(
+      const std::string& name,
+      const coppice::children::builder& build = [](coppice::children&) {}) {
+    auto& started = nodes[name] = std::make_unique<coppice::node>(options(name), build);
+    REQUIRE(started->start());
+    return *started;
+  }
+
+  coppice::http::call call(const std::string& name, const std::string& path) const {
+    return {.address = config.nodes[name == "alpha" ? 0 : 1].http,
+            .path = path,
+            .token = token,
+            .tls = tls,
+            .deadline = std::chrono::seconds{60}};
+  }
+  /// Repeats a request that a busy machine has delayed.
+  json_answer get(const std::string& name, const std::string& route) const {
+    json_answer answer;
+    eventually([&] {
+      answer = parsed(coppice::http::get(call(name, "/api/dashboard/" + route)));
+      return answer.status != 504;
+    });
+    return answer;
+  }
+  json_answer post(const std::string& name, const std::string& route,
+                   const std::string& body = "{}") const {
+    return parsed(coppice::http::post(call(name, "/api/dashboard/" + route), body));
+  }
+  /// Waits until the answer has this value.
+  bool shows(const std::string& name, const std::string& route, const std::string& pointer,
+             const boost::json::value& expected) const {
+    return eventually([&] { return get(name, route)[pointer] == expected; });
+  }
+  bool sees(const std::string& name, int node, const char* status) const {
+    return shows(name, "cluster", "/nodes/" + std::to_string(node) + "/status", status);
+  }
+  /// Waits for an event in `alpha`'s timeline. Null: none has come.
+  boost::json::value event(const char* kind, const std::string& subject,
+                           const std::string& text) const {
+    boost::json::value found;
+    eventually([&] {
+      const json_answer timeline = get("alpha", "timeline");
+      for (const auto& e : timeline.body.at("events").as_array())
+        if (e.at("kind") == kind && e.at("subject").as_string() == subject &&
+            e.at("text").as_string().find(text) != std::string::npos)
+          found = e;
+      return !found.is_null();
+    });
+    return found;
+  }
+  bool logs(const std::string& name, const std::string& text) const {
+    return eventually([&] { return folder.text(name + ".log").find(text) != std::string::npos; });
+  }
+
+  scratch folder;
+  coppice::cluster_config config;
+  coppice::log_level log_level = coppice::log_level::info;
+  std::optional<std::string> token;
+  std::optional<coppice::http::certificates> tls;
+  std::map<std::string, std::unique_ptr<coppice::node>> nodes;
+
+ private:
+  static json_answer parsed(const coppice::result<coppice::http::response>& answer) {
+    REQUIRE(answer);
+    return {answer->status, boost::json::parse(answer->body)};
+  }
+};
+
+}  // namespace tools
