@@ -133,6 +133,17 @@ def a_retried_dead_letter_arrives(page: Browser, shop: Shop) -> None:
     eventually(has_arrived)
 
 
+def a_mode_is_set_and_a_queue_is_paused(page: Browser, _: Shop) -> None:
+    show(page, "Overview")
+    page.click("button", "Turn on")
+    confirm(page, "Set the mode basic to on?", "is set to on")
+    page.see(".problems", "Degraded mode basic is on")
+    show(page, "Queues")
+    page.click("[aria-label=Queues] button", "Pause")
+    confirm(page, "Pause the queue orders?", "is paused")
+    page.see("[aria-label=Queues] tr", "orders", "paused", "Resume")
+
+
 def a_waterfall_spans_two_nodes(page: Browser, shop: Shop) -> None:
     trace, path = "4bf92f3577b34da6a3ce929d0e0e4736", "/" + markup("path")
     call_in_trace(shop.nodes[0], path, trace)
@@ -207,6 +218,7 @@ STEPS = [
     a_crash_appears_with_its_cause,
     the_tree_works_by_keyboard_and_survives_a_refresh,
     a_retried_dead_letter_arrives,
+    a_mode_is_set_and_a_queue_is_paused,
     a_waterfall_spans_two_nodes,
     a_hidden_tab_requests_nothing,
     a_killed_node_appears,
