@@ -8,7 +8,8 @@ coppice_instrument(browser_service)
 add_test(NAME build_browser_service
          COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR} --target browser_service)
 set_tests_properties(build_browser_service PROPERTIES
-                     TIMEOUT 1800 LABELS servers FIXTURES_SETUP browser_service RUN_SERIAL ON)
+                     TIMEOUT 1800 LABELS "servers;browser" FIXTURES_SETUP browser_service
+                     RUN_SERIAL ON)
 
 add_test(NAME browser.dashboard
          COMMAND python3 -B -u ${CMAKE_CURRENT_SOURCE_DIR}/dashboard_test.py
