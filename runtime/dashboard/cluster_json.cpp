@@ -120,6 +120,9 @@ std::string slowest_traces_json(const std::vector<node_result>& slowest) {
                      {"duration_us", number_at(span, "duration_us")}};
     for (const char* key : {"trace", "node", "name", "actor", "outcome"})
       row[key] = text_at(span, key);
+    if (const json::value* const found = span.if_contains("attributes");
+        found && found->is_object())
+      row["path"] = text_at(found->get_object(), "url.path");
     traces.push_back(std::move(row));
   }
   return json::serialize(json::object{{"traces", std::move(traces)}, {"missing", all.missing}});

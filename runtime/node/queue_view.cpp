@@ -22,7 +22,7 @@ using verb = detail::queue_call::verb;
 using detail::queue_lanes;
 /// A partition that does not reply in time is reported as missing. Changes get more time, because
 /// retrying many dead letters is slow.
-constexpr milliseconds timeout{1'500}, change_timeout{20'000};
+constexpr milliseconds queue_timeout{1'500}, change_timeout{20'000};
 constexpr const char* office = "coppice.queues";
 
 detail::cell_ptr queue_office_of(coppice::system& home, std::mutex& spawning) {
@@ -56,12 +56,13 @@ result<detail::queue_report> api_view::ask_queue(const std::string& queue, verb 
   if (const auto named = check_inbox_name(*of_.home, queue); !named) return named.error();
   const detail::cell_ptr to = queue_office_of(*of_.home, of_.queue_office_mutex);
   const bool read_only = what == verb::look || what == verb::letters || what == verb::letter;
-  const milliseconds time = read_only ? timeout : change_timeout;
+  const milliseconds time = read_only ? queue_timeout : change_timeout;
   // A change that is accepted now would take effect whenever the store is back.
   if (what != verb::look)
     if (const auto usable = check_store_answers(); !usable) return usable.error();
-  auto report = outside{*of_.home}.ask(detail_ref::make<ref<queue_question>>(to.get()),
-                                       queue_question{queue, what, number, time}, time + timeout);
+  auto report =
+      outside{*of_.home}.ask(detail_ref::make<ref<queue_question>>(to.get()),
+                             queue_question{queue, what, number, time}, time + queue_timeout);
   const std::uint32_t asked = number == 0 ? queue_lanes : 1;
   if (!report || what == verb::look || report->lanes >= asked) return report;
   return error{errc::timeout, std::to_string(asked - report->lanes) + " of the queue's " +

@@ -54,10 +54,10 @@ def signing_in_needs_the_token_and_stores_it_nowhere(page: Browser, shop: Shop) 
 
 def the_charts_show_traffic(page: Browser, shop: Shop) -> None:
     with load([lambda: call(shop.nodes[0], "/price")], 0.05):
-        def shows_messages() -> None:
+        def shows_responses() -> None:
             label, rate = page.texts("[aria-label=Throughput] .legend div")[0].split("\n")
-            require(label == "Messages" and rate not in ("–", "0"), f"{label}: {rate}")
-        eventually(shows_messages)
+            require(label == "HTTP responses" and rate not in ("–", "0"), f"{label}: {rate}")
+        eventually(shows_responses)
         page.see("[aria-label=Latency] dd", "s")
 
 

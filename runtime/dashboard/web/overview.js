@@ -46,9 +46,9 @@ function charts(cluster, {samples}, chosen) {
   return h(
     'div.charts',
     counts('Throughput', 'per second', [
-      ['Messages', 'turn_rate'],
       ['HTTP responses', 'http_responses'],
       ['Queue deliveries', 'deliveries'],
+      ['Store requests', 'store_rate'],
     ]),
     chart({
       title: 'Latency',
