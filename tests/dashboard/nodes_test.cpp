@@ -42,7 +42,7 @@ class clerk : public actor<job> {
 };
 
 struct send_burst {
-  ref<job> to;
+  ref<job> to{};
   int count = 0;
   std::uint32_t busy_ms = 0;
   using reply = done;
