@@ -37,7 +37,15 @@ bool permissions::allow(const std::vector<std::string>& roles, std::string_view 
   if (has(admin_role)) return true;
   if (path == "/coppice.groups") return event == "coppice.hosting";  // nodes tell each other
   if (path == "/coppice.modes") return event == "coppice.modes";
-  if (path == "/coppice.dashboard") return event == "coppice.dashboard.read";
+  if (path == "/coppice.dashboard") {
+    const auto names_it = [&](const permission& rule) {
+      return std::any_of(rule.roles.begin(), rule.roles.end(), has) &&
+             std::find(rule.paths.begin(), rule.paths.end(), path) != rule.paths.end();
+    };
+    return event == "coppice.dashboard.summary" ||
+           (event == "coppice.dashboard.read" &&
+            (rules_.empty() || std::any_of(rules_.begin(), rules_.end(), names_it)));
+  }
   if (path.starts_with("/coppice.")) return false;
   if (event == "coppice.adopt") return true;  // it only makes a queue read the store
   // The name of the event inside a `coppice.deliver` is checked when it arrives.

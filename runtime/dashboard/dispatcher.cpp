@@ -16,6 +16,8 @@ namespace {
 
 /// The longer wait is for a view that has just been opened, and has nothing to show yet.
 constexpr std::chrono::milliseconds poll_wait{400}, first_read_wait{2'000};
+/// A node that misses `poll_wait` counts as slow only if its previous reply is this old.
+constexpr std::chrono::milliseconds outdated_after{4'000};
 
 std::optional<node_reply> refusal_if_away(const std::vector<member>& members,
                                           const std::string& node) {
@@ -32,7 +34,7 @@ node_result result_of(const node_entry& node, const reply_cache::entry* cached) 
   if (!cached->reply)
     return {&node, error_reply(504, "node " + node.name + " has not answered yet"), true};
   const auto age = std::chrono::steady_clock::now() - cached->replied_at;
-  return {&node, *cached->reply, cached->ticket != 0,
+  return {&node, *cached->reply, cached->ticket != 0 && age >= outdated_after,
           std::chrono::duration_cast<std::chrono::milliseconds>(age)};
 }
 

@@ -19,8 +19,8 @@ node_reply reply_for_failure(const std::string& node, const error& failure) {
       return error_reply(501, "node " + node + " runs a release without the dashboard",
                          "upgrade the node");
     case errc::denied:
-      return error_reply(403, "node " + node + " does not know this node as an admin",
-                         "compare the `roles` in the two nodes' cluster files");
+      return error_reply(403, "node " + node + " does not allow this node to see or do this",
+                         "use the dashboard of a node with the role `admin`, or of that node");
     case errc::timeout:
     case errc::expired: return error_reply(504, "node " + node + " did not answer in time");
     default: return error_reply(502, "node " + node + " did not answer: " + failure.message());
@@ -52,9 +52,12 @@ struct peers::outgoing {
   static constexpr auto priority = detail::never_shed;
 };
 
-class peers::messenger final : public actor<peer_read, peer_admin, outgoing, member_changed> {
+class peers::messenger final
+    : public actor<peer_summary, peer_read, peer_admin, outgoing, member_changed> {
  public:
   explicit messenger(std::shared_ptr<shared_state> state) : state_(std::move(state)) {}
+
+  void on(peer_summary, reply_slot<node_reply> slot) { execute({"summary"}, std::move(slot)); }
 
   void on(peer_read read, reply_slot<node_reply> slot) {
     if (needs_admin(read.request)) slot.answer(error_reply(403, "this needs the role `admin`"));
@@ -71,11 +74,13 @@ class peers::messenger final : public actor<peer_read, peer_admin, outgoing, mem
     const auto there = state_->actors->address(next.node + ":/coppice.dashboard");
     lock.unlock();
     if (!there) return next.done(reply_for_failure(next.node, there.error()));
-    const auto to = detail_ref::make<ref<peer_read, peer_admin>>(there->get());
+    const auto to = detail_ref::make<ref<peer_summary, peer_read, peer_admin>>(there->get());
     auto finish = [node = next.node, done = std::move(next.done)](const result<node_reply>& reply) {
       done(checked_reply(node, reply));
     };
-    if (needs_admin(next.request))
+    if (next.request.route == "summary")
+      ask(to, peer_summary{}, request_timeout).then(std::move(finish));
+    else if (needs_admin(next.request))
       ask(to, peer_admin{std::move(next.request)}, request_timeout).then(std::move(finish));
     else ask(to, peer_read{std::move(next.request)}, request_timeout).then(std::move(finish));
   }

@@ -17,7 +17,14 @@ namespace coppice::dashboard {
 class responder;
 class timeline_recorder;
 
-/// Any peer may send it, so the receiver refuses a request that `needs_admin`.
+/// Any peer may send it.
+struct peer_summary {
+  static constexpr std::string_view name = "coppice.dashboard.summary";
+  static constexpr auto priority = detail::never_shed;
+  using reply = node_reply;
+};
+/// Its replies show keys and causes, so `[[allow]]` rules restrict it. The receiver refuses a
+/// request that `needs_admin`.
 struct peer_read {
   static constexpr std::string_view name = "coppice.dashboard.read";
   node_request request;

@@ -74,7 +74,12 @@ node_reply service::about_cluster(const std::string& what, const http::request& 
   const auto read = [this](const node_request& r) { return nodes_.read(options_.nodes, r); };
   if (what == "cluster")
     return {200, cluster_json({cluster_, node_, is_admin_, may_post(asked)}, read({"summary"}))};
-  if (what == "timeline") return {200, merged_timeline_json(read({"timeline"}))};
+  if (what == "timeline") {
+    if (!asked.query.contains("node")) return {200, merged_timeline_json(read({"timeline"}))};
+    const node_entry* const one = find_node(asked.query.at("node"));
+    if (!one) return no_such_node(asked.query.at("node"));
+    return {200, merged_timeline_json(nodes_.read({one, 1}, {"timeline"}))};
+  }
   if (what == "traces") return {200, slowest_traces_json(read({"traces"}))};
   const std::string id = value_in(asked.query, "id");
   if (!detail::parse_trace_id(id))
@@ -85,12 +90,20 @@ node_reply service::about_cluster(const std::string& what, const http::request& 
                      "nodes keep only their recent and their slowest traces");
 }
 
+const node_entry* service::find_node(const std::string& name) const {
+  const auto found = std::find_if(options_.nodes.begin(), options_.nodes.end(),
+                                  [&name](const node_entry& e) { return e.name == name; });
+  return found == options_.nodes.end() ? nullptr : &*found;
+}
+
+node_reply service::no_such_node(const std::string& name) const {
+  return error_reply(404, "the cluster " + cluster_ + " has no node '" + name + "'");
+}
+
 http::response service::about_node(const std::string& place, const http::request& asked) {
   const std::string node = place.substr(0, place.find('/'));
-  const auto target = std::find_if(options_.nodes.begin(), options_.nodes.end(),
-                                   [&](const node_entry& e) { return e.name == node; });
-  if (target == options_.nodes.end())
-    return http::refusal(404, "the cluster " + cluster_ + " has no node '" + node + "'");
+  const node_entry* const target = find_node(node);
+  if (!target) return as_response(no_such_node(node));
   const node_request request{place.substr(std::min(node.size() + 1, place.size())),
                              known_parameters(asked.query)};
   const route* const what = find_route(request.route);
@@ -98,9 +111,11 @@ http::response service::about_node(const std::string& place, const http::request
   const std::string_view method = what->is_post() ? "POST" : "GET";
   if (asked.method != method) return wrong_method(asked, method);
   if (what->is_post()) return as_response(act(*target, asked, request.route));
-  if (needs_admin(request) && node != node_ && !is_admin_)
-    return as_response({403, not_admin_json(node_, *target)});
-  return as_response(std::move(nodes_.read({&*target, 1}, request).front().reply));
+  if (needs_admin(request) && node != node_) {
+    if (!is_admin_) return as_response({403, not_admin_json(node_, *target)});
+    if (!may_post(asked)) return http::not_allowed(asked);  // it would borrow this node's role
+  }
+  return as_response(std::move(nodes_.read({target, 1}, request).front().reply));
 }
 
 /// The node that executes an action audits it. The serving node also audits what it passes on.

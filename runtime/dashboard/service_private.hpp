@@ -37,6 +37,9 @@ class service {
   node_reply about_cluster(const std::string& what, const http::request& asked);
   http::response about_node(const std::string& place, const http::request& asked);
   node_reply act(const node_entry& target, const http::request& asked, const std::string& action);
+  /// Null: there is none.
+  const node_entry* find_node(const std::string& name) const;
+  node_reply no_such_node(const std::string& name) const;
   bool may_post(const http::request& asked) const;
 
   const service_options options_;

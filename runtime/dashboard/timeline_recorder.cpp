@@ -60,7 +60,7 @@ void timeline_recorder::on_log(const log_record& r) noexcept {
 }
 
 void timeline_recorder::on_audit(const http::audit_record& a) noexcept {
-  // Every peer may read the timeline, but only an admin may learn the keys of a group.
+  // Reads change nothing, and their records name keys to users who may not list them.
   if (!a.allowed || a.action.starts_with("state/")) return;
   add(event_kind::action, a.target, a.action + " requested by " + a.peer + ": " + a.outcome);
 }

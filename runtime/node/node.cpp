@@ -261,8 +261,8 @@ result<void> node::stop(milliseconds deadline) {
       (void)cluster_shell_access::of(*impl_->nodes).hosts().leave(std::min(left() / 2, drain_time));
     impl_->tree->stop(std::max(milliseconds{1}, left() - thread_time));
   }
-  if (impl_->dashboard_service) impl_->dashboard_service->stop();
   cluster_shell_access::of(*impl_->nodes).stop(std::min(left() / 2, farewell_time));
+  if (impl_->dashboard_service) impl_->dashboard_service->stop();
   if (impl_->server) impl_->server->stop();
   impl_->api.reset();
   const std::vector<std::string> stuck = impl_->home->stop(left());

@@ -64,6 +64,7 @@ class Browser:
 
     def open(self, url: str) -> None:
         self.command("POST", "/url", url=url)
+        self.run("performance.setResourceTimingBufferSize(100000)")  # tests count requests
 
     def run(self, script: str, *arguments: object) -> Any:
         return self.command("POST", "/execute/sync", script=script, args=arguments)

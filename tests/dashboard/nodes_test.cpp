@@ -132,7 +132,10 @@ TEST_CASE("any node shows all nodes despite allow rules, and nothing is sent whi
   CHECK(cluster["/nodes/1/may_act"] == true);
   CHECK(cluster["/nodes/0/url"].as_string() == "http://" + shop.config.nodes[0].http + '/');
   CHECK(cluster["/nodes/2/summary/node"] == "gamma");
-  CHECK(shop.get("beta", "nodes/gamma/children")["/children/0/path"] == "/shop/clerk");
+  CHECK(shop.get("beta", "nodes/gamma/children").status == 403);
+  CHECK(shop.get("beta", "nodes/beta/children")["/children/0/path"] == "/shop/clerk");
+  REQUIRE(shop.sees("alpha", 2, "ok"));
+  CHECK(shop.get("alpha", "nodes/gamma/children")["/children/0/path"] == "/shop/clerk");
 
   const auto asks = [&] { return shop.nodes["beta"]->cluster().traffic().asks_sent; };
   const auto before = asks();
@@ -173,7 +176,7 @@ TEST_CASE("a paused peer is slow, a killed one is unreachable, and its failover 
   gamma.signal(SIGSTOP);
   CHECK(shop.sees("alpha", 2, "slow"));
   CHECK(shop.sees("alpha", 1, "ok"));
-  CHECK(shop.get("alpha", "timeline").mentions(R"("gamma"])"));
+  CHECK(eventually([&] { return shop.get("alpha", "timeline").mentions(R"("gamma"])"); }));
   REQUIRE(alpha.outside().ask(buyer, burst, 60s));
 
   gamma.signal(SIGKILL);
@@ -246,6 +249,9 @@ TEST_CASE("an action on another node needs the admin role, and is audited on bot
   CHECK(shop.logs("gamma", " through node alpha: done"));
   CHECK(shop.event("action", "/shop/clerk", "kill requested by").at("node") == "gamma");
   CHECK(shop.event("crash", "/shop/clerk", "killed").is_object());
+  CHECK(shop.get("alpha", "timeline?node=gamma").mentions("killed"));
+  CHECK_FALSE(shop.get("alpha", "timeline?node=beta").mentions("killed"));
+  CHECK(shop.get("alpha", "timeline?node=delta").status == 404);
 
   CHECK(shop.post("alpha", "nodes/gamma/drain").status == 202);
   CHECK(shop.shows("alpha", "cluster", "/nodes/2/summary/draining", true));
@@ -267,6 +273,8 @@ TEST_CASE("with TLS, only an admin's certificate may act") {
                 certs + '/' + user + ".key"};
     REQUIRE(shop.sees("alpha", 1, "ok"));
     CHECK(shop.get("alpha", "cluster")["/may_post"] == (user == "alpha"));
+    CHECK(shop.get("alpha", "nodes/beta/letters?queue=none&number=1").status ==
+          (user == "alpha" ? 404 : 403));
     CHECK(shop.post("alpha", "nodes/beta/drain").status == (user == "alpha" ? 202 : 403));
   }
 }

@@ -158,13 +158,24 @@ TEST_CASE("the dashboard's events have the bytes of their first release") {
   CHECK(bytes_of(peer_read{request}) == expected);
   CHECK(bytes_of(peer_admin{request}) == expected);
   CHECK(bytes_of(node_reply{200, "{}"}) == "\x92\xcc\xc8\xa2{}");
+  CHECK(bytes_of(peer_summary{}) == "\x90");
+  CHECK(std::string{peer_summary::name} == "coppice.dashboard.summary");
   CHECK(std::string{peer_read::name} == "coppice.dashboard.read");
   CHECK(std::string{peer_admin::name} == "coppice.dashboard.admin");
 }
 
+TEST_CASE("with allow rules, a peer reads more than a summary only if a rule names the dashboard") {
+  const permissions rules{
+      {{{"till"}, {"/**"}, {"*"}}, {{"viewer"}, {"/coppice.dashboard"}, {"*"}}}};
+  CHECK(rules.allow({}, "/coppice.dashboard", peer_summary::name));
+  CHECK_FALSE(rules.allow({"till"}, "/coppice.dashboard", peer_read::name));
+  CHECK(rules.allow({"viewer"}, "/coppice.dashboard", peer_read::name));
+  CHECK_FALSE(rules.allow({"viewer"}, "/coppice.dashboard", peer_admin::name));
+  CHECK(permissions{{}}.allow({}, "/coppice.dashboard", peer_read::name));
+}
+
 TEST_CASE("no rule lets a peer without the admin role act through the dashboard") {
   const permissions rules{{{{"till"}, {"/**"}, {"*"}}}};
-  CHECK(rules.allow({}, "/coppice.dashboard", peer_read::name));
   CHECK_FALSE(rules.allow({"till"}, "/coppice.dashboard", peer_admin::name));
   CHECK(rules.allow({"admin"}, "/coppice.dashboard", peer_admin::name));
 }

@@ -29,8 +29,12 @@ export function clusterUrl(route, query = {}) {
 export const nodeUrl = (node, route, query) =>
   clusterUrl(`nodes/${encodeURIComponent(node)}/${route}`, query);
 
+/** Marks parsed objects, so that h() never takes one for the attributes of an element. */
+class Parsed {}
+
 /** States and payloads may hold 64-bit integers, which a Number would round. */
-function keepLargeIntegers(_, value, context) {
+function revive(_, value, context) {
+  if (value?.constructor === Object) return Object.setPrototypeOf(value, Parsed.prototype);
   const rounded = typeof value === 'number' && !Number.isSafeInteger(value);
   return rounded && /^-?\d+$/.test(context?.source) ? BigInt(context.source) : value;
 }
@@ -54,7 +58,7 @@ export async function request(url, body) {
     throw new ApiError(0, 'the node did not respond');
   }
   try {
-    parsed = JSON.parse(text, keepLargeIntegers);
+    parsed = JSON.parse(text, revive);
   } catch {
     throw new ApiError(response.status, `the response (status ${response.status}) is not JSON`);
   }

@@ -58,7 +58,10 @@ export class History {
         sample[name] = (sample[name] ?? 0) + value;
     };
     const rates = nodes.map(node => node.rates).filter(Boolean);
-    for (const node of nodes) add(node.summary.gauges);
+    const gauges = nodes.map(node => node.summary.gauges);
+    gauges.forEach(add);
+    // Every node counts the outbox of the whole store.
+    sample.outbox_waiting = Math.max(0, ...gauges.map(each => each.outbox_waiting));
     for (const {counters} of rates) add(counters);
     for (const name of Object.keys(rates[0]?.histograms ?? {})) {
       const buckets = mergeBuckets(rates.flatMap(({histograms}) => histograms[name] ?? []));

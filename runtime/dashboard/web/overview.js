@@ -13,7 +13,7 @@ import {badge, card, empty, muted, name, note, notice, select, table} from './wi
 const maxProblems = 8;
 const latencies = [
   ['http', 'HTTP'],
-  ['turn', 'Handlers'],
+  ['turn', 'Turns (sampled)'],
   ['store', 'Store'],
   ['queue_delay', 'Queue delay'],
 ];

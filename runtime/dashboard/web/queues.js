@@ -6,12 +6,10 @@ import {nodeUrl} from './api.js';
 import {hostsOf, reportingNodes} from './cluster.js';
 import {deadLetters} from './dead_letters.js';
 import {h} from './dom.js';
-import {count, duration, short, sum} from './format.js';
+import {count, duration, short} from './format.js';
 import {poll} from './poll.js';
 import {href} from './route.js';
 import * as ui from './widgets.js';
-
-const maxOutboxNodes = 16;
 
 const queueLink = (queue, content = queue) => h('a.name', {href: href('queues', {queue})}, content);
 const oldest = row => (row.oldest_ms > 0 ? duration(row.oldest_ms) : ui.muted('–'));
@@ -114,26 +112,21 @@ function topicTable(responses) {
   );
 }
 
-function outboxTable(responses, omitted) {
-  const shares = responses.flatMap(response => response.receivers).filter(row => row.waiting > 0);
-  const receivers = [...new Set(shares.map(row => row.receiver))].sort();
-  if (receivers.length === 0)
+function outboxTable(responses) {
+  const rows = responses.flatMap(response => response.receivers).filter(row => row.waiting > 0);
+  if (rows.length === 0)
     return ui.empty(
       'The outbox is empty',
       'Committed messages wait here until a queue takes them.',
     );
-  const waiting = name => sum(shares.filter(row => row.receiver === name).map(row => row.waiting));
-  return [
-    omitted > 0 && ui.notice('info', `The messages on ${omitted} more nodes are not counted.`),
-    ui.table(
-      [
-        ['Receiver', ui.name],
-        ['Waiting', name => count(waiting(name)), 'number'],
-      ],
-      receivers,
-      name => name,
-    ),
-  ];
+  return ui.table(
+    [
+      ['Receiver', row => ui.name(row.receiver)],
+      ['Waiting', row => count(row.waiting), 'number'],
+    ],
+    rows,
+    row => row.receiver,
+  );
 }
 
 function oneQueue(cluster, queue) {
@@ -174,9 +167,6 @@ export function queues({cluster, params}) {
   const withStore = reportingNodes(cluster).filter(node => node.summary.store);
   const nearest = withStore.slice(0, 1);
   const hosts = [...new Set([...nearest, ...hostsOf(cluster, 'queues').values()])];
-  const senders = withStore.filter(
-    node => withStore.length <= maxOutboxNodes || node.summary.gauges.outbox_waiting > 0,
-  );
   return [
     ui.card(
       'Queues',
@@ -186,13 +176,7 @@ export function queues({cluster, params}) {
     h(
       'div.columns',
       ui.card('Topics', null, ui.loaded(pollAll(nearest, 'topics'), topicTable)),
-      ui.card(
-        'Outbox',
-        null,
-        ui.loaded(pollAll(senders.slice(0, maxOutboxNodes), 'outbox'), data =>
-          outboxTable(data, senders.length - maxOutboxNodes),
-        ),
-      ),
+      ui.card('Outbox', null, ui.loaded(pollAll(nearest, 'outbox'), outboxTable)),
     ),
   ];
 }

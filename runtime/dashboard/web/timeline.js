@@ -56,10 +56,9 @@ function eventTable(events, isFiltered) {
 }
 
 export function timeline({cluster, params: {node = '', kind = '', q = ''}}) {
-  const resource = poll(clusterUrl('timeline'));
+  const resource = poll(clusterUrl('timeline', node ? {node} : {}));
   const events = (resource.data?.events ?? []).filter(
     event =>
-      (!node || event.node === node) &&
       (!kind || event.kind === kind) &&
       `${event.subject} ${event.text}`.toLowerCase().includes(q.toLowerCase()),
   );
