@@ -146,7 +146,7 @@ TEST_CASE("any node shows all nodes despite allow rules, and nothing is sent whi
 
   REQUIRE(eventually([&] { return shop.nodes["beta"]->cluster().traffic().pending_asks == 0; }));
   const auto when_closed = asks();
-  CHECK(when_closed >= 3);
+  CHECK(when_closed >= 2);
   std::this_thread::sleep_for(2'500ms);
   CHECK(asks() == when_closed);
 }

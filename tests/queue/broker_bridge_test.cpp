@@ -7,8 +7,8 @@
 #include <deque>
 #include <map>
 
-#include "../trace/spans.hpp"
 #include "durable_stage.hpp"
+#include "trace/spans.hpp"
 
 using namespace groups_tools;
 

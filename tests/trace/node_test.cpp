@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A real node between a caller, another service and a collector.
-#include "../http/tools.hpp"
+#include "http/tools.hpp"
 #include "scratch.hpp"
 #include "spans.hpp"
 

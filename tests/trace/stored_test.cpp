@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Traces through durable actors, the outbox, queues and topics.
-#include "../outbox/bank.hpp"
+#include "outbox/bank.hpp"
 #include "spans.hpp"
 
 #include <coppice/runtime/durable/outbox_keys_private.hpp>

@@ -76,7 +76,8 @@ struct front : actor<awaiting, interleaved<continuing>, scheduling, polling> {
   explicit front(ref<work, poke> to) : to_(std::move(to)) {}
   task<header> on(const awaiting& a) {
     auto asked = ask(to_, a.what, 10s);
-    [[maybe_unused]] const auto outcome = co_await asked;
+    const auto outcome = co_await asked;
+    CHECK(outcome.has_value());
     send(to_, poke{});
     co_return header{traceparent(*this)};
   }

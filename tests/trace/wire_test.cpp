@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Traces between nodes.
-#include "../wire/golden.hpp"
-#include "../wire/two_nodes.hpp"
 #include "spans.hpp"
+#include "wire/golden.hpp"
+#include "wire/two_nodes.hpp"
 
 using namespace coppice;
 using namespace std::chrono_literals;
