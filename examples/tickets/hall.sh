@@ -7,6 +7,7 @@
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 . "$here/ports.sh"
+# shellcheck source=examples/tickets/servers.sh # or it would take another script of that name
 . "$here/servers.sh"
 limit=${limit:-60}  # seconds that anything waited for may take
 up=
