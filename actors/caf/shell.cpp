@@ -124,6 +124,10 @@ void cell::schedule_for_event() noexcept {
   if (!type_->proxy || !sender || sender->type_->proxy || sender->own_thread_ ||
       this_worker.home != home_ || !this_worker.unit)
     return schedule();
+  run_in_sender();
+}
+
+[[gnu::noinline]] void cell::run_in_sender() noexcept {
   const cell_ptr alive{this};
   slice_mark* const marks = std::exchange(this_worker.mark, nullptr);  // a stall is the sender's
   const bool ended = this_worker.cell_ended;

@@ -257,7 +257,7 @@ class cell {
     return true;
   }
   /// Sends what nobody waits for: a refused event is a dead letter with its reason.
-  void send(node* x) noexcept {
+  [[gnu::always_inline]] void send(node* x) noexcept {
     const auto outcome = try_push(x);
     if (outcome != lane::outcome::put) [[unlikely]]
       refused(x, outcome);
@@ -426,6 +426,7 @@ class cell {
 
   void schedule() noexcept;
   void schedule_for_event() noexcept;
+  void run_in_sender() noexcept;
   void raise_stop_token() noexcept;
   void refused(node* x, lane::outcome why) noexcept;
   void refused(request* x, lane::outcome why) noexcept;
@@ -483,6 +484,9 @@ class cell {
   void start_completed();
   turn& add_turn(frame* root, turn_kind kind);
   void resume_turn(turn& t);
+  void resume_traced_turn(turn& t);
+  [[gnu::always_inline]] inline void run_frames(turn& t);
+  void run_continuation(waiting& w);
   void end_turn(turn& t) noexcept;
   void crash(exit_reason why, const event_type* in_hand = nullptr) noexcept;
   void mark_stop(exit_reason why, tick until) noexcept;

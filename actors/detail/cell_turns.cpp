@@ -46,8 +46,18 @@ void drop_answer(waiting& w) noexcept {
 
 // ---- answers ------------------------------------------------------------------------------
 
-void answer(request* x) noexcept {
+namespace {
+
+[[gnu::noinline]] void answer_traced(request* x) noexcept {
   x->trace.end();
+  answer(x);
+}
+
+}  // namespace
+
+void answer(request* x) noexcept {
+  if (x->trace) [[unlikely]]
+    return answer_traced(x);
   if (answer_sink* sink = x->sink()) {
     sink->answered(x);
     return;
@@ -120,8 +130,27 @@ dispatch_result cell::begin_turn(frame* root, node* envelope, void (*at_end)(tur
 
 void cell::begin_phase(frame* root, turn_kind kind) { resume_turn(add_turn(root, kind)); }
 
+namespace {
+
+trace_span* trace_of_turn(const turn& t) noexcept {
+  trace_span* const span = t.envelope ? span_of(*t.envelope) : nullptr;
+  return span && span->is_in_trace() ? span : nullptr;
+}
+
+}  // namespace
+
 void cell::resume_turn(turn& t) {
-  const trace_scope scope{t.envelope ? span_of(*t.envelope) : nullptr};
+  if (current_span || trace_of_turn(t)) [[unlikely]]
+    return resume_traced_turn(t);
+  run_frames(t);
+}
+
+[[gnu::noinline]] void cell::resume_traced_turn(turn& t) {
+  const trace_scope scope{trace_of_turn(t)};
+  run_frames(t);
+}
+
+inline void cell::run_frames(turn& t) {
   turn_ = &t;
   if (this_worker.mark)
     this_worker.mark->event.store(t.envelope ? t.envelope->type->event : nullptr,
@@ -326,14 +355,18 @@ void cell::complete(waiting& w) {
     t.ready = w.waiter;
     resume_turn(t);
   } else if (w.resume) {
-    const trace_scope scope{w.span};
-    try {
-      w.resume(w);
-    } catch (...) {
-      crash(reason_of(caught()));
-    }
-    if (stop_wanted_) stop_if_idle();
+    run_continuation(w);
   }
+}
+
+[[gnu::noinline]] void cell::run_continuation(waiting& w) {
+  const trace_scope scope{w.span};
+  try {
+    w.resume(w);
+  } catch (...) {
+    crash(reason_of(caught()));
+  }
+  if (stop_wanted_) stop_if_idle();
 }
 
 void cell::want_wake(tick at) {

@@ -22,9 +22,10 @@ inline constexpr bool is_traced =
 void retain_span(trace_span* x) noexcept;
 void release_span(trace_span* x) noexcept;
 /// A new span with one reference. Null: the trace is too deep.
-trace_span* make_child_span(const trace_span& parent, const event_type& event) noexcept;
+[[gnu::cold]] trace_span* make_child_span(const trace_span& parent,
+                                          const event_type& event) noexcept;
 /// Records the span, and releases one reference.
-void end_span(trace_span* x) noexcept;
+[[gnu::cold]] void end_span(trace_span* x) noexcept;
 
 /// The span of one message, which ends when the message is answered or destroyed.
 class owned_span {
