@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
 #include <utility>
 
 #include <boost/json.hpp>
@@ -112,12 +111,19 @@ std::string slowest_traces_json(const std::vector<node_result>& slowest) {
   constexpr std::size_t max_traces = 50;
   merged_rows all{slowest, "spans"};
   all.sort_by("duration_us", -1);
-  std::set<std::string> listed;
-  json::array traces;
+  // A trace is named after its first span: an inner one may succeed after its caller has timed out.
+  std::map<std::string, const json::object*> first;
   for (const json::object& span : all.rows) {
-    if (traces.size() == max_traces || !listed.insert(text_at(span, "trace")).second) continue;
+    const json::object*& known = first[text_at(span, "trace")];
+    if (!known || number_at(span, "at_us") < number_at(*known, "at_us")) known = &span;
+  }
+  json::array traces;
+  for (const json::object& longest : all.rows) {
+    const auto entry = first.extract(text_at(longest, "trace"));
+    if (traces.size() == max_traces || !entry) continue;
+    const json::object& span = *entry.mapped();
     json::object row{{"at_ms", number_at(span, "at_us") / 1'000},
-                     {"duration_us", number_at(span, "duration_us")}};
+                     {"duration_us", number_at(longest, "duration_us")}};
     for (const char* key : {"trace", "node", "name", "actor", "outcome"})
       row[key] = text_at(span, key);
     if (const json::value* const found = span.if_contains("attributes");

@@ -49,12 +49,18 @@ std::int64_t server_errors(const metric_list& all) {
   return static_cast<std::int64_t>(sum);
 }
 
-/// Adds up all series, and counts each bucket without those before it.
+bool is_of_runtime_actor(const http::sample& s) {
+  return std::any_of(s.labels.begin(), s.labels.end(), [](const auto& label) {
+    return label.first == "class" && label.second.starts_with("coppice::");
+  });
+}
+
+/// Adds up the application's series, and counts each bucket without those before it.
 json::object histogram_of(const metric_list& all, std::string_view metric) {
   std::array<std::uint64_t, detail::metric_bounds.size() + 1> counts{};
   double sum = 0;
   for (const http::sample& s : samples_of(all, metric)) {
-    if (s.buckets.size() != counts.size()) continue;
+    if (s.buckets.size() != counts.size() || is_of_runtime_actor(s)) continue;
     sum += s.value;
     std::uint64_t below = 0;
     for (std::size_t i = 0; i < counts.size(); ++i)

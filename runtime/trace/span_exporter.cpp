@@ -58,7 +58,8 @@ void span_exporter::run() {
   queue_.drop_all();
   const std::uint64_t dropped = queue_.counts().dropped;
   lock.unlock();
-  if (dropped > 0) report_(true, std::to_string(dropped) + " spans were not exported");
+  if (dropped > 0)
+    report_(true, std::to_string(dropped) + " spans were not exported since the node started");
 }
 
 bool span_exporter::send_batch(std::unique_lock<std::mutex>& lock) {

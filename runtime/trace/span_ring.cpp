@@ -35,8 +35,14 @@ void span_ring::keep_if_slow(const span_record& x, tick now) {
 
 std::vector<span_record> span_ring::slowest(tick now) const {
   std::vector<span_record> all;
-  for (const slow_trace& t : slow_)
-    if (now - t.since < slow_trace_ms) all.push_back(t.longest);
+  for (const slow_trace& t : slow_) {
+    if (now - t.since >= slow_trace_ms) continue;
+    // Of spans that start together, the outer one ends last.
+    all.push_back(
+        *std::min_element(t.spans.rbegin(), t.spans.rend(),
+                          [](const auto& a, const auto& b) { return a.start < b.start; }));
+    all.back().duration = t.longest.duration;
+  }
   std::sort(all.begin(), all.end(),
             [](const span_record& a, const span_record& b) { return a.duration > b.duration; });
   return all;

@@ -19,7 +19,7 @@ class span_ring {
   static constexpr tick slow_trace_ms = 300'000;  ///< how long a trace counts as recent
 
   void add(span_record x, tick now);
-  /// The longest span of each slow trace, the longest first.
+  /// The first span of each slow trace, with the duration of its longest. The slowest comes first.
   std::vector<span_record> slowest(tick now) const;
   /// In the order in which they ended; at most `max_spans_per_trace`.
   std::vector<span_record> spans_of(const trace_id& trace) const;

@@ -134,6 +134,28 @@ TEST_CASE("a summary adds up series, and counts 5xx responses as errors") {
   CHECK(summary.at_pointer("/histograms/http/buckets/3") == 0);
 }
 
+TEST_CASE("the turns of the runtime's own actors are not charted") {
+  http::sample own{{{"class", "shop::till"}}, 0.5};
+  own.buckets.resize(detail::metric_bounds.size() + 1, {0, 1});
+  http::sample internal = own;
+  internal.labels = {{"class", "coppice::store::batcher"}};
+  const json::value summary = json::parse(summary_json(
+      {.members = R"({"node":"alpha","members":[]})",
+       .groups = R"({"draining":false,"groups":[]})",
+       .metrics = {{"coppice_turn_seconds", "", http::metric_type::histogram, {own, internal}}}}));
+  CHECK(summary.at_pointer("/histograms/turn/buckets/0") == 1);
+}
+
+TEST_CASE("a slow trace has the outcome of its first span and the duration of its longest") {
+  const node_entry alpha{"alpha"}, beta{"beta"};
+  const json::value slowest = json::parse(slowest_traces_json(
+      {reply_of(alpha,
+                R"({"spans":[{"trace":"a","at_us":1,"duration_us":5,"outcome":"timeout"}]})"),
+       reply_of(beta, R"({"spans":[{"trace":"a","at_us":2,"duration_us":9,"outcome":"ok"}]})")}));
+  CHECK(slowest.at_pointer("/traces/0/outcome") == "timeout");
+  CHECK(slowest.at_pointer("/traces/0/duration_us") == 9.0);
+}
+
 TEST_CASE("merged answers skip the replies that cannot be read") {
   const node_entry alpha{"alpha"}, beta{"beta"}, gamma{"gamma"};
   const std::vector<node_result> spans{

@@ -42,6 +42,17 @@ TEST_CASE("a slow trace survives a flood of fast ones for five minutes") {
   CHECK(ring.slowest(span_ring::slow_trace_ms).size() == 1);
 }
 
+TEST_CASE("a slow trace is listed as its first span, even if an inner one took longer") {
+  span_ring ring;
+  span_record root = span_in(1, 10ms), inner = span_in(1, 50ms);
+  root.outcome = "timeout";
+  inner.start += 1ms;
+  ring.add(root, 0);
+  ring.add(inner, 0);
+  CHECK(ring.slowest(0).at(0).outcome == "timeout");
+  CHECK(ring.slowest(0).at(0).duration == 50ms);
+}
+
 TEST_CASE("a trace with very many spans keeps its longest") {
   span_ring ring;
   for (int i = 0; i < 1'000; ++i) ring.add(span_in(1, 1ms), 0);

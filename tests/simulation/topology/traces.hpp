@@ -5,6 +5,7 @@
 #include "plan.hpp"
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/system.hpp>
 
 /// With an odd seed, two thirds of the messages start a trace whose id names them, and half of
 /// those are sampled. Each handler must then run in the trace of its own message, or in none.
