@@ -165,6 +165,7 @@ bool keyed_group::router::send(routed_request& x) {
 }
 
 void keyed_group::router::came_back(routed_request&& x, std::size_t from_place) {
+  x.call->is_with_group();
   const tick now = group_.cell_->now();
   for (remote_group& r : elsewhere_)
     if (place_of(r) == from_place && x.call->found_unreachable())

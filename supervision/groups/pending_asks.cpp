@@ -60,6 +60,10 @@ void pending_ask::comes_back(request_stage stage, errc code) {
   uncertain_ = uncertain_ || stage != request_stage::waiting;
   mark_.repeated = uncertain_;
   at_->second.broken = true;
+}
+
+void pending_ask::is_with_group() {
+  std::lock_guard lock{pending_->mutex_};
   at_->second.in_flight -= in_flight_;
   in_flight_ = false;
 }

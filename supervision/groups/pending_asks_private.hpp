@@ -69,6 +69,9 @@ class pending_ask {
   void goes_to(std::size_t place, std::uint64_t number);
   /// Records that the request has returned unanswered.
   void comes_back(request_stage stage, errc code);
+  /// The group has taken the returned request. Until then it counts as in flight, or the group
+  /// could send later requests for the key ahead of it.
+  void is_with_group();
 
  private:
   const std::shared_ptr<pending_asks_by_key> pending_;
