@@ -93,10 +93,14 @@ outcome play(std::uint64_t seed) {
   }
   l.run.mend();
   l.store.outage(false);
-  l.run.start();
-  l.run.advance_until([&] { return l.run.all_up(); }, 20s);
+  // A stalled node may end when it resumes, and has to be started again.
+  for (int round = 0; round < 2; ++round) {
+    l.run.start();
+    l.run.advance_until([&] { return l.run.all_up(); }, 20s);
+  }
   l.run.advance(12s);
   for (std::size_t at = 0; at < 3; ++at) {
+    REQUIRE(l.run[at].running());
     auto asked = l.run[at].run().begin_ask(refs[at], job{}, 10s);
     l.run.advance_until([&] { return asked.answered(); }, 11s);
     o.answered += asked.take().has_value();
