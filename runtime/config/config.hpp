@@ -150,6 +150,12 @@ struct queue_config {
   secret password{};
   std::string ca{}, certificate{}, key{};  ///< as in `tls_config`
 
+  // For Kafka only.
+  std::string topic{}, group{};  ///< empty: `<cluster>.<name>`
+  std::string sasl{};  ///< the mechanism, if the URL has a user; empty: PLAIN
+  std::uint32_t generation = 0;  ///< raised when the topic's offsets start again
+  std::vector<std::string> properties{};  ///< for librdkafka, each `name=value`
+
   bool operator==(const queue_config&) const = default;
 };
 

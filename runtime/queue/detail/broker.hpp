@@ -5,10 +5,13 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
 namespace coppice::detail {
+
+class partitioned_broker;
 
 /// A queue on an external broker. It only publishes, consumes and acknowledges: failed messages go
 /// to the store, which has the retries and dead letters. Functions may block for a few seconds. Not
@@ -19,6 +22,7 @@ class event_broker {
   struct headers {
     std::string traceparent{};  ///< empty: the message has none
     std::int64_t enqueued_ms = 0;  ///< since 1970; 0: the producer has not set it
+    std::optional<std::string> key{};  ///< selects the partition of a `partitioned_broker`
   };
   struct taken {
     std::uint64_t tag = 0;  ///< for `acknowledge`
@@ -28,11 +32,19 @@ class event_broker {
     std::string id{};  ///< the same in each delivery; empty: the producer has set none
     headers with{};
   };
+  /// A publish that has ended without a confirmation.
+  struct failure {
+    std::uint64_t number = 0;
+    /// `invalid`: the broker will never take this message. `unreachable`: it does not have it.
+    /// `timeout`: it may have it.
+    error why;
+  };
   struct incoming {
     std::vector<std::uint64_t> kept;  ///< numbers of the messages that are now durable
     std::vector<std::uint64_t> refused;
     std::vector<taken> events;
     std::string warning{};  ///< for the log; empty: none
+    std::vector<failure> failed{};
   };
 
   event_broker() = default;
@@ -40,6 +52,8 @@ class event_broker {
   event_broker(const event_broker&) = delete;
   event_broker& operator=(const event_broker&) = delete;
 
+  /// Null unless this broker is consumed by partition and offset.
+  virtual partitioned_broker* partitioned() noexcept { return nullptr; }
   /// The hashes of the event's field names, to be sent beside the body of each message.
   virtual void attach_names(const std::string&) {}
   /// Connects to the next server and forgets all messages in flight. `prefetch` limits the
