@@ -10,6 +10,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace coppice {
 struct queue_config;
@@ -51,6 +52,9 @@ struct engine {
   std::shared_ptr<event_broker> (*open_broker)(const queue_config& to, std::string queue,
                                                store::availability_listener listener) = nullptr;
   bool keeps_key_order = false;  ///< even across redeliveries
+  /// The mistakes in `queue_config::properties`, each continuing the sentence "queue.properties ".
+  /// Null if the engine has no properties.
+  std::vector<std::string> (*check_queue)(const queue_config& to) = nullptr;
 };
 
 using engine_list = std::span<const engine* const>;
