@@ -32,7 +32,7 @@ batch(supervision address arguments auto_shutdown backoff call_order calls child
 batch(supervision group guard ignore restart shutdown stuck subtree supervision_otp tree)
 batch(supervision mode overload pool_scaling)
 
-batch(config digest formats golden keys mutation read reference rules secret store toml url
+batch(config digest formats golden kafka keys mutation read reference rules secret store toml url
       warnings)
 
 batch(wire certificates links poller tls)

@@ -12,11 +12,9 @@ namespace {
 
 /// By scheme: the name of the engine's CMake target, folder and function.
 constexpr std::pair<std::string_view, std::string_view> engine_targets[] = {
-    {"etcd", "etcd"},
-    {"postgresql", "postgresql"},
-    {"postgres", "postgresql"},
-    {"amqp", "rabbitmq"},
-    {"amqps", "rabbitmq"}};
+    {"etcd", "etcd"},      {"postgresql", "postgresql"}, {"postgres", "postgresql"},
+    {"amqp", "rabbitmq"},  {"amqps", "rabbitmq"},        {"kafka", "kafka"},
+    {"kafka+ssl", "kafka"}};
 
 error not_linked(const std::string& name) {
   return {errc::not_found, "needs an engine that this program does not include: link coppice::" +

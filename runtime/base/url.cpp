@@ -94,6 +94,8 @@ result<void> parse_hosts(std::string_view list, server_url& into) {
   std::uint16_t default_port = 0;
   if (into.scheme == url_scheme::amqp) default_port = 5'672;
   if (into.scheme == url_scheme::amqps) default_port = 5'671;
+  if (into.scheme == url_scheme::kafka || into.scheme == url_scheme::kafka_ssl)
+    default_port = 9'092;
   if (list.ends_with(',')) list.remove_suffix(1);
   for (const std::string_view text : split_at(list, ',')) {
     auto host = parse_host(text, default_port);
@@ -131,6 +133,27 @@ result<server_url> parse_etcd_or_amqp(std::string_view text, url_scheme scheme) 
   return url;
 }
 
+result<server_url> parse_kafka(std::string_view text, url_scheme scheme) {
+  std::string_view rest = text.substr(after_scheme(text));
+  if (contains(rest, "://"))
+    return bad_url("has more than one scheme: write it once, before the list of servers");
+  if (has_password(text)) return bad_url(password_in_url);
+  if (percent_decoded(text).find('\0') != nowhere) return bad_url("has a zero byte");
+  if (const std::size_t query = rest.find('?'); query != nowhere)
+    return bad_url("has " + describe_option(text, rest.substr(query + 1)) +
+                   ", but Kafka URLs take no options: use the key properties");
+  if (rest.ends_with('/')) rest.remove_suffix(1);
+  if (contains(rest, "/"))
+    return bad_url("has a path, but Kafka URLs take none: name the topic with the key topic");
+  server_url url{scheme};
+  if (const std::size_t at = rest.rfind('@'); at != nowhere) {
+    url.user = percent_decoded(rest.substr(0, at));
+    rest.remove_prefix(at + 1);
+  }
+  if (auto parsed = parse_hosts(rest, url); !parsed) return parsed.error();
+  return url;
+}
+
 }  // namespace
 
 std::string url_host::text() const {
@@ -143,11 +166,17 @@ std::string_view scheme_of(std::string_view url) {
   return url.substr(0, begin == 0 ? 0 : begin - 3);
 }
 
+bool is_kafka_url(std::string_view url) {
+  return scheme_of(url) == "kafka" || scheme_of(url) == "kafka+ssl";
+}
+
 result<server_url> parse_url(std::string_view text) {
   const std::string_view scheme = scheme_of(text);
   if (scheme == "etcd") return parse_etcd_or_amqp(text, url_scheme::etcd);
   if (scheme == "amqp") return parse_etcd_or_amqp(text, url_scheme::amqp);
   if (scheme == "amqps") return parse_etcd_or_amqp(text, url_scheme::amqps);
+  if (scheme == "kafka") return parse_kafka(text, url_scheme::kafka);
+  if (scheme == "kafka+ssl") return parse_kafka(text, url_scheme::kafka_ssl);
   const auto other = find_engine(text);
   if (!other) return other.error();
   return (*other)->check_url(text);

@@ -12,14 +12,15 @@
 ///
 ///     etcd://[user@]host:port[,host:port...]
 ///     amqp[s]://[user@]host[:port][,host[:port]...][/vhost]
+///     kafka[+ssl]://[user@]host[:port][,host[:port]...]
 ///     postgresql://...   (also postgres://; whatever libpq accepts)
 namespace coppice::detail {
 
-enum class url_scheme : std::uint8_t { etcd, postgresql, amqp, amqps };
+enum class url_scheme : std::uint8_t { etcd, postgresql, amqp, amqps, kafka, kafka_ssl };
 
 struct url_host {
   std::string name;  ///< an IPv6 address has no brackets
-  std::uint16_t port = 0;  ///< 0: the URL gives none; AMQP URLs get the default port
+  std::uint16_t port = 0;  ///< 0: the URL gives none; broker URLs get the default port
 
   /// `host:port` or `[::1]:port`; without the port if it is 0.
   std::string text() const;
@@ -36,12 +37,15 @@ struct server_url {
 
 /// Fails with `invalid`. The reason continues a sentence, as in "store.url " + reason, and never
 /// contains a password. Options and passwords are refused, except in PostgreSQL URLs, where libpq
-/// interprets them. Host names are not checked against the rules of DNS. A scheme other than etcd
-/// and AMQP is left to its bundled engine, and fails like `find_engine` if there is none.
+/// interprets them. Host names are not checked against the rules of DNS. A scheme other than etcd,
+/// AMQP and Kafka is left to its bundled engine, and fails like `find_engine` if there is none.
 result<server_url> parse_url(std::string_view text);
 
 /// Without "://"; empty if the text is not a URL.
 std::string_view scheme_of(std::string_view url);
+
+/// Whether the scheme is kafka:// or kafka+ssl://.
+bool is_kafka_url(std::string_view url);
 
 /// Whether the URL has a password after the user name or in an option.
 bool has_password(std::string_view url);

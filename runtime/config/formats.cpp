@@ -240,7 +240,8 @@ std::string check_url(std::string_view text, bool of_broker) {
   if (!url && url.error().code() == errc::not_found)
     return of_broker ? "is the URL of a store" : "";
   if (!url) return url.error().why()->what;
-  if (of_broker != (url->scheme == url_scheme::amqp || url->scheme == url_scheme::amqps))
+  const bool amqp = url->scheme == url_scheme::amqp || url->scheme == url_scheme::amqps;
+  if (of_broker != (amqp || is_kafka_url(text)))
     return of_broker ? "is the URL of a store" : "is the URL of a broker";
   if (url->scheme == url_scheme::postgresql) return {};
   for (std::size_t i = 0; i < url->hosts.size(); ++i)
@@ -266,6 +267,38 @@ std::string check_collector_url(std::string_view text) {
   const bool has_port = !server.ends_with(']') && server.find(':') != std::string::npos;
   const std::string wrong = check_host_and_port(has_port ? server : server + ":80");
   return wrong.empty() ? wrong : "has an invalid server: " + wrong;
+}
+
+// ---- Kafka ------------------------------------------------------------------------------------
+
+/// Kafka's rules for the name of a topic. The key's range limits its length.
+std::string check_kafka_name(std::string_view text) {
+  if (text == "." || text == "..") return "Kafka does not allow this name";
+  for (const char c : text)
+    if (!letter(c) && !digit(c) && c != '-' && c != '_' && c != '.')
+      return "it has a character that Kafka does not allow";
+  return {};
+}
+
+std::string check_sasl_mechanism(std::string_view text) {
+  const std::string lower = in_small_letters(text);
+  if (lower != "plain" && lower != "scram-sha-256" && lower != "scram-sha-512")
+    return "this mechanism is not supported";
+  return lower == text ? "" : "it must be in lower case";
+}
+
+std::string check_client_property(std::string_view text) {
+  const std::size_t equals = text.find('=');
+  if (equals == std::string_view::npos) return "has an entry without '='";
+  const std::string_view name = text.substr(0, equals);
+  if (name.empty()) return "has an entry without a name";
+  if (name.starts_with(' ') || name.ends_with(' ') || text.substr(equals + 1).starts_with(' '))
+    return "has an entry with a space around its name or '='";
+  const auto fits = [](char c) { return letter(c) || digit(c) || c == '.' || c == '_'; };
+  if (!std::all_of(name.begin(), name.end(), fits))
+    return "has a name with a character other than letters, digits, '.' and '_'";
+  if (std::any_of(text.begin(), text.end(), control)) return "has a control character";
+  return {};
 }
 
 }  // namespace
@@ -303,9 +336,17 @@ const format secret_reference{.expected = "where it is to be found: \"env:NAME\"
                               .check = check_secret,
                               .quotable = false};
 
-const format broker_url{.expected = "\"amqp://user@host:port,host:port/vhost\", or amqps://",
+const format broker_url{.expected =
+                            "\"amqp://user@host:port,host:port/vhost\" or "
+                            "\"kafka://user@host:port,host:port\", or amqps:// or kafka+ssl://",
                         .check = check_broker_url,
                         .quotable = false};
+const format kafka_name{.expected = "1 to 249 letters, digits, '-', '_' and '.'",
+                        .check = check_kafka_name};
+const format sasl_mechanism{.expected = "\"plain\", \"scram-sha-256\" or \"scram-sha-512\"",
+                            .check = check_sasl_mechanism};
+const format client_property{
+    .expected = "\"name=value\"", .check = check_client_property, .quotable = false};
 const format store_url{
     .expected = "\"etcd://host:port,host:port,...\" or \"postgresql://host:port/database\"",
     .check = check_store_url,

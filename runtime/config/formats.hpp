@@ -35,7 +35,10 @@ extern const format host_and_port;
 extern const format path_pattern;   ///< of actors
 extern const format event_pattern;
 extern const format secret_reference;
-extern const format broker_url;     ///< of RabbitMQ, without a password
+extern const format broker_url;     ///< of RabbitMQ or Kafka, without a password
+extern const format kafka_name;     ///< of a topic or a consumer group
+extern const format sasl_mechanism;
+extern const format client_property;  ///< `name=value`
 extern const format store_url;      ///< of etcd or PostgreSQL, without a password
 extern const format collector_url;  ///< of an OTLP endpoint, without a password
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/config/formats.hpp>
 #include <coppice/runtime/config/keys.hpp>
 #include <coppice/runtime/config/reading_private.hpp>
@@ -239,26 +240,101 @@ void check_store(reading& of) {
 
 // ---- queues ------------------------------------------------------------------------------------
 
+void refuse_queue_key(reading& of, std::size_t at, const char* key, const std::string& what) {
+  of.wrong.add(of.nearest_place(key, at), key + what);
+}
+
+void check_kafka_login(reading& of, std::size_t at) {
+  const queue_config& queue = of.config.queues[at];
+  const auto url = parse_url(queue.url);
+  const bool has_user = url && !url->user.empty();
+  const bool has_secret = queue.password.from != secret::source::none;
+  if (has_user && !has_secret && !of.bad("queue.password", at))
+    refuse_queue_key(of, at, "queue.url",
+                     " has a user, and queue.password is missing; expected both");
+  if (has_user) return;
+  const char* const no_user =
+      " is given, and queue.url has no user; expected one, as in \"kafka+ssl://user@host\"";
+  if (has_secret) refuse_queue_key(of, at, "queue.password", no_user);
+  else if (!queue.sasl.empty()) refuse_queue_key(of, at, "queue.sasl", no_user);
+}
+
+void check_kafka_properties(reading& of, std::size_t at) {
+  std::set<std::string_view> names;
+  for (const std::string_view property : of.config.queues[at].properties) {
+    const std::string_view name = property.substr(0, property.find('='));
+    if (!names.insert(name).second)
+      refuse_queue_key(of, at, "queue.properties",
+                       " sets " + shortened(name) + " twice; expected each property once");
+  }
+}
+
+/// Two queues in one consumer group would each receive a part of the other's messages.
+void check_kafka_groups(reading& of) {
+  std::map<std::pair<std::string, std::string>, std::size_t> seen;
+  const auto& all = of.config.queues;
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (!is_kafka_url(all[i].url) || all[i].name.empty() || of.bad("queue.topic", i) ||
+        of.bad("queue.group", i))
+      continue;
+    const auto or_default = [&](const std::string& name) {
+      return name.empty() ? of.config.cluster.name + '.' + all[i].name : name;
+    };
+    const auto [first, fresh] =
+        seen.insert({{or_default(all[i].topic), or_default(all[i].group)}, i});
+    if (!fresh && all[first->second].name != all[i].name)
+      refuse_queue_key(of, i, "queue.group",
+                       " and queue.topic are those of the queue on " +
+                           line_of(of.where("queue", first->second)) +
+                           ", so each would get only a part of the records; expected another "
+                           "group or topic");
+  }
+}
+
+void check_kafka_keys(reading& of, std::size_t at) {
+  const queue_config& queue = of.config.queues[at];
+  if (queue.url.empty()) return;
+  if (!is_kafka_url(queue.url)) {
+    for (const char* key :
+         {"queue.topic", "queue.group", "queue.sasl", "queue.generation", "queue.properties"})
+      if (of.where(key, at) && !of.bad(key, at))
+        refuse_queue_key(of, at, key,
+                         " is only for Kafka; expected a kafka:// or kafka+ssl:// URL in "
+                         "queue.url, or no such key");
+    return;
+  }
+  if (scheme_of(queue.url) == "kafka" && !queue.certificate.empty())
+    refuse_queue_key(of, at, "queue.certificate",
+                     " is given, and queue.url is not kafka+ssl://; expected that, or no "
+                     "certificate");
+  check_kafka_login(of, at);
+  check_kafka_properties(of, at);
+}
+
 void check_queues(reading& of) {
   std::set<std::string_view> seen;
   const auto& all = of.config.queues;
   for (std::size_t i = 0; i < all.size(); ++i) {
-    const auto wrong = [&](const char* key, const char* what) {
-      of.wrong.add(of.nearest_place(key, i), std::string{key} + what);
+    const auto wrong = [&](const char* key, const std::string& what) {
+      refuse_queue_key(of, i, key, what);
     };
     if (!all[i].name.empty() && !seen.insert(all[i].name).second)
       wrong("queue.name", " is that of a queue before it; expected each queue once");
-    const bool tls = all[i].url.starts_with("amqps://");
+    const std::string tls_scheme = is_kafka_url(all[i].url) ? "kafka+ssl://" : "amqps://";
+    const bool tls = all[i].url.starts_with(tls_scheme);
     if (tls && all[i].ca.empty() && !of.bad("queue.ca", i))
-      wrong("queue.url", " is amqps://, and queue.ca is missing; expected whom to trust");
+      wrong("queue.url", " is " + tls_scheme + ", and queue.ca is missing; expected whom to trust");
     if (!tls && !all[i].url.empty() && !all[i].ca.empty())
-      wrong("queue.ca", " is given, and queue.url is not amqps://; expected that, or no ca");
+      wrong("queue.ca",
+            " is given, and queue.url is not " + tls_scheme + "; expected that, or no ca");
     if (all[i].certificate.empty() != all[i].key.empty() && !of.bad("queue.certificate", i) &&
         !of.bad("queue.key", i))
       wrong(all[i].key.empty() ? "queue.certificate" : "queue.key",
             all[i].key.empty() ? " is given without queue.key; expected both"
                                : " is given without queue.certificate; expected both");
+    check_kafka_keys(of, i);
   }
+  check_kafka_groups(of);
 }
 
 // ---- orders ------------------------------------------------------------------------------------

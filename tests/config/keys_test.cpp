@@ -28,7 +28,7 @@ std::string file_with(const section& in, const key& of, const std::string& writt
         there = true;
       } else if (k.required || (s.name == "tls" && k.name != "insecure") ||
                  (s.name == "store" && of.name != "file" && k.name != "file") ||
-                 s.name == "queue") {
+                 (s.name == "queue" && !k.example.empty())) {
         out += std::string{k.name} + " = " + std::string{k.example} + '\n';
       } else if (s.name == "node" && k.name == "roles") {
         out += "roles = [\"intake\"]\n";
@@ -154,7 +154,8 @@ TEST_CASE("each text is taken at its longest, and refused one byte longer") {
     if (k.field.type != key_type::text) return;
     const auto longest = static_cast<std::size_t>(k.range.most);
     if (k.looks == &peer_address || k.looks == &listen_address || k.looks == &host_and_port ||
-        k.looks == &store_url || k.looks == &broker_url || k.looks == &collector_url)
+        k.looks == &store_url || k.looks == &broker_url || k.looks == &collector_url ||
+        k.looks == &sasl_mechanism)
       return;  // bounded by their form
     const std::string fits(longest, 'a');
     CHECK(tools::said(tools::parse(file_with(s, k, '"' + fits + '"'))) == "");
@@ -172,6 +173,7 @@ TEST_CASE("each list is taken with its fewest and most entries, and refused beyo
       std::string out = "[";
       for (std::int64_t i = 0; i < n; ++i) {
         if (k.looks == &path_pattern) out += "\"/a" + std::to_string(i) + "\",";
+        else if (k.looks == &client_property) out += "\"a" + std::to_string(i) + "=1\",";
         else if (k.name == "roles" && n <= 64 && k.required) out += "\"admin\",";
         else out += "\"a" + std::to_string(i) + "\",";
       }

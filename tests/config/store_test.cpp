@@ -65,7 +65,7 @@ TEST_CASE("a queue's broker is named by a URL, and trusted by its authority") {
   CHECK(is_told("url = \"amqp://a\"\nca = \"b\"",
                 "queue.ca is given, and queue.url is not amqps://"));
   CHECK(is_told("url = \"amqp://u:p@a\"", "queue.url has a password"));
-  CHECK(is_told("url = \"kafka://a\"", "has the unknown scheme \"kafka\""));
+  CHECK(is_told("url = \"nats://a\"", "has the unknown scheme \"nats\""));
   CHECK(is_told("url = \"amqp://a:b\"", "its port is not a number"));
   CHECK(is_told("url = \"amqp://a\"\n[[queue]]\nname = \"hooks\"\nurl = \"amqp://b\"",
                 "queue.name is that of a queue before it"));

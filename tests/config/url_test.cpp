@@ -27,9 +27,9 @@ std::string errors_of(const std::string& lines) {
 }
 
 std::string errors_in_file(const std::string& url) {
-  return errors_of(
-      (url.starts_with("amqp") ? "[[queue]]\nname = 'q'\nurl = '" : "[store]\nurl = '") + url +
-      "'\n");
+  const bool of_broker = url.starts_with("amqp") || url.starts_with("kafka");
+  return errors_of((of_broker ? "[[queue]]\nname = 'q'\nurl = '" : "[store]\nurl = '") + url +
+                   "'\n");
 }
 
 std::string escaped(const std::string& text) {
@@ -48,6 +48,7 @@ TEST_CASE("a URL is split into decoded parts") {
            {"postgres://m%65@a:1,[::1]/d%62?sslmode=require", "me|a:1|[::1]|db"},
            {"postgresql:///db?host=/run/postgresql&passfile=/p", "|/run/postgresql|db"},
            {"postgresql://me@a:1/db?application_name=x@y", "me|a:1|db"},
+           {"kafka://a,b:1,[::1]/", "|a:9092|b:1|[::1]:9092|"},
            // Unescaped names that earlier releases accepted.
            {"amqp://a//", "|a:5672|/"},
            {"amqp://a/b/100%", "|a:5672|b/100%"},
@@ -56,6 +57,7 @@ TEST_CASE("a URL is split into decoded parts") {
     CHECK(parts(url) == expected);
     CHECK(errors_in_file(url) == "");
   }
+  CHECK(parts("kafka+ssl://me%2F1@shop@a") == "me/1@shop|a:9092|");
   CHECK(parts("amqps://rabbit_1") == "|rabbit_1:5671|");
   CHECK(parts("postgresql://me:secret@a/db") == "me|a|db");
 }
@@ -67,6 +69,11 @@ TEST_CASE("a URL that a node could not use is refused with the reason") {
            {"amqp://a/" + std::string(256, 'x'), "255 bytes"},
            {"amqp://::1", "in brackets"},
            {"amqp://[::1]5672", "port is not a number"},
+           {"kafka://a/hooks", "name the topic with the key topic"},
+           {"kafka://a?acks=1", "the option \"acks\""},
+           {"kafka://a:1,kafka://b:1", "more than one scheme"},
+           {"kafka://", "no host name"},
+           {"kafka+ssl://me:secret@a", "has a password"},
            {"etcd://a:65536", "port is not a number"},
            {"etcd://a:1/prefix", "has a path"},
            {"postgresql://a/db?sslmode=require&schema=public", "the option \"schema\""},
@@ -99,6 +106,7 @@ TEST_CASE("any user name and path survive percent-encoding in a URL") {
     const std::string authority = "://" + escaped(user) + '@' + host + ",b:2";
     const std::string expected = user + '|' + host + "|b:2|";
     REQUIRE(parts("etcd" + authority) == expected);
+    REQUIRE(parts("kafka" + authority) == expected);
     REQUIRE(parts("amqp" + authority + '/' + escaped(path)) == expected + path);
     REQUIRE(parts("postgresql" + authority + '/' + escaped(path)) == expected + path);
   }
@@ -115,7 +123,8 @@ TEST_CASE("no part of a password is printed, wherever it is in a URL") {
       password += any({"", "", "@", "/", ":", "?", "&", "=", ",", "%", "%40", "[", "]", "://", " ",
                        "#", "1/", "\\"}) +
                   "ZQ";
-    std::string url = any({"amqp://", "etcd://", "postgresql://", "jdbc:postgresql://", "x://"});
+    std::string url = any({"amqp://", "etcd://", "kafka://", "kafka+ssl://", "postgresql://",
+                           "jdbc:postgresql://", "x://"});
     url +=
         any({"me:$@a:1", "me@shop:$@a:1/db", ":$@[::1/db", "me:$@a/db?x=y", "a:1/db?password=$",
              "me@a?x=y&sslpassword=$&y=z", "a/db?%50ass%77ord=$", "a/db?password%3D$", "a;pwd=$"});
