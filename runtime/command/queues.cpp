@@ -75,14 +75,37 @@ result<http::response> first_answer(const cluster_config& config, const std::str
   return error{errc::unreachable, why};
 }
 
+/// A queue's `lag`, which is null while it is unknown. A queue that is not on Kafka has none.
+const json::value* lag_of(const json::value& queue) { return queue.as_object().if_contains("lag"); }
+
+/// Each node reports the lag of the whole topic, if it knows it.
+void keep_larger_lag(json::value& to, const json::value& other) {
+  const json::value *const mine = lag_of(to), *const theirs = lag_of(other);
+  const auto rank = [](const json::value& lag) {
+    return lag.is_null() ? -1 : lag.to_number<double>();
+  };
+  if (theirs && (!mine || rank(*theirs) > rank(*mine))) to.as_object()["lag"] = *theirs;
+}
+
+std::string lag_text(const json::value& queue) {
+  const json::value* const lag = lag_of(queue);
+  if (!lag) return "-";
+  return lag->is_null() ? "unknown" : count_in(queue, "lag");
+}
+
 /// Adds the queues that only `other` has, or of which it reaches more partitions.
 void merge_queues(json::array& all, const json::value& other) {
   const auto missing = [](const json::value& q) { return q.at("missing_lanes").to_number<int>(); };
   for (const json::value& q : other.at("queues").as_array()) {
     const auto same = [&q](const json::value& known) { return known.at("queue") == q.at("queue"); };
     json::value* const known = std::find_if(all.begin(), all.end(), same);
-    if (known == all.end()) all.push_back(q);
-    else if (missing(q) < missing(*known)) *known = q;
+    if (known == all.end()) {
+      all.push_back(q);
+      continue;
+    }
+    json::value worse = q;
+    if (missing(q) < missing(*known)) known->swap(worse);
+    keep_larger_lag(*known, worse);
   }
 }
 
@@ -139,12 +162,16 @@ result<std::string> queues_table(std::string_view text) {
     std::vector<std::vector<std::string>> cells{
         {"QUEUE", "WAITING", "ASIDE", "IN HAND", "DEAD", "OLDEST", "EVENTS/S"}};
     std::string below;
-    for (const json::value& q : body.at("queues").as_array()) {
+    const json::array& queues = body.at("queues").as_array();
+    const bool has_lag = std::any_of(queues.begin(), queues.end(), &lag_of);
+    if (has_lag) cells.front().emplace_back("LAG");
+    for (const json::value& q : queues) {
       const std::string name = as_text(q.at("queue"));
       const milliseconds oldest{q.at("oldest_ms").to_number<std::int64_t>()};
       cells.push_back({name, count_in(q, "waiting"), count_in(q, "aside"), count_in(q, "in_hand"),
                        count_in(q, "dead"), oldest.count() ? duration_text(oldest) : "-",
                        rate_text(q.at("per_second").to_number<double>())});
+      if (has_lag) cells.back().push_back(lag_text(q));
       if (q.at("paused").as_bool())
         below += name + " IS PAUSED: run `coppice queue resume " + name + "` to resume it\n";
       const bool has_count = q.as_object().contains("partitions");  // an older node sends none

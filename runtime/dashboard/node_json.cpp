@@ -82,6 +82,11 @@ void add_metrics(const metric_list& all, json::object& to) {
                               {"group_waiting", total_of(all, "coppice_group_waiting")},
                               {"parked", total_of(all, "coppice_parked")},
                               {"memory_bytes", total_of(all, "process_resident_memory_bytes")}};
+  json::array lags;
+  for (const http::sample& s : samples_of(all, "coppice_queue_lag"))
+    lags.push_back(json::object{{"queue", to_utf8(label_of(s, "queue"))},
+                                {"records", static_cast<std::int64_t>(s.value)}});
+  if (!lags.empty()) to["lags"] = std::move(lags);
   to["bounds"] = json::array(detail::metric_bounds.begin(), detail::metric_bounds.end());
   to["histograms"] =
       json::object{{"http", histogram_of(all, "coppice_http_seconds")},

@@ -342,17 +342,15 @@ response api::implementation::groups() {
 
 response api::implementation::queues() {
   json::array all;
-  for (const queue_row& q : node.queues())
-    all.push_back(json::object{{"queue", q.queue},
-                               {"waiting", q.waiting},
-                               {"aside", q.aside},
-                               {"in_hand", q.in_hand},
-                               {"dead", q.dead},
-                               {"oldest_ms", q.oldest.count()},
-                               {"per_second", q.per_second},
-                               {"paused", q.paused},
-                               {"missing_lanes", q.missing},
-                               {"partitions", q.partitions}});
+  for (const queue_row& q : node.queues()) {
+    json::object row{
+        {"queue", q.queue},           {"waiting", q.waiting}, {"aside", q.aside},
+        {"in_hand", q.in_hand},       {"dead", q.dead},       {"oldest_ms", q.oldest.count()},
+        {"per_second", q.per_second}, {"paused", q.paused},   {"missing_lanes", q.missing},
+        {"partitions", q.partitions}};
+    if (q.on_kafka) row["lag"] = q.lag ? json::value(*q.lag) : json::value{};
+    all.push_back(std::move(row));
+  }
   json::object body{{"node", node.status().name}, {"queues", std::move(all)}};
   if (const auto warnings = node.queue_warnings(); !warnings.empty())
     body["warnings"] = as_array(warnings);

@@ -129,6 +129,9 @@ struct queue_row {
   bool paused = false;
   std::uint32_t missing = 0;  ///< partitions that have not answered
   std::uint32_t partitions = 32;  ///< the inbox of a durable group or a topic has 8
+  bool on_kafka = false;
+  /// Kafka's records after the committed offsets, in all partitions; none: not known to this node.
+  std::optional<std::uint64_t> lag{};
 };
 /// An event that was given up.
 struct letter_row {

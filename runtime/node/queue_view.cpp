@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/outside.hpp>
+#include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
@@ -47,6 +48,15 @@ result<void> check_inbox_name(coppice::system& home, const std::string& queue) {
   return error{errc::not_found, "the inbox '" + queue +
                                     "' does not exist yet on this node; it is added with the "
                                     "first delivered message or due reminder"};
+}
+
+void add_lag(const cluster_config& config, coppice::system& home, http::queue_row& to) {
+  to.on_kafka = std::any_of(config.queues.begin(), config.queues.end(), [&](const queue_config& q) {
+    return q.name == to.queue && detail::is_kafka_url(q.url);
+  });
+  if (const auto lag =
+          detail::core_of(home).metrics.value("coppice_queue_lag", {{"queue", to.queue}}))
+    to.lag = static_cast<std::uint64_t>(*lag);
 }
 
 }  // namespace
@@ -99,6 +109,7 @@ std::vector<http::queue_row> api_view::queues() {
       row.paused = r->paused;
       row.missing = queue_lanes - r->lanes;
     }
+    if (of_.options.config) add_lag(*of_.options.config, *of_.home, row);
     all.push_back(std::move(row));
   }
   return all;

@@ -144,6 +144,15 @@ def a_mode_is_set_and_a_queue_is_paused(page: Browser, _: Shop) -> None:
     page.see("[aria-label=Queues] tr", "orders", "paused", "Resume")
 
 
+def the_lag_is_the_largest_that_a_node_reports(page: Browser, shop: Shop) -> None:
+    require("Kafka lag" not in " ".join(page.texts("th")), "a lag is shown without Kafka")
+    call(shop.nodes[1], "/lag", records="417")
+    call(shop.nodes[2], "/lag", records="409")
+    page.see("[aria-label=Queues] tr", "orders", "417")
+    show(page, "Overview")
+    page.see("[aria-label=Backlog]", "Kafka lag", "417")
+
+
 def a_waterfall_spans_two_nodes(page: Browser, shop: Shop) -> None:
     trace, path = "4bf92f3577b34da6a3ce929d0e0e4736", "/" + markup("path")
     call_in_trace(shop.nodes[0], path, trace)
@@ -219,6 +228,7 @@ STEPS = [
     the_tree_works_by_keyboard_and_survives_a_refresh,
     a_retried_dead_letter_arrives,
     a_mode_is_set_and_a_queue_is_paused,
+    the_lag_is_the_largest_that_a_node_reports,
     a_waterfall_spans_two_nodes,
     a_hidden_tab_requests_nothing,
     a_killed_node_appears,

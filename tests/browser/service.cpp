@@ -7,6 +7,9 @@
 //     /lock?cart=C, /unlock    a locked cart refuses items, so its orders become dead letters
 //     /crash?cause=TEXT        crashes the worker
 //     /sessions?count=N        starts N actors
+//     /lag?records=N           reports a lag for the queue, as if it were on Kafka
+#include <coppice/actors/detail/cell_of.hpp>
+#include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/topic.hpp>
@@ -113,6 +116,12 @@ class gate : public coppice::actor<coppice::interleaved<http::request>> {
     coppice::result<coppice::done> outcome = coppice::done{};
     if (r.path == "/crash") {
       send(shop_.fragile, crash{parameter(r, "cause")});
+    } else if (r.path == "/lag") {
+      auto& metrics = coppice::detail::cell_of::get(*this).home().metrics;
+      metrics
+          .own(coppice::detail::metric_kind::gauge, "coppice_queue_lag", "The lag.",
+               {{"queue", "orders"}})
+          .value = std::stod(parameter(r, "records"));
     } else if (r.path == "/sessions") {
       for (int left = std::stoi(parameter(r, "count")); left > 0; --left) {
         auto opening = ask(shop_.sessions, open_session{}, 10s);

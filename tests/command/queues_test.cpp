@@ -33,6 +33,19 @@ TEST_CASE("missing partitions of an inbox are counted against its own number") {
   CHECK(table.value().ends_with(": 3 of its 8 partitions did not answer and are not counted\n"));
 }
 
+TEST_CASE("the table has a last column for the lag if a queue is on Kafka") {
+  const std::string idle = R"("waiting":0,"aside":0,"in_hand":0,"dead":0,"oldest_ms":0,)"
+                           R"("per_second":0,"paused":false,"missing_lanes":0})";
+  const auto table =
+      queues_table(R"({"queues":[{"queue":"a",)" + idle + R"(,{"queue":"b","lag":70,)" + idle +
+                   R"(,{"queue":"c","lag":null,)" + idle + "]}");
+  CHECK(table.value() ==
+        "QUEUE  WAITING  ASIDE  IN HAND  DEAD  OLDEST  EVENTS/S  LAG\n"
+        "a      0        0      0        0     -       0.0       -\n"
+        "b      0        0      0        0     -       0.0       70\n"
+        "c      0        0      0        0     -       0.0       unknown\n");
+}
+
 TEST_CASE("dead letters are listed by a line each, and one is told whole") {
   ::setenv("TZ", "UTC", 1);
   ::tzset();

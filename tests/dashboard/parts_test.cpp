@@ -134,6 +134,15 @@ TEST_CASE("a summary adds up series, and counts 5xx responses as errors") {
   CHECK(summary.at_pointer("/histograms/http/buckets/3") == 0);
 }
 
+TEST_CASE("a summary lists the lag of each queue that has one") {
+  summary_parts parts{.members = R"({"node":"alpha","members":[]})",
+                      .groups = R"({"draining":false,"groups":[]})"};
+  CHECK_FALSE(json::parse(summary_json(parts)).as_object().contains("lags"));
+  parts.metrics = {{"coppice_queue_lag", "", http::metric_type::gauge, {{{{"queue", "a"}}, 70}}}};
+  CHECK(json::serialize(json::parse(summary_json(parts)).at("lags")) ==
+        R"([{"queue":"a","records":70}])");
+}
+
 TEST_CASE("the turns of the runtime's own actors are not charted") {
   http::sample own{{{"class", "shop::till"}}, 0.5};
   own.buckets.resize(detail::metric_bounds.size() + 1, {0, 1});

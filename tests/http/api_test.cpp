@@ -308,6 +308,13 @@ TEST_CASE_FIXTURE(fixture, "a node tells its groups") {
                  "\n");
 }
 
+TEST_CASE_FIXTURE(fixture, "a queue on Kafka has a lag, which is null until it is known") {
+  node.all_queues = {{.queue = "hooks", .on_kafka = true}};
+  CHECK(get("/api/queues").ends_with("\"lag\":null}]}\n"));
+  node.all_queues[0].lag = 70;
+  CHECK(get("/api/queues").ends_with("\"lag\":70}]}\n"));
+}
+
 TEST_CASE_FIXTURE(fixture, "a node tells its queues and letters, and changes them") {
   http::queue_row q{"hooks", 4, 1, 2, 3, 61s, 2.5, true, 1};
   node.all_queues = {q};

@@ -30,6 +30,15 @@ export function collect(cluster, itemsOf, keyOf) {
   return found;
 }
 
+/** Maps each queue on Kafka to its lag. Every node that knows it reports that of the whole topic. */
+export function lagsOf(cluster) {
+  const lags = new Map();
+  for (const node of cluster.nodes.filter(each => each.status === 'ok'))
+    for (const {queue, records} of node.summary.lags ?? [])
+      lags.set(queue, Math.max(records, lags.get(queue) ?? 0));
+  return lags;
+}
+
 /** Undefined if the observer has not reported. */
 function memberOf(observer, peer) {
   if (observer.status !== 'ok') return undefined;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Turns the nodes' cumulative counters into the samples of the charts.
 
+import {lagsOf} from './cluster.js';
 import {sum} from './format.js';
 
 export const historyMs = 300_000;
@@ -62,6 +63,8 @@ export class History {
     gauges.forEach(add);
     // Every node counts the outbox of the whole store.
     sample.outbox_waiting = Math.max(0, ...gauges.map(each => each.outbox_waiting));
+    const lags = [...lagsOf(cluster).values()];
+    if (lags.length > 0) sample.kafka_lag = sum(lags);
     for (const {counters} of rates) add(counters);
     for (const name of Object.keys(rates[0]?.histograms ?? {})) {
       const buckets = mergeBuckets(rates.flatMap(({histograms}) => histograms[name] ?? []));

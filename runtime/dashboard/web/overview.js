@@ -71,6 +71,7 @@ function charts(cluster, {samples}, chosen) {
       ['Queues', 'queue_waiting'],
       ['Outbox', 'outbox_waiting'],
       ['Groups', 'group_waiting'],
+      ...(samples.some(sample => 'kafka_lag' in sample) ? [['Kafka lag', 'kafka_lag']] : []),
     ]),
   );
 }

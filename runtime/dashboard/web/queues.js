@@ -3,7 +3,7 @@
 
 import {actionButtons} from './actions.js';
 import {nodeUrl} from './api.js';
-import {hostsOf, reportingNodes} from './cluster.js';
+import {hostsOf, lagsOf, reportingNodes} from './cluster.js';
 import {deadLetters} from './dead_letters.js';
 import {h} from './dom.js';
 import {count, duration, short} from './format.js';
@@ -13,6 +13,15 @@ import * as ui from './widgets.js';
 
 const queueLink = (queue, content = queue) => h('a.name', {href: href('queues', {queue})}, content);
 const oldest = row => (row.oldest_ms > 0 ? duration(row.oldest_ms) : ui.muted('–'));
+
+/** The API gives `lag` only for a queue on Kafka, and null if the node does not know it. */
+const isOnKafka = (lags, row) => 'lag' in row || lags.has(row.queue);
+
+function lag(lags, row) {
+  if (!isOnKafka(lags, row)) return ui.muted('–');
+  const records = lags.get(row.queue) ?? row.lag;
+  return records === null ? ui.muted('unknown') : ui.number(records);
+}
 
 function status(row) {
   if (row.missing_lanes > 0) return ui.badge(`${row.missing_lanes} partitions unavailable`, 'bad');
@@ -55,6 +64,8 @@ function queueTable(cluster, responses) {
     for (const row of rows) if (!byName.has(row.queue)) byName.set(row.queue, {...row, host});
   const rows = [...byName.values()].sort((a, b) => a.queue.localeCompare(b.queue));
   const warnings = new Set(responses.flatMap(response => response.warnings ?? []));
+  const lags = lagsOf(cluster);
+  const lagColumn = ['Kafka lag', row => lag(lags, row), 'number'];
   return [
     [...warnings].map(text => ui.notice('warning', text)),
     rows.length === 0
@@ -66,6 +77,7 @@ function queueTable(cluster, responses) {
           [
             ['Queue', row => queueLink(row.queue)],
             ['Status', status],
+            ...(rows.some(row => isOnKafka(lags, row)) ? [lagColumn] : []),
             ['Waiting', row => ui.number(row.waiting), 'number'],
             ['In flight', row => ui.number(row.in_hand), 'number'],
             ['Awaiting retry', row => ui.number(row.aside), 'number'],
@@ -136,6 +148,7 @@ function oneQueue(cluster, queue) {
   if (!host) return [back, ui.card(queue, null, unknown)];
   const resource = poll(nodeUrl(host.name, 'queues'));
   const row = resource.data?.queues.find(other => other.queue === queue);
+  const lags = lagsOf(cluster);
   return [
     back,
     ui.card(
@@ -147,6 +160,7 @@ function oneQueue(cluster, queue) {
           : h(
               'div.padded.figures',
               ui.facts([
+                isOnKafka(lags, row) && ['Kafka lag', lag(lags, row)],
                 ['Waiting', count(row.waiting)],
                 ['In flight', count(row.in_hand)],
                 ['Awaiting retry', count(row.aside)],
