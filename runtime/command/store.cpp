@@ -7,8 +7,10 @@
 #include <coppice/runtime/store/sqlite/staged_file_private.hpp>
 #include <coppice/runtime/store/sqlite/watch_private.hpp>
 
+#include <poll.h>
 #include <signal.h>
 #include <sys/signalfd.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -38,6 +40,15 @@ int start_failed(const error& why, const terminal& to) {
   return refused(why, to, why.code() == errc::later ? exit_failed : exit_usage);
 }
 
+/// Shows that a process which cannot serve yet is alive. `coppice up` of every release takes a
+/// closed connection for a response, and nodes reconnect and keep their requests.
+void close_waiting_connections(int listening) {
+  constexpr int max_closed = 1'000;
+  pollfd waiting{listening, POLLIN, 0};
+  for (int i = 0; i<max_closed&& ::poll(&waiting, 1, 0)> 0; ++i)
+    if (!store::unique_fd{::accept4(listening, nullptr, nullptr, SOCK_CLOEXEC)}) break;
+}
+
 /// Runs the server, and reports its state to systemd.
 result<void> run_store_server(store::server& serving, int stop, const service_manager& systemd) {
   using std::chrono::steady_clock;
@@ -65,9 +76,19 @@ int serve_store(const std::string& file, int listening, const terminal& to) {
   ::pthread_sigmask(SIG_BLOCK, &ours, nullptr);
   const int stop = ::signalfd(-1, &ours, SFD_CLOEXEC);
   const std::string warning = store::lost_wal_warning(file);
+  const store::open_observer observer{.log =
+                                          [&](bool is_warning, const std::string& line) {
+                                            (is_warning ? to.err << "warning: " : to.out)
+                                                << line << std::endl;
+                                          },
+                                      .keep_alive =
+                                          [&systemd, listening] {
+                                            systemd.extend_start();
+                                            close_waiting_connections(listening);
+                                          }};
   // Open the file before taking the socket. In the reverse order, two processes that start together
   // would take the socket from each other.
-  auto opened = store::sqlite_file::open(file, lock_wait);
+  auto opened = store::sqlite_file::open(file, lock_wait, {}, observer);
   // Only an error that would recur on the next start is permanent.
   if (!opened)
     return refused(opened.error(), to,

@@ -187,6 +187,7 @@ result<void> node::implementation::plant() {
   if (tree) return error{errc::invalid, "a node can be started only once"};
   try {
     if (auto served = serve(); !served) return served;
+    store->migrate_file();
     tree.emplace(*home, options.name, build, &log);
     cluster_shell_access::of(*nodes).directory().plant(tree->root());
     planted.store(true, std::memory_order_release);

@@ -9,6 +9,7 @@
 #include <coppice/runtime/single/detail/lease_manager.hpp>
 #include <coppice/runtime/store/batcher_private.hpp>
 #include <coppice/runtime/store/sqlite/client_private.hpp>
+#include <coppice/runtime/store/sqlite/migration_private.hpp>
 #include <coppice/runtime/store/sqlite/watch_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -108,6 +109,17 @@ store::address node_store::engine() {
   return engine_;
 }
 
+void node_store::migrate_file() {
+  const bool opens_file = !servers_ && detail::context_of(detail::core_of(home_)).nodes <= 1;
+  if (!opens_file || !store::may_need_migration(file_)) return;
+  try {
+    engine();
+  } catch (const bad_result& failure) {
+    // Only a program with durable actors fails, when it adds the first one.
+    log_(true, failure.error().message());
+  }
+}
+
 store::address node_store::open() {
   const spawn_options alone{
       .id = "coppice.store", .capacity = detail::lane::max_capacity, .own_thread = true};
@@ -134,7 +146,7 @@ store::address node_store::open() {
         {.id = "coppice.store", .capacity = detail::lane::max_capacity}, store::socket_of(file_),
         health_, watch);
   const std::string warning = store::lost_wal_warning(file_);
-  auto opened = store::sqlite_file::open(file_, lock_wait);
+  auto opened = store::sqlite_file::open(file_, lock_wait, {}, {log_, keep_alive});
   if (!opened) throw bad_result{opened.error()};
   if (!warning.empty()) log_(true, warning);
   (*opened)->serve_backups();

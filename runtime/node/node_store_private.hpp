@@ -34,6 +34,9 @@ class node_store final : public local_store {
   /// Returns the engine of this process or, if several nodes share a file, a client of the store
   /// process. Throws `bad_result` if the file cannot be used.
   store::address engine();
+  /// Opens the store now if this process would have to migrate its file. Call it before the tree
+  /// starts, whose deadlines do not allow for a migration.
+  void migrate_file();
 
   // None of these blocks.
   bool is_open() const noexcept { return open_; }
@@ -56,6 +59,8 @@ class node_store final : public local_store {
   std::string objection{};
   /// How long a singleton's lease lasts without renewal.
   std::chrono::milliseconds lease_duration{5'000};
+  /// Called once a second, on another thread, while `engine` opens a large file.
+  std::function<void()> keep_alive{};
 
  private:
   store::address open();

@@ -259,8 +259,8 @@ struct program::implementation {
   /// Returns when the tree is up, could not start, or is no longer wanted.
   result<void> start(coppice::node& home) {
     constexpr std::chrono::milliseconds moment{50};  // until a signal is heeded
-    const auto until = detail::time_after(options.start_deadline);
     if (auto planted = home.impl_->plant(); !planted) return planted;
+    const auto until = detail::time_after(options.start_deadline);
     for (;;) {
       auto up = home.impl_->tree->wait_until_up(moment);
       if (wants_tree) print(home);
@@ -311,6 +311,7 @@ struct program::implementation {
     const service_manager::watchdog beats{manager,
                                           [&home] { return home.impl_->why_stuck().empty(); }};
     running = &home;
+    home.impl_->store->keep_alive = [&manager] { manager.extend_start(); };
     home.impl_->log.when_ended = [wake = end.state_] { wake->ring(); };
     home.impl_->when_asked_to_stop = [this](bool to_begin_anew) {
       anew = to_begin_anew;

@@ -50,6 +50,8 @@ void service_manager::ready(std::string_view status) const {
   tell("READY=1\nSTATUS=" + std::string{status});
 }
 
+void service_manager::extend_start() const { tell("EXTEND_TIMEOUT_USEC=30000000"); }
+
 void service_manager::stopping() const { tell("STOPPING=1\nSTATUS=stopping"); }
 
 service_manager::watchdog::watchdog(const service_manager& to, std::function<bool()> lives) {

@@ -21,6 +21,8 @@ class service_manager {
 
   void ready(std::string_view status) const;
   void stopping() const;
+  /// Makes systemd wait at least another 30 s for `ready`. Any thread may call it.
+  void extend_start() const;
 
   /// If the unit sets `WatchdogSec`, sends three keep-alives per interval while `lives` returns
   /// true. `lives` is called on a dedicated thread.

@@ -128,6 +128,10 @@ void batcher::work() {
     all_->sweep();
     note_blocked(now);
   }
+  if (const auto now = clock::now(); all_ && all_->shrink()) {
+    note_blocked(now);
+    send_after("shrink", database::shrink_interval, work_now{});
+  }
 }
 
 void batcher::send_later() {

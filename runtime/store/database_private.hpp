@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/store/detail/store.hpp>
 
+#include <chrono>
 #include <cstdint>
 #include <span>
 #include <stop_token>
@@ -49,6 +50,11 @@ class database {
   /// Deletes some or all of the tombstones that are older than a day. Called periodically; other
   /// requests wait meanwhile.
   virtual void sweep() {}
+  /// Returns some unused space to the file system, if that is due; other requests wait meanwhile.
+  /// Call it between batches and once a second, and again after `shrink_interval` if it returns
+  /// true.
+  virtual bool shrink() { return false; }
+  static constexpr std::chrono::milliseconds shrink_interval{10};
 
   /// A stop request means that the caller no longer waits for a result.
   std::stop_token stop{};

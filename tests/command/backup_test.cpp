@@ -144,8 +144,8 @@ TEST_CASE_FIXTURE(backed_up, "backup and restore refuse a damaged file") {
   const auto zero_page = [&](std::streamoff page) {
     std::fstream{copy}.seekp((page - 1) * 4'096) << std::string(4'096, '\0');
   };
-  SUBCASE("the root page") { zero_page(2); }
-  SUBCASE("the index") { zero_page(4); }
+  SUBCASE("the root page") { zero_page(3); }
+  SUBCASE("the index") { zero_page(6); }
   SUBCASE("an overflow page") { zero_page(20); }
   SUBCASE("truncated") { fs::resize_file(copy, fs::file_size(copy) - 1); }
   const auto before = files_in(here.path);

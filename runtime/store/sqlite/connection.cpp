@@ -40,12 +40,18 @@ std::string select_bytes(sqlite3* db, const char* sql) {
   return row.step() == SQLITE_ROW ? row.bytes(0) : std::string{};
 }
 
+int enable_shrinking(sqlite3* db) { return run_sql(db, "PRAGMA auto_vacuum = INCREMENTAL"); }
+
+bool can_shrink(sqlite3* db) { return select_number(db, "PRAGMA auto_vacuum") == 2; }
+
+bool has_rowids(sqlite3* db) { return prepare_sql(db, "SELECT rowid FROM records") != nullptr; }
+
 int create_store_schema(sqlite3* db) {
   return run_sql(
       db, "PRAGMA application_id = " + std::to_string(store_application_id) +
               "; PRAGMA user_version = " + std::to_string(sqlite_file::format) +
               "; CREATE TABLE records (key BLOB NOT NULL PRIMARY KEY, version INTEGER NOT NULL,"
-              " value BLOB NOT NULL) WITHOUT ROWID;"
+              " value BLOB NOT NULL);"
               " CREATE TABLE store (id BLOB NOT NULL, version INTEGER NOT NULL);"
               " INSERT INTO store VALUES (randomblob(16), 0)");
 }

@@ -81,6 +81,12 @@ struct page_buffer {
 /// and keeps the first page in memory.
 void buffer_writes(sqlite3* db, page_buffer& buffer);
 
+/// Makes an empty database able to return free pages to the file system. Must precede its first
+/// transaction. Returns SQLite's result code.
+int enable_shrinking(sqlite3* db);
+bool can_shrink(sqlite3* db);
+/// False for the first layout, in which `records` is a `WITHOUT ROWID` table.
+bool has_rowids(sqlite3* db);
 /// Creates the tables of an empty store with a new identity. Returns SQLite's result code.
 int create_store_schema(sqlite3* db);
 /// Creates the index that `sqlite_file::sweep` uses, unless it exists.

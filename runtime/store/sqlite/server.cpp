@@ -89,7 +89,8 @@ result<void> server::serve(int stop) {
     for (const auto& n : nodes_)
       all.push_back({n->line.socket(),
                      static_cast<short>(POLLIN | (n->line.has_more_to_write() ? POLLOUT : 0)), 0});
-    ::poll(all.data(), all.size(), asked() > 0 ? 0 : copy_.valid() ? copy_poll_ms : idle_poll_ms);
+    const bool has_work = file_->shrink() || copy_.valid();
+    ::poll(all.data(), all.size(), asked() > 0 ? 0 : has_work ? copy_poll_ms : idle_poll_ms);
     if (const auto now = std::chrono::steady_clock::now(); now >= sweep_at_) {
       file_->sweep();
       sweep_at_ = now + sweep_every;

@@ -2,6 +2,7 @@
 #include <coppice/runtime/store/sqlite/snapshot_private.hpp>
 
 #include <coppice/runtime/store/database_private.hpp>
+#include <coppice/runtime/store/sqlite/record_table_private.hpp>
 #include <coppice/runtime/store/sqlite/watch_private.hpp>
 
 #include <fcntl.h>
@@ -19,19 +20,21 @@ class sqlite_writer : public snapshot_writer {
 
   result<void> begin() {
     // The cache of 32 MiB helps when keys arrive out of order.
-    if (run_sql(db_.get(), "PRAGMA cache_size = -32768; BEGIN") == SQLITE_OK &&
+    if (enable_shrinking(db_.get()) == SQLITE_OK &&
+        run_sql(db_.get(), "PRAGMA cache_size = -32768; BEGIN") == SQLITE_OK &&
         create_store_schema(db_.get()) == SQLITE_OK &&
         create_tombstone_index(db_.get()) == SQLITE_OK)
-      insert_ = prepare_sql(db_.get(), "INSERT INTO records VALUES (?, ?, ?)");
-    if (!insert_) return write_error();
+      table_ = record_table::open(db_.get());
+    if (!table_) return write_error();
     return {};
   }
 
   result<void> add(std::span<const piece> rows) override {
     for (const piece& row : rows)
-      if (sqlite_query{insert_.get()}.with(row.key).with(version_).with(row.value).step() !=
-          SQLITE_DONE)
-        return write_error();
+      if (const auto inserted = table_->insert(row.key, version_, row.value); !inserted.applied)
+        return inserted.code != SQLITE_DONE
+                   ? write_error()
+                   : error{errc::failed, target_.path() + ": the source has a duplicate key"};
     added_ += rows.size();
     return {};
   }
@@ -56,7 +59,7 @@ class sqlite_writer : public snapshot_writer {
 
   staged_file& target_;
   const sqlite_connection db_;
-  sqlite_statement insert_;
+  std::unique_ptr<record_table> table_;
   /// `sqlite_file::sweep` takes a tombstone's version for the time of its commit.
   const std::uint64_t version_ = microseconds_now();
   std::uint64_t added_ = 0;

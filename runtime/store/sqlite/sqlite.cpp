@@ -3,6 +3,9 @@
 
 #include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
 #include <coppice/runtime/store/sqlite/connection_private.hpp>
+#include <coppice/runtime/store/sqlite/keep_alive_private.hpp>
+#include <coppice/runtime/store/sqlite/migration_private.hpp>
+#include <coppice/runtime/store/sqlite/record_table_private.hpp>
 #include <coppice/runtime/store/sqlite/socket_private.hpp>
 #include <coppice/runtime/store/sqlite/watch_private.hpp>
 
@@ -32,9 +35,11 @@ constexpr const char* other_file =
 
 result<std::unique_ptr<sqlite_file>> sqlite_file::open(const std::string& path,
                                                        std::chrono::milliseconds wait,
-                                                       const std::string& id) {
+                                                       const std::string& id,
+                                                       const open_observer& observer) {
+  const std::jthread keep_alive = keep_alive_while_opening(path, observer.keep_alive);
   std::unique_ptr<sqlite_file> file{new sqlite_file{path}};
-  if (auto ready = file->prepare(wait, id.empty()); !ready) return ready.error();
+  if (auto ready = file->prepare(wait, id.empty(), observer); !ready) return ready.error();
   if (!id.empty() && file->id_ != id)
     return file->wrong(errc::invalid, "was replaced by a different store");
   return file;
@@ -49,8 +54,8 @@ sqlite_file::~sqlite_file() {
     sqlite3_db_config(db_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
   else if (count_ && last_ != first_)
     sqlite_query{count_}.with(std::max(last_, uptime_number())).step();
-  for (sqlite3_stmt* each : {put_, replace_, drop_, get_, count_, put_piece_, drop_piece_, rows_})
-    sqlite3_finalize(each);
+  records_.reset();
+  for (sqlite3_stmt* each : {get_, count_, rows_, free_pages_}) sqlite3_finalize(each);
   sqlite3_close(db_);
 }
 
@@ -75,6 +80,8 @@ result<void> sqlite_file::open_and_lock(std::chrono::milliseconds wait, bool may
   sqlite3_busy_timeout(db_, static_cast<int>(wait.count()));
   // The lock is held from the first transaction until the process exits, for whatever reason.
   run("PRAGMA locking_mode = EXCLUSIVE");
+  if (struct stat status{}; may_make && ::stat(path_.c_str(), &status) == 0 && status.st_size == 0)
+    enable_shrinking(db_);  // the migration makes up for a failure
   const int locked = run("BEGIN EXCLUSIVE");
   if (locked == SQLITE_BUSY)
     return wrong(errc::running,
@@ -86,13 +93,18 @@ result<void> sqlite_file::open_and_lock(std::chrono::milliseconds wait, bool may
   if (locked != SQLITE_OK)
     return wrong(locked == SQLITE_FULL || locked == SQLITE_IOERR ? errc::failed : errc::invalid,
                  "cannot be used as a store: " + std::string{sqlite3_errmsg(db_)});
+  return check_not_replaced();
+}
+
+result<void> sqlite_file::check_not_replaced() {
   int moved = 0;
   sqlite3_file_control(db_, "main", SQLITE_FCNTL_HAS_MOVED, &moved);
   if (moved) return wrong(errc::failed, "was replaced while this process waited for it; try again");
   return {};
 }
 
-result<void> sqlite_file::prepare(std::chrono::milliseconds wait, bool may_make) {
+result<void> sqlite_file::prepare(std::chrono::milliseconds wait, bool may_make,
+                                  const open_observer& observer) {
   const bool lost_wal = has_lost_wal(path_);
   if (auto locked = open_and_lock(wait, may_make); !locked) return locked;
   if (auto made = make_or_check(may_make); !made) {
@@ -109,21 +121,13 @@ result<void> sqlite_file::prepare(std::chrono::milliseconds wait, bool may_make)
   // After a clean close, the socket of an earlier crash would look like a lost WAL.
   if (const std::string socket = backup_socket_of(path_); !unique_fd{dial(socket)})
     ::unlink(socket.c_str());
-  const auto prepared = [this](const char* sql, sqlite3_stmt*& into) {
-    return sqlite3_prepare_v3(db_, sql, -1, SQLITE_PREPARE_PERSISTENT, &into, nullptr) == SQLITE_OK;
-  };
-  if (!prepared("INSERT OR IGNORE INTO records VALUES (?, ?, ?)", put_) ||
-      !prepared("UPDATE records SET version = ?, value = ? WHERE key = ? AND version = ?",
-                replace_) ||
-      !prepared("DELETE FROM records WHERE key = ? AND version = ?", drop_) ||
-      !prepared("SELECT version, value FROM records WHERE key = ?", get_) ||
-      !prepared("UPDATE store SET version = ?", count_) ||
-      !prepared("INSERT OR REPLACE INTO records VALUES (?, ?, ?)", put_piece_) ||
-      !prepared("DELETE FROM records WHERE key = ?", drop_piece_) ||
-      !prepared("SELECT key, iif(?, x'', value) FROM records WHERE key >= ? AND key < ?"
-                " ORDER BY key LIMIT ?",
-                rows_))
-    return wrong(errc::invalid, "is damaged: " + std::string{sqlite3_errmsg(db_)});
+  // Debian's SQLite would write zeros to every freed page, which doubles the cost of a queue block.
+  run("PRAGMA secure_delete = FAST");
+  run("PRAGMA cache_size = -16384; PRAGMA temp_store = MEMORY");
+  if (may_make) migrate_store_layout(db_, path_, observer.log);
+  if (auto in_place = check_not_replaced(); !in_place) return in_place;
+  if (auto prepared = prepare_statements(); !prepared) return prepared;
+  page_bytes_ = select_number(db_, "PRAGMA page_size");
   reserved_ = select_number(db_, "SELECT version FROM store");
   first_ = last_ = std::max(reserved_, microseconds_now());
   create_tombstone_index(db_);
@@ -140,6 +144,21 @@ result<void> sqlite_file::prepare(std::chrono::milliseconds wait, bool may_make)
   if (id_.empty() || !watch->is_ready())
     return wrong(errc::failed, "could not be read; check the disk for I/O errors");
   watch_ = std::move(watch);
+  return {};
+}
+
+result<void> sqlite_file::prepare_statements() {
+  const auto prepared = [this](const char* sql, sqlite3_stmt*& into) {
+    return sqlite3_prepare_v3(db_, sql, -1, SQLITE_PREPARE_PERSISTENT, &into, nullptr) == SQLITE_OK;
+  };
+  records_ = record_table::open(db_);
+  if (!records_ || !prepared("SELECT version, value FROM records WHERE key = ?", get_) ||
+      !prepared("UPDATE store SET version = ?", count_) ||
+      !prepared("SELECT key, iif(?, x'', value) FROM records WHERE key >= ? AND key < ?"
+                " ORDER BY key LIMIT ?",
+                rows_) ||
+      (can_shrink(db_) && !prepared("PRAGMA freelist_count", free_pages_)))
+    return wrong(errc::invalid, "is damaged: " + std::string{sqlite3_errmsg(db_)});
   return {};
 }
 
@@ -176,15 +195,21 @@ result<void> sqlite_file::verify_files() {
 result<void> sqlite_file::finish_write() {
   watch_->wal_written(wal_frames_ > 0);
   if (auto in_place = verify_files(); !in_place || wal_frames_ < checkpoint_frames) return in_place;
+  return mark_and_checkpoint(false);
+}
+
+result<void> sqlite_file::mark_and_checkpoint(bool truncate_wal) {
   // A new counter distinguishes the main file from all earlier copies of it.
   if (sqlite_query{count_}.with(reserved_ + 1).step() == SQLITE_DONE) ++reserved_;
   watch_->wal_written(wal_frames_ > 0);
-  if (watch_->is_intact() && checkpoint()) watch_->expect_counter(reserved_);
+  if (watch_->is_intact() && checkpoint(truncate_wal)) watch_->expect_counter(reserved_);
   return verify_files();
 }
 
-bool sqlite_file::checkpoint() {
-  const bool complete = sqlite3_wal_checkpoint(db_, "main") == SQLITE_OK;
+bool sqlite_file::checkpoint(bool truncate_wal) {
+  const int mode = truncate_wal ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_PASSIVE;
+  const bool complete = sqlite3_wal_checkpoint_v2(db_, "main", mode, nullptr, nullptr) == SQLITE_OK;
+  if (complete && truncate_wal) watch_->wal_truncated();
   if (complete) wal_frames_ = 0;
   watch_->main_written();
   return complete;
@@ -201,10 +226,9 @@ std::uint64_t sqlite_file::write_one(const change& c, int& code) {
   const std::uint64_t version = write_record(c, code);
   if (version == 0 || c.confirms) return version;
   for (const piece& p : c.pieces) {
-    const int got = p.value.empty()
-                        ? sqlite_query{drop_piece_}.with(p.key).step()
-                        : sqlite_query{put_piece_}.with(p.key).with(version).with(p.value).step();
-    if (got != SQLITE_DONE) return code = got, 0;
+    const auto done = p.value.empty() ? records_->erase(p.key, record_table::any_version)
+                                      : records_->put(p.key, version, p.value);
+    if (done.code != SQLITE_DONE) return code = done.code, 0;
   }
   return version;
 }
@@ -222,13 +246,11 @@ std::uint64_t sqlite_file::write_record(const change& c, int& code) {
     if ((got == SQLITE_ROW ? now.number(0) : 0) != c.seen) return 0;
     return c.confirms ? 1 : last_ = version;
   }
-  const int got =
-      c.value.empty() ? sqlite_query{drop_}.with(c.key).with(c.seen).step()
-      : c.seen == 0
-          ? sqlite_query{put_}.with(c.key).with(version).with(c.value).step()
-          : sqlite_query{replace_}.with(version).with(c.value).with(c.key).with(c.seen).step();
-  if (got != SQLITE_DONE) return code = got, 0;
-  return sqlite3_changes(db_) == 0 ? 0 : last_ = version;
+  const auto done = c.value.empty() ? records_->erase(c.key, c.seen)
+                    : c.seen == 0   ? records_->insert(c.key, version, c.value)
+                                    : records_->update(c.key, version, c.value, c.seen);
+  if (done.code != SQLITE_DONE) return code = done.code, 0;
+  return done.applied ? last_ = version : 0;
 }
 
 result<std::vector<written>> sqlite_file::write(std::span<const change> all) {
@@ -292,6 +314,54 @@ void sqlite_file::sweep() {
       std::to_string(microseconds_now() - day);
   run(sql.c_str());  // the next sweep makes up for a failure
   static_cast<void>(finish_write());
+}
+
+bool sqlite_file::shrink() {
+  const std::lock_guard lock{mutex_};
+  // A backup would have to copy every page that moves, and restart after a rollback.
+  if (running_copies_ > 0) return false;
+  const auto began = shrink_policy::clock::now();
+  const std::uint64_t unused = free_bytes();
+  if (const auto step = shrinking_.next(unused, began)) {
+    const std::uint64_t used = select_number(db_, "PRAGMA page_count") * page_bytes_ - unused;
+    const auto release = [&] {
+      const bool committed = shrinking_.take_rebuild(unused, used, began)
+                                 ? run("VACUUM") == SQLITE_OK
+                                 : release_pages(*step);
+      watch_->wal_written(wal_frames_ > 0);
+      return verify_files() && committed;
+    };
+    // Only a checkpoint truncates the main file.
+    if (verify_files() && release() && mark_and_checkpoint(false))
+      shrinking_.finished(free_bytes(), began, shrink_policy::clock::now());
+    else shrinking_.failed(shrink_policy::clock::now());
+  } else if (!shrinking_.is_shrinking() &&
+             shrinking_.take_wal_truncation(watch_->wal_bytes(), began) && verify_files()) {
+    static_cast<void>(mark_and_checkpoint(true));  // the next request reports a missing file
+  }
+  return shrinking_.is_shrinking();
+}
+
+std::uint64_t sqlite_file::free_bytes() {
+  if (!free_pages_) return 0;
+  sqlite_query pages{free_pages_};
+  return pages.step() == SQLITE_ROW ? pages.number(0) * page_bytes_ : 0;
+}
+
+/// Moves the last pages of the file into free ones, in a transaction of its own.
+bool sqlite_file::release_pages(const shrink_policy::step& step) {
+  const auto began = shrink_policy::clock::now();
+  sqlite_statement vacuum = prepare_sql(db_, "PRAGMA incremental_vacuum");
+  if (!vacuum || run("BEGIN") != SQLITE_OK) return false;
+  int code = SQLITE_ROW;  // one row for each page
+  for (std::uint64_t bytes = 0;
+       code == SQLITE_ROW && !step.is_complete(bytes, shrink_policy::clock::now() - began);
+       bytes += page_bytes_)
+    code = sqlite3_step(vacuum.get());
+  vacuum.reset();
+  const bool committed = (code == SQLITE_ROW || code == SQLITE_DONE) && run("COMMIT") == SQLITE_OK;
+  if (!sqlite3_get_autocommit(db_)) run("ROLLBACK");
+  return committed;
 }
 
 void sqlite_file::serve_backups() {

@@ -2,8 +2,10 @@
 #pragma once
 
 #include <coppice/runtime/store/database_private.hpp>
+#include <coppice/runtime/store/sqlite/shrink_policy_private.hpp>
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <span>
@@ -16,7 +18,15 @@ struct sqlite3_stmt;
 namespace coppice::store {
 
 class backup_listener;
+class record_table;
 class sqlite_watch;
+
+/// Follows the opening of a store file, which takes long if the file must be migrated.
+struct open_observer {
+  std::function<void(bool warning, const std::string&)> log = [](bool, const std::string&) {};
+  /// Called on another thread, see `keep_alive_while_opening`.
+  std::function<void()> keep_alive{};
+};
 
 /// A store in an SQLite file, locked against other processes while it is open.
 ///
@@ -26,7 +36,8 @@ class sqlite_watch;
 ///
 /// The file's `application_id` marks it as a store, and `user_version` is its format. It has two
 /// tables: `records` with `key`, `version` and `value`, and `store` with one row, the store's
-/// random `id` and a `version` that no commit has exceeded.
+/// random `id` and a `version` that no commit has exceeded. The format has two layouts, and every
+/// release can use both; see `record_table` and `migrate_store_layout`.
 ///
 /// Each time the file is opened, versions restart from the microseconds since 1970. A restored
 /// backup therefore reuses no version of the file that it replaces.
@@ -35,10 +46,11 @@ class sqlite_file : public database {
   static constexpr int format = 1;
 
   /// Waits up to the given time for another process to release the file. Creates a missing file;
-  /// but if `id` is given, the file must be the store with that identity.
+  /// but if `id` is given, the file must be the store with that identity, and is not migrated.
   static result<std::unique_ptr<sqlite_file>> open(const std::string& path,
                                                    std::chrono::milliseconds wait,
-                                                   const std::string& id = {});
+                                                   const std::string& id = {},
+                                                   const open_observer& observer = {});
   ~sqlite_file() override;
 
   /// Writes all changes in one transaction, which is synced when this returns.
@@ -47,6 +59,7 @@ class sqlite_file : public database {
   /// A version that no record will have.
   result<std::uint64_t> take_number() override;
   void sweep() override;
+  bool shrink() override;
   /// Fails like a request if the files are no longer in place.
   result<void> check();
   /// Lets `coppice store backup` copy the store while it is open, see `backup_listener`. Does
@@ -60,7 +73,10 @@ class sqlite_file : public database {
 
   explicit sqlite_file(std::string path) noexcept;
   result<void> open_and_lock(std::chrono::milliseconds wait, bool may_make);
-  result<void> prepare(std::chrono::milliseconds wait, bool may_make);
+  result<void> prepare(std::chrono::milliseconds wait, bool may_make,
+                       const open_observer& observer);
+  result<void> prepare_statements();
+  result<void> check_not_replaced();
   result<void> make_or_check(bool may_make);
   int run(const char* sql) noexcept;
   std::uint64_t write_one(const change& c, int& code);
@@ -70,7 +86,10 @@ class sqlite_file : public database {
   result<void> verify_files();
   result<void> verify_files_if_due();
   result<void> finish_write();
-  bool checkpoint();
+  result<void> mark_and_checkpoint(bool truncate_wal);
+  bool checkpoint(bool truncate_wal = false);
+  std::uint64_t free_bytes();
+  bool release_pages(const shrink_policy::step& step);
   std::uint64_t uptime_number() const;
 
   std::mutex mutex_;  ///< shares the connection with the backup thread
@@ -86,8 +105,11 @@ class sqlite_file : public database {
   std::uint64_t last_ = 0;  ///< the last version issued
   std::uint64_t first_ = 0;  ///< before the first one of this process
   std::uint64_t reserved_ = 0;  ///< the counter in the file; no higher version has been issued
-  sqlite3_stmt *put_ = nullptr, *replace_ = nullptr, *drop_ = nullptr, *get_ = nullptr,
-               *count_ = nullptr, *put_piece_ = nullptr, *drop_piece_ = nullptr, *rows_ = nullptr;
+  std::uint64_t page_bytes_ = 0;
+  shrink_policy shrinking_;
+  std::unique_ptr<record_table> records_;
+  sqlite3_stmt *get_ = nullptr, *count_ = nullptr, *rows_ = nullptr;
+  sqlite3_stmt* free_pages_ = nullptr;  ///< null if the file cannot shrink
 };
 
 }  // namespace coppice::store

@@ -16,6 +16,7 @@ namespace coppice::store {
 
 namespace {
 
+constexpr int header_bytes = 100;
 constexpr const char* lost_wal_text =
     " was not closed and its WAL is missing, so it may lack acknowledged changes";
 
@@ -92,7 +93,6 @@ sqlite_watch::placement sqlite_watch::locate(const watched& file, const std::str
 
 std::optional<sqlite_watch::sample> sqlite_watch::read_sample(const watched& file,
                                                               const placement& found) const {
-  constexpr int header_bytes = 100;
   if (!file.handle || !file.handle->pMethods) return sample{};
   const sqlite3_io_methods& io = *file.handle->pMethods;
   const auto read = [&](std::string& into, sqlite3_int64 offset, sqlite3_int64 size) {
@@ -111,7 +111,7 @@ std::optional<sqlite_watch::sample> sqlite_watch::read_sample(const watched& fil
 
 bool sqlite_watch::is_own_write(const watched& file, const sample& found) const {
   if (&file == &main_) return found.counter_page.find(expected_counter_) != std::string::npos;
-  if (found.size < file.expected.size) return false;  // SQLite never shrinks an open WAL
+  if (found.size < file.expected.size) return false;  // only `wal_truncated` shrinks it
   if (wal_was_appended_) return found.header == file.expected.header;
   // A WAL that is truncated and then written has a hole for a header.
   return !found.header.starts_with('\0') || file.expected.header.starts_with('\0');
@@ -140,6 +140,12 @@ void sqlite_watch::main_written() {
   main_.written = true;
   wal_has_commits_ = false;
   expected_counter_.clear();
+}
+
+void sqlite_watch::wal_truncated() { wal_.expected = {0, std::string(header_bytes, '\0')}; }
+
+std::uint64_t sqlite_watch::wal_bytes() const noexcept {
+  return static_cast<std::uint64_t>(wal_.expected.size);
 }
 
 void sqlite_watch::expect_counter(std::uint64_t counter) {

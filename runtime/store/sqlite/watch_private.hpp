@@ -46,6 +46,10 @@ class sqlite_watch {
   /// tells whether anything was committed since the last checkpoint.
   void wal_written(bool has_commits);
   void main_written();
+  /// After a complete checkpoint that has emptied the WAL.
+  void wal_truncated();
+  /// As of the last check.
+  std::uint64_t wal_bytes() const noexcept;
   /// After a complete checkpoint: a main file without this counter was overwritten meanwhile.
   void expect_counter(std::uint64_t counter);
   /// After a complete checkpoint: puts an empty WAL in place of a deleted or foreign one, so that
