@@ -4,6 +4,7 @@
 #include <coppice/runtime/single/detail/lease.hpp>
 #include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
 #include <coppice/runtime/store/sqlite/connection_private.hpp>
+#include <coppice/runtime/store/sqlite/socket_private.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 
 #include <doctest/doctest.h>
@@ -156,6 +157,16 @@ TEST_CASE_FIXTURE(backed_up, "backup and restore refuse a damaged file") {
   fs::rename(copy, db);
   CHECK(run("backup", next).code == 1);
   CHECK(files_in(backups).empty());
+}
+
+TEST_CASE_FIXTURE(backed_up, "a store process that is slow to open its file responds to `up`") {
+  const auto locked = open_store(db);
+  set(*locked, "larger", std::string(5'000'000, 'x'));
+  const unique_fd listening{listen_at(socket_of(db)).value()}, probe{dial(socket_of(db))};
+  const auto serving = spawn({"serve", "--listening", std::to_string(listening.get())});
+  pollfd closed{probe.get(), POLLIN, 0};
+  REQUIRE(::poll(&closed, 1, 60'000) == 1);
+  CHECK((closed.revents & POLLHUP) != 0);
 }
 
 TEST_CASE_FIXTURE(backed_up, "a backup of a running store notices damage") {

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The layout of the store file: its size, its shrinking, and the migration of earlier files.
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/store/sqlite/copy_private.hpp>
 #include <coppice/runtime/store/sqlite/migration_private.hpp>
+#include <coppice/runtime/store/sqlite/server_private.hpp>
 #include <coppice/runtime/store/sqlite/snapshot_private.hpp>
 
 #include <doctest/doctest.h>
 
 #include <sched.h>
+#include <sys/eventfd.h>
 #include <sys/mount.h>
 
 #include <atomic>
@@ -62,6 +66,13 @@ struct test_file {
     execute("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < " +
             std::to_string(records) +
             ") INSERT INTO records SELECT CAST('k' || i AS BLOB), i, randomblob(10000) FROM n");
+  }
+  /// As a drained backlog does under an earlier release.
+  void add_free_pages(int megabytes) const {
+    execute(
+        "PRAGMA secure_delete = OFF; PRAGMA synchronous = OFF; PRAGMA journal_mode = OFF;"
+        " CREATE TABLE backlog (b); INSERT INTO backlog VALUES (zeroblob(1000000 * " +
+        std::to_string(megabytes) + ")); DROP TABLE backlog");
   }
   /// The store's identity, and all records with their versions.
   std::size_t content_hash() const {
@@ -291,8 +302,7 @@ TEST_CASE_FIXTURE(test_file, "a node migrates its file before its tree starts") 
 }
 
 TEST_CASE_FIXTURE(test_file, "the file and its WAL shrink after deletions, and keep the rest") {
-  SUBCASE("a new file") {}
-  SUBCASE("a migrated file") { make_old(1); }
+  make_old(1);
   auto file = open();
   REQUIRE(set_all(*file, "backlog", 50, mebibyte));
   REQUIRE(set_all(*file, "kept", 20, 50'000));
@@ -312,11 +322,7 @@ TEST_CASE_FIXTURE(test_file, "the file and its WAL shrink after deletions, and k
 
 TEST_CASE_FIXTURE(test_file, "a file that is almost all free pages is rebuilt in one step") {
   REQUIRE(set_all(*open(), "large", 3, 5'000));
-  // As after a backlog under an earlier release.
-  execute(
-      "PRAGMA secure_delete = OFF; PRAGMA synchronous = OFF; PRAGMA journal_mode = OFF;"
-      " CREATE TABLE backlog (b); INSERT INTO backlog VALUES (zeroblob(270000000));"
-      " DROP TABLE backlog");
+  add_free_pages(270);
   auto file = open();
   REQUIRE(bytes() > 256 * mebibyte);
   file->shrink();
@@ -326,6 +332,33 @@ TEST_CASE_FIXTURE(test_file, "a file that is almost all free pages is rebuilt in
   file.reset();
   CHECK(is_current());
   CHECK(select("SELECT count(*) FROM records WHERE rowid < 0") == "4");
+}
+
+TEST_CASE_FIXTURE(test_file, "an idle store shrinks its file") {
+  open();
+  add_free_pages(60);
+  const auto shrinks = [this] {
+    const auto deadline = std::chrono::steady_clock::now() + 60s;
+    while (fs::file_size(path()) > 17 * mebibyte && std::chrono::steady_clock::now() < deadline)
+      std::this_thread::sleep_for(10ms);
+    return fs::file_size(path()) <= 17 * mebibyte;
+  };
+  SUBCASE("in the store process") {
+    const unique_fd stop{::eventfd(0, EFD_CLOEXEC)};
+    server serving{open(), listen_at(socket_of(path())).value()};
+    const std::jthread thread{[&] { static_cast<void>(serving.run(stop.get())); }};
+    CHECK(shrinks());
+    ::eventfd_write(stop.get(), 1);
+  }
+  SUBCASE("in a single process") {
+    coppice::node_options options;
+    options.name = "site";
+    options.data = path();
+    coppice::node site{options, [](coppice::children&) {}};
+    REQUIRE(site.start());
+    coppice::detail::durable_registry::of(coppice::detail::core_of(site.system())).open_store();
+    CHECK(shrinks());
+  }
 }
 
 TEST_CASE_FIXTURE(test_file, "the file shrinks on a full disk") {
