@@ -34,7 +34,7 @@ constexpr std::uint64_t mebibyte = 1 << 20;
 constexpr int cannot_run = 77;
 
 struct test_file {
-  test_file() { ::mkdtemp(directory.data()); }
+  test_file() { REQUIRE(::mkdtemp(directory.data()) != nullptr); }
   ~test_file() { fs::remove_all(directory); }
   test_file(const test_file&) = delete;
   test_file& operator=(const test_file&) = delete;
