@@ -17,6 +17,10 @@ if(COPPICE_RABBITMQ)
   list(APPEND built_engines rabbitmq)
   string(APPEND pc_engines " librabbitmq")
 endif()
+if(COPPICE_KAFKA)
+  list(APPEND built_engines kafka)
+  string(APPEND pc_engines " rdkafka")
+endif()
 
 set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/coppice)
 configure_package_config_file(
@@ -27,6 +31,7 @@ write_basic_package_version_file(
 install(FILES ${PROJECT_BINARY_DIR}/coppice-config.cmake
               ${PROJECT_BINARY_DIR}/coppice-config-version.cmake
               ${PROJECT_SOURCE_DIR}/cmake/FindCAF.cmake
+              ${PROJECT_SOURCE_DIR}/cmake/FindRdKafka.cmake
               ${PROJECT_SOURCE_DIR}/cmake/check_coroutines.cmake
         DESTINATION ${package_dir})
 install(PROGRAMS ${PROJECT_SOURCE_DIR}/cmake/coroutine_rules.sh DESTINATION ${package_dir})

@@ -80,6 +80,7 @@ coppice_module(node spdlog::spdlog CLI11::CLI11)
 coppice_engine(etcd OpenSSL::Crypto CURL::libcurl SQLite::SQLite3)
 coppice_engine(postgresql PostgreSQL::PostgreSQL)
 coppice_engine(rabbitmq rabbitmq::rabbitmq)
+coppice_engine(kafka RdKafka::rdkafka)
 
 # Asio takes longer to compile than all that is done with it: once for those who need it.
 set_source_files_properties(wire/dialler.cpp wire/listener.cpp wire/poller.cpp wire/socket_link.cpp

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/engine_private.hpp>
 #include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/config/formats.hpp>
 #include <coppice/runtime/config/keys.hpp>
@@ -267,6 +268,11 @@ void check_kafka_properties(reading& of, std::size_t at) {
       refuse_queue_key(of, at, "queue.properties",
                        " sets " + shortened(name) + " twice; expected each property once");
   }
+  // A program that lists the engine itself gets these errors when the queue starts.
+  const auto engine = find_engine(of.config.queues[at].url);
+  if (!engine || !(*engine)->check_queue || of.bad("queue.properties", at)) return;
+  for (const std::string& mistake : (*engine)->check_queue(of.config.queues[at]))
+    refuse_queue_key(of, at, "queue.properties", ' ' + mistake);
 }
 
 /// Two queues in one consumer group would each receive a part of the other's messages.

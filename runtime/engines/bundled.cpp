@@ -3,6 +3,7 @@
 // `coppice::runtime_core` with none.
 #include <coppice/runtime/base/engine_private.hpp>
 #include <coppice/runtime/engines/etcd/engine.hpp>
+#include <coppice/runtime/engines/kafka/engine.hpp>
 #include <coppice/runtime/engines/postgresql/engine.hpp>
 #include <coppice/runtime/engines/rabbitmq/engine.hpp>
 #include <coppice/runtime/trace/collector_private.hpp>
@@ -21,6 +22,9 @@ engine_list bundled_engines() noexcept {
 #endif
 #ifdef COPPICE_WITH_RABBITMQ
       engines::rabbitmq(),
+#endif
+#ifdef COPPICE_WITH_KAFKA
+      engines::kafka(),
 #endif
       nullptr};  // an array cannot be empty
   return engine_list{all}.first(std::size(all) - 1);

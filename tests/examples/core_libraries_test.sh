@@ -5,4 +5,4 @@ set -euo pipefail
 libraries=$(ldd "${1:?usage: core_libraries_test.sh BUILD_DIRECTORY}/examples/first/first")
 echo "$libraries"
 grep -q libcaf_core <<<"$libraries"
-! grep -E 'libpq|librabbitmq|libcurl' <<<"$libraries"
+! grep -E 'libpq|librabbitmq|librdkafka|libcurl' <<<"$libraries"

@@ -26,7 +26,8 @@ check "what would be installed" 0 "$(grep -c coppice-build "$build/cmake_install
 
 configure "$@" -DCOPPICE_INSTALL=ON
 check "what is built with COPPICE_INSTALL" "$(printf 'libcoppice_%s.a ' \
-  actors actors_testing etcd postgresql rabbitmq runtime runtime_core runtime_testing supervision |
+  actors actors_testing etcd kafka postgresql rabbitmq runtime runtime_core runtime_testing \
+  supervision |
   sed 's/ $//')" "$(libraries)"
 check "what would be installed with COPPICE_INSTALL" 1 \
   "$(grep -c coppice-build "$build/cmake_install.cmake")"

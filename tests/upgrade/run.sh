@@ -51,7 +51,7 @@ compile() {  # compile NAME PREFIX FLAG...
 [ -n "${COPPICE_OLD_PREFIX:-}" ] || [ -d "$old" ] || build_old_release
 rm -rf "$work/current"
 quietly cmake --build "$build" --parallel "$jobs" \
-  --target coppice_{command,runtime_testing,etcd,postgresql,rabbitmq}
+  --target coppice_{command,runtime_testing,etcd,postgresql,rabbitmq,kafka}
 quietly cmake --install "$build" --prefix "$work/current"
 compile service-old "$old"
 compile service-current "$work/current"

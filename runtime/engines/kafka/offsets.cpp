@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/engines/kafka/offsets_private.hpp>
+
+#include <algorithm>
+
+namespace coppice::detail::kafka {
+
+namespace {
+
+constexpr std::string_view generation_prefix = "coppice-generation=";
+
+}  // namespace
+
+std::string commit_metadata(std::uint32_t generation) {
+  return std::string{generation_prefix} + std::to_string(generation);
+}
+
+std::optional<std::int64_t> usable_offset(std::int64_t committed, std::string_view metadata,
+                                          std::uint32_t generation) {
+  if (committed < 0) return std::nullopt;
+  if (metadata.starts_with(generation_prefix) && metadata != commit_metadata(generation))
+    return std::nullopt;
+  return committed;
+}
+
+std::uint64_t partition_lag(std::int64_t start, std::int64_t end,
+                            std::optional<std::int64_t> committed) {
+  const std::int64_t from = committed && *committed <= end ? std::max(*committed, start) : start;
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(end - from, 0));
+}
+
+bool cursor::accept(std::int64_t offset, std::int64_t timestamp) noexcept {
+  if (offset == last_offset_ && timestamp == last_timestamp_) return false;
+  last_offset_ = offset;
+  last_timestamp_ = timestamp;
+  expected_ = offset + 1;
+  return true;
+}
+
+}  // namespace coppice::detail::kafka

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+/// Pure rules for the offsets of one partition.
+namespace coppice::detail::kafka {
+
+/// The metadata that is committed with each offset.
+std::string commit_metadata(std::uint32_t generation);
+
+/// The offset at which the group continues; none if it starts from the beginning. An offset that
+/// another generation has committed does not count. One that another program has committed does.
+std::optional<std::int64_t> usable_offset(std::int64_t committed, std::string_view metadata,
+                                          std::uint32_t generation);
+
+/// The offsets that the group has yet to process. An offset outside the log restarts at `start`.
+std::uint64_t partition_lag(std::int64_t start, std::int64_t end,
+                            std::optional<std::int64_t> committed);
+
+/// Follows the offsets of fetched records, to tell deleted records from the gaps that compaction
+/// and transaction markers leave.
+class cursor {
+ public:
+  explicit cursor(std::optional<std::int64_t> committed) : expected_(committed) {}
+
+  /// The first offset that a record at `offset` would skip, if any.
+  std::optional<std::int64_t> gap_before(std::int64_t offset) const noexcept {
+    return expected_ && *expected_ < offset ? expected_ : std::nullopt;
+  }
+  /// False if this is the previous record again. librdkafka can repeat it when a cooperative
+  /// rebalance pauses the partition.
+  bool accept(std::int64_t offset, std::int64_t timestamp) noexcept;
+  /// The consumer has read everything before `offset`, including transaction markers.
+  void reached_end(std::int64_t offset) noexcept { expected_ = offset; }
+
+ private:
+  std::optional<std::int64_t> expected_;
+  std::int64_t last_offset_ = -1, last_timestamp_ = 0;
+};
+
+}  // namespace coppice::detail::kafka
