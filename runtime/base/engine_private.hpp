@@ -51,7 +51,6 @@ struct engine {
   /// called on the thread that uses the result.
   std::shared_ptr<event_broker> (*open_broker)(const queue_config& to, std::string queue,
                                                store::availability_listener listener) = nullptr;
-  bool keeps_key_order = false;  ///< even across redeliveries
   /// The mistakes in `queue_config::properties`, each continuing the sentence "queue.properties ".
   /// Null if the engine has no properties.
   std::vector<std::string> (*check_queue)(const queue_config& to) = nullptr;

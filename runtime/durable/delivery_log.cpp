@@ -14,6 +14,11 @@ std::uint64_t identity_of(std::uint64_t number, const delivery_progress& told) {
   return told.origin != 0 ? told.origin : number;
 }
 
+/// A dead letter from a partitioned broker is retried under its offset, so `last` cannot judge it.
+bool keeps_number(std::uint64_t number, const delivery_progress& told) {
+  return told.origin == number;
+}
+
 void forget_settled(delivery_log& log, const delivery_progress& told) {
   for (const auto& [from, to] : told.settled) {
     if (from > to || to == UINT64_MAX || !log.applied.has_any(from, to)) continue;
@@ -53,6 +58,10 @@ delivery_verdict delivery_log::judge(std::uint64_t number, const delivery_progre
 // `applied` matters only for dead letters here: they come back under a higher number.
 delivery_verdict delivery_log::judge_in_order(std::uint64_t number, std::uint64_t last,
                                               const delivery_progress& told) {
+  if (keeps_number(number, told)) {
+    if (applied.has(number)) return delivery_verdict::duplicate;
+    return told.epoch < forgotten_at ? delivery_verdict::postponed : delivery_verdict::fresh;
+  }
   if (number <= last) return delivery_verdict::duplicate;
   if (told.floor > 0) applied.remove(0, told.floor - 1);
   if (told.previous < number - 1) applied.remove(told.previous + 1, number - 1);
@@ -62,11 +71,13 @@ delivery_verdict delivery_log::judge_in_order(std::uint64_t number, std::uint64_
 
 void delivery_log::record(std::uint64_t number, const delivery_progress& told) {
   applied.add(identity_of(number, told));
+  // This recognises a late duplicate of the letter when `applied` no longer has it.
+  if (keeps_number(number, told) && floor == 0) forgotten_at = told.epoch + 1;
 }
 
 bool delivery_log::is_only(std::uint64_t last) const noexcept {
-  return floor == 0 && !overran && applied.ranges.size() == 1 && applied.ranges[0].from == last &&
-         applied.ranges[0].to == last;
+  return floor == 0 && forgotten_at == 0 && !overran && applied.ranges.size() == 1 &&
+         applied.ranges[0].from == last && applied.ranges[0].to == last;
 }
 
 }  // namespace coppice::detail

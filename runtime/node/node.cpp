@@ -98,9 +98,6 @@ node::implementation::implementation(node_options given, children::builder to_bu
     queues.open_broker = [this, remark = remark_about("broker")](const std::string& queue) {
       return brokers.open(options, queue, remark);
     };
-    queues.keeps_key_order = [this](const std::string& queue) {
-      return node_brokers::keeps_key_order(options, queue);
-    };
     store->lease_duration = std::max(store->lease_duration, part.liveness.unreachable_after);
     carrier = std::move(links);
     keep_mode_overrides(part);

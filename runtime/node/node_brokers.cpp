@@ -46,11 +46,6 @@ std::shared_ptr<detail::event_broker> node_brokers::open(const node_options& nod
                             });
 }
 
-bool node_brokers::keeps_key_order(const node_options& node, const std::string& queue) {
-  const queue_config* const entry = broker_entry(node, queue);
-  return entry && broker_engine(node, *entry).keeps_key_order;
-}
-
 std::map<std::string, store::outage::view> node_brokers::states() const {
   std::map<std::string, store::outage::view> all;
   const std::lock_guard lock{mutex_};

@@ -21,7 +21,6 @@ class node_brokers {
   /// program lacks the engine.
   std::shared_ptr<detail::event_broker> open(const node_options& node, const std::string& queue,
                                              const store::health::logger& log);
-  static bool keeps_key_order(const node_options& node, const std::string& queue);
   /// By queue: the state of its worst connection.
   std::map<std::string, store::outage::view> states() const;
 

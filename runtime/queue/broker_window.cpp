@@ -9,14 +9,18 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// Enough for 100,000 messages per second at a broker latency of 5 ms.
-constexpr std::size_t max_in_flight = 1'000;
 /// The time limit for a publisher confirm. The queue may have lost its leader or its majority.
 constexpr std::chrono::milliseconds broker_timeout = 1'500ms;
 /// The reconnect backoff. The first retry is immediate, and each later delay doubles.
 constexpr std::chrono::milliseconds first_reconnect_delay = 100ms, max_reconnect_delay = 5s;
 
 }  // namespace
+
+error as_publish_error(const error& why) {
+  // A message that is too large gets the same code as with the store.
+  if (why.code() == errc::invalid) return error_access::declined(error{errc::limit, why.why()});
+  return why.code() == errc::unreachable ? error_access::refusal(why) : why;
+}
 
 void broker_window::add(std::string body, reply_slot<done> slot, event_broker::headers with) {
   bytes_ += body.size();
@@ -49,6 +53,11 @@ void broker_window::receive(actions& to) {
   if (!received) return lose(received.error().why()->what, to);
   for (const std::uint64_t number : received->kept)
     if (auto p = remove_confirmed(number)) to.kept.push_back(std::move(p->slot));
+  for (const auto& [number, why] : received->failed) {
+    if (why.code() != errc::invalid) received->refused.push_back(number);
+    else if (auto p = remove_confirmed(number))
+      to.failed.push_back({std::move(p->slot), as_publish_error(why)});
+  }
   for (const std::uint64_t number : received->refused)
     if (auto p = remove_confirmed(number)) {
       to.to_store.push_back(std::move(*p));
@@ -67,12 +76,15 @@ void broker_window::receive(actions& to) {
 }
 
 void broker_window::send(actions& to) {
-  const std::size_t most = std::min(refuses_ ? 0 : proven_ ? max_in_flight : 1, all_.size());
-  while (in_flight_ < most) {
+  const std::size_t most = refuses_ ? 0 : proven_ ? max_in_flight : 1;
+  while (in_flight_ < std::min(most, all_.size())) {
     if (in_flight_ == 0) last_progress_ = clock_();
     const message& next = all_[in_flight_++];
-    if (const auto sent = to_->publish(next.number, next.body, next.with); !sent)
-      return lose(sent.error().why()->what, to);
+    const auto sent = to_->publish(next.number, next.body, next.with);
+    if (sent) continue;
+    if (sent.error().code() != errc::invalid) return lose(sent.error().why()->what, to);
+    if (auto p = remove_confirmed(next.number))
+      to.failed.push_back({std::move(p->slot), as_publish_error(sent.error())});
   }
 }
 

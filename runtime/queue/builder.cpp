@@ -28,14 +28,13 @@ std::shared_ptr<event_broker> open_publisher(const cell& parent, const std::stri
                                              bool keyed) {
   const queue_registry& registry = queue_registry::of(parent.home());
   auto broker = registry.open_broker ? registry.open_broker(queue) : nullptr;
-  if (!broker || !keyed || (registry.keeps_key_order && registry.keeps_key_order(queue)))
-    return broker;
+  if (!broker || !keyed || broker->partitioned()) return broker;
   throw bad_result{
       error{errc::invalid,
             "queue \"" + queue +
                 "\": its events have a `key`, and its broker does not keep their order "
                 "over redeliveries: remove its [[queue]] entry from the cluster file, "
-                "so that it is kept in the store",
+                "so that it is kept in the store, or use Kafka",
             parent.path()}};
 }
 

@@ -61,6 +61,7 @@ void partition::delete_letter(letter_map::iterator at, const char* why) {
   log(actor_, log_level::warning, "a dead letter is deleted",
       {{"queue", limiter_->spec.id}, {"number", letter_number(at->first, lane_)}, {"why", why}});
   limiter_->deleted.add(1);
+  settle_position(at->first);
   remove_letter(at);
 }
 

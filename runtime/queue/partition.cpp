@@ -7,6 +7,7 @@
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/queue/partition_loader_private.hpp>
+#include <coppice/runtime/queue/stream_ledger_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
@@ -65,6 +66,7 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
       waiter_{cell_ptr{&here_}},
       engine_(base_, state.gone),
       loader_(std::make_unique<partition_loader>(base_, limiter_->spec, engine_)),
+      streams_(std::make_unique<stream_table>()),
       receivers_(std::max<std::size_t>(limiter_->spec.in_hand / 4, 1)),
       random_(here_.home().clock.rouse
                   ? std::random_device{}()
@@ -225,8 +227,10 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
   const event_row& e = p.what.event;
   const tick timeout = limiter_->spec.each.count();
   call_mark mark{.from = {}, .lane = name_, .event = p.number};
-  mark.delivery = std::make_shared<attempt>(here_.home(), limiter_->gate_slot, timeout,
-                                            ledger_.progress_for(p.number, p.receiver));
+  delivery_progress told = ledger_.progress_for(p.number, p.receiver);
+  mark_position(mark, told);
+  mark.delivery =
+      std::make_shared<attempt>(here_.home(), limiter_->gate_slot, timeout, std::move(told));
   if (verdicts_[e.shape].newer) {
     const stored_schema of = schema_at(e.shape);
     mark.original = std::make_shared<const original_message>(
@@ -268,7 +272,7 @@ void partition::answered(pending_delivery& p) {
   } else {
     why = make_cause("the consumer did not reply within the attempt timeout (`each`)");
   }
-  if (code != errc{}) ledger_.report_again(p.timer.get()->progress);
+  if (code != errc{} && !has_position(p.number)) ledger_.report_again(p.timer.get()->progress);
   in_turn([&] {
     if (is_gate_closed()) hold(new deferred_outcome{here_.home().attempts, limiter_->gate_slot});
     settle(p, code, begun, why);
@@ -286,6 +290,7 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
     ++handled_;
     limiter_->handled.add(1);
     finish(p);
+    settle_position(p.number);
     return settle_permanently(p.number, p.receiver);
   }
   // The receiver is on a node of an earlier release.

@@ -22,7 +22,7 @@ class partition_loader {
   struct contents {
     std::map<std::uint64_t, partition_schedule::event> messages;
     std::map<std::uint64_t, std::uint32_t> dead_letters;  ///< with the time of death, in seconds
-    std::vector<store::piece> notes;  ///< origins of dead letters, and release notes
+    std::vector<store::piece> notes;  ///< origins of dead letters, streams and release notes
   };
 
   /// `prefix` begins the keys of all rows. `spec` and `blocks` must outlive the loader.

@@ -105,8 +105,9 @@ void partition::open() {
     const bool needed = schedule_.find(number) || letters_.contains(number);
     if (letter_origin origin; needed && read_value(row.value, origin))
       ledger_.track(number, origin);
-    else erase(std::move(row.key));
+    else erase(row.key);
   }
+  load_streams(found.notes);
   expire_letters();
   update_gauges();
   here_.push(new event_node<resume_partition>({}));  // delivers once this turn is committed
@@ -134,6 +135,10 @@ result<done> partition::enqueue(const queue_stray& e) {
   return admit(partition_schedule::no_key, stored_schema{e.shape, e.names}, e.fields);
 }
 
+bool partition::is_congested() const noexcept {
+  return engine_.uncommitted() > max_uncommitted_bytes;
+}
+
 error partition::refuse(error why) {
   limiter_->refused.add(1);
   return error_access::of(why) == execution::declined ? why : error_access::refusal(std::move(why));
@@ -142,7 +147,7 @@ error partition::refuse(error why) {
 /// `other`: the message's schema, if it is not this build's.
 result<done> partition::admit(std::uint32_t key, std::optional<stored_schema> other,
                               std::string_view body) {
-  if (engine_.uncommitted() > max_uncommitted_bytes)
+  if (is_congested())
     return refuse(error{errc::overloaded, "the store is unavailable or slow, and " +
                                               std::to_string(engine_.uncommitted()) +
                                               " bytes wait for it"});
@@ -174,6 +179,7 @@ void partition::before_commit() {
   for (store::piece& p : put) record_.add_row_to_commit(std::move(p));
   if (!record_.in_turn()) dispatch();  // otherwise a suspended turn dispatches when it ends
   publish_size();
+  write_streams();
 }
 
 // ---- reading ------------------------------------------------------------------------------------

@@ -161,7 +161,7 @@ TEST_CASE("a trace continues through the broker, and through the store if that i
     consume();
     expected = 4;
   }
-  SUBCASE("the broker is away") {
+  SUBCASE("the broker is unavailable") {
     s.broker->away = s.broker->breaks = true;
     enqueue(7);
     expected = 3;

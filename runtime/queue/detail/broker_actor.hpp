@@ -4,21 +4,24 @@
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/queue/detail/broker_bridge.hpp>
+#include <coppice/supervision/groups/detail/keyed.hpp>
 
 #include <chrono>
 #include <concepts>
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
 namespace coppice::detail {
 
 /// An event that other programs also publish or consume has one string field, and declares
-/// `static constexpr bool bare = true;`.
+/// `static constexpr bool bare = true;`. It may have a second string field, which is its `key`.
 template <class E>
 consteval bool is_bare() {
   if constexpr (requires {
@@ -32,9 +35,9 @@ consteval bool is_bare() {
 template <request_event E>
 class broker_actor final : public actor<E, poll_broker> {
  public:
-  broker_actor(std::shared_ptr<delivery_limiter> queue, std::shared_ptr<event_broker> publisher,
+  broker_actor(std::shared_ptr<delivery_limiter> queue, std::shared_ptr<event_broker> broker,
                const ref<E>& partitions, bool consumes)
-      : bridge_(*this, codec, std::move(queue), std::move(publisher),
+      : bridge_(*this, codec, std::move(queue), std::move(broker),
                 cell_ptr{detail_ref::get(partitions)}, consumes) {}
 
   void started() {
@@ -44,7 +47,7 @@ class broker_actor final : public actor<E, poll_broker> {
   }
   /// Waits until the messages in flight are handled and acknowledged.
   task<> stopping(const exit_reason&) {
-    bridge_.stop_consuming();
+    bridge_.stop();
     while (bridge_.is_busy()) {
       auto short_pause = this->pause(std::chrono::milliseconds{10});
       co_await short_pause;
@@ -54,15 +57,31 @@ class broker_actor final : public actor<E, poll_broker> {
   void on(const E& event, reply_slot<done> slot) {
     const char* failure = nullptr;
     std::string body = body_of(event, failure);
-    bridge_.enqueue(std::move(body), failure, std::move(slot));
+    std::optional<std::string> key;
+    if constexpr (keyed_event<E>) key = key_of(event);
+    bridge_.enqueue(std::move(body), std::move(key), failure, std::move(slot));
   }
   void on(const poll_broker&) { bridge_.poll(); }
 
  private:
+  static constexpr bool has_key_field = keyed_event<E> && field_count<E> == 2;
+
+  /// The field of a bare event that is the message's body.
+  static auto& text_in(auto& event) {
+    if constexpr (has_key_field) {
+      auto& [first, second] = event;
+      static_assert(std::is_same_v<decltype(first), decltype(second)>,
+                    "coppice: the two fields of a bare event, its key and its text, must be "
+                    "std::string");
+      return &first == &(event.*E::key) ? second : first;
+    } else {
+      auto& [text] = event;
+      return text;
+    }
+  }
   static std::string body_of(const E& event, const char*& failure) {
     if constexpr (is_bare<E>()) {
-      const auto& [text] = event;
-      return text;
+      return text_in(event);
     } else {
       std::vector<std::byte> bytes;
       writer to{bytes};
@@ -72,40 +91,49 @@ class broker_actor final : public actor<E, poll_broker> {
       return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
     }
   }
-  static bool read(const std::string& body, std::string_view names, E& into) {
+  static bool read(const broker_message& m, E& into) {
     if constexpr (is_bare<E>()) {
-      auto& [text] = into;
-      text = body;
+      text_in(into) = m.body;
+      if constexpr (has_key_field) into.*E::key = m.key;
       return true;
     } else {
-      reader from{std::as_bytes(std::span{body}), 64 * body.size() + 65'536};
+      reader from{std::as_bytes(std::span{m.body}), 64 * m.body.size() + 65'536};
       std::string_view theirs;
-      return from.text(theirs) && schema_conflict({theirs, names}, schema_of<E>()).empty() &&
-             !has_more_fields(theirs, schema_of<E>().shape) && decode(from, into);
+      if (!from.text(theirs)) return false;
+      const schema& own = schema_of<E>();
+      if (theirs == own.shape && m.names == own.names) return decode(from, into);
+      return schema_conflict({theirs, m.names}, own).empty() &&
+             !has_more_fields(theirs, own.shape) && decode(from, into);
     }
   }
-  static E event_in(const std::string& body) {
-    E event{};
-    read(body, {}, event);
-    return event;
-  }
 
-  static request* decode_request(const std::string& body, std::string_view names) {
+  static request* decode_request(const broker_message& m) {
     E event{};
-    return read(body, names, event) ? new request_node<E>(std::move(event)) : nullptr;
+    return read(m, event) ? new request_node<E>(std::move(event)) : nullptr;
   }
-  static std::size_t stored_size(const std::string& body, const char*& failure) {
+  static std::optional<std::string> key_in([[maybe_unused]] const broker_message& m) {
+    if constexpr (keyed_event<E>)
+      if (E event{}; read(m, event)) return key_of(event);
+    return std::nullopt;
+  }
+  static std::optional<std::string> stored_fields(const broker_message& m) {
+    E event{};
+    if (!read(m, event)) return std::nullopt;
     std::vector<std::byte> stored;
     writer to{stored};
-    encode(to, event_in(body));
-    failure = to.failure();
-    return stored.size();
+    encode(to, event);
+    if (to.failure()) return std::nullopt;
+    return std::string{reinterpret_cast<const char*>(stored.data()), stored.size()};
   }
   static void store_event(cell& sender, cell* partitions, const std::string& body,
                           std::int64_t timeout_ms, broker_codec::on_stored then) {
-    detail_asked::make(sender, partitions, event_in(body), timeout_ms).then(std::move(then));
+    E event{};
+    read({body}, event);
+    detail_asked::make(sender, partitions, std::move(event), timeout_ms).then(std::move(then));
   }
-  static constexpr broker_codec codec{is_bare<E>(), &decode_request, &stored_size, &store_event};
+  static constexpr broker_codec codec{is_bare<E>(), &decode_request,
+                                      keyed_event<E> ? &key_in : nullptr, &stored_fields,
+                                      &store_event};
 
   broker_bridge bridge_;
 };

@@ -18,11 +18,17 @@
 
 namespace coppice::detail {
 
+/// A broker's `failure` as the producer sees it, who learns whether the message may be published.
+error as_publish_error(const error& why);
+
 /// Tracks the messages in flight to a broker. If the broker disconnects, rejects messages or times
 /// out, those messages go to the store, as do new ones until it recovers, so producers do not wait
 /// for it. Pure except for the broker and the clock.
 class broker_window {
  public:
+  /// Enough for 100,000 messages per second at a broker latency of 5 ms.
+  static constexpr std::size_t max_in_flight = 1'000;
+
   using time_point = std::chrono::steady_clock::time_point;
   struct message {
     std::uint64_t number = 0;
@@ -30,10 +36,15 @@ class broker_window {
     reply_slot<done> slot;
     event_broker::headers with{};
   };
+  struct failure {
+    reply_slot<done> slot;
+    error why;
+  };
   /// What the caller must do.
   struct actions {
     std::vector<reply_slot<done>> kept;
     std::vector<message> to_store;  ///< the broker is unavailable: enqueue these in the store
+    std::vector<failure> failed;  ///< answer these with their errors
     std::vector<event_broker::taken> events;
     bool lost = false;  ///< the connection has ended; the broker redelivers its messages
     std::string trouble;  ///< why the connection was lost
@@ -48,7 +59,6 @@ class broker_window {
   broker_window& operator=(const broker_window&) = delete;
 
   void add(std::string body, reply_slot<done> slot, event_broker::headers with = {});
-  void attach_names(const std::string& names) { to_->attach_names(names); }
   std::size_t size() const noexcept { return all_.size(); }
   std::size_t bytes() const noexcept { return bytes_; }
   /// `prefetch` is the prefetch count; 0: do not consume. Changing it opens a new connection.

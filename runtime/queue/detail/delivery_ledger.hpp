@@ -33,6 +33,15 @@ class delivery_ledger {
   void track(std::uint64_t number, letter_origin origin);
   /// Null: `number` is not tracked.
   const letter_origin* origin_of(std::uint64_t number) const noexcept;
+  /// The number under which the message was first delivered.
+  std::uint64_t first_number(std::uint64_t number) const noexcept {
+    const letter_origin* const origin = origin_of(number);
+    return origin ? origin->number : number;
+  }
+  /// Whether the message that was first delivered as `number` is waiting or a dead letter.
+  bool is_open(std::uint64_t number) const noexcept {
+    return schedule_.find(number) || pinned_.contains(number);
+  }
   /// `number` has permanently left the schedule or the dead letters.
   /// `receiver`: in an inbox, the hash of the key of the actor that has applied it; otherwise 0.
   void settle(std::uint64_t number, std::uint64_t receiver = 0);

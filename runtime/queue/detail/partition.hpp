@@ -11,6 +11,7 @@
 #include <coppice/runtime/queue/detail/receiver_slots.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
 #include <coppice/runtime/queue/detail/retry_policy.hpp>
+#include <coppice/runtime/queue/detail/stream_sync.hpp>
 #include <coppice/supervision/calls.hpp>
 
 #include <array>
@@ -30,6 +31,7 @@
 namespace coppice::detail {
 
 class partition_loader;
+struct stream_table;
 
 /// A suspected poison message: it was the only event in flight when its process died.
 struct queue_suspect {
@@ -74,6 +76,7 @@ class partition final : private persister::commit_hook {
   /// `key`: its hash, or `partition_schedule::no_key`. `wrong`: why encoding has failed, or null.
   result<done> enqueue(std::uint32_t key, const char* wrong);
   result<done> enqueue(const queue_stray& e);
+  stream_state sync(const stream_sync& request);
   void dispatch();
   /// A sender may have committed outbox rows for this partition.
   partition_backlog look_for_rows();
@@ -112,6 +115,8 @@ class partition final : private persister::commit_hook {
   std::uint32_t shape_number(stored_schema of);
   stored_schema schema_at(std::size_t number) const;
   result<done> admit(std::uint32_t key, std::optional<stored_schema> other, std::string_view body);
+  /// Whether too many bytes wait for the next commit.
+  bool is_congested() const noexcept;
   error refuse(error why);
   std::uint64_t append(std::uint32_t key, std::uint32_t shape, std::string_view body,
                        std::string_view trace);
@@ -131,6 +136,14 @@ class partition final : private persister::commit_hook {
   /// False: the receiver has enough in flight, and `p` has given up its permit.
   bool enter_receiver(pending_delivery& p, const request& message);
   void leave_receiver(const pending_delivery& p);
+
+  // Records of a partitioned broker: partition_streams.cpp.
+  void load_streams(std::vector<store::piece>& rows);
+  void write_streams();
+  bool has_position(std::uint64_t number) const;
+  /// Replaces the identity of a delivery with its stream and offset, if it has those.
+  void mark_position(call_mark& mark, delivery_progress& told);
+  void settle_position(std::uint64_t number);
 
   // The queue's size limit: partition_limit.cpp.
   bool take_room();
@@ -203,6 +216,7 @@ class partition final : private persister::commit_hook {
   delivery_ledger ledger_{schedule_, state_.last};
   block_log engine_;
   std::unique_ptr<partition_loader> loader_;  ///< until the partition is open
+  const std::unique_ptr<stream_table> streams_;
   std::vector<std::byte> blank_;
   std::map<std::uint64_t, std::unique_ptr<pending_delivery>>
       wanted_;  ///< in flight, waiting to be read

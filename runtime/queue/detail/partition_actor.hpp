@@ -80,7 +80,7 @@ class basic_partition_actor : public durable<partition_state, Es..., queue_call,
 
 /// One of the 32 partitions of a queue of `E`.
 template <request_event E>
-class partition_actor final : public basic_partition_actor<E> {
+class partition_actor final : public basic_partition_actor<E, stream_sync> {
  public:
   static constexpr std::uint32_t always = queue_lanes;
 
@@ -93,9 +93,10 @@ class partition_actor final : public basic_partition_actor<E> {
     return group.any_key(mark);
   }
 
-  using basic_partition_actor<E>::basic_partition_actor;
-  using basic_partition_actor<E>::on;
+  using basic_partition_actor<E, stream_sync>::basic_partition_actor;
+  using basic_partition_actor<E, stream_sync>::on;
 
+  stream_state on(const stream_sync& request) { return this->partition_.sync(request); }
   result<done> on(const E& event) {
     writer to{this->partition_.blank()};
     encode(to, event);

@@ -17,7 +17,8 @@ namespace coppice::detail {
 /// Publishing uses the functions of `event_broker`. The broker reconnects by itself, and keeps the
 /// order of publishes with the same key. `open` drops the publishes that have not been sent, and
 /// fails while `outage` has a value. `publish` fails only if the message was not queued. `wait`
-/// also reports that `fetch` has something, and `forget` also leaves the group.
+/// also reports records that arrive after `fetch` has returned none, but not those that the caller
+/// has left unfetched. `forget` also leaves the group.
 class partitioned_broker : public event_broker {
  public:
   /// A partition and the offset of the next record to be processed.

@@ -24,11 +24,9 @@ class queue_registry {
   static queue_registry& of(core& home);
   ~queue_registry();
 
-  // The node sets these before it starts its tree. Null: no queue has a broker.
+  // The node sets this before it starts its tree. Null: no queue has a broker.
   /// A new connection; null if the queue is kept in the store. May throw `bad_result`.
   std::function<std::shared_ptr<event_broker>(const std::string& queue)> open_broker;
-  /// Whether the queue's broker keeps the order of each key over redeliveries.
-  std::function<bool(const std::string& queue)> keeps_key_order;
 
   // These are thread-safe.
   void add(const std::string& id, cell_ptr partitions, std::uint32_t count = queue_lanes);
