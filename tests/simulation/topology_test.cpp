@@ -88,6 +88,9 @@ TEST_CASE("without one of the runtime's rules, a generated topology breaks a gua
   using enum violation_kind;
   const auto no_outbox = [](const plan& p) { return !p.uses_outbox(); };
   CHECK(finds(&fault_switches::deduplicate_deliveries, duplicate, no_outbox));
+  CHECK(finds(&fault_switches::deduplicate_deliveries, duplicate, [](const plan& p) {
+    return p.stages[0].broker_partitions > 0 && p.stages[1].is_durable();
+  }));
   CHECK(finds(&fault_switches::track_delivery_ranges, lost, no_outbox));
   CHECK(finds(&fault_switches::release_orphaned_requests, unreachable, no_outbox));
   CHECK(finds(&fault_switches::waiting_is_no_attempt, needless_execution, no_outbox));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include "memory_topic.hpp"
 #include "planted_fault.hpp"
 #include "stages.hpp"
 
@@ -44,6 +45,9 @@ class deployment {
     shared.run = &run;
     store.lose_one_reply_in(p.has_abrupt_faults() ? 50 : 0);
     for (std::size_t node = 0; node < p.nodes; ++node) loggers.emplace_back(run, node_name(node));
+    const auto clock = [this] { return std::chrono::duration_cast<milliseconds>(run.now()); };
+    for (const stage& s : p.stages)
+      if (s.broker_partitions > 0) topics.try_emplace(s.id, s.broker_partitions, clock);
   }
 
   /// Starts the nodes that are down, and waits until all nodes see each other.
@@ -107,6 +111,7 @@ class deployment {
 
   context shared;
   testing::memory_store store{{.seed = shared.planned.seed, .max_latency = 2ms}};
+  std::map<std::string, memory_topic> topics;  ///< by queue
   std::deque<report_logger> loggers;  ///< by node
   std::vector<process> processes;
   testing::simulation run;  ///< last, because its nodes use the other members
@@ -136,10 +141,22 @@ class deployment {
     return o;
   }
 
+  std::shared_ptr<detail::event_broker> connect(std::size_t node, const std::string& queue) {
+    const auto topic = topics.find(queue);
+    if (topic == topics.end()) return nullptr;
+    return topic->second.connect([this, node](std::function<void()> then) {
+      run.after(milliseconds{run.any(3)}, [this, node, then = std::move(then)] {
+        run.run_on(node, [&then](testing::simulated_node&) { then(); });
+      });
+    });
+  }
+
   void boot(testing::simulated_node& n) {
     planted_fault::apply_to(n.system());
     set_clock(n);
     store.connect(n);
+    detail::queue_registry::of(detail::core_of(n.system())).open_broker =
+        [this, node = n.index()](const std::string& queue) { return connect(node, queue); };
     process& here = processes[n.index()];
     here.client = n.system().spawn<producer>({.id = "producer"}, &shared);
     here.office = n.system().spawn<queue_office>({.id = "office"});

@@ -71,7 +71,23 @@ class fault_injector {
         run_.cut(node, next);
         return heal_later(f, [this] { run_.mend(); });
       case fault_kind::link_reset: return run_.reset(node, next);
+      case fault_kind::broker_outage: return set_for_a_while(f, &memory_topic::is_down);
+      case fault_kind::session_loss:
+        for (auto& [queue, topic] : target_.topics) topic.expel_all();
+        return heal_later(f, [] {});
+      case fault_kind::lost_commits: return set_for_a_while(f, &memory_topic::drops_commits);
     }
+  }
+
+  /// The consumers lose their sessions when the fault heals.
+  void set_for_a_while(const fault& f, bool memory_topic::*flag) {
+    for (auto& [queue, topic] : target_.topics) topic.*flag = true;
+    heal_later(f, [this, flag] {
+      for (auto& [queue, topic] : target_.topics) {
+        topic.*flag = false;
+        topic.expel_all();
+      }
+    });
   }
 
   void heal_later(const fault& f, const std::function<void()>& heal) {

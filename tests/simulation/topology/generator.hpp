@@ -27,6 +27,7 @@ class generator {
     choose_workload();
     if (one_in(7)) make_backlog();
     else if (one_in(2)) make_outbox();
+    if (one_in(2)) move_queues_to_broker();
   }
 
   std::uint64_t below(std::uint64_t limit) { return random_() % limit; }
@@ -213,6 +214,15 @@ class generator {
     plan_.subscriptions = {troubled,
                            {.queue = {.id = topic + "_partial", .retry = retry},
                             .first_node = plan_.nodes == 1 ? 0 : 1 + below(plan_.nodes - 1)}};
+  }
+
+  void move_queues_to_broker() {
+    for (stage& s : plan_.stages)
+      if (s.kind == part::queue && !one_in(4)) s.broker_partitions = pick({1u, 3u, 8u, 40u});
+    if (!plan_.uses_broker() || !plan_.has_abrupt_faults()) return;
+    using enum fault_kind;
+    for (fault& f : plan_.faults)
+      if (one_in(3)) f.kind = pick({broker_outage, session_loss, session_loss, lost_commits});
   }
 
   std::mt19937_64 random_;

@@ -125,6 +125,9 @@ class liveness_checker {
     }
     if (problem row = rows_.any_row_for(q.receiver); !row.empty()) return row;
     if (!rows_.exists(q) || (q.is_stuck && target_.shared.misbehaving)) return {};
+    if (const auto topic = target_.topics.find(q.id);
+        topic != target_.topics.end() && topic->second.lag() > 0)
+      return q.id + ": the broker has a lag of " + std::to_string(topic->second.lag());
     const auto r = ask_queue(q.first_node, q, verb::look);
     if (r.lanes < detail::queue_lanes) return q.id + ": some partitions do not reply";
     if (r.waiting + r.in_hand > blocked_by_poison(q))

@@ -55,6 +55,7 @@ struct stage {
   guard_spec guard{};
   queue_spec queue{};  ///< of a topic: the subscription that leads to the next stage
   hand_off forwards = hand_off::ask;
+  std::size_t broker_partitions = 0;  ///< of a queue; 0: it is kept in the store
 
   bool has_queue() const { return kind == part::queue || kind == part::topic; }
   bool has_handler() const { return kind != part::guard && !has_queue(); }
@@ -78,13 +79,17 @@ enum class fault_kind : std::uint8_t {
   store_partition,
   partition,
   one_way_partition,
-  link_reset
+  link_reset,
+  broker_outage,
+  session_loss,  ///< the broker expels all consumers, which notice that late
+  lost_commits  ///< the broker drops offset commits, and then expels all consumers
 };
 inline const char* name_of(fault_kind kind) {
   constexpr const char* names[] = {
-      "drain",     "clock_step",        "restart",   "rolling_restart", "kill",
-      "kill_all",  "power_off",         "pause",     "store_outage",    "store_partition",
-      "partition", "one_way_partition", "link_reset"};
+      "drain",        "clock_step",      "restart",      "rolling_restart",
+      "kill",         "kill_all",        "power_off",    "pause",
+      "store_outage", "store_partition", "partition",    "one_way_partition",
+      "link_reset",   "broker_outage",   "session_loss", "lost_commits"};
   return names[static_cast<int>(kind)];
 }
 
@@ -144,6 +149,10 @@ struct plan {
     return std::any_of(stages.begin(), stages.end(),
                        [](const stage& s) { return s.delivers() || s.kind == part::topic; });
   }
+  bool uses_broker() const {
+    return std::any_of(stages.begin(), stages.end(),
+                       [](const stage& s) { return s.broker_partitions > 0; });
+  }
   /// Whether `deliver` may find a backlog full, which rolls its turn back.
   bool may_refuse_deliveries() const {
     return uses_outbox() && std::any_of(stages.begin(), stages.end(), [](const stage& s) {
@@ -191,6 +200,7 @@ inline std::string describe(const plan& p) {
   for (const stage& s : p.stages) {
     out << " -> " << s.id;
     if (p.small_limits) describe_limits(out, s);
+    if (s.broker_partitions > 0) out << " [broker, " << s.broker_partitions << " partitions]";
     if (s.delivers()) out << " [" << name_of(s.forwards) << ']';
   }
   describe_outbox(out, p);

@@ -43,6 +43,15 @@ class safety_checker {
     return false;
   }
 
+  /// A queue or an outbox may publish a message twice, and the copies have different offsets.
+  bool is_fed_by_republisher(std::size_t i) const {
+    for (; i > 0 && !plan_.stages[i - 1].has_handler(); --i)
+      if (plan_.stages[i - 1].broker_partitions > 0 &&
+          (is_fed_by_queue(i - 1) || (i > 1 && plan_.stages[i - 2].delivers())))
+        return true;
+    return false;
+  }
+
   void check_losses() {
     std::set<std::size_t> applied;
     for (const execution& e : seen_.executions)
@@ -52,7 +61,8 @@ class safety_checker {
         report(violation_kind::lost, id, "was acknowledged but never applied");
   }
 
-  /// Only a plain actor behind a queue may apply a message twice, and only after a failure.
+  /// A message may be applied twice only after a failure: by a plain actor behind a queue, or if it
+  /// was published twice.
   void check_repeats() {
     const bool flawless =
         plan_.faults.empty() && seen_.handlers_healthy && !plan_.may_refuse_deliveries();
@@ -62,7 +72,8 @@ class safety_checker {
       const std::tuple request{e.stage, e.message, e.forward};
       if (flawless && !executed.insert(request).second)
         report(violation_kind::needless_execution, e.message, "ran again in " + s.id);
-      const bool once = s.is_durable() || !is_fed_by_queue(e.stage);
+      const bool once =
+          (s.is_durable() && !is_fed_by_republisher(e.stage)) || !is_fed_by_queue(e.stage);
       if (once && e.applied && !applied.insert(request).second)
         report(violation_kind::duplicate, e.message, "was applied again by " + s.id);
     }

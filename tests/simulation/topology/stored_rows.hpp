@@ -28,6 +28,8 @@ inline std::vector<queue_info> queues_in(const plan& p) {
   for (const stage& s : p.stages) {
     if (p.uses_outbox() && (s.is_durable() || s.kind == part::topic))
       all.push_back({s.id + ".inbox", s.id, s.group.inbox.retry.tries, s.group.inbox.most});
+    if (p.uses_outbox() && s.broker_partitions > 0)
+      all.push_back({s.id + ".inbox", s.id, inbox_spec{}.retry.tries, s.queue.most});
     if (s.has_queue()) all.push_back({s.queue.id, s.queue.id, s.queue.retry.tries, s.queue.most});
     if (s.kind != part::topic) continue;
     for (const auto& [queue, first_node, work, is_stuck] : p.subscriptions)
