@@ -29,9 +29,18 @@ receive() {
 }
 lines() { wc -l <"$1" 2>/dev/null || echo 0; }
 has_lines() { [ "$(lines "$1")" -ge "$2" ]; }
-backlog() { coppice queue | awk '$1 == "hooks" {print $2 + $4}'; }
-is_empty() { [ "$(backlog)" = 0 ]; }
+uses_kafka() { [[ " ${COPPICE_SERVERS:-} " == *' kafka '* ]]; }
+backlog() {
+  coppice queue | awk '$NF == "LAG" {has_lag = 1}
+    $1 == "hooks" && $2 ~ /^[0-9]/ {lag = has_lag ? $NF : 0; print lag == "unknown" ? lag : $2 + $4 + lag}'
+}
+is_empty() {
+  [ "$(backlog)" = 0 ] || return
+  # The nodes measure the lag only every two seconds.
+  ! uses_kafka || { sleep 3 && [ "$(backlog)" = 0 ]; }
+}
 kill_store() {
+  if uses_kafka && [ -z "${KAFKA_BOOTSTRAP:-}" ]; then interrupt_mock_broker || return; fi
   case " ${COPPICE_SERVERS:-} " in *' rabbitmq '*) kill_server rabbitmq && return ;; esac
   case " ${COPPICE_SERVERS:-} " in *' etcd '*) kill_server etcd && return ;; esac
   kill -KILL "$(pgrep -f "store serve --data $folder/hooks.db")" && echo "the store has been killed"

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
-# Three servers of etcd or RabbitMQ, or one of PostgreSQL, on free ports of this machine: sourced by
-# hall.sh. COPPICE_SERVERS says which of them a cluster is to use.
+# Three servers of etcd or RabbitMQ, one of PostgreSQL, or a mock of Kafka, on free ports of this
+# machine: sourced by hall.sh. COPPICE_SERVERS says which of them a cluster is to use.
 #
 # `start_servers` leaves what the cluster's file has to say of them in $served, `kill_server KIND`
 # kills one after the other, each back after a few seconds, and `stop_servers` ends all.
@@ -93,11 +93,53 @@ start_postgresql() {
   served+=$(printf '\n[store]\nurl = "%s"\n' "$STORE")
 }
 
+# Sends a command to the mock cluster, and waits for its answer; see tests/kafka/mock_cluster.cpp.
+tell_kafka_mock() {
+  local answer=$(($(wc -l <"$folder/kafka0.log") + 1))
+  echo "$*" 1<>"$folder/kafka.in"
+  until_so awk "END { exit NR < $answer }" "$folder/kafka0.log" &&
+    [ "$(sed -n "${answer}p" "$folder/kafka0.log")" = ok ]
+}
+
+# Starts librdkafka's mock of three brokers, and leaves its URL in $KAFKA.
+start_kafka_mock() {  # start_kafka_mock TOPIC
+  local mock=$build/tests/kafka/kafka_mock
+  [ -x "$mock" ] || { echo "$mock is missing: build the target kafka_mock"; return 1; }
+  mkfifo "$folder/kafka.in" || return
+  server_command[kafka0]="exec '$mock' 3 <>'$folder/kafka.in' 2>'$folder/kafka.err'"
+  start_server kafka 0
+  until_so grep -q '^127\.0\.0\.1:' "$folder/kafka0.log" || return
+  export KAFKA
+  KAFKA=kafka://$(head -n 1 "$folder/kafka0.log")
+  tell_kafka_mock topic "$1" 6
+}
+
+# Uses the cluster in KAFKA_BOOTSTRAP, where the topic must exist, or else the mock.
+start_kafka() {  # start_kafka QUEUE
+  local topic=${KAFKA_TOPIC:-coppice-demo} tuning=''
+  if [ -n "${KAFKA_BOOTSTRAP:-}" ]; then
+    KAFKA=kafka://$KAFKA_BOOTSTRAP
+    echo "The queue is on Kafka at $KAFKA_BOOTSTRAP. The topic $topic (KAFKA_TOPIC) must exist there."
+  else
+    start_kafka_mock "$topic" || return
+    echo "The queue is on librdkafka's MOCK cluster, which is not Kafka: it keeps records in memory and"
+    echo "replicates nothing. Set KAFKA_BOOTSTRAP=host:port to use a real cluster."
+    # Each rebalance of the mock takes nearly a session timeout.
+    tuning='properties = ["session.timeout.ms=3000"]'
+  fi
+  served+=$(printf '\n[[queue]]\nname = "%s"\nurl = "%s"\ntopic = "%s"\ngroup = "%s"\n%s\n' \
+    "$1" "$KAFKA" "$topic" "$topic" "$tuning")
+}
+interrupt_mock_broker() {
+  tell_kafka_mock down 1 && echo "mock broker 1 of 3 is down for 3 s" && sleep 3 && tell_kafka_mock up 1
+}
+
 start_servers() {  # start_servers QUEUE
   served=''
   case " ${COPPICE_SERVERS:-} " in *' etcd '*) start_etcd || return ;; esac
   case " ${COPPICE_SERVERS:-} " in *' postgresql '*) start_postgresql || return ;; esac
   case " ${COPPICE_SERVERS:-} " in *' rabbitmq '*) start_rabbitmq "$1" || return ;; esac
+  case " ${COPPICE_SERVERS:-} " in *' kafka '*) start_kafka "$1" || return ;; esac
 }
 kill_server() {
   local number=$((killed % 3)) one
