@@ -193,7 +193,12 @@ if(COPPICE_EXAMPLES)
     set_tests_properties(runbooks.${name} PROPERTIES TIMEOUT 600 COST 100 LABELS runbooks)
   endforeach()
   set_tests_properties(runbooks.machines runbooks.etcd runbooks.postgresql runbooks.migration
-                       PROPERTIES LABELS "runbooks;servers")
+                       runbooks.kafka PROPERTIES LABELS "runbooks;servers")
+  add_test(NAME build_runbook_kafka_mock
+           COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR} --target kafka_mock)
+  set_tests_properties(build_runbook_kafka_mock PROPERTIES
+                       TIMEOUT 1800 LABELS servers FIXTURES_SETUP runbook_kafka_mock RUN_SERIAL ON)
+  set_tests_properties(runbooks.kafka PROPERTIES FIXTURES_REQUIRED runbook_kafka_mock)
   add_subdirectory(command/wallets)
   add_executable(machine_visits EXCLUDE_FROM_ALL runbooks/visits.cpp)
   target_link_libraries(machine_visits PRIVATE coppice_runtime)

@@ -111,6 +111,33 @@ groups:
           summary: "The consumers of queue {{ $labels.queue }} in {{ $labels.job }} are not keeping up."
           runbook_url: docs/operating/alerts.md#coppicequeuebacklog
 
+      # Every node reports the lag of the whole topic. A lag that the consumers work off within a
+      # minute is the normal distance to the last commit.
+      - alert: CoppiceKafkaLagGrowing
+        expr: |
+          max by (job, queue) (coppice_queue_lag)
+            > 60 * sum by (job, queue) (rate(coppice_queue_handled_total[5m]))
+          and
+          max by (job, queue) (coppice_queue_lag) > max by (job, queue) (coppice_queue_lag offset 10m)
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The Kafka lag of queue {{ $labels.queue }} in {{ $labels.job }} has grown to {{ $value }}."
+          runbook_url: docs/operating/alerts.md#coppicekafkalaggrowing
+
+      # The second condition finds a loss that a new process has counted before its first scrape.
+      - alert: CoppiceKafkaRecordsLost
+        expr: |
+          sum by (job, queue) (increase(coppice_queue_lost_total[1h])) > 0
+          or
+          sum by (job, queue) (coppice_queue_lost_total and on (job, instance) coppice_uptime_seconds < 3600) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Kafka has deleted records of queue {{ $labels.queue }} in {{ $labels.job }} before they were read."
+          runbook_url: docs/operating/alerts.md#coppicekafkarecordslost
+
       - alert: CoppiceDeadLetters
         expr: sum by (job, queue) (coppice_queue_dead) > 0
         for: 5m

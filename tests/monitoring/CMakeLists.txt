@@ -33,7 +33,7 @@ if(COPPICE_EXAMPLES)
   # `./dev check smoke` builds no examples by itself.
   add_test(NAME build_monitored_cluster
            COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR}
-                   --target coppice_command hooks catalog)
+                   --target coppice_command hooks catalog kafka_mock)
   set_tests_properties(build_monitored_cluster PROPERTIES
                        TIMEOUT 1800 LABELS servers FIXTURES_SETUP monitored_cluster RUN_SERIAL ON)
   add_test(NAME smoke.prometheus

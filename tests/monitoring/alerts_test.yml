@@ -215,6 +215,49 @@ tests:
               summary: "The consumers of queue late in shop are not keeping up."
               runbook_url: docs/operating/alerts.md#coppicequeuebacklog
 
+  - name: a growing lag counts once; a shrinking lag and that of a busy queue do not
+    interval: 1m
+    input_series:
+      - {series: 'coppice_queue_lag{job="shop",instance="a:1",queue="slow"}', values: 0+100x30}
+      - {series: 'coppice_queue_lag{job="shop",instance="b:1",queue="slow"}', values: 0+100x30}
+      - {series: 'coppice_queue_handled_total{job="shop",instance="a:1",queue="slow"}', values: 0+60x30}
+      - {series: 'coppice_queue_lag{job="shop",instance="a:1",queue="recovering"}', values: 9000-100x30}
+      - {series: 'coppice_queue_handled_total{job="shop",instance="a:1",queue="recovering"}', values: 0+200x30}
+      - {series: 'coppice_queue_lag{job="shop",instance="a:1",queue="busy"}', values: 500+10x30}
+      - {series: 'coppice_queue_handled_total{job="shop",instance="a:1",queue="busy"}', values: 0+60000x30}
+    alert_rule_test:
+      - {eval_time: 24m, alertname: CoppiceKafkaLagGrowing, exp_alerts: []}
+      - eval_time: 30m
+        alertname: CoppiceKafkaLagGrowing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, queue: slow}
+            exp_annotations:
+              summary: "The Kafka lag of queue slow in shop has grown to 3000."
+              runbook_url: docs/operating/alerts.md#coppicekafkalaggrowing
+
+  - name: lost records count for an hour, also if they precede the first scrape
+    interval: 1m
+    input_series:
+      - {series: 'coppice_uptime_seconds{job="shop",instance="a:1"}', values: 9000+60x80}
+      - {series: 'coppice_queue_lost_total{job="shop",instance="a:1",queue="mail"}', values: 0x4 7x75}
+      - {series: 'coppice_queue_lost_total{job="shop",instance="a:1",queue="earlier"}', values: 3x80}
+      - {series: 'coppice_uptime_seconds{job="shop",instance="b:1"}', values: 10+60x80}
+      - {series: 'coppice_queue_lost_total{job="shop",instance="b:1",queue="jobs"}', values: 40x80}
+      - {series: 'coppice_queue_lost_total{job="shop",instance="b:1",queue="fine"}', values: 0x80}
+    alert_rule_test:
+      - {eval_time: 70m, alertname: CoppiceKafkaRecordsLost, exp_alerts: []}
+      - eval_time: 6m
+        alertname: CoppiceKafkaRecordsLost
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, queue: mail}
+            exp_annotations:
+              summary: "Kafka has deleted records of queue mail in shop before they were read."
+              runbook_url: docs/operating/alerts.md#coppicekafkarecordslost
+          - exp_labels: {severity: critical, job: shop, queue: jobs}
+            exp_annotations:
+              summary: "Kafka has deleted records of queue jobs in shop before they were read."
+              runbook_url: docs/operating/alerts.md#coppicekafkarecordslost
+
   - name: dead letters are summed over the nodes, until they are retried
     interval: 1m
     input_series:

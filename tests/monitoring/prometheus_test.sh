@@ -18,9 +18,10 @@ begin_cluster
 add_node front hooks 'roles = ["door", "admin"]' "arguments = [\"--door\", \"$hooks_door\"]" "$token"
 add_node alpha hooks 'roles = ["courier"]' 'http_tls = true'
 add_node catalog catalog 'roles = ["door", "data"]' "arguments = [\"--door\", \"$catalog_door\"]" "$token"
-add_absent_server '[[queue]]\nname = "hooks"' amqps
+KAFKA_BOOTSTRAP='' start_kafka hooks >/dev/null || fail "the mock of Kafka did not start"
+echo "$served" >>cluster.toml
 start_cluster
-until_so coppice status || fail "the cluster did not start"  # all are ready, although degraded
+until_so coppice status || fail "the cluster did not start"
 
 sed -E 's/^( +for:) .*/\1 1s/' "$rules" >alerts.yml
 {
@@ -50,6 +51,7 @@ names=$(grep -v '^ *#' "$rules" | grep -oE '\b(coppice|process)_[a-z_]+' | sort 
 for name in $names; do await "$name"; done
 echo "Prometheus has all $(wc -w <<<"$names") metrics"
 
+stop_servers
 await 'ALERTS{alertname="CoppiceBrokerUnavailable", alertstate="firing", queue="hooks"}'
 await 'absent(ALERTS{alertname=~"CoppiceNodeDown|CoppicePeerUnreachable"})'
 

@@ -45,6 +45,8 @@ trouble_migration() {
   ETCD=$(grep -o 'etcd://[^"]*' <<<"$served")
   export ETCD POSTGRESQL=$STORE
 }
+# Each rebalance of the mock takes nine seconds, and a restart causes several.
+trouble_kafka() { patience=120 && start_kafka_mock hooks.hooks; }
 
 # For tests/command/wallets.
 wallet_request() { curl -sf "http://127.0.0.1:$door/$1" >/dev/null; }

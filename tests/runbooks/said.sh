@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # For those who run the pages of docs/operating: a command of a page, and what it should print. They
 # have $section, and count in $commands and $bad.
+patience=20  # seconds for which a command that only looks is repeated
 within=()  # where the commands run: a command that runs another one
 
 # says PATTERN...: what the last command has printed has a line like each, in this order.
@@ -15,7 +16,7 @@ says() {
 
 # try COMMAND PATTERN...: what only looks is run until it shows what it should.
 try() {
-  local command=$1 until=$((SECONDS + 20))
+  local command=$1 until=$((SECONDS + patience))
   shift
   commands=$((commands + 1))
   while :; do
