@@ -183,7 +183,11 @@ TEST_CASE("each list is taken with its fewest and most entries, and refused beyo
     };
     for (const std::int64_t n : {k.range.least, k.range.most}) {
       CAPTURE(n);
-      CHECK(tools::said(tools::parse(file_with(s, k, list(n)))) == "");
+      const std::string text = tools::said(tools::parse(file_with(s, k, list(n))));
+      // The list is read, and then the engine refuses the invented names.
+      if (k.looks == &client_property && n > 0)
+        CHECK(text.find("sets \"a0\", which librdkafka") != std::string::npos);
+      else CHECK(text == "");
     }
     for (const std::int64_t n : {k.range.least - 1, k.range.most + 1}) {
       if (n < 0) continue;
