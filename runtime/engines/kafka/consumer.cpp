@@ -10,7 +10,7 @@ namespace coppice::detail::kafka {
 
 namespace {
 
-constexpr std::chrono::milliseconds final_commit_wait{1'000};
+constexpr std::chrono::milliseconds final_commit_wait{1'000}, recheck_interval{3'000};
 constexpr int close_poll_ms = 10;
 
 std::optional<std::string> nullable_bytes(const void* data, std::size_t size) {
@@ -51,6 +51,18 @@ void consumer::set_denied(const std::string& reason) {
   monitor_.update([&](health& h) { h.consumer_denied(reason); });
 }
 
+/// librdkafka reports neither a denied fetch nor the end of a partition twice, so an idle consumer
+/// would never learn that it has its permission again. Pausing a partition resets both.
+void consumer::recheck_permission() {
+  if (clock::now() < next_recheck_) return;
+  next_recheck_ = clock::now() + recheck_interval;
+  const auto active = std::find_if(partitions_.begin(), partitions_.end(),
+                                   [](const auto& each) { return !each.second.paused; });
+  if (active == partitions_.end()) return;
+  pause(active->first, true);
+  pause(active->first, false);
+}
+
 void consumer::subscribe(bool joins) {
   if (std::exchange(subscribed_, joins) == joins) return;
   partition_list topics{config_.topic};
@@ -65,6 +77,7 @@ consumer::fetched consumer::fetch(std::size_t most) {
   fetched all;
   committer_.advance();
   if (assigning_) finish_assignment(all);
+  else if (denied_ && !revoking_) recheck_permission();
   // A rebalance invalidates the prefetched records, so its event never waits behind them.
   while (!revoking_ && all.records.size() < most) {
     const owned<rd_kafka_event_t> event{rd_kafka_queue_poll(events_.get(), 0)};

@@ -47,6 +47,7 @@ class consumer {
   void assign(const partition_list& partitions);
   void unassign();
   void set_denied(const std::string& reason);
+  void recheck_permission();
   void check(rd_kafka_resp_err_t code);
   void check(rd_kafka_error_t* failure);
 
@@ -60,6 +61,7 @@ class consumer {
   bool subscribed_ = false, assigning_ = false, lost_ = false, denied_ = false;
   std::optional<std::vector<std::int32_t>> revoking_;
   std::size_t records_since_wake_ = 0, bytes_since_wake_ = 0;
+  clock::time_point next_recheck_{};
   std::string trouble_;
 };
 

@@ -21,7 +21,7 @@ constexpr std::chrono::seconds session_retry{2};
 class session {
  public:
   /// `to` must outlive the session.
-  session(const queue_config& to, handle client, store::availability_listener listener)
+  session(const queue_config& to, const handle& client, store::availability_listener listener)
       : monitor_(std::make_shared<monitor>(to, client, std::move(listener))),
         consumer_(std::in_place, client.get(), to, *monitor_),
         producer_(std::in_place, to, *monitor_),
@@ -126,7 +126,7 @@ class broker final : public partitioned_broker {
       return false;
     }
     start_failure_.reset();
-    session_.emplace(config_, std::move(*client), listener_);
+    session_.emplace(config_, *client, listener_);
     session_->consuming().subscribe(subscribed_);
     return true;
   }

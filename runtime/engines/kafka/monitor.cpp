@@ -107,10 +107,13 @@ std::optional<error> monitor::outage() const {
 void monitor::read_errors() {
   const owned<rd_kafka_queue_t> queue{rd_kafka_queue_get_main(consumer_.get())};
   while (const owned<rd_kafka_event_t> event{rd_kafka_queue_poll(queue.get(), 0)}) {
-    const rd_kafka_resp_err_t code = rd_kafka_event_error(event.get());
+    rd_kafka_resp_err_t code = rd_kafka_event_error(event.get());
     if (!code || code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) continue;
+    const std::string_view detail = rd_kafka_event_error_string(event.get());
+    // With TLS 1.3, a broker refuses a client certificate after the handshake.
+    if (detail.find("SSL alert") != std::string_view::npos) code = RD_KAFKA_RESP_ERR__SSL;
     if (code == RD_KAFKA_RESP_ERR__AUTHENTICATION) reload_password(consumer_.get(), config_);
-    const std::string reason = describe(code, rd_kafka_event_error_string(event.get()), config_);
+    const std::string reason = describe(code, detail, config_);
     update([&](health& h) { h.connection_failed(reason, is_access_error(code)); });
   }
 }
