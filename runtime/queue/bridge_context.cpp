@@ -47,7 +47,10 @@ std::int64_t bridge_context::wall_ms() const noexcept {
 }
 
 std::function<void()> bridge_context::waker() const {
-  return [to = cell_ptr{&here}] { to->send(new event_node<poll_broker>({})); };
+  return [to = cell_ptr{&here}] {
+    // A stopping bridge polls by itself, and this message would become a dead letter.
+    if (to->state() != cell_state::stopping) to->send(new event_node<poll_broker>({}));
+  };
 }
 
 bool bridge_context::is_active() const noexcept {
