@@ -217,6 +217,8 @@ if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/run.sh)
   set_tests_properties(compile_fail PROPERTIES TIMEOUT 600 LABELS compile_fail)
 endif()
 
+include(kafka/tests.cmake)
+
 # A program or script that cannot run on this machine exits with 77; see skip.hpp.
 get_directory_property(all_tests TESTS)
 set_tests_properties(${all_tests} PROPERTIES SKIP_RETURN_CODE 77)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Hosts librdkafka's mock cluster on loopback, in a process that outlives the nodes under test.
-// Usage: kafka_mock [BROKERS]
+// Usage: kafka_mock [BROKERS | --real BOOTSTRAP]
 //
 // The first line of output is the bootstrap list. Each line of input is a command, answered with
 // "ok" or "error: ...". The process exits at the end of its input. Brokers are numbered from 1.
@@ -17,7 +17,12 @@
 //     topic-error TOPIC CODE          sets the topic's error in metadata; 0 removes it
 //
 // The mock keeps only the last 5 MiB of each partition, creates unknown topics on first use, has
-// no TLS or SASL, and takes a second less than the session timeout for a rebalance.
+// no TLS or SASL, and takes a second less than the session timeout for a rebalance. It
+// checks no sequence numbers, so it accepts a batch after refusing its predecessor. librdkafka then
+// reports both as stored. Tests that make produce requests fail therefore set max.in.flight=1.
+//
+// With --real, `topic` creates the topic on that cluster, and the process deletes it at its exit.
+// The other commands are answered with "unsupported".
 #include <librdkafka/rdkafka.h>
 // The mock's header must be included second.
 #include <librdkafka/rdkafka_mock.h>
@@ -123,12 +128,77 @@ class cluster {
   std::map<std::string, int> coordinators_;
 };
 
+/// The topics that tests create on a real cluster.
+class real_topics {
+ public:
+  explicit real_topics(rd_kafka_t* client)
+      : client_(client), replies_(rd_kafka_queue_new(client)) {}
+  ~real_topics() {
+    for (const std::string& name : created_) {
+      rd_kafka_DeleteTopic_t* request = rd_kafka_DeleteTopic_new(name.c_str());
+      rd_kafka_DeleteTopics(client_, &request, 1, nullptr, replies_);
+      rd_kafka_DeleteTopic_destroy(request);
+      if (!reply()) std::cerr << "cannot delete the topic " << name << '\n';
+    }
+    rd_kafka_queue_destroy(replies_);
+  }
+  real_topics(const real_topics&) = delete;
+  real_topics& operator=(const real_topics&) = delete;
+
+  status create(const std::string& name, int partitions) {
+    constexpr int default_replication = -1;
+    rd_kafka_NewTopic_t* request =
+        rd_kafka_NewTopic_new(name.c_str(), partitions, default_replication, nullptr, 0);
+    if (!request) return bad_command;
+    rd_kafka_CreateTopics(client_, &request, 1, nullptr, replies_);
+    rd_kafka_NewTopic_destroy(request);
+    const event answer = reply();
+    if (!answer) return RD_KAFKA_RESP_ERR__TIMED_OUT;
+    if (const status refusal = rd_kafka_event_error(answer.get())) return refusal;
+    std::size_t count = 0;
+    const auto* const topics = rd_kafka_CreateTopics_result_topics(
+        rd_kafka_event_CreateTopics_result(answer.get()), &count);
+    const status outcome = count == 1 ? rd_kafka_topic_result_error(topics[0]) : bad_command;
+    if (outcome == ok) created_.push_back(name);
+    return outcome;
+  }
+
+ private:
+  using event = std::unique_ptr<rd_kafka_event_t, decltype(&rd_kafka_event_destroy)>;
+  event reply() { return {rd_kafka_queue_poll(replies_, 70'000), &rd_kafka_event_destroy}; }
+
+  rd_kafka_t* const client_;
+  rd_kafka_queue_t* const replies_;
+  std::vector<std::string> created_;
+};
+
+void answer(const std::string& line, status outcome) {
+  if (outcome == ok) std::cout << "ok" << std::endl;
+  else std::cout << "error: " << line << ": " << rd_kafka_err2str(outcome) << std::endl;
+}
+
+int serve_real_cluster(rd_kafka_t* client, const char* bootstrap) {
+  rd_kafka_brokers_add(client, bootstrap);
+  std::cout << bootstrap << std::endl;
+  real_topics topics{client};
+  for (std::string line; std::getline(std::cin, line);) {
+    std::string verb, name;
+    int partitions = 0;
+    if (std::istringstream{line} >> verb >> name >> partitions && verb == "topic")
+      answer(line, topics.create(name, partitions));
+    else std::cout << "unsupported" << std::endl;
+  }
+  return 0;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
   int brokers = 3;
-  if (argc > 2 || (argc == 2 && !(std::istringstream{argv[1]} >> brokers)) || brokers < 1) {
-    std::cerr << "usage: kafka_mock [BROKERS]\n";
+  const bool real = argc == 3 && argv[1] == std::string{"--real"};
+  if (!real &&
+      (argc > 2 || (argc == 2 && !(std::istringstream{argv[1]} >> brokers)) || brokers < 1)) {
+    std::cerr << "usage: kafka_mock [BROKERS | --real BOOTSTRAP]\n";
     return 2;
   }
   char reason[256] = "";
@@ -136,6 +206,7 @@ int main(int argc, char** argv) {
   rd_kafka_conf_set(conf, "log_level", "3", nullptr, 0);  // this handle needs no bootstrap list
   const std::unique_ptr<rd_kafka_t, decltype(&rd_kafka_destroy)> host{
       rd_kafka_new(RD_KAFKA_PRODUCER, conf, reason, sizeof reason), &rd_kafka_destroy};
+  if (host && real) return serve_real_cluster(host.get(), argv[2]);
   const std::unique_ptr<rd_kafka_mock_cluster_t, decltype(&rd_kafka_mock_cluster_destroy)> mock{
       host ? rd_kafka_mock_cluster_new(host.get(), brokers) : nullptr,
       &rd_kafka_mock_cluster_destroy};
@@ -145,9 +216,5 @@ int main(int argc, char** argv) {
   }
   std::cout << rd_kafka_mock_cluster_bootstraps(mock.get()) << std::endl;
   cluster kafka{mock.get(), brokers};
-  for (std::string line; std::getline(std::cin, line);) {
-    const status outcome = kafka.execute(line);
-    if (outcome == ok) std::cout << "ok" << std::endl;
-    else std::cout << "error: " << line << ": " << rd_kafka_err2str(outcome) << std::endl;
-  }
+  for (std::string line; std::getline(std::cin, line);) answer(line, kafka.execute(line));
 }

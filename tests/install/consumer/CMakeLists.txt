@@ -3,7 +3,7 @@ cmake_minimum_required(VERSION 3.25)
 project(consumer LANGUAGES CXX)
 
 find_package(coppice 0.1 REQUIRED COMPONENTS actors supervision runtime actors_testing
-                                          runtime_testing runtime_core postgresql)
+                                          runtime_testing runtime_core postgresql kafka)
 
 add_executable(consumer main.cpp)
 target_link_libraries(consumer PRIVATE coppice::runtime)

@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: BSD-3-Clause
+# The Kafka suite. Only kafka.rules_test, which needs no server, is part of `./dev test`.
+add_executable(test_kafka_rules kafka/rules_test.cpp)
+add_executable(test_kafka_client EXCLUDE_FROM_ALL kafka/producer_test.cpp kafka/consumer_test.cpp)
+foreach(program test_kafka_rules test_kafka_client)
+  target_link_libraries(${program} PRIVATE doctest_main coppice_runtime RdKafka::rdkafka)
+  coppice_instrument(${program})
+endforeach()
+target_compile_definitions(test_kafka_client PRIVATE KAFKA_MOCK="$<TARGET_FILE:kafka_mock>")
+add_dependencies(test_kafka_client kafka_mock)
+add_test(NAME kafka.rules_test COMMAND test_kafka_rules)
+set_tests_properties(kafka.rules_test PROPERTIES TIMEOUT 240 LABELS kafka)
+
+foreach(program kafka_service test_kafka_client)
+  add_test(NAME build_${program}
+           COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR} --target ${program})
+  set_tests_properties(build_${program} PROPERTIES
+                       TIMEOUT 1800 LABELS servers FIXTURES_SETUP ${program} RUN_SERIAL ON)
+endforeach()
+
+foreach(name producer_test consumer_test)
+  add_test(NAME kafka.${name} COMMAND test_kafka_client --source-file=*/${name}.cpp)
+  set_tests_properties(kafka.${name} PROPERTIES TIMEOUT 900 LABELS servers
+                       FIXTURES_REQUIRED test_kafka_client ENVIRONMENT "${sanitizer_options}")
+endforeach()
+
+function(kafka_scenario test scenario labels)
+  add_test(NAME ${test} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/kafka/conformance.sh
+                                ${PROJECT_BINARY_DIR} ${scenario})
+  set_tests_properties(${test} PROPERTIES TIMEOUT 900 LABELS "${labels}"
+                       FIXTURES_REQUIRED kafka_service ENVIRONMENT "${sanitizer_options}")
+endfunction()
+kafka_scenario(smoke.kafka basics "servers;smoke")
+foreach(scenario foreign slow_handlers outage durable poison retention pause_and_drain faults
+                 cooperative_faults memory tls sasl)
+  kafka_scenario(kafka.${scenario} ${scenario} servers)
+endforeach()
