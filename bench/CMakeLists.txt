@@ -30,6 +30,9 @@ target_link_libraries(bench_coppice_remote_rows PRIVATE coppice_runtime SQLite::
 add_executable(bench_server_rows server_rows.cpp)
 target_link_libraries(bench_server_rows PRIVATE coppice_runtime Boost::headers CURL::libcurl
                       PostgreSQL::PostgreSQL rabbitmq::rabbitmq)
+add_executable(bench_kafka_rows kafka_rows.cpp)
+target_link_libraries(bench_kafka_rows PRIVATE coppice_runtime SQLite::SQLite3 RdKafka::rdkafka)
+add_dependencies(bench_kafka_rows kafka_mock)
 
 # The driver compiles them, where Erlang is installed.
 configure_file(peers/otp_rows.erl otp_rows.erl COPYONLY)
