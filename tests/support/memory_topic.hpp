@@ -136,6 +136,7 @@ class memory_topic::client final : public broker {
     owned_.clear();
     revoking_ = false;
     notices_at_.reset();
+    topic_.rebalance();
     topic_.coordinate();
   }
   void report_stalled(const std::string& why) override { topic_.stalled = why; }

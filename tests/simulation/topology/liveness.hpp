@@ -186,12 +186,19 @@ class liveness_checker {
     }
   }
 
+  detail::cell* group_of(std::size_t node, std::size_t i) const {
+    if (plan_.stages[i].broker_partitions > 0)  // its ref leads to the bridge
+      return detail::queue_registry::of(detail::core_of(target_.run[node].system()))
+          .find(plan_.stages[i].id)
+          .get();
+    const inlet& at = target_.processes[node].stages[i];
+    return plan_.keys > 0 ? detail_ref::get(at.keyed) : detail_ref::get(at.keyless);
+  }
+
   problem busy_group() {
     for (std::size_t i = 0; i < plan_.stages.size(); ++i)
       for (std::size_t node = 0; node < plan_.nodes && plan_.stages[i].is_group(); ++node) {
-        const inlet& at = target_.processes[node].stages[i];
-        const auto group = detail_ref::make<ref<detail::get_group_state>>(
-            plan_.keys > 0 ? detail_ref::get(at.keyed) : detail_ref::get(at.keyless));
+        const auto group = detail_ref::make<ref<detail::get_group_state>>(group_of(node, i));
         const auto s = target_.ask(node, group, detail::get_group_state{});
         if (!s) return where(node, i) + s.error().message();
         if (s->in_hand + s->elsewhere + s->waiting > 0)
