@@ -49,11 +49,10 @@ bool permissions::allow(const std::vector<std::string>& roles, std::string_view 
   if (path.starts_with("/coppice.")) return false;
   if (event == "coppice.adopt") return true;  // it only makes a queue read the store
   // The name of the event inside a `coppice.deliver` is checked when it arrives.
-  // `coppice.stray` and `coppice.stream` enqueue a broker's messages in a queue's partitions.
-  const bool relation = event == "coppice.watch" || event == "coppice.link" ||
-                        event == "coppice.deliver" || event == "coppice.stray" ||
-                        event == "coppice.stream";
-  const bool asks_a_queue = event == "coppice.queue";  // a rule may name it as any other
+  const bool relation =
+      event == "coppice.watch" || event == "coppice.link" || event == "coppice.deliver";
+  const bool asks_a_queue =  // a rule may name it as any other
+      event == "coppice.queue" || event == "coppice.stray" || event == "coppice.stream";
   if (event.starts_with("coppice.") && !relation && !asks_a_queue) return false;
   if (rules_.empty()) return true;
   return std::any_of(rules_.begin(), rules_.end(), [&](const permission& rule) {

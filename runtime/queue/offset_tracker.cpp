@@ -131,7 +131,9 @@ void offset_tracker::finish(handle which) {
 
 // The next owner must also read a reused offset, or it would not notice that.
 std::int64_t offset_tracker::position() const noexcept {
-  const std::int64_t unfinished = slots_.empty() ? next_ : slots_.front().what.offset;
+  if (!known_) return next_;
+  const std::int64_t unfinished =
+      slots_.empty() ? std::max(next_, end_) : slots_.front().what.offset;
   return std::min(unfinished, reused_.value_or(unfinished));
 }
 

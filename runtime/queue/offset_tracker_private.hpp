@@ -33,6 +33,8 @@ class offset_tracker {
   explicit offset_tracker(std::int64_t committed) : next_(committed) {}
 
   void add(record what, std::uint32_t key);
+  /// The broker has no further record before `offset`.
+  void reached_end(std::int64_t offset) noexcept { end_ = offset; }
   /// The store has replied. Nothing is delivered before its first reply.
   void learn(stream_state known);
   bool has_learnt() const noexcept { return known_.has_value(); }
@@ -86,7 +88,7 @@ class offset_tracker {
   std::priority_queue<handle, std::vector<handle>, std::greater<>> ready_;
   std::deque<handle> moving_;
   std::int64_t next_;  ///< after the highest offset that was read
-  std::int64_t newest_ms_ = 0;
+  std::int64_t end_ = 0, newest_ms_ = 0;
   std::optional<std::int64_t> reused_;
   std::size_t in_flight_ = 0, bytes_ = 0;
   std::uint64_t skipped_ = 0;

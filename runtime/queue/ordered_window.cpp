@@ -34,6 +34,7 @@ void ordered_window::receive(broker_window::actions& to) {
 }
 
 std::optional<error> ordered_window::send(tick now, broker_window::actions& to) {
+  constexpr tick confirm_timeout = 1'000;
   if (!open_) {
     if (const auto opened = to_.open(0); !opened) return opened.error();
     open_ = true;
@@ -49,11 +50,14 @@ std::optional<error> ordered_window::send(tick now, broker_window::actions& to) 
     if (m.names) to_.attach_names(*m.names);
     const auto sent = to_.publish(m.number, m.body, m.with);
     if (m.names) to_.attach_names(names_);
+    if (in_flight_.empty()) last_progress_ = now;
     if (sent) in_flight_.emplace(m.number, std::move(m));
     else if (sent.error().code() == errc::invalid) fail(m, sent.error(), to);
     else return sent.error();
   }
-  return std::nullopt;
+  // One partition without a leader fills the window in the end.
+  if (unsent_.empty() || now - last_progress_ < confirm_timeout) return std::nullopt;
+  return error{errc::unreachable, "the broker has confirmed no publish for a second"};
 }
 
 /// Fails the messages whose deadlines come before the next call, so that callers learn the cause.
@@ -73,6 +77,7 @@ void ordered_window::expire(tick now, const error& why, broker_window::actions& 
 broker_window::actions ordered_window::advance(tick now) {
   broker_window::actions next;
   if (open_) receive(next);
+  if (!next.kept.empty()) last_progress_ = now;
   if (const auto outage = send(now, next)) {
     next.trouble = outage->why()->what;
     expire(now, *outage, next);

@@ -53,7 +53,7 @@ class ordered_window {
   std::size_t bytes_ = 0;
   std::uint64_t last_ = 0;
   bool open_ = false;
-  tick next_expiry_ = 0;
+  tick next_expiry_ = 0, last_progress_ = 0;
   std::optional<tick> closes_at_;
 };
 

@@ -44,6 +44,7 @@ class partitioned_consumer final : public broker_consumer {
     bool is_owned = true;  ///< false: only its late replies remain
     bool is_listed = false;  ///< in `runnable_`
     bool is_stalled = false, has_skipped = false;  ///< as last logged
+    std::int64_t oversized = -1;  ///< the offset that was last logged as too large
   };
   using stream_ptr = std::shared_ptr<stream>;
   /// Holds one of the queue's `in_hand` permits.
@@ -74,7 +75,7 @@ class partitioned_consumer final : public broker_consumer {
   void end(delivery_iterator d, void (offset_tracker::*how)(offset_tracker::handle));
 
   void sync(const stream_ptr& s);
-  moved_record as_moved(const stream& s, const offset_tracker::entry& e) const;
+  moved_record as_moved(stream& s, const offset_tracker::entry& e) const;
 
   void maintain();
   void maintain(const stream_ptr& s);
@@ -180,6 +181,9 @@ bool partitioned_consumer::fetch(std::size_t most) {
     mark_runnable(found->second);
     update_pause(*found->second);
   }
+  for (const auto& [partition, offset] : got.ends)
+    if (const auto found = streams_.find(partition); found != streams_.end())
+      found->second->state.records.reached_end(offset);
   broker_revokes_ = broker_revokes_ || !got.revoked.empty();
   for (const std::int32_t partition : got.revoked)
     if (const auto found = streams_.find(partition); found != streams_.end())
@@ -305,17 +309,19 @@ void partitioned_consumer::sync(const stream_ptr& s) {
       });
 }
 
-moved_record partitioned_consumer::as_moved(const stream& s, const offset_tracker::entry& e) const {
-  constexpr std::size_t most_bytes = std::size_t{2} << 20, excerpt_bytes = 1'000;
+moved_record partitioned_consumer::as_moved(stream& s, const offset_tracker::entry& e) const {
+  constexpr std::size_t most_bytes = std::size_t{8} << 20, excerpt_bytes = 1'000;
   broker_message m = message_in(e.what);
   queue_stray stored;
   if (m.body.size() > most_bytes) {
-    log(bridge_.owner, log_level::error,
-        "a record is too large for the store, and becomes a dead letter with only its first bytes",
-        {{"queue", queue_.spec.id},
-         {"partition", s.partition},
-         {"offset", e.what.offset},
-         {"bytes", m.body.size()}});
+    if (std::exchange(s.oversized, e.what.offset) != e.what.offset)
+      log(bridge_.owner, log_level::error,
+          "a record is too large for the store, and becomes a dead letter with only its first "
+          "bytes",
+          {{"queue", queue_.spec.id},
+           {"partition", s.partition},
+           {"offset", e.what.offset},
+           {"bytes", m.body.size()}});
     stored.fields = row_value(std::string{m.body.substr(0, excerpt_bytes)});
   } else if (auto fields = bridge_.codec.bare ? bridge_.codec.stored_fields(m) : std::nullopt) {
     stored = {std::string{queue_.event_schema.shape}, std::move(*fields),

@@ -90,10 +90,20 @@ TEST_CASE("without any rule each node may do all with a service, and nothing wit
                 {{}, "/shop/stock", "coppice.link", true},
                 {{}, "/shop/stock", "coppice.exit", false},
                 {{}, "/shop/hooks", "coppice.queue", true},
+                {{}, "/shop/hooks", "coppice.stream", true},
+                {{}, "/shop/hooks", "coppice.stray", true},
                 {{"till"}, "/shop", "coppice.which_children", false},
                 {{}, "/coppice.directory", "shop.take", false},
                 {{}, "/coppice.directory", "coppice.watch", false},
             });
+}
+
+TEST_CASE("a broker's messages enter a queue only under a rule that names their request") {
+  check(
+      {{{"courier"}, {"/shop/hooks"}, {"coppice.stream"}}, {{"till"}, {"/shop/*"}, {"shop.take"}}},
+      {{{"courier"}, "/shop/hooks", "coppice.stream", true},
+       {{"till"}, "/shop/hooks", "coppice.stream", false},
+       {{"till"}, "/shop/hooks", "coppice.stray", false}});
 }
 
 TEST_CASE("with rules a node may do what one of them gives to one of its roles") {

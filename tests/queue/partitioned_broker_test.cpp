@@ -276,6 +276,13 @@ TEST_CASE("records that are read again are skipped and counted, as are those los
     CHECK(s.metric("lost_total") == 2);
     CHECK(s.plan.handled == texts{"a1", "a2", "a5"});
   }
+  SUBCASE("retention has left nothing") {
+    s.topic.partitions[0].start = 5;
+    s.start();
+    s.topic.rebalance();
+    s.run.advance(2s);
+    CHECK(s.metric("lost_total") == 3);
+  }
   CHECK(s.committed() == 5);
 }
 
@@ -295,6 +302,27 @@ TEST_CASE("while the broker is down, a keyed put waits and fails by its deadline
   REQUIRE(patient.answered());
   CHECK(patient.take());
   CHECK(s.plan.handled == texts{"a2"});
+}
+
+TEST_CASE("a put that waits behind unconfirmed ones fails as not executed") {
+  topic_stage s;
+  s.start();
+  s.topic.is_leaderless = true;
+  for (std::size_t i = 0; i < coppice::detail::broker_window::max_in_flight; ++i)
+    s.run.send(s.entries, entry{"a1", "a"});
+  const auto put = s.run.ask(s.entries, entry{"b1", "b"}, 3s);
+  REQUIRE_FALSE(put);
+  CHECK(put.error().not_executed());
+}
+
+TEST_CASE("a large record that follows a failed one arrives whole") {
+  topic_stage s;
+  s.start({.retry = {100ms, 100ms, 5}});
+  s.plan.failures["a1"] = 2;
+  const texts all{"a1", std::string(std::size_t{3} << 20, 'a')};
+  s.produce(all);
+  s.run.advance(2s);
+  CHECK(s.plan.handled == all);
 }
 
 TEST_CASE("while the broker is down, a keyless put goes to the store") {
@@ -328,7 +356,7 @@ TEST_CASE("a record that the broker finds too large is refused with its reason")
 TEST_CASE("undecodable, null and huge records become dead letters") {
   topic_stage s;
   s.start_keyless();
-  s.produce({"no event", std::string(std::size_t{3} << 20, 'x')});
+  s.produce({"no event", std::string(std::size_t{9} << 20, 'x')});
   s.topic.append({});
   s.run.advance(2s);
   CHECK(s.metric("dead") == 3);

@@ -58,6 +58,7 @@ class memory_topic {
   std::vector<partition> partitions;
   bool is_down = false;
   bool drops_commits = false;
+  bool is_leaderless = false;  ///< publishes get no outcome
   std::size_t most_bytes = std::size_t{1} << 20;
   int generation = 0;  ///< the value in the cluster file
   // What the clients have done.
@@ -101,6 +102,7 @@ class memory_topic::client final : public broker {
   coppice::result<void> publish(std::uint64_t number, const std::string& body,
                                 const headers& with) override {
     if (auto why = outage()) return *why;
+    if (topic_.is_leaderless) return {};
     if (body.size() > topic_.most_bytes) {
       next_.failed.push_back({number, {coppice::errc::invalid, "the record is too large"}});
     } else {
@@ -136,6 +138,7 @@ class memory_topic::client final : public broker {
     owned_.clear();
     revoking_ = false;
     notices_at_.reset();
+    is_member_ = is_member_ && joins_;
     topic_.rebalance();
     topic_.coordinate();
   }
@@ -187,6 +190,7 @@ class memory_topic::client final : public broker {
       into.records.push_back(log.records[p.next]);
       topic_.fetched_bytes += into.records.back().value.value_or("").size();
     }
+    if (p.next == log.end()) into.ends.push_back({number, p.next});
   }
 
   memory_topic& topic_;

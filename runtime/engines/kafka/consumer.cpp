@@ -146,6 +146,7 @@ void consumer::read_error(rd_kafka_event_t* event, fetched& into) {
   if (at == partitions_.end()) return;
   check_for_loss(end->partition, at->second.offsets, end->offset, into);
   at->second.offsets.reached_end(end->offset);
+  into.ends.push_back({end->partition, end->offset});
   if (denied_) set_denied({});
 }
 

@@ -46,6 +46,9 @@ class partitioned_broker : public event_broker {
     std::vector<loss> losses{};
     /// In the order of each partition's offsets, unless the partition was truncated or replaced.
     std::vector<record> records{};
+    /// All records before these offsets have been returned. The last offsets of a partition may
+    /// hold none, because of transactions or retention.
+    std::vector<position> ends{};
     /// The group wants these back. Nothing more is fetched until `finish_revocation`.
     std::vector<std::int32_t> revoked{};
     bool lost = false;  ///< other members may already own the revoked partitions
