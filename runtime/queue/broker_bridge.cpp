@@ -171,6 +171,9 @@ void broker_bridge::publish() {
     context_->codec.store(here, context_->partitions.get(), p.body, enqueue_timeout_ms,
                           relay_to(std::move(p.slot)));
   }
+  // A broker with two connections would warn on both.
+  if (!next.warning.empty() && broker_->partitioned())
+    log(context_->owner, log_level::warning, next.warning, {{"queue", queue_.spec.id}});
   if (!next.kept.empty() && next.trouble.empty() && std::exchange(publishing_fails_, false))
     log(context_->owner, log_level::info, "the broker is back", {{"queue", queue_.spec.id}});
   if (!next.trouble.empty() && !std::exchange(publishing_fails_, true))

@@ -24,6 +24,7 @@ void ordered_window::fail(message& m, const error& why, broker_window::actions& 
 void ordered_window::receive(broker_window::actions& to) {
   const auto received = to_.poll();
   if (!received) return;  // `outage` has the reason, and each publish still gets its outcome
+  to.warning = received->warning;
   for (const std::uint64_t number : received->kept)
     if (auto found = in_flight_.extract(number)) {
       bytes_ -= found.mapped().body.size();

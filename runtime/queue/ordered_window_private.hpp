@@ -32,7 +32,7 @@ class ordered_window {
 
   void attach_names(const std::string& names);
   void add(message m);
-  /// Sets `kept`, `failed` and `trouble`.
+  /// Sets `kept`, `failed`, `trouble` and `warning`.
   broker_window::actions advance(tick now);
   /// All messages that are not confirmed by then fail.
   void close_at(tick then) noexcept { closes_at_ = then; }
