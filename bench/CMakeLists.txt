@@ -8,6 +8,7 @@ add_executable(coppice_bench driver.cpp)
 set(includes $<TARGET_PROPERTY:coppice_actors,INTERFACE_INCLUDE_DIRECTORIES>)
 target_compile_definitions(coppice_bench PRIVATE
   "BENCH_CXX=\"${CMAKE_CXX_COMPILER}\""
+  "BENCH_SOURCES=\"${CMAKE_CURRENT_SOURCE_DIR}\""
   "BENCH_INCLUDES=\"$<JOIN:${includes},:>\"")
 
 add_executable(bench_coppice_rows coppice_rows.cpp coppice_supervision_rows.cpp coppice_guards.cpp)
@@ -25,6 +26,20 @@ add_executable(bench_coppice_remote_rows coppice_remote_rows.cpp coppice_trouble
                                          coppice_pool_rows.cpp coppice_outbox_rows.cpp
                                          coppice_reminder_rows.cpp coppice_monitoring_rows.cpp)
 target_link_libraries(bench_coppice_remote_rows PRIVATE coppice_runtime SQLite::SQLite3 CURL::libcurl)
+
+# A whole service in one process and on three nodes, and Redis. These are built only on request,
+# so that a default build does not need hiredis.
+add_executable(bench_counter_service EXCLUDE_FROM_ALL counter_service.cpp)
+target_link_libraries(bench_counter_service PRIVATE coppice_runtime)
+add_executable(bench_service_rows EXCLUDE_FROM_ALL service_rows.cpp peers/redis_reference.cpp)
+target_include_directories(bench_service_rows PRIVATE .)
+target_link_libraries(bench_service_rows PRIVATE hiredis Threads::Threads)
+foreach(program coppice_bench bench_service_rows)
+  target_compile_definitions(${program} PRIVATE
+    "BENCH_SERVICE=\"$<TARGET_FILE:bench_counter_service>\""
+    "BENCH_COMMAND=\"$<TARGET_FILE:coppice_command>\"")
+endforeach()
+add_dependencies(bench_service_rows bench_counter_service coppice_command)
 
 # What goes to servers, which servers.sh starts.
 add_executable(bench_server_rows server_rows.cpp)

@@ -12,6 +12,7 @@
 #include <optional>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -87,18 +88,36 @@ class comparisons {
   std::vector<samples> all_;
 };
 
+/// A minimum ratio to a commit.
+struct release_target {
+  std::string_view commit, row;
+  double ratio = 0;
+};
+
+inline constexpr release_target release_targets[] = {
+    {"6398330", "increments_cluster", 2.5}, {"6398330", "increments_http_cluster", 1.5},
+    {"6398330", "queued_http", 2.0},        {"6398330", "queued_http_cluster", 2.0},
+    {"6398330", "increment_latency", 1.0},  {"6398330", "increment_latency_cluster", 1.0},
+};
+
+inline std::optional<double> target_against(const std::string& commit, const std::string& row) {
+  for (const release_target& each : release_targets)
+    if (commit.starts_with(each.commit) && row == each.row) return each.ratio;
+  return {};
+}
+
 inline void print_comparisons(const std::vector<comparison>& all, const std::string& other) {
   if (all.empty()) return;
   std::cout << "\nA ratio above 1 says that this build is better than " << other
             << ". Noise is by how much this build differed from itself at most.\n\n";
-  std::vector<strings> lines = {{"row", "unit", "this", other, "ratio", "noise", ""}};
+  std::vector<strings> lines = {{"row", "unit", "this", other, "ratio", "target", "noise", ""}};
   std::string slower;
   for (const comparison& c : all) {
+    const auto target = target_against(other, c.name);
+    std::string verdict = c.slower() ? "SLOWER" : c.faster() ? "faster" : "";
+    if (target && c.ratio < *target) verdict += verdict.empty() ? "BELOW TARGET" : "; BELOW TARGET";
     lines.push_back({c.name, c.unit, readable(c.ours), readable(c.other), readable(c.ratio),
-                     readable(100 * c.noise) + " %",
-                     c.slower()   ? "SLOWER"
-                     : c.faster() ? "faster"
-                                  : ""});
+                     readable(target), readable(100 * c.noise) + " %", verdict});
     if (c.slower()) slower += (slower.empty() ? "" : ", ") + c.name;
   }
   print_table(lines);
@@ -138,24 +157,39 @@ class other_build {
         answer({"rev-parse", "--verify", "--quiet", "--end-of-options", commit + "^{commit}"});
     if (full.empty()) throw bad_command_line("--against: there is no commit '" + commit + "'");
     name_ = full.substr(0, 9);
-    const auto tree = top / "build" / "against" / name_;
-    std::cerr << "building " << name_ << " in " << tree.string() << "\n";
-    if (!std::filesystem::exists(tree / "CMakeLists.txt"))
-      step({"git", "-C", top.string(), "worktree", "add", "--force", "--detach", tree.string(),
+    tree_ = top / "build" / "against" / name_;
+    build_ = tree_ / "build" / "release";
+    std::cerr << "building " << name_ << " in " << tree_.string() << "\n";
+    if (!std::filesystem::exists(tree_ / "CMakeLists.txt"))
+      step({"git", "-C", top.string(), "worktree", "add", "--force", "--detach", tree_.string(),
             full});
-    const auto build = tree / "build" / "release";
-    step({"cmake", "-S", tree.string(), "-B", build.string(), "--preset", "release"});
-    step({"cmake", "--build", build.string(), "--parallel",
-          std::to_string(std::max(1u, std::thread::hardware_concurrency())), "--target",
-          "bench_coppice_rows", "bench_coppice_remote_rows"});
-    programs_ = build / "bench";
   }
 
   const std::string& name() const { return name_; }
-  /// Where its programs are.
-  const std::filesystem::path& programs() const { return programs_; }
+
+  /// Builds the commit's own row programs, and returns their directory.
+  std::filesystem::path build_row_programs() const {
+    build("-DCOPPICE_BENCH=ON", {"bench_coppice_rows", "bench_coppice_remote_rows"});
+    return build_ / "bench";
+  }
+
+  /// Builds the counter service in the directory `sources` with the commit's libraries. Returns the
+  /// paths of that program and of the commit's `coppice` command.
+  strings build_service(const std::filesystem::path& sources) const {
+    build("-DCMAKE_PROJECT_coppice_INCLUDE=" + (sources / "against.cmake").string(),
+          {"against_counter_service", "coppice_command"});
+    return {build_ / "against_counter_service", build_ / "runtime" / "coppice"};
+  }
 
  private:
+  void build(const std::string& option, const strings& targets) const {
+    step({"cmake", "-S", tree_, "-B", build_, "--preset", "release", option});
+    const auto jobs = std::to_string(std::max(1u, std::thread::hardware_concurrency()));
+    strings command = {"cmake", "--build", build_, "--parallel", jobs, "--target"};
+    command.insert(command.end(), targets.begin(), targets.end());
+    step(command);
+  }
+
   static void step(const strings& command) {
     const auto done = run(command, std::chrono::hours(2));
     if (done.failure.empty()) return;
@@ -166,7 +200,7 @@ class other_build {
   }
 
   std::string name_;
-  std::filesystem::path programs_;
+  std::filesystem::path tree_, build_;
 };
 
 }  // namespace coppice::bench

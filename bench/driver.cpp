@@ -82,6 +82,9 @@ constexpr target targets[] = {
     {"durable_512", {}, {}, 0.5},
     {"queue_put", {}, {}, 0.8},
     {"queue_through", {}, {}, 0.4},
+    {"increments", {}, {}, 2.0},
+    {"beside_large", {}, {}, 0.9},
+    {"beside_large_cluster", {}, {}, 0.9},
     {"transfers", {}, {}, 0.2},
     {"transfers_hot", {}, {}, 0.2},
     {"confirmed_read", {}, {}, 1 / 2.5},
@@ -105,6 +108,7 @@ constexpr std::pair<std::string_view, double> own_limits[] = {
     {"failover_p99", 300},
     {"takeover_100k", 10},
     {"queue_backlog", 200},
+    {"drained_file", 100},
     {"deliver_p50", 5},
     {"reminders_million", 50},
     {"reminders_million_cpu", 1},
@@ -123,6 +127,10 @@ constexpr std::pair<std::string_view, double> overload_limits[] = {
 
 constexpr std::string_view compile_guard = "compile_actor_hpp";
 constexpr std::string_view cost_ledger = "cost_ledger";
+
+// This row takes minutes and does not depend on the machine's speed, so it runs in one round only.
+constexpr std::string_view long_row = "drained_file";
+constexpr int long_row_timeouts = 5;
 
 // Guards and the ledger are steadier than the rows, and there are many of them.
 constexpr int most_guard_rounds = 3;
@@ -184,7 +192,7 @@ class bench {
     for (int round = 1; round <= options_.rounds; ++round) {
       std::cerr << "round " << round << " of " << options_.rounds << ":";
       for (const auto& row : rows_)
-        if (chosen(row)) run_row(row, round);
+        if (is_due(row, round)) run_row(row, round);
       std::cerr << "\n";
     }
     std::cerr << "guards:";
@@ -204,11 +212,19 @@ class bench {
 
   // Each row: this build, the other one, this one again; all rows once per round.
   void run_against(const other_build& other) {
-    const auto mine = programs_in(folder_), theirs = programs_in(other.programs());
+    auto mine = programs_in(folder_);
+    std::vector<program> theirs;
+    if (has_chosen_row(mine)) theirs = programs_in(other.build_row_programs());
+    if (auto service = service_rows(); service && has_chosen_row({*service})) {
+      service->after_row = {BENCH_SERVICE, BENCH_COMMAND};
+      mine.push_back(*service);
+      service->after_row = other.build_service(BENCH_SOURCES);
+      theirs.push_back(*service);
+    }
     for (int round = 1; round <= options_.rounds; ++round) {
       std::cerr << "round " << round << " of " << options_.rounds << ":";
       for (const auto& row : names()) {
-        if (!chosen(row)) continue;
+        if (!is_due(row, round)) continue;
         announce(row);
         const auto *here = program_for(mine, row), *there = program_for(theirs, row);
         if (!here || !there) {
@@ -237,6 +253,15 @@ class bench {
            std::find(selected_.begin(), selected_.end(), name) != selected_.end();
   }
 
+  bool is_due(std::string_view row, int round) const {
+    return chosen(row) && (row != long_row || round == 1);
+  }
+  bool has_chosen_row(const std::vector<program>& all) const {
+    const strings known = names();
+    return std::any_of(known.begin(), known.end(),
+                       [&](const auto& row) { return chosen(row) && program_for(all, row); });
+  }
+
   // What a program prints about itself; a program that cannot even do this ends the run.
   std::string query(const program& asked, std::string_view question) const {
     auto answer = run(asked.command(question), std::chrono::seconds(30));
@@ -256,8 +281,17 @@ class bench {
     return found;
   }
 
+  // Empty if that program has not been built.
+  std::optional<program> service_rows() const {
+    program found{.before_row = {(folder_ / "bench_service_rows").string()}};
+    if (!fs::exists(found.before_row.front())) return {};
+    found.rows = split(query(found, "--list"), '\n');
+    return found;
+  }
+
   void find_our_programs() {
     programs_[ours] = programs_in(folder_);
+    if (const auto service = service_rows()) programs_[ours].push_back(*service);
     for (const auto& line : split(query(guarded(), "--list-guards"), '\n')) {
       std::istringstream words(line);
       std::string name;
@@ -323,7 +357,7 @@ class bench {
   // False: there is no figure.
   bool measure(contender who, const strings& command, std::string_view row, int round,
                figures& into) {
-    auto result = run(command, options_.timeout);
+    auto result = run(command, options_.timeout * (row == long_row ? long_row_timeouts : 1));
     // A peer that cannot do a row in time is a finding. Later rounds do not wait for it again.
     if (result.hung && who != ours) {
       hung_.emplace(who, row);
