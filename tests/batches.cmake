@@ -21,7 +21,7 @@ function(batch layer first)
 endfunction()
 
 batch(actors executor lane metric_registry outside pool processors rate_limit result run_queue slab
-      load_shedder slice stress timer_queue wheel missing_threads own_thread)
+      load_shedder slice deferred_work search_budget stress timer_queue wheel missing_threads own_thread)
 batch(actors codec_golden codec_peers reader writer)
 batch(actors address ask mailbox metrics timer turn)
 batch(actors exit_order link watch)

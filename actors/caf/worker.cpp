@@ -16,13 +16,12 @@ constexpr std::uint32_t slot_streak = 192;
 /// A worker checks the injection queue at this interval, in events, even if it has local work. The
 /// interval exceeds a slice, so that local work runs too.
 constexpr std::uint32_t injection_interval = 128;
-/// How often an idle worker tries to steal work before it sleeps: about 30 us, roughly the cost of
-/// sleeping and waking. A supervisor that stops 100,000 children schedules 512 at a time; with a
-/// quarter of the rounds, the helping worker slept in between and the stop took 10% longer.
-constexpr int search_rounds = 128;
 /// A job that runs alone defers its end-of-slice work for this many slices, so that its sends to
 /// another node leave in larger batches.
 constexpr std::uint32_t most_put_off = 8;
+/// While other jobs are ready on this worker, the end-of-slice work waits for up to this many of
+/// them, so that the replies of many actors to another node leave in one write.
+constexpr std::uint32_t max_deferring_jobs = 128;
 
 void relax() noexcept {
 #if defined(__x86_64__) || defined(__i386__)
@@ -80,10 +79,7 @@ void scheduler::worker::run() {
       const bool goes_on = outcome == caf::resumable::resume_later && queue.empty() &&
                            !owner_.injected_count_.load(std::memory_order_relaxed) &&
                            !owner_.stopping_.load(std::memory_order_relaxed) && !abandoned.load();
-      if (this_worker.after && (!goes_on || ++put_off_ == most_put_off)) {
-        put_off_ = 0;
-        end_of_slice();
-      }
+      if (this_worker.after && !defers_end_of_slice(goes_on)) finish_deferred_work();
       if (outcome == caf::resumable::resume_later) {
         if (goes_on) {
           epoch.store(epoch.load(std::memory_order_relaxed) + 2, std::memory_order_relaxed);
@@ -97,10 +93,27 @@ void scheduler::worker::run() {
     }
     epoch.store(epoch.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
   }
+  finish_deferred_work();
   while (caf::resumable* job = queue.take_next()) owner_.inject(job);
   while (caf::resumable* job = queue.pop()) owner_.inject(job);
   // The thread that woke this worker before it left needs another worker.
   if (owner_.injected_count_.load(std::memory_order_seq_cst)) owner_.wake_one();
+}
+
+/// `goes_on`: the job that has just run continues with another slice.
+bool scheduler::worker::defers_end_of_slice(bool goes_on) {
+  if (goes_on) return ++put_off_ < most_put_off;
+  const auto& clock = owner_.home_.clock;
+  if (queue.empty() || ++put_off_ >= max_deferring_jobs || this_worker.after_since != clock.now())
+    return false;
+  // The clock thread does the work if the next handler does not return.
+  if (owner_.clock_asleep_.load(std::memory_order_relaxed)) owner_.clock_parker_.wake();
+  return true;
+}
+
+void scheduler::worker::finish_deferred_work() {
+  put_off_ = 0;
+  end_of_slice();
 }
 
 caf::resumable* scheduler::worker::next() {
@@ -117,6 +130,10 @@ caf::resumable* scheduler::worker::next() {
       return nullptr;
     if (caf::resumable* job = queue.pop()) return job;
     if (caf::resumable* job = queue.take_next()) return job;
+    if (this_worker.after) {  // the jobs that it waited for were stolen
+      finish_deferred_work();
+      continue;
+    }
     if (caf::resumable* job = take_injected()) return job;
     if (caf::resumable* job = search()) return job;
     if (caf::resumable* job = sleep()) return job;
@@ -126,12 +143,14 @@ caf::resumable* scheduler::worker::next() {
 caf::resumable* scheduler::worker::search() {
   owner_.searching_.fetch_add(1, std::memory_order_seq_cst);
   caf::resumable* job = nullptr;
-  for (int round = 0; round < search_rounds && !job; ++round) {
+  for (int round = 0, rounds = search_budget_.rounds(); round < rounds && !job; ++round) {
     job = steal();
     if (!job) job = take_injected();
-    if (!job)
+    if (job) search_budget_.on_success(round);
+    else
       for (int i = 0; i < 16; ++i) relax();
   }
+  if (!job) search_budget_.on_failure();
   const bool last = owner_.searching_.fetch_sub(1, std::memory_order_seq_cst) == 1;
   // Threads that added work during the search woke no worker: if work is left, wake the next one.
   if (job && last && (!queue.ring_empty() || owner_.injected_count_.load())) owner_.wake_one();

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/caf/handler_times_private.hpp>
 #include <coppice/actors/caf/scheduler_private.hpp>
+#include <coppice/actors/caf/search_budget_private.hpp>
 
 namespace coppice::detail {
 
@@ -32,6 +33,8 @@ class scheduler::worker final : public caf::execution_unit {
 
  private:
   void run();
+  bool defers_end_of_slice(bool goes_on);
+  void finish_deferred_work();
   caf::resumable* next();
   caf::resumable* search();
   caf::resumable* sleep();
@@ -43,6 +46,7 @@ class scheduler::worker final : public caf::execution_unit {
   std::size_t id_;
   handler_times times_;
   std::thread thread_;
+  search_budget search_budget_;
   std::uint32_t streak_ = 0;
   std::uint32_t passed_over_ = 0;  ///< jobs chosen while others waited in the ring
   std::uint32_t since_injected_ = 0;  ///< events handled
