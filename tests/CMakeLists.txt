@@ -81,7 +81,8 @@ coppice_tests(config LINKS coppice_runtime)
 coppice_tests(wire LINKS coppice_runtime_core coppice_actors_testing)
 coppice_tests(cluster LINKS coppice_runtime_core coppice_actors_testing)
 coppice_tests(http LINKS coppice_runtime_core OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core)
-coppice_tests(store LINKS coppice_runtime_core coppice_actors_testing SQLite::SQLite3)
+coppice_tests(store LINKS coppice_runtime_core coppice_actors_testing SQLite::SQLite3
+              Boost::headers)
 foreach(layer durable queue single)
   coppice_tests(${layer} LINKS coppice_runtime coppice_actors_testing SQLite::SQLite3
                 PRECOMPILE <coppice/actors/testing/executor.hpp>

@@ -16,7 +16,6 @@ namespace {
 
 using clock = std::chrono::steady_clock;
 
-constexpr clock::duration longest_gathering = 1ms;
 constexpr auto between_sweeps = 1min;
 
 /// Short, because no other process should have the file open.
@@ -97,7 +96,7 @@ clock::time_point batcher::arrival_time() {
 
 void batcher::on(const work_now&) {
   in_mailbox_.keep_newest(cell_->depth());
-  if (looks_.empty() && changes_.size() < expected_ && clock::now() < not_before_) {
+  if (looks_.empty() && group_commit_.time_to_wait(changes_.size(), clock::now()) > 0s) {
     ::sched_yield();
     return send(self(), work_now{});
   }
@@ -212,9 +211,7 @@ bool batcher::write() {
     }
     begun += next.size();
     if (alone > 0) --alone;
-    const auto now = clock::now();
-    expected_ = next.size() + waiting;
-    not_before_ = now + std::min((now - since) / 2, longest_gathering);
+    group_commit_.on_commit(next.size(), waiting, since, clock::now());
   }
   changes_.erase(changes_.begin(), changes_.begin() + static_cast<std::ptrdiff_t>(begun));
   written_.erase(written_.begin(), written_.begin() + static_cast<std::ptrdiff_t>(begun));

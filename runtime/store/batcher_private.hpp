@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/detail/delivery.hpp>
+#include <coppice/runtime/store/group_commit_private.hpp>
 #include <coppice/runtime/store/health_private.hpp>
 #include <coppice/runtime/store/request_timer_private.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
@@ -64,10 +65,8 @@ class batcher : public actor<change, look, work_now, probe_due> {
   std::uint64_t first_number_ = 0;  ///< of this node's requests, once it is admitted
   std::shared_ptr<database> all_;  ///< null: it must be opened again after an error
   std::chrono::milliseconds pause_ = first_pause;
-  // Callers tend to send their next change right after a reply. Waiting briefly for them saves a
-  // disk flush.
-  std::size_t expected_ = 0;
-  std::chrono::steady_clock::time_point not_before_{}, sweep_at_{};
+  group_commit group_commit_;
+  std::chrono::steady_clock::time_point sweep_at_{};
   std::vector<change> changes_;
   std::vector<reply_slot<written>> written_;
   std::vector<look> looks_;

@@ -123,6 +123,24 @@ TEST_CASE("changes and looks are answered in order, and kept over the process's 
   CHECK(again.ask({.changes = {}, .looks = {{"k"}}}).looks[0].version == version);
 }
 
+TEST_CASE("batches that are in flight together are applied and answered in order") {
+  const served s;
+  asking a{s};
+  REQUIRE(a.greeted.batches_in_flight > 1);
+  const std::uint32_t batches = 3 * a.greeted.batches_in_flight;  // the surplus has to wait
+  for (std::uint32_t i = 0; i < batches; ++i)
+    a.line.put(batch{.changes = {{"k", 0, std::to_string(i)}, {std::to_string(i), 0, "v"}},
+                     .looks = {{std::to_string(i)}, {"k"}}});
+  for (std::uint32_t i = 0; i < batches; ++i) {
+    outcome o;
+    REQUIRE(a.next(o));
+    CHECK((o.changes.at(0).version > 0) == (i == 0));
+    CHECK(o.changes.at(1).version > 0);
+    CHECK(o.looks.at(0).version == o.changes.at(1).version);
+    CHECK(o.looks.at(1).value == "0");
+  }
+}
+
 TEST_CASE("many nodes at a time, with more than a socket holds") {
   const served s;
   std::vector<std::unique_ptr<asking>> all;

@@ -15,6 +15,8 @@ namespace {
 
 /// The limits for one batch.
 constexpr std::size_t max_requests_per_batch = 4'096, max_bytes_per_batch = std::size_t{8} << 20;
+/// No further batch starts while this many bytes of changes are in flight.
+constexpr std::size_t max_pipelined_bytes = std::size_t{1} << 20;
 /// A batch without a reply after this time is considered lost.
 constexpr auto answer_time = 10s;
 constexpr auto between_tries = 10ms;
@@ -26,6 +28,11 @@ store_client::store_client(std::string socket, std::shared_ptr<health> state,
     : socket_(std::move(socket)),
       health_(std::move(state)),
       watch_(std::move(watch)),
+      batch_complete_(cell_->home(),
+                      [to = detail::cell_ptr{cell_}] {
+                        auto* const signal = new detail::event_node<ask_now>({});
+                        if (to->push(signal) != detail::lane::outcome::put) detail::destroy(signal);
+                      }),
       commit_timer_(cell_->home().metrics, "commit"),
       read_timer_(cell_->home().metrics, "read") {}
 
@@ -34,20 +41,16 @@ void store_client::started() {
   send_pending();  // immediately, to obtain the first request id
 }
 
-void store_client::gather() {
-  if (!asked_ && changes_.size() + looks_.size() == 1) send(self(), ask_now{});
-}
-
 void store_client::on(change c, reply_slot<written> slot) {
   commit_timer_.arrived(std::chrono::steady_clock::now());
   changes_.emplace_back(std::move(c), std::move(slot));
-  gather();
+  batch_complete_.schedule();
 }
 
 void store_client::on(look l, reply_slot<record> slot) {
   read_timer_.arrived(std::chrono::steady_clock::now());
   looks_.emplace_back(std::move(l), std::move(slot));
-  gather();
+  batch_complete_.schedule();
 }
 
 void store_client::on(const ask_now&) { send_pending(); }
@@ -62,13 +65,14 @@ void store_client::report_unreachable() {
 
 void store_client::connect() {
   greeted_ = awaits_reading_ = awaits_writing_ = false;
+  sent_ = 0;
   line_ = framed_connection{dial(socket_)};
   if (!line_.is_open()) return report_unreachable();
   watch_->watch(line_.socket());
   line_.put(hello{protocol, detail::context_of(*cell_).node});
 }
 
-/// Sends the waiting requests, unless a batch is in flight.
+/// Sends the waiting requests, unless too much is in flight.
 void store_client::send_pending() {
   if (!line_.is_open() && std::exchange(may_connect_, false)) connect();
   const bool admitted = health_->is_admitted();
@@ -76,27 +80,38 @@ void store_client::send_pending() {
     detail::context_of(*cell_).last_request_id.compare_exchange_strong(
         none, std::exchange(first_number_, 0) << calls_per_number);
   if (line_.is_open()) {
-    if (greeted_ && admitted && !asked_ && !(changes_.empty() && looks_.empty())) start_batch();
+    if (greeted_ && admitted && may_start_batch()) start_batch();
+    if (greeted_) send_batches();
     line_.send();
   }
   if (line_.is_open()) await();
-  if (!line_.is_open() || !admitted) send_after("again", between_tries, try_again{});
+  // Setting the timer again would postpone it for as long as requests keep arriving.
+  if ((!line_.is_open() || !admitted) && !std::exchange(awaits_retry_, true))
+    send_after("again", between_tries, try_again{});
 }
 
 void store_client::on(const try_again&) {
+  awaits_retry_ = false;
   may_connect_ = true;
   send_pending();
 }
 
-void store_client::start_batch() {
-  question& q = asked_.emplace();
-  q.since = std::chrono::steady_clock::now();
+bool store_client::may_start_batch() const {
+  if ((changes_.empty() && looks_.empty()) || asked_.size() >= max_in_flight_) return false;
   std::size_t bytes = 0;
+  for (const question& q : asked_) bytes += q.bytes;
+  return bytes < max_pipelined_bytes;
+}
+
+void store_client::start_batch() {
+  const auto now = std::chrono::steady_clock::now();
+  if (asked_.empty()) waiting_since_ = now;
+  question& q = asked_.emplace_back();
   while (!changes_.empty() && q.changes.size() < max_requests_per_batch &&
-         bytes < max_bytes_per_batch) {
+         q.bytes < max_bytes_per_batch) {
     auto& [what, slot] = changes_.front();
     if (!what.pieces.empty() && !keeps_pieces_) {
-      commit_timer_.answered(1, q.since);
+      commit_timer_.answered(1, now);
       slot.answer(
           error{errc::unreachable,
                 "the store process is an older build that does not support queues: stop it, "
@@ -104,7 +119,7 @@ void store_client::start_batch() {
       changes_.pop_front();
       continue;
     }
-    bytes += what.bytes();
+    q.bytes += what.bytes();
     q.what.changes.push_back(std::move(what));
     q.changes.push_back(std::move(slot));
     changes_.pop_front();
@@ -114,7 +129,11 @@ void store_client::start_batch() {
     q.looks.push_back(std::move(looks_.front().second));
   }
   health_->await();
-  line_.put(q.what);
+}
+
+/// After a reconnect, the server may be an older build that accepts fewer batches at once.
+void store_client::send_batches() {
+  for (; sent_ < std::min(asked_.size(), max_in_flight_); ++sent_) line_.put(asked_[sent_].what);
 }
 
 void store_client::await() {
@@ -143,33 +162,34 @@ void store_client::greet(const welcome& back) {
   }
   greeted_ = true;
   keeps_pieces_ = back.protocol >= 2;
-  if (asked_) line_.put(asked_->what);
-  else health_->report(availability::available);
+  max_in_flight_ = std::max<std::size_t>(back.batches_in_flight, 1);
+  if (asked_.empty()) health_->report(availability::available);
 }
 
 void store_client::read_replies() {
   line_.receive();
   if (welcome back; !greeted_ && line_.get(back)) greet(back);
-  if (outcome answer; greeted_ && asked_ && line_.get(answer)) take_answer(answer);
+  for (outcome answer; sent_ > 0 && line_.get(answer); answer = {}) take_answer(answer);
   send_pending();
 }
 
 void store_client::on(const look_after&) {
   const auto now = std::chrono::steady_clock::now();
-  if (asked_ && now - asked_->since > answer_time) {
-    asked_->since = now;
+  if (!asked_.empty() && now - waiting_since_ > answer_time) {
+    waiting_since_ = now;
     line_.close();
   }
   if (!greeted_ && health_->current().state != availability::unreachable) report_unreachable();
-  if (asked_) health_->await();
+  if (!asked_.empty()) health_->await();
   else if (changes_.empty() && looks_.empty()) send(self(), look{probe_key});
   read_replies();
 }
 
 void store_client::take_answer(outcome& answer) {
-  question q = std::move(*asked_);
-  asked_.reset();
-  const auto now = std::chrono::steady_clock::now();
+  question q = std::move(asked_.front());
+  asked_.pop_front();
+  --sent_;
+  const auto now = waiting_since_ = std::chrono::steady_clock::now();
   commit_timer_.answered(q.changes.size(), now);
   if (answer.code == 0 && answer.changes.size() == q.changes.size() &&
       answer.looks.size() <= q.looks.size()) {

@@ -5,19 +5,19 @@
 #include <coppice/runtime/store/database_private.hpp>
 #include <coppice/runtime/store/health_private.hpp>
 #include <coppice/runtime/store/request_timer_private.hpp>
+#include <coppice/runtime/store/sqlite/deferred_signal_private.hpp>
 #include <coppice/runtime/store/sqlite/socket_private.hpp>
 
 #include <chrono>
 #include <deque>
 #include <memory>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 namespace coppice::store {
 
-/// Sent by the client to itself, to run after the messages that are already in its mailbox.
+/// Sent by the client to itself, when other actors have had time to add their requests.
 struct ask_now {};
 /// The connection is readable, writable or closed.
 struct line_ready {
@@ -31,13 +31,14 @@ struct question {
   batch what{};
   std::vector<reply_slot<written>> changes{};
   std::vector<reply_slot<record>> looks{};
-  std::chrono::steady_clock::time_point since{};
+  std::size_t bytes = 0;  ///< of its changes
 };
 
-/// The client of a cluster's store process on this machine. Requests that arrive while a batch is
-/// in flight go into the next batch.
+/// The client of a cluster's store process on this machine. A batch holds the requests of all
+/// actors that were ready to run together. Several batches may be in flight, so a request joins the
+/// store's next transaction even if this node has changes in the current one.
 ///
-/// While the store is unavailable, the client waits and then sends the same batch again. A change
+/// While the store is unavailable, the client waits and then sends the same batches again. A change
 /// that had already been written fails its version check, and the caller recognises its own write
 /// by the record's content.
 class store_client : public actor<change, look, ask_now, line_ready, look_after, try_again> {
@@ -56,12 +57,13 @@ class store_client : public actor<change, look, ask_now, line_ready, look_after,
   void on(const try_again&);
 
  private:
-  void gather();
   void send_pending();
   void read_replies();
   void connect();
   void greet(const welcome& back);
+  bool may_start_batch() const;
   void start_batch();
+  void send_batches();
   void await();
   void take_answer(outcome& answer);
   void report_unreachable();
@@ -73,10 +75,14 @@ class store_client : public actor<change, look, ask_now, line_ready, look_after,
   framed_connection line_;
   bool may_connect_ = true;  ///< limits reconnects: the server may close each connection at once
   bool keeps_pieces_ = false;  ///< the store process supports `change::pieces`
-  bool greeted_ = false, awaits_reading_ = false, awaits_writing_ = false;
+  bool greeted_ = false, awaits_reading_ = false, awaits_writing_ = false, awaits_retry_ = false;
   std::deque<std::pair<change, reply_slot<written>>> changes_;
   std::deque<std::pair<look, reply_slot<record>>> looks_;
-  std::optional<question> asked_;  ///< the batch in flight
+  std::deque<question> asked_;  ///< the unanswered batches, oldest first
+  std::size_t sent_ = 0;  ///< how many of them were sent on the current connection
+  std::size_t max_in_flight_ = 1;  ///< see `welcome::batches_in_flight`
+  time_point waiting_since_{};  ///< for the reply to the oldest batch
+  deferred_signal batch_complete_;
   request_timer commit_timer_, read_timer_;
 };
 

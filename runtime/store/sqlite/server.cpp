@@ -19,11 +19,22 @@ namespace {
 
 /// A cluster has up to 256 nodes, and each may briefly have two connections while it restarts.
 constexpr std::size_t max_connections = 1'000;
-constexpr std::chrono::steady_clock::duration longest_wait_for_more = 1ms;
+/// For each client. Further batches stay in its connection's buffer.
+constexpr std::uint32_t max_batches_in_flight = 8;
 constexpr auto sweep_every = 1h;
-constexpr int idle_poll_ms = 1'000, missing_file_poll_ms = 100, copy_poll_ms = 10;
+constexpr auto idle_poll = 1'000ms, copy_poll = 10ms;
+constexpr int missing_file_poll_ms = 100;
 /// About a second of work for a slow disk, and far below the maximum message size.
 constexpr std::size_t max_reply_bytes = std::size_t{16} << 20;
+
+bool has_writes(std::span<const change> all) {
+  return std::any_of(all.begin(), all.end(), [](const change& c) { return !c.confirms; });
+}
+
+void poll_for(std::vector<pollfd>& all, std::chrono::nanoseconds timeout) {
+  const timespec limit{timeout / 1s, (timeout % 1s).count()};
+  ::ppoll(all.data(), all.size(), &limit, nullptr);
+}
 
 result<void> copy_store_to(sqlite_file& file, const std::string& path,
                            const std::stop_token& stop) {
@@ -90,7 +101,7 @@ result<void> server::serve(int stop) {
       all.push_back({n->line.socket(),
                      static_cast<short>(POLLIN | (n->line.has_more_to_write() ? POLLOUT : 0)), 0});
     const bool has_work = file_->shrink() || copy_.valid();
-    ::poll(all.data(), all.size(), asked() > 0 ? 0 : has_work ? copy_poll_ms : idle_poll_ms);
+    poll_for(all, time_until_transaction().value_or(has_work ? copy_poll : idle_poll));
     if (const auto now = std::chrono::steady_clock::now(); now >= sweep_at_) {
       file_->sweep();
       sweep_at_ = now + sweep_every;
@@ -108,10 +119,7 @@ result<void> server::serve(int stop) {
       if (copied_for_ == n.get()) copied_for_ = nullptr;
       return true;
     });
-    const std::size_t ready = asked();
-    const bool gathers = ready < std::min(expected_, nodes_.size()) &&
-                         std::chrono::steady_clock::now() < not_before_;
-    if (ready > 0 && !gathers)
+    if (time_until_transaction() == 0s)
       if (auto written = answer_all(); !written) return written;
     if (copy_.valid()) continue_copy();
   }
@@ -137,65 +145,94 @@ result<void> server::read_request(node& n) {
     const auto number = file_->take_number();
     if (!number) return number.error();
     n.greeted = true;
-    n.line.put(welcome{protocol, *number, file_->id()});
+    n.line.put(welcome{protocol, *number, file_->id(), max_batches_in_flight});
     n.line.send();
   }
   // Backpressure: read no further request until the last reply has been sent.
-  if (n.greeted && !n.asked && !n.line.has_more_to_write())
-    if (batch asked; n.line.get(asked)) n.asked = std::move(asked);
+  if (!n.greeted || n.line.has_more_to_write()) return {};
+  for (batch next; n.asked.size() < max_batches_in_flight && n.line.get(next); next = {})
+    n.asked.push_back(std::move(next));
   return {};
 }
 
-std::size_t server::asked() const {
-  return static_cast<std::size_t>(std::count_if(
-      nodes_.begin(), nodes_.end(), [](const auto& n) { return n->asked.has_value(); }));
+std::size_t server::waiting_changes() const {
+  std::size_t changes = 0;
+  for (const auto& n : nodes_)
+    for (const batch& b : n->asked) changes += b.changes.size();
+  return changes;
+}
+
+/// Empty if no batch is waiting. Only batches that need a flush anyway wait for others.
+std::optional<std::chrono::steady_clock::duration> server::time_until_transaction() const {
+  bool any = false, writes = false;
+  for (const auto& n : nodes_) {
+    if (n->asked.size() == max_batches_in_flight) return 0s;
+    for (const batch& b : n->asked) {
+      any = true;
+      writes = writes || has_writes(b.changes);
+    }
+  }
+  if (!any) return std::nullopt;
+  if (!writes) return 0s;
+  return group_commit_.time_to_wait(waiting_changes(), std::chrono::steady_clock::now());
 }
 
 /// Writes the waiting changes of all nodes in one transaction, up to a size limit.
 result<void> server::answer_all() {
   std::vector<change> all;
-  std::vector<node*> now;
+  std::vector<node*> included;
   std::size_t bytes = 0;
-  expected_ = asked();
   for (const auto& n : nodes_) {
-    if (!n->asked || bytes > max_reply_bytes) continue;
-    now.push_back(n.get());
-    for (change& c : n->asked->changes) {
-      bytes += c.bytes();
-      all.push_back(std::move(c));
-    }
+    if (n->asked.empty() || bytes > max_reply_bytes) continue;
+    included.push_back(n.get());
+    for (batch& b : n->asked)
+      for (change& c : b.changes) {
+        bytes += c.bytes();
+        all.push_back(std::move(c));
+      }
   }
-  const auto since = std::chrono::steady_clock::now();
-  auto done = write_what_fits(*file_, all);
+  const auto began = std::chrono::steady_clock::now();
+  const auto done = write_what_fits(*file_, all);
   if (!done) return done.error();
-  auto next = done->begin();
-  for (node* n : now) {
-    const batch b = std::move(*n->asked);
-    n->asked.reset();
+  const bool flushed = has_writes(all);
+  // What has arrived before the replies leave comes from other callers.
+  if (flushed)
+    for (const auto& n : nodes_) n->line.receive();
+  std::span<const written> versions{*done};
+  for (node* n : included)
+    if (auto in_place = answer(*n, versions); !in_place) return in_place;
+  if (!flushed) return {};
+  if (auto status = read_requests(); !status) return status;
+  group_commit_.on_commit(all.size(), waiting_changes(), began, std::chrono::steady_clock::now());
+  return {};
+}
+
+/// Answers the node's batches, and removes the results of their changes from `versions`.
+result<void> server::answer(node& n, std::span<const written>& versions) {
+  std::size_t bytes_read = 0;
+  for (const batch& b : std::exchange(n.asked, {})) {
     outcome o;
-    const auto end = next + static_cast<std::ptrdiff_t>(b.changes.size());
-    o.changes.assign(next, end);
-    next = end;
-    if (auto in_place = read(b, o); !in_place) return in_place;
+    const auto own = versions.first(b.changes.size());
+    o.changes.assign(own.begin(), own.end());
+    versions = versions.subspan(own.size());
+    if (auto in_place = read(b, o, bytes_read); !in_place) return in_place;
     if (!b.copy_to.empty()) {
       const auto begun = start_copy(b.copy_to);
       if (begun) {
-        copied_for_ = n;
+        copied_for_ = &n;
         continue;  // answered when the copy has ended
       }
       o = {static_cast<std::uint8_t>(begun.error().code()), begun.error().why()->what};
     }
-    n->line.put(o);
-    n->line.send();
+    n.line.put(o);
   }
-  const auto after = std::chrono::steady_clock::now();
-  not_before_ = after + std::min((after - since) / 2, longest_wait_for_more);
+  n.line.send();
   return {};
 }
 
-/// Performs as many reads as fit into one reply. The client sends the others again.
-result<void> server::read(const batch& b, outcome& o) {
-  std::size_t bytes = 0;
+/// Performs as many reads as fit into a node's replies, which have `bytes` so far. The client sends
+/// the others again.
+result<void> server::read(const batch& b, outcome& o, std::size_t& bytes) {
   for (const look& l : b.looks) {
     if (bytes > max_reply_bytes) break;
     auto found = file_->read(l);

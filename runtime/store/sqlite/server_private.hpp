@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/store/group_commit_private.hpp>
 #include <coppice/runtime/store/sqlite/socket_private.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 
@@ -10,6 +11,7 @@
 #include <future>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <thread>
 #include <utility>
@@ -43,26 +45,26 @@ class server {
   struct node {
     framed_connection line;
     bool greeted = false;
-    std::optional<batch> asked{};
+    std::vector<batch> asked{};
   };
   result<void> serve(int stop);
   bool wait_for_file(int stop, error why);
   void accept_node();
   result<void> read_requests();
   result<void> read_request(node& n);
-  std::size_t asked() const;
+  std::size_t waiting_changes() const;
+  std::optional<std::chrono::steady_clock::duration> time_until_transaction() const;
   result<void> answer_all();
-  result<void> read(const batch& b, outcome& o);
+  result<void> answer(node& n, std::span<const written>& versions);
+  result<void> read(const batch& b, outcome& o, std::size_t& bytes);
   result<void> start_copy(const std::string& path);
   void continue_copy();
 
   std::unique_ptr<sqlite_file> file_;
   const int listening_;
   std::vector<std::unique_ptr<node>> nodes_;
-  // Nodes tend to send their next batch right after a reply. Waiting briefly for them saves a disk
-  // flush.
-  std::size_t expected_ = 0;
-  std::chrono::steady_clock::time_point not_before_{}, sweep_at_{};
+  group_commit group_commit_;
+  std::chrono::steady_clock::time_point sweep_at_{};
   // For `batch::copy_to`.
   std::future<result<void>> copy_;
   std::jthread copy_thread_;

@@ -24,8 +24,9 @@ struct welcome {
   std::uint64_t protocol = store::protocol;
   std::uint64_t number = 0;  ///< greater than all numbers that this store has issued
   std::string store_id{};  ///< see `database::id`; empty from an older build
+  std::uint32_t batches_in_flight = 1;  ///< the limit for this client; an older build sends none
 };
-/// A client has one batch in flight at a time. Its changes are applied before its reads.
+/// Its changes are applied before its reads. A client's batches are applied and answered in order.
 struct batch {
   std::vector<change> changes;
   std::vector<look> looks;

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+
+namespace coppice::store {
+
+/// Decides how long a transaction waits for further changes. Callers tend to send their next change
+/// right after a reply, and waiting briefly for them saves a disk flush. If they take longer, it is
+/// better to flush while they work, so after failed waits only an occasional transaction tries
+/// again. A single caller never waits. Pure.
+class group_commit {
+ public:
+  using clock = std::chrono::steady_clock;
+  static constexpr clock::duration longest_wait = std::chrono::milliseconds{1};
+  static constexpr unsigned max_failures = 3, probe_interval = 32;
+
+  /// A transaction with `changes` has ended, and `waiting` further ones arrived while it ran.
+  void on_commit(std::size_t changes, std::size_t waiting, clock::time_point began,
+                 clock::time_point ended) noexcept {
+    if (expected_ > 1) {
+      failures_ = changes >= expected_ ? 0 : std::min(failures_ + 1, max_failures);
+      since_wait_ = 0;
+    }
+    const bool waits = failures_ < max_failures || ++since_wait_ >= probe_interval;
+    // Some callers do not return, or share their next change with another caller.
+    const std::size_t callers = changes + waiting;
+    expected_ = waits ? callers - callers / 16 : 0;
+    deadline_ = ended + std::min((ended - began) / 2, longest_wait);
+  }
+
+  /// How much longer a transaction with this many changes should wait; zero: it should start.
+  clock::duration time_to_wait(std::size_t changes, clock::time_point now) const noexcept {
+    return changes < expected_ && now < deadline_ ? deadline_ - now : clock::duration::zero();
+  }
+
+ private:
+  std::size_t expected_ = 0;
+  clock::time_point deadline_{};
+  unsigned failures_ = 0;  ///< consecutive waits after which callers were still missing
+  unsigned since_wait_ = 0;  ///< transactions
+};
+
+}  // namespace coppice::store
