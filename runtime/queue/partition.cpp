@@ -228,6 +228,7 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
   const tick timeout = limiter_->spec.each.count();
   call_mark mark{.from = {}, .lane = name_, .event = p.number};
   delivery_progress told = ledger_.progress_for(p.number, p.receiver);
+  const bool waits = !make_early(p, told) && context_of(here_).rules.settle_first;
   mark_position(mark, told);
   mark.delivery =
       std::make_shared<attempt>(here_.home(), limiter_->gate_slot, timeout, std::move(told));
@@ -242,7 +243,7 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
   request* const ready =
       p.timer.prepare(here_, limiter_->consumer.get(), what, p, mark, here_.deadline_in(may_wait));
   if (!ready) return;  // its answer is on the way
-  if (context_of(here_).rules.settle_first) hold(new deferred_send{limiter_->consumer, ready});
+  if (waits) hold(new deferred_send{limiter_->consumer, ready});
   else limiter_->consumer->ask(ready);
 }
 
@@ -284,6 +285,7 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
   if (state_.alone == p.number) {
     touch();
     state_.alone = 0;
+    early_.on_other_change();
   }
   if (serial_deliveries_ > 0) --serial_deliveries_;
   if (code == errc{}) {
@@ -322,6 +324,7 @@ void partition::finish(const pending_delivery& p) {
   if (schedule_.find(p.number)->due != 0) erase(key_of('t', p.number));
   else acknowledge(p.number);
   std::erase_if(state_.suspects, [&p](const queue_suspect& s) { return s.number == p.number; });
+  early_.on_outcome(schedule_.find(p.number)->key);
   schedule_.end(p.number);
   leave_receiver(p);
   --limiter_->messages;

@@ -177,6 +177,7 @@ void partition::before_commit() {
   block_log::pieces put;
   engine_.commit(put);
   for (store::piece& p : put) record_.add_row_to_commit(std::move(p));
+  watch_commit();
   if (!record_.in_turn()) dispatch();  // otherwise a suspended turn dispatches when it ends
   publish_size();
   write_streams();

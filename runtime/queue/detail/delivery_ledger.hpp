@@ -46,6 +46,8 @@ class delivery_ledger {
   /// `receiver`: in an inbox, the hash of the key of the actor that has applied it; otherwise 0.
   void settle(std::uint64_t number, std::uint64_t receiver = 0);
 
+  /// The lowest open number.
+  std::uint64_t floor() const noexcept { return open_from(0); }
   /// The progress to attach to the next delivery of `number`, which must be in the schedule.
   delivery_progress progress_for(std::uint64_t number, std::uint64_t receiver = 0);
   /// That delivery has failed, so a later one repeats what it reported.

@@ -6,6 +6,7 @@
 #include <coppice/runtime/queue/detail/block_log.hpp>
 #include <coppice/runtime/queue/detail/delivery_ledger.hpp>
 #include <coppice/runtime/queue/detail/delivery_limiter.hpp>
+#include <coppice/runtime/queue/detail/early_delivery.hpp>
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
 #include <coppice/runtime/queue/detail/quota.hpp>
 #include <coppice/runtime/queue/detail/receiver_slots.hpp>
@@ -152,6 +153,11 @@ class partition final : private persister::commit_hook {
   void watch_quota();
   void publish_size();
 
+  // Deliveries that do not wait for a commit: partition_early_delivery.cpp.
+  std::size_t early_window() const;
+  void watch_commit();
+  bool make_early(const pending_delivery& p, delivery_progress& progress) const;
+
   // Messages that kill their process: poison_messages.cpp.
   void take_over();
   void clear_suspicion(std::uint64_t life);
@@ -163,7 +169,10 @@ class partition final : private persister::commit_hook {
   std::string letter_key(std::uint64_t number, std::uint32_t died) const;
   template <class T>
   void write(std::string key, const T& what);
-  void erase(std::string key) { record_.add_row({std::move(key), {}}); }
+  void erase(std::string key) {
+    early_.on_other_change();
+    record_.add_row({std::move(key), {}});
+  }
   void touch() {
     if (record_.in_turn()) record_.will_change();
   }
@@ -214,6 +223,7 @@ class partition final : private persister::commit_hook {
 
   partition_schedule schedule_;
   delivery_ledger ledger_{schedule_, state_.last};
+  early_delivery early_{early_window()};
   block_log engine_;
   std::unique_ptr<partition_loader> loader_;  ///< until the partition is open
   const std::unique_ptr<stream_table> streams_;
