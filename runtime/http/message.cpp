@@ -14,6 +14,8 @@ namespace coppice::http {
 
 namespace {
 
+constexpr std::size_t usual_head_bytes = 256;
+
 bool is_alphanumeric_or(std::string_view others, std::string_view text) {
   return std::all_of(text.begin(), text.end(), [&](char c) {
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
@@ -35,9 +37,21 @@ bool is_singleton_header(std::string_view name) {
 
 void append_header(std::string& head, std::string_view name, std::string_view value) {
   head.append(name).append(": ");
+  const auto start = std::ssize(head);
+  head.append(value);
   // A line break in a value, which may be a user's text, would begin another header.
-  for (const char c : value) head += static_cast<unsigned char>(c) < ' ' || c == 0x7f ? ' ' : c;
+  std::replace_if(
+      head.begin() + start, head.end(),
+      [](char c) { return static_cast<unsigned char>(c) < ' ' || c == 0x7f; }, ' ');
   head += "\r\n";
+}
+
+/// Valid until the next call on this thread.
+std::string_view cached_date(std::time_t now) {
+  thread_local std::time_t formatted_at = 0;
+  thread_local std::string text;
+  if (text.empty() || now != formatted_at) text = format_date(formatted_at = now);
+  return text;
 }
 
 }  // namespace
@@ -90,8 +104,10 @@ bool allows_content(unsigned status) { return status != 204 && status != 205 && 
 
 std::string format_head(const response& answer, response_framing framing, std::time_t now) {
   const auto reason = obsolete_reason(static_cast<boost::beast::http::status>(answer.status));
-  std::string head =
-      "HTTP/1.1 " + std::to_string(answer.status) + ' ' + std::string{reason} + "\r\n";
+  std::string head;
+  head.reserve(usual_head_bytes);
+  head.append("HTTP/1.1 ").append(std::to_string(answer.status)).append(" ");
+  head.append(reason.data(), reason.size()).append("\r\n");
   const auto& headers = answer.headers;
   const auto occurs = [&](const char* name, auto from) {
     return std::any_of(from, headers.end(),
@@ -103,7 +119,7 @@ std::string format_head(const response& answer, response_framing framing, std::t
   if (allows_content(answer.status)) by_default("Content-Type", answer.content_type);
   by_default("Cache-Control", "no-store");
   by_default("X-Content-Type-Options", "nosniff");
-  by_default("Date", format_date(now));
+  by_default("Date", cached_date(now));
   for (auto h = headers.begin(); h != headers.end(); ++h) {
     const std::string name = small_letters(h->first);
     const bool replaced = is_singleton_header(name) && occurs(name.c_str(), h + 1);
