@@ -51,9 +51,9 @@ struct held_store {
   /// Looks wait behind commits, as in any engine.
   void go_on() {
     while (commits.empty() && !looks.empty()) {
-      auto [what, slot] = std::move(looks.front());
+      auto next = std::move(looks.front());
       looks.pop_front();
-      slot.answer(all.read(what));
+      next.second.answer(all.read(next.first));
     }
   }
 
