@@ -53,6 +53,10 @@ std::function<void()> bridge_context::waker() const {
   };
 }
 
+void bridge_context::request_poll() const {
+  if (!std::exchange(is_poll_requested, true)) waker()();
+}
+
 bool bridge_context::is_active() const noexcept {
   return queue->active_partitions.load(std::memory_order_relaxed) > 0;
 }

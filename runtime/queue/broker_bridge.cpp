@@ -77,6 +77,7 @@ bool broker_bridge::is_busy() const {
 
 void broker_bridge::poll() {
   const trace_scope serves_all_messages{nullptr};
+  context_->is_poll_requested = false;
   const auto begun = context_->here.home().time();
   publish();
   if (broker_->partitioned()) {
@@ -120,7 +121,7 @@ void broker_bridge::enqueue(std::string body, std::optional<std::string> key,
   event_broker::headers with{current_traceparent(), context_->wall_ms(), std::move(key)};
   if (unordered_) unordered_->add(std::move(body), std::move(slot), std::move(with));
   else enqueue_in_order({0, std::move(body), std::move(slot), std::move(with)});
-  poll();
+  context_->request_poll();
 }
 
 void broker_bridge::enqueue_in_order(broker_window::message m) {

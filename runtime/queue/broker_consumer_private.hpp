@@ -23,10 +23,13 @@ struct bridge_context {
   const broker_codec& codec;
   const std::shared_ptr<delivery_limiter> queue;
   const cell_ptr partitions;
+  mutable bool is_poll_requested = false;
 
   std::int64_t wall_ms() const noexcept;
   /// Makes the bridge poll. It may be called on any thread.
   std::function<void()> waker() const;
+  /// Makes the bridge poll once, after the messages and replies that are waiting for it.
+  void request_poll() const;
   /// False while the queue is paused or the node is drained.
   bool is_active() const noexcept;
   /// Whether the node is stopping, and starts no more deliveries.

@@ -62,7 +62,6 @@ class partitioned_consumer final : public broker_consumer {
   bool delivers() const { return !stopping_ && bridge_.is_active() && !bridge_.is_gate_closed(); }
   void report_trouble(std::string_view what, const std::string& why);
 
-  void run();
   /// Returns whether the broker may have more records.
   bool fetch(std::size_t most);
   void assign(const partitioned_broker::position& at);
@@ -128,11 +127,6 @@ void partitioned_consumer::report_trouble(std::string_view what, const std::stri
   log(bridge_.owner, log_level::warning, what, {{"queue", queue_.spec.id}, {"why", why}});
 }
 
-void partitioned_consumer::poll() {
-  if (now() >= next_maintenance_) maintain();
-  run();
-}
-
 void partitioned_consumer::stop() {
   stopping_ = true;
   next_maintenance_ = 0;
@@ -141,20 +135,20 @@ void partitioned_consumer::stop() {
 // ---- fetching -----------------------------------------------------------------------------------
 
 /// Fetches only while permits are free, so a backlog stays on the broker.
-void partitioned_consumer::run() {
+void partitioned_consumer::poll() {
   constexpr std::size_t batch = 256;
   constexpr int most_batches = 8;
-  const trace_scope serves_all_messages{nullptr};
   const auto is_starving = [this] {
     return delivers() && deliveries_.size() < queue_.spec.in_hand;
   };
+  if (now() >= next_maintenance_) maintain();
   dispatch();
   for (int batches = 1; is_starving(); ++batches) {
     const bool has_more = fetch(batch);
     dispatch();
     if (!has_more) break;
     if (batches < most_batches) continue;
-    bridge_.waker()();  // producers and replies get their turn first
+    bridge_.request_poll();  // producers and replies get their turn first
     break;
   }
   if (releasing_ || broker_revokes_) release_streams();
@@ -242,7 +236,7 @@ void partitioned_consumer::deliver(delivery_iterator d) {
       event, {.from = {}, .lane = d->of->name, .event = delivery_number(r.offset)},
       records.progress(), queue_.spec.each.count(), [this, d](const result<void>& outcome) {
         answered(d, outcome);
-        run();
+        bridge_.request_poll();
       });
 }
 
@@ -305,7 +299,7 @@ void partitioned_consumer::sync(const stream_ptr& s) {
         s->state.synced(std::move(*known), offered, now());
         mark_runnable(s);
         sync(s);
-        run();
+        bridge_.request_poll();
       });
 }
 
