@@ -21,7 +21,7 @@ inline constexpr bool is_traced =
 
 void retain_span(trace_span* x) noexcept;
 void release_span(trace_span* x) noexcept;
-/// A new span with one reference. Null: the trace is too deep.
+/// A new span with one reference. Null: the trace is too deep, or the parent has 1,000 children.
 [[gnu::cold]] trace_span* make_child_span(const trace_span& parent,
                                           const event_type& event) noexcept;
 /// Records the span, and releases one reference.

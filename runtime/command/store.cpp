@@ -45,7 +45,7 @@ int start_failed(const error& why, const terminal& to) {
 void close_waiting_connections(int listening) {
   constexpr int max_closed = 1'000;
   pollfd waiting{listening, POLLIN, 0};
-  for (int i = 0; i<max_closed&& ::poll(&waiting, 1, 0)> 0; ++i)
+  for (int i = 0; (i < max_closed) && (::poll(&waiting, 1, 0) > 0); ++i)
     if (!store::unique_fd{::accept4(listening, nullptr, nullptr, SOCK_CLOEXEC)}) break;
 }
 

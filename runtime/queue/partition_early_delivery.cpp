@@ -33,15 +33,15 @@ std::size_t partition::early_window() const {
 
 /// Called before a commit. The changes of a suspended turn are not part of that commit.
 void partition::watch_commit() {
-  if (!early_.is_enabled() || record_.in_turn()) return;
-  record_.defer_to_commit(
-      new deferred_checkpoint{early_, early_.begin_commit(state_.last, ledger_.floor())});
+  if (!early_.is_enabled() || early_.is_committing() || record_.in_turn()) return;
+  record_.defer_to_commit(new deferred_checkpoint{
+      early_, early_.begin_commit(state_.last, ledger_.floor(), here_.now())});
 }
 
 /// If `p` may be sent at once, reduces `progress` to what is committed and returns true.
 bool partition::make_early(const pending_delivery& p, delivery_progress& progress) const {
   if (serial_deliveries_ > 0 || p.probe || has_position(p.number) ||
-      !early_.allows(p.number, p.what.event.key, schedule_.in_flight()))
+      !early_.allows(p.number, p.what.event.key, schedule_.in_flight(), here_.now()))
     return false;
   progress = {
       .floor = early_.committed_floor(), .origin = progress.origin, .previous = progress.previous};

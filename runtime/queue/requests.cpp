@@ -63,6 +63,7 @@ void partition::answer(const queue_call& c, queue_report& to) {
   if ((c.what == pause || c.what == resume) && state_.paused != (c.what == pause)) {
     record_.will_change();
     state_.paused = c.what == pause;
+    early_.on_other_change();
     ++to.changed;
   }
   dispatch();

@@ -88,40 +88,50 @@ struct stalled_queue : service {
 
 TEST_CASE("a message is early only when it and the outcomes of its key are committed") {
   early_delivery early{8};
-  CHECK_FALSE(early.allows(1, 7, 1));
-  const auto first = early.begin_commit(3, 1);
+  CHECK_FALSE(early.allows(1, 7, 1, 0));
+  const auto first = early.begin_commit(3, 1, 0);
   early.on_outcome(7);
-  CHECK_FALSE(early.allows(2, 9, 1));
+  CHECK_FALSE(early.allows(2, 9, 1, 0));
 
   early.on_committed(first);
-  CHECK(early.allows(3, 9, 1));
-  CHECK_FALSE(early.allows(4, 9, 1));
-  CHECK_FALSE(early.allows(2, 7, 1));
+  CHECK(early.allows(3, 9, 1, 0));
+  CHECK_FALSE(early.allows(4, 9, 1, 0));
+  CHECK_FALSE(early.allows(2, 7, 1, 0));
   CHECK(early.committed_floor() == 1);
 
-  early.on_committed(early.begin_commit(3, 2));
-  CHECK(early.allows(2, 7, 1));
+  early.on_committed(early.begin_commit(3, 2, 0));
+  CHECK(early.allows(2, 7, 1, 0));
   CHECK(early.committed_floor() == 2);
+}
+
+TEST_CASE("no delivery is early a second after the last successful commit began") {
+  early_delivery early{8};
+  const auto commit = early.begin_commit(3, 1, 5'000);
+  CHECK(early.is_committing());
+  early.on_committed(commit);
+  CHECK_FALSE(early.is_committing());
+  CHECK(early.allows(2, 9, 1, 6'000));
+  CHECK_FALSE(early.allows(2, 9, 1, 6'001));
 }
 
 TEST_CASE("no delivery is early while a retry record or a dead letter is uncommitted") {
   early_delivery early{8};
-  const auto before = early.begin_commit(3, 1);
+  const auto before = early.begin_commit(3, 1, 0);
   early.on_other_change();
   early.on_committed(before);
-  CHECK_FALSE(early.allows(2, 9, 1));
-  early.on_committed(early.begin_commit(3, 1));
-  CHECK(early.allows(2, 9, 1));
+  CHECK_FALSE(early.allows(2, 9, 1, 0));
+  early.on_committed(early.begin_commit(3, 1, 0));
+  CHECK(early.allows(2, 9, 1, 0));
 }
 
 TEST_CASE("early deliveries stop when their window is full of uncommitted outcomes") {
   early_delivery early{3}, disabled{0};
-  for (early_delivery* each : {&early, &disabled}) each->on_committed(each->begin_commit(9, 1));
+  for (early_delivery* each : {&early, &disabled}) each->on_committed(each->begin_commit(9, 1, 0));
   early.on_outcome(1);
   early.on_outcome(2);
-  CHECK(early.allows(3, 3, 1));
-  CHECK_FALSE(early.allows(3, 3, 2));
-  CHECK_FALSE(disabled.allows(3, 3, 1));
+  CHECK(early.allows(3, 3, 1, 0));
+  CHECK_FALSE(early.allows(3, 3, 2, 0));
+  CHECK_FALSE(disabled.allows(3, 3, 1, 0));
 }
 
 TEST_CASE(
