@@ -5,6 +5,7 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 
 #include <cerrno>
 #include <cstdio>
@@ -84,11 +85,15 @@ sqlite_watch::sqlite_watch(sqlite3* db, const std::string& path)
 bool sqlite_watch::is_ready() const noexcept { return !main_.written && !wal_.written; }
 
 sqlite_watch::placement sqlite_watch::locate(const watched& file, const std::string& path) {
-  struct stat status {};
-  if (::stat(path.c_str(), &status) != 0)
+  // Unlike `stat`, this reads no timestamps. Since Linux 6.13, reading them makes the next write
+  // update the inode, and the following sync may then write it too.
+  struct statx status {};
+  if (::statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_SIZE, &status) != 0)
     return {errno == ENOENT || errno == ENOTDIR ? location::missing : location::unknown};
-  const bool same = status.st_dev == file.device && status.st_ino == file.inode;
-  return {same ? location::in_place : location::replaced, status.st_size};
+  const bool same = makedev(status.stx_dev_major, status.stx_dev_minor) == file.device &&
+                    status.stx_ino == file.inode;
+  return {same ? location::in_place : location::replaced,
+          static_cast<sqlite3_int64>(status.stx_size)};
 }
 
 std::optional<sqlite_watch::sample> sqlite_watch::read_sample(const watched& file,
