@@ -23,7 +23,10 @@ namespace coppice::detail {
 class partitioned_consumer final : public broker_consumer {
  public:
   partitioned_consumer(const bridge_context& bridge, partitioned_broker& from);
-  ~partitioned_consumer() override { assigned_.value = 0; }
+  ~partitioned_consumer() override {
+    assigned_.value = 0;
+    queue_.in_flight.take_out(in_flight_);
+  }
 
   void poll() override;
   void stop() override;
@@ -86,6 +89,7 @@ class partitioned_consumer final : public broker_consumer {
   delivery_limiter& queue_;
   partitioned_broker& broker_;
   metric_series &assigned_, &lost_, &skipped_;
+  std::atomic<double> in_flight_{0};  ///< a part of the queue's gauge
   std::map<std::int32_t, stream_ptr> streams_;
   std::deque<stream_ptr> runnable_;  ///< they may have a record to deliver
   std::list<delivery> deliveries_;
@@ -113,7 +117,9 @@ partitioned_consumer::partitioned_consumer(const bridge_context& bridge, partiti
       lost_(metric(metric_kind::counter, "coppice_queue_lost_total",
                    "Records that the broker deleted before they were consumed.")),
       skipped_(metric(metric_kind::counter, "coppice_queue_skipped_total",
-                      "Records that were read again although they had been processed.")) {}
+                      "Records that were read again although they had been processed.")) {
+  queue_.in_flight.put_in(in_flight_);
+}
 
 metric_series& partitioned_consumer::metric(metric_kind kind, const char* name,
                                             const char* help) const {
@@ -353,6 +359,7 @@ void partitioned_consumer::maintain() {
   }
   if (!offsets.empty()) broker_.commit(offsets);
   assigned_.value = static_cast<double>(streams_.size());
+  in_flight_ = static_cast<double>(deliveries_.size());
 }
 
 void partitioned_consumer::maintain(const stream_ptr& s) {

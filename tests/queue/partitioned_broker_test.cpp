@@ -371,6 +371,7 @@ TEST_CASE("slow handlers cause no rebalance, and a backlog stays on the broker")
     s.produce(numbered(200, 100'000), partition);
   s.run.advance(200s);
   CHECK(s.topic.assignments == 1);
+  CHECK(s.metric("in_hand") == 64);
   CHECK(s.topic.fetched_bytes < std::size_t{48} << 20);
 }
 

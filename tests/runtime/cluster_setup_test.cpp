@@ -178,7 +178,12 @@ const std::set<std::string> read_in_place{"cluster.profile",
                                           "queue.password",
                                           "queue.ca",
                                           "queue.certificate",
-                                          "queue.key"};
+                                          "queue.key",
+                                          "queue.topic",
+                                          "queue.group",
+                                          "queue.sasl",
+                                          "queue.generation",
+                                          "queue.properties"};
 
 detail::value changed(const detail::key& k, const detail::value& before) {
   using detail::key_type;
