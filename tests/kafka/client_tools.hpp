@@ -25,7 +25,7 @@
 namespace kafka_tools {
 
 using namespace std::chrono_literals;
-using coppice::errc;
+using errc = coppice::errc;
 using coppice::detail::partitioned_broker;
 
 /// Kafka's numbers for the requests in which tests inject errors.
