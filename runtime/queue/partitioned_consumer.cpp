@@ -144,6 +144,7 @@ void partitioned_consumer::stop() {
 void partitioned_consumer::poll() {
   constexpr std::size_t batch = 256;
   constexpr int most_batches = 8;
+  const trace_scope serves_all_messages{nullptr};
   const auto is_starving = [this] {
     return delivers() && deliveries_.size() < queue_.spec.in_hand;
   };
@@ -242,7 +243,7 @@ void partitioned_consumer::deliver(delivery_iterator d) {
       event, {.from = {}, .lane = d->of->name, .event = delivery_number(r.offset)},
       records.progress(), queue_.spec.each.count(), [this, d](const result<void>& outcome) {
         answered(d, outcome);
-        bridge_.request_poll();
+        poll();  // waiting for the other replies would leave the consumer idle
       });
 }
 
