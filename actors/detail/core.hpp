@@ -48,9 +48,9 @@ struct slice_mark {
 };
 
 /// Work that is put off to the end of the slice that made it, so that it is done once for all
-/// events of the slice: what they send to another node leaves in one write. A job that goes on
-/// alone puts it off over several slices, but not beyond the handler in which the clock's next
-/// millisecond begins. If that handler goes on for milliseconds, see `overdue_work`.
+/// events of the slice: what they send to another node leaves in one write. A worker defers it
+/// further while the job continues or other jobs are ready, but not beyond the handler in which the
+/// clock's next millisecond begins. If that handler goes on for milliseconds, see `overdue_work`.
 class after_slice {
  public:
   virtual void slice_ended() noexcept = 0;
