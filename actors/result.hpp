@@ -65,6 +65,7 @@ struct cause {
   std::string where;  ///< path of the actor it happened to; empty if none
   std::uint32_t incarnation = 0;  ///< which incarnation of it; 0 if none
   cause_ptr because;  ///< the link nearer to the root; null at the root
+  std::uint8_t kind = 0;  ///< a `failure_kind`; see failure_kind.hpp
 };
 
 /// A chain may not grow without end; links past this depth are left out at the near side.

@@ -2,6 +2,7 @@
 #include <coppice/runtime/durable/detail/idempotency.hpp>
 
 #include <coppice/actors/detail/clipped.hpp>
+#include <coppice/actors/failure_kind.hpp>
 #include <coppice/runtime/durable/detail/receiver.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
@@ -81,7 +82,7 @@ void idempotent_turn::refuse(std::string why) {
 }
 
 error idempotent_turn::stored_error() const {
-  return error{static_cast<errc>(stored_->code), stored_->reply};
+  return error{static_cast<errc>(stored_->code), cause_of_kind(stored_->kind, stored_->reply)};
 }
 
 void idempotent_turn::remember_reply(std::span<const std::byte> bytes, bool is_encoded) {
@@ -95,18 +96,19 @@ void idempotent_turn::remember_error(const error& why) {
   constexpr std::size_t max_error_bytes = 4'096;
   const call_mark* const mark = persister_.mark();
   if (why.code() == errc::later || (mark && mark->delivery)) return;
-  if (is_final(why.code()) || persister_.has_written())
-    write(why.code(), why.why() ? clipped(why.why()->what, max_error_bytes) : std::string{});
+  if (!is_final(why.code()) && !persister_.has_written()) return;
+  if (!why.why()) return write(why.code(), {});
+  write(why.code(), clipped(why.why()->what, max_error_bytes), why.why()->kind);
 }
 
-void idempotent_turn::write(errc code, std::string reply) {
+void idempotent_turn::write(errc code, std::string reply, std::uint8_t kind) {
   const std::int64_t expiry =
       persister_.wall_now() + persister_.own_group()->idempotency_ttl.count();
   persister_.will_add_rows();
   persister_.add_row(
       {key_at_time(prefix_, expiry),
        row_value(idempotency_record{std::move(fingerprint_), static_cast<std::uint8_t>(code),
-                                    std::move(reply)})});
+                                    std::move(reply), kind})});
   persister_.add_row(
       {key_at_time(std::string{expiry_root}, expiry) + prefix_.substr(1), row_value(done{})});
 }

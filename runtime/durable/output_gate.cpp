@@ -2,6 +2,7 @@
 #include <coppice/runtime/durable/detail/output_gate.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/failure_kind.hpp>
 #include <coppice/supervision/calls.hpp>
 
 #include <utility>
@@ -43,6 +44,7 @@ std::vector<std::byte> failed_outcome(const error& why) {
   writer to{bytes};
   to.unsigned_integer(static_cast<std::uint64_t>(why.code()));
   to.text(why.why() ? why.why()->what : std::string{});
+  if (why.why() && why.why()->kind != 0) to.unsigned_integer(why.why()->kind);
   return bytes;
 }
 
@@ -58,10 +60,11 @@ void deferred_stored_reply::release() noexcept {
   std::string_view why = "the stored reply cannot be decoded";
   if (from.unsigned_integer(code) && code == 0 && x->type->event->wire->decode_reply(x, from))
     return answer(x);
-  if (code != 0) from.text(why);
+  std::uint64_t kind = 0;
+  if (code != 0 && from.text(why) && from.left() > 0) from.unsigned_integer(kind);
   x->stage = request_stage::begun;
   answer_failed(x, code != 0 ? static_cast<errc>(code) : errc::unanswered,
-                make_cause(std::string{why}));
+                cause_of_kind(static_cast<std::uint8_t>(kind), std::string{why}));
 }
 
 }  // namespace coppice::detail

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/wire/messages_private.hpp>
 
+#include <coppice/actors/failure_kind.hpp>
+
 namespace coppice::wire {
 
 using detail::reader;
@@ -43,14 +45,14 @@ bool get_path(reader& from, std::string_view& path) {
   return (path.size() <= longest_path && path.starts_with('/')) || from.fail("an invalid path");
 }
 
-/// An array of [what, where, incarnation]. Where it happened on this node, the node's name is put
-/// before the path.
+/// An array of [what, where, incarnation], each followed by its failure kind if it has one. Where
+/// it happened on this node, the node's name is put before the path.
 void put_causes(writer& to, const cause_ptr& chain, std::string_view node) {
   std::size_t n = 0;
   for (const cause* c = chain.get(); c && n < max_cause_depth; c = c->because.get()) ++n;
   to.array(n);
   for (const cause* c = chain.get(); n > 0; c = c->because.get(), --n) {
-    to.array(3);
+    to.array(c->kind == 0 ? 3 : 4);
     to.text(cut(c->what));
     if (c->where.starts_with('/')) {
       std::string place{node};
@@ -60,6 +62,7 @@ void put_causes(writer& to, const cause_ptr& chain, std::string_view node) {
       to.text(cut(c->where));
     }
     to.unsigned_integer(c->incarnation);
+    if (c->kind != 0) to.unsigned_integer(c->kind);
   }
 }
 
@@ -70,6 +73,7 @@ bool get_causes(reader& from, cause_ptr& chain) {
   struct link {
     std::string_view what, where;
     std::uint32_t incarnation = 0;
+    std::uint8_t kind = 0;
   };
   std::vector<link> links(n);
   for (link& l : links) {
@@ -77,13 +81,14 @@ bool get_causes(reader& from, cause_ptr& chain) {
     if (!from.array(fields)) return false;
     if (fields < 3) return from.fail("a cause has too few fields");
     if (!from.text(l.what) || !from.text(l.where) || !get_number(from, l.incarnation) ||
-        !skip_rest(from, fields - 3))
+        (fields > 3 && (!get_number(from, l.kind) || !skip_rest(from, fields - 4))))
       return false;
   }
   chain = nullptr;
   for (std::size_t i = n; i-- > 0;)
-    chain = make_cause(std::string{cut(links[i].what)}, std::string{cut(links[i].where)},
-                       links[i].incarnation, std::move(chain));
+    chain = detail::cause_of_kind(links[i].kind, std::string{cut(links[i].what)},
+                                  std::string{cut(links[i].where)}, links[i].incarnation,
+                                  std::move(chain));
   return true;
 }
 

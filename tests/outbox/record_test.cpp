@@ -2,10 +2,13 @@
 // Every later build reads the rows of the outbox, reminders, subscriptions and idempotency keys.
 #include "bank.hpp"
 
+#include <coppice/actors/failure_kind.hpp>
+#include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 
 #include <unistd.h>
 
@@ -105,4 +108,20 @@ TEST_CASE("messages, reminders, subscriptions and keys of an earlier build are r
   CHECK(s.seen_by("cy") == texts{"published", "later"});
   CHECK(s.seen_by("dee") == texts{"daily", "daily"});
   CHECK(s.rows("i/") + s.rows("x/") == 0);
+}
+
+TEST_CASE("the stored reply for an idempotency key is read with and without a failure kind") {
+  std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/idempotency-rows.txt"};
+  for (const failure_kind kind : {failure_kind::unspecified, failure_kind::conflict}) {
+    std::string name, digits, bytes;
+    REQUIRE(static_cast<bool>(file >> name >> digits));
+    for (std::size_t i = 0; i < digits.size(); i += 2)
+      bytes += static_cast<char>(detail::hex_in<unsigned>(digits.substr(i, 2)));
+    detail::idempotency_record row;
+    REQUIRE(detail::read_value(bytes, row));
+    CHECK(errc{row.code} == errc::failed);
+    CHECK(row.reply == "no");
+    CHECK(failure_kind{row.kind} == kind);
+    if (kind != failure_kind::unspecified) CHECK(detail::row_value(row) == bytes);
+  }
 }

@@ -31,6 +31,7 @@ struct idempotency_record {
   std::vector<std::uint64_t> fingerprint{};
   std::uint8_t code = 0;  ///< an `errc`; 0: success
   std::string reply{};  ///< encoded, or the error's text
+  std::uint8_t kind = 0;  ///< the error's `failure_kind`
 };
 
 /// One turn of a request with an idempotency key.
@@ -88,7 +89,7 @@ class idempotent_turn {
   error stored_error() const;
   void remember_reply(std::span<const std::byte> bytes, bool is_encoded);
   void remember_error(const error& why);
-  void write(errc code, std::string reply);
+  void write(errc code, std::string reply, std::uint8_t kind = 0);
 
   persister& persister_;
   std::string key_;  ///< empty: the request has none

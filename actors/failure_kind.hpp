@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/result.hpp>
+
+#include <cstdint>
+#include <string>
+
+/// Lets a handler say why it refuses a request, so that a caller need not parse the message.
+///
+///     return coppice::fail(coppice::failure_kind::not_found, "no such auction");
+///
+/// The code is still `errc::failed`. An HTTP listener maps the kinds to 404, 409 and 403.
+namespace coppice {
+
+/// The numbers are stored and sent to other nodes: append new ones.
+enum class failure_kind : std::uint8_t { unspecified, not_found, conflict, forbidden };
+
+error fail(failure_kind kind, std::string what);
+
+/// The kind that a handler gave to this error. It is `unspecified` for other codes than `failed`,
+/// for an error that only has such a failure as its cause, and after a node of a release without
+/// kinds has passed the error on.
+failure_kind failure_kind_of(const error& e) noexcept;
+
+namespace detail {
+/// `make_cause` with a kind, which may be one that this build does not know.
+cause_ptr cause_of_kind(std::uint8_t kind, std::string what, std::string where = {},
+                        std::uint32_t incarnation = 0, cause_ptr because = nullptr);
+}  // namespace detail
+
+}  // namespace coppice
