@@ -26,6 +26,8 @@ add_executable(bench_coppice_remote_rows coppice_remote_rows.cpp coppice_trouble
                                          coppice_pool_rows.cpp coppice_outbox_rows.cpp
                                          coppice_reminder_rows.cpp coppice_monitoring_rows.cpp)
 target_link_libraries(bench_coppice_remote_rows PRIVATE coppice_runtime SQLite::SQLite3 CURL::libcurl)
+set_source_files_properties(coppice_http_rows.cpp PROPERTIES
+                            COMPILE_DEFINITIONS "BENCH_SOURCES=\"${CMAKE_CURRENT_SOURCE_DIR}\"")
 
 # A whole service in one process and on three nodes, and Redis. These are built only on request,
 # so that a default build does not need hiredis.

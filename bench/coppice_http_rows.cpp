@@ -7,6 +7,7 @@
 
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/http/fetch.hpp>
+#include <coppice/runtime/http/routes.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <curl/curl.h>
@@ -22,6 +23,7 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/beast/core/flat_buffer.hpp>
 #include <boost/beast/http.hpp>
+#include <boost/json.hpp>
 
 namespace coppice::bench {
 
@@ -108,6 +110,61 @@ void serve_door(const tell& where) {
                              top.add<http::door>("door", at, top.add<greeter>("greeter"));
                          top.add<porter>("porter", door, &where);
                        }};
+  std::this_thread::sleep_for(1h);
+}
+
+// ---- a JSON API, with routes and by hand --------------------------------------------------------
+
+struct offer_taken {
+  std::string id, leader;
+  std::int64_t cents = 0;
+};
+struct make_offer {
+  std::string id, bidder;
+  std::int64_t cents = 0;
+  using reply = offer_taken;
+};
+class auctioneer : public actor<make_offer> {
+ public:
+  offer_taken on(make_offer o) { return {std::move(o.id), std::move(o.bidder), o.cents}; }
+};
+
+class hand_written_api : public actor<http::request> {
+ public:
+  explicit hand_written_api(ref<make_offer> to) : to_(std::move(to)) {}
+  void on(const http::request& r, reply_slot<http::response> slot) {
+    constexpr std::string_view prefix = "/auctions/";
+    const std::size_t end = r.path.find('/', prefix.size());
+    check(r.method == "POST" && r.path.starts_with(prefix) && r.path.substr(end) == "/bids",
+          "an unknown route");
+    const boost::json::value body = boost::json::parse(r.body);
+    ask(to_,
+        make_offer{r.path.substr(prefix.size(), end - prefix.size()),
+                   std::string{body.at("bidder").as_string()}, body.at("cents").as_int64()},
+        5s)
+        .then([slot = std::move(slot)](const result<offer_taken>& taken) mutable {
+          const boost::json::object reply{
+              {"id", taken->id}, {"leader", taken->leader}, {"cents", taken->cents}};
+          slot.answer(http::response{.body = boost::json::serialize(reply)});
+        });
+  }
+
+ private:
+  ref<make_offer> to_;
+};
+
+void serve_api(const tell& where, bool routed) {
+  coppice::system home;
+  supervised_tree tree{
+      home, "site", [&](children& top) {
+        const auto offers = top.add<auctioneer>("auctioneer");
+        http::routes api;
+        api.post<make_offer>("/auctions/{id}/bids", offers);
+        const auto door = top.add<http::door>(
+            "door", http::door_options{.address = "127.0.0.1:0"},
+            routed ? top.add<http::router>("api", api) : top.add<hand_written_api>("api", offers));
+        top.add<porter>("porter", door, &where);
+      }};
   std::this_thread::sleep_for(1h);
 }
 
@@ -216,6 +273,17 @@ void http_door(std::chrono::seconds) {
   by_turns(
       "http_door", [&] { return asked_by_wrk(door.url(), at_a_time, measured); },
       [&] { return asked_by_wrk(bare.url(), at_a_time, measured); });
+}
+
+void http_routes(std::chrono::seconds) {
+  const served routed{[](const tell& where) { serve_api(where, true); }};
+  const served by_hand{[](const tell& where) { serve_api(where, false); }};
+  const auto post_to = [](const served& api) {
+    return asked_by_wrk(api.url() + "auctions/vase/bids", at_a_time, measured,
+                        BENCH_SOURCES "/post_bid.lua");
+  };
+  by_turns(
+      "http_routes", [&] { return post_to(routed); }, [&] { return post_to(by_hand); });
 }
 
 void http_client(std::chrono::seconds) {

@@ -7,6 +7,7 @@
 namespace coppice::bench {
 
 void http_door(std::chrono::seconds);
+void http_routes(std::chrono::seconds);
 void http_client(std::chrono::seconds);
 
 }  // namespace coppice::bench

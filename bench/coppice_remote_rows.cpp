@@ -335,6 +335,7 @@ constexpr row<std::chrono::seconds> rows[] = {
     {"group_rtt_p50", &group_rtt},
     {"guarded_rtt_p50", &guarded_rtt},
     {"http_door", &http_door},
+    {"http_routes", &http_routes},
     {"http_client", &http_client},
     {"traced_http", &traced_http},
     {"dashboards_10", &dashboards_10},

@@ -65,12 +65,13 @@ class served {
   std::string url_;
 };
 
-/// Requests per second.
+/// Requests per second. `script`: a Lua file that describes the request; empty: a GET.
 inline double asked_by_wrk(const std::string& url, std::uint32_t at_a_time,
-                           std::chrono::seconds measured) {
-  const auto told = run({"wrk", "-t1", "-c" + std::to_string(at_a_time),
-                         "-d" + std::to_string(measured.count()), url},
-                        30s);
+                           std::chrono::seconds measured, const std::string& script = {}) {
+  strings command{"wrk", "-t1", "-c" + std::to_string(at_a_time),
+                  "-d" + std::to_string(measured.count()), url};
+  if (!script.empty()) command.insert(command.end() - 1, {"-s", script});
+  const auto told = run(command, 30s);
   constexpr std::string_view label = "Requests/sec:";
   const auto at = told.output.find(label);
   check(told.failure.empty() && at != std::string::npos,

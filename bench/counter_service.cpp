@@ -132,8 +132,12 @@ class operation {
 };
 
 struct poll_backlog {};
+struct poll_consumed {
+  std::uint64_t expected;
+  std::shared_ptr<operation> op;
+};
 
-class router : public coppice::actor<http::request, poll_backlog> {
+class router : public coppice::actor<http::request, poll_backlog, poll_consumed> {
  public:
   router(coppice::ref<increment, peek, fill> counters, coppice::ref<job> jobs,
          coppice::ref<large_job> large_jobs, backlog_progress* backlog)
@@ -156,6 +160,7 @@ class router : public coppice::actor<http::request, poll_backlog> {
     else op->check(coppice::result<count>{coppice::fail("unknown path " + request.path)});
   }
 
+  void on(const poll_consumed& p) { await_consumed(p.expected, p.op); }
   void on(const poll_backlog&) {
     if (backlog_->consumed >= backlog_request_->value) backlog_request_.reset();
     else send_after("backlog", 10ms, poll_backlog{});
@@ -170,7 +175,7 @@ class router : public coppice::actor<http::request, poll_backlog> {
         .then([op](const coppice::result<typename Event::reply>& reply) { op->check(reply); });
   }
 
-  /// Sums the queue's counters until they reach `expected`.
+  /// Sums the queue's counters until they reach `expected`. It pauses, so as not to slow the queue.
   void await_consumed(std::uint64_t expected, const shared_operation& op) {
     op->value = 0;
     const auto pending = std::make_shared<unsigned>(workload::keys);
@@ -179,7 +184,8 @@ class router : public coppice::actor<http::request, poll_backlog> {
           .then([this, expected, pending, op](const coppice::result<count>& reply) {
             if (!op->check(reply)) return;
             op->value += reply->value;
-            if (--*pending == 0 && op->value < expected) await_consumed(expected, op);
+            if (--*pending == 0 && op->value < expected)
+              send_after(20ms, poll_consumed{expected, op});
           });
   }
 

@@ -74,6 +74,7 @@ constexpr target targets[] = {
     {"guarded_ask", {}, {}, 0.4},
     {"guarded_rtt_p50", {}, {}, 0.95},
     {"http_door", {}, {}, 0.7},
+    {"http_routes", {}, {}, 0.8},
     {"http_client", {}, {}, 0.8},
     {"traced_http", {}, {}, 0.95},
     {"dashboards_10", {}, {}, 0.95},

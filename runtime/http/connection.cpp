@@ -77,6 +77,8 @@ void connection::on_tick(clock::time_point now) {
     const bool events = records_->format() == stream_format::event_stream;
     write_records(events ? ":\n\n" : "\n", false);
   }
+  // A client that does not read must not delay a shutdown.
+  if (phase_ == phase::streaming && home_.ending) deadline_ = std::min(deadline_, now + drain_time);
   if (phase_ == phase::handling && home_.options.for_anyone && has_left()) {
     report_response(0);
     return close();
@@ -473,8 +475,13 @@ void connection::drain() {
 
 // ---- streaming
 
+void connection::end_stream() {
+  if (phase_ == phase::streaming) records_->end();
+}
+
 void connection::begin_stream() {
   phase_ = phase::streaming;
+  if (home_.ending) records_->end();
   records_->attach(limits().stream_bytes, [&at = home_.context, weak = weak_from_this()] {
     asio::post(at, [weak] {
       const auto me = weak.lock();
@@ -512,6 +519,7 @@ void connection::write_records(std::string records, bool last) {
     body_ = {};
     if (!last) return write_stream();
     records_->detach();
+    at_work(false);
     if (auto f = std::exchange(afterwards_, nullptr)) f();
     drain();
   });

@@ -26,6 +26,8 @@ class connection : public std::enable_shared_from_this<connection> {
 
   void begin();
   void close();
+  /// If it is streaming, the client gets what is buffered and then the end.
+  void end_stream();
   void on_tick(clock::time_point now);
   bool waiting() const noexcept { return phase_ == phase::waiting; }
   clock::time_point deadline() const noexcept { return deadline_; }

@@ -6,12 +6,11 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/http/door_metrics_private.hpp>
+#include <coppice/runtime/http/error_status_private.hpp>
 #include <coppice/runtime/http/http_spans_private.hpp>
 
 #include <algorithm>
-#include <cstdio>
 #include <mutex>
-#include <random>
 #include <utility>
 #include <vector>
 
@@ -239,30 +238,9 @@ void door::answered(const way_back& to, response with) {
   to(std::move(with));
 }
 
-/// Maps an error to a response. Clients see a handler's own message, but no internal details.
 response door::refuse(const error& why) {
-  switch (why.code()) {
-    case errc::failed: return refusal(400, why.why() ? why.why()->what : "the request was refused");
-    case errc::timeout:
-    case errc::expired: return refusal(504, "there was no answer in time");
-    default: break;
-  }
-  // These codes indicate a bug in the service, so a retry would not help.
-  const bool is_wrong = why.code() == errc::unknown_event || why.code() == errc::gone ||
-                        why.code() == errc::denied || why.code() == errc::cycle;
-  // Only the code is used, so an error that a handler forwards keeps its status.
-  if (error{why.code()}.not_executed() && !is_wrong) {
-    response r = refusal(503, "the service is busy", "try again in a moment");
-    r.headers.emplace_back("Retry-After", "1");
-    return r;
-  }
-  std::random_device device;
-  char number[9] = "";
-  std::snprintf(number, sizeof number, "%08x", device());
-  log(*this, log_level::error, "a request has failed", {{"number", number}, {"why", why}});
-  return refusal(
-      500, "the service has failed",
-      "the operator can find the cause in the log under the number " + std::string{number});
+  const error_status told = status_for(*this, why);
+  return told.complete(refusal(told.status, told.message, told.hint));
 }
 
 }  // namespace coppice::http

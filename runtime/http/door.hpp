@@ -27,9 +27,9 @@
 ///     top.add<coppice::http::door>({.id = "door", .backoff = {}}, coppice::http::door_options{},
 ///                                  greeters);
 ///
-/// Errors map to statuses: `failed` to 400 with the handler's message; a request that was not
-/// executed, including `later`, to 503 with `Retry-After: 1`; a timeout to 504; all others to 500
-/// with a number that is logged with the cause.
+/// Errors map to statuses: `failed` to 400 with the handler's message, or by its `failure_kind` to
+/// 404, 409 or 403; a request that was not executed, including `later`, to 503 with `Retry-After:
+/// 1`; a timeout to 504; all others to 500 with a number that is logged with the cause.
 ///
 /// On stop, the listener accepts no new requests, and exits when those in flight are answered or
 /// its `shutdown` time expires. A rolling restart therefore loses no request.

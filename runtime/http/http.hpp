@@ -168,7 +168,7 @@ class server {
   /// The address with the port in use, once started: `127.0.0.1:38123`.
   std::string address() const;
   /// Listens no more, and closes connections that wait for nothing. Requests that have reached the
-  /// handler are answered, others are refused with 503.
+  /// handler are answered, others are refused with 503. Streams end.
   void refuse_more();
   /// Of requests that are answered later: all answers have been written.
   bool all_answered() const noexcept;

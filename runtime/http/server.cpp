@@ -191,6 +191,7 @@ void server::refuse_more() {
     const std::vector<std::shared_ptr<connection>> all(me.open.begin(), me.open.end());
     for (const auto& client : all)
       if (client->waiting()) client->close();
+      else client->end_stream();
   });
 }
 

@@ -73,12 +73,15 @@ std::shared_ptr<topic_context> declare_topic(const cell& parent, const group_spe
   return topic;
 }
 
+std::shared_ptr<topic_context> find_topic(core& home, const cell* address) {
+  const receiver_ptr known = address ? durable_registry::of(home).receiver_at(*address) : nullptr;
+  if (!known || known->what != receiver::kind::topic) return nullptr;
+  return queue_registry::of(home).find_topic(known->backlog->id);
+}
+
 std::shared_ptr<topic_context> topic_at(const cell& parent, const cell* address,
                                         std::string_view subscription) {
-  const receiver_ptr known =
-      address ? durable_registry::of(parent.home()).receiver_at(*address) : nullptr;
-  if (known && known->what == receiver::kind::topic)
-    return queue_registry::of(parent.home()).find_topic(known->backlog->id);
+  if (auto topic = find_topic(parent.home(), address)) return topic;
   throw bad_result{error{errc::invalid,
                          "subscription \"" + std::string{subscription} +
                              "\": its second argument must be the ref that `children::topic` "

@@ -52,10 +52,27 @@ std::vector<cell_ptr> topic_context::listeners() const {
   return all;
 }
 
+void topic_context::set_observer(const std::string& name, observer call) {
+  std::unique_lock lock{mutex_};
+  if (call) observers_[name] = std::move(call);
+  else observers_.erase(name);
+  const cell_ptr feed = own_feed_;
+  lock.unlock();
+  if (feed && feed->state() != cell_state::ended) feed->send(new event_node<listener_added>({}));
+}
+
+std::vector<topic_context::observer> topic_context::observers() const {
+  const std::lock_guard lock{mutex_};
+  std::vector<observer> all;
+  all.reserve(observers_.size());
+  for (const auto& [name, call] : observers_) all.push_back(call);
+  return all;
+}
+
 std::vector<cell_ptr> topic_context::feeds() const {
   const std::lock_guard lock{mutex_};
   std::vector<cell_ptr> all = remote_feeds_;
-  if (own_feed_ && !listeners_.empty()) all.push_back(own_feed_);
+  if (own_feed_ && !(listeners_.empty() && observers_.empty())) all.push_back(own_feed_);
   return all;
 }
 

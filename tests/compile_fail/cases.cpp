@@ -580,4 +580,16 @@ struct sleeper : durable<reserved, opened> {
 // expect only: a topic acknowledges an event when it is stored
 void build(children& all) { all.topic<reserve>("reservations"); }
 
+#elif CASE == 64
+// expect only: a route responds with the event's reply
+void route(http::routes& api, const ref<opened>& to) { api.post<opened>("/", to); }
+
+#elif CASE == 65
+// expect: this field has no JSON form
+struct subscribe {
+  ref<opened> listener;
+  using reply = done;
+};
+void route(http::routes& api, const ref<subscribe>& to) { api.post<subscribe>("/", to); }
+
 #endif

@@ -17,6 +17,7 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/outside.hpp>
 #include <coppice/actors/system.hpp>
+#include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/queue/topic.hpp>
 #include <coppice/supervision/children.hpp>

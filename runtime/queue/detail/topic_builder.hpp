@@ -16,6 +16,8 @@ namespace coppice::detail {
 /// Registers the topic with its node.
 std::shared_ptr<topic_context> declare_topic(const cell& parent, const group_spec& spec,
                                              const event_type& event, const schema& fields);
+/// Null unless `address` is a topic's.
+std::shared_ptr<topic_context> find_topic(core& home, const cell* address);
 /// Throws `bad_result` unless `address` is a topic's.
 std::shared_ptr<topic_context> topic_at(const cell& parent, const cell* address,
                                         std::string_view subscription);
@@ -35,10 +37,12 @@ class topic_feed final : public actor<E, listener_added, group_peers, get_group_
   void started() { on(listener_added{}); }
   void on(const listener_added&) {
     listeners_ = topic_->listeners();
-    announce_feed(*this->cell_, !listeners_.empty());
+    observers_ = topic_->observers();
+    announce_feed(*this->cell_, is_needed());
   }
   done on(const E& event) {
     for (const cell_ptr& listener : listeners_) listener->send(new event_node<E>(E(event)));
+    for (const topic_context::observer& call : observers_) call(&event);
     return {};
   }
   done on(const group_peers& elsewhere) {
@@ -47,13 +51,16 @@ class topic_feed final : public actor<E, listener_added, group_peers, get_group_
     return {};
   }
   group_state on(const get_group_state&) const {
-    const std::uint32_t count = listeners_.empty() ? 0 : 1;
+    const std::uint32_t count = is_needed() ? 1 : 0;
     return {count, count};
   }
 
  private:
+  bool is_needed() const noexcept { return !listeners_.empty() || !observers_.empty(); }
+
   const std::shared_ptr<topic_context> topic_;
   std::vector<cell_ptr> listeners_;
+  std::vector<topic_context::observer> observers_;
 };
 
 /// The bodies of `children::topic` and `children::subscribe`.

@@ -4,6 +4,7 @@
 #include <coppice/supervision/groups/detail/replicas.hpp>
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <string>
@@ -30,6 +31,12 @@ class topic_context {
   /// Also tells the feed.
   void add_listener(const std::string& name, cell_ptr listener);
   std::vector<cell_ptr> listeners() const;
+  /// A listener that is not an actor. The feed calls it with the address of each event, so it must
+  /// not block or throw. An empty function removes it, although the feed may call it a little
+  /// longer.
+  using observer = std::function<void(const void* event)>;
+  void set_observer(const std::string& name, observer call);
+  std::vector<observer> observers() const;
   /// The feeds that have listeners.
   std::vector<cell_ptr> feeds() const;
 
@@ -45,9 +52,10 @@ class topic_context {
   cell_ptr own_feed_;
   std::vector<cell_ptr> remote_feeds_;
   std::map<std::string, cell_ptr> listeners_;
+  std::map<std::string, observer> observers_;
 };
 
-/// Tells a feed that it has listeners.
+/// Tells a feed that its listeners have changed.
 struct listener_added {
   using runtime_only = void;
 };

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/codec/encodable.hpp>
+#include <coppice/actors/detail/field_names.hpp>
+#include <coppice/runtime/http/detail/json_value.hpp>
+
+#include <array>
+#include <chrono>
+#include <limits>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <type_traits>
+#include <utility>
+
+/// Maps events and replies to JSON by the names of their fields; see docs/concepts/routes.md.
+namespace coppice::detail {
+
+template <class T>
+inline constexpr auto json_names = []<std::size_t... I>(std::index_sequence<I...>) {
+  static_assert((!field_name_of<I, T>.empty() && ...),
+                "coppice: this compiler does not reveal the names of this struct's fields, which "
+                "JSON needs: declare the struct at namespace scope");
+  return std::array<std::string_view, sizeof...(I)>{field_name_of<I, T>...};
+}(std::make_index_sequence<field_count<T>>{});
+
+template <class T>
+consteval wire_kind json_kind() {
+  constexpr wire_kind kind = kind_of<T>();
+  static_assert(kind != wire_kind::none && kind != wire_kind::variant &&
+                    kind != wire_kind::address && kind != wire_kind::bytes &&
+                    kind != wire_kind::array_of_bytes,
+                "coppice: this field has no JSON form. A route takes numbers, enums, std::string, "
+                "containers, optional, pair, tuple, chrono, and plain aggregates of these");
+  return kind;
+}
+
+template <class T>
+concept map_of_texts = map_container<T> && std::is_same_v<typename T::key_type, std::string>;
+
+/// Appends `x` to `to`.
+template <class T>
+void write_json(std::string& to, const T& x) {
+  using enum wire_kind;
+  constexpr wire_kind kind = json_kind<T>();
+  std::size_t count = 0;
+  const auto separate = [&] { to.append(count++ > 0 ? "," : ""); };
+  [[maybe_unused]] const auto write_member = [&](std::string_view name, const auto& value) {
+    separate();
+    append_json_text(to, name);
+    write_json(to += ':', value);
+  };
+  if constexpr (kind == boolean) {
+    to += x ? "true" : "false";
+  } else if constexpr (kind == integer) {
+    to += std::to_string(+x);
+  } else if constexpr (kind == enumeration) {
+    write_json(to, static_cast<std::underlying_type_t<T>>(x));
+  } else if constexpr (kind == real) {
+    append_json_real(to, x);
+  } else if constexpr (kind == text) {
+    append_json_text(to, x);
+  } else if constexpr (kind == duration) {
+    write_json(to, x.count());
+  } else if constexpr (kind == time) {
+    const auto whole = std::chrono::floor<std::chrono::seconds>(x);
+    // In this unit, `whole` may lie just below the range of `x`.
+    const auto rest = std::chrono::duration_cast<std::chrono::nanoseconds>(x.time_since_epoch() %
+                                                                           std::chrono::seconds{1});
+    append_json_time(to, {whole, rest.count() < 0 ? rest + std::chrono::seconds{1} : rest});
+  } else if constexpr (kind == optional) {
+    if (x) write_json(to, *x);
+    else to += "null";
+  } else if constexpr (kind == aggregate) {
+    to += '{';
+    each_field(x, [&](const auto& field) { write_member(json_names<T>[count], field); });
+    to += '}';
+  } else if constexpr (map_of_texts<T>) {
+    to += '{';
+    for (const auto& [name, value] : x) write_member(name, value);
+    to += '}';
+  } else if constexpr (kind == tuple) {
+    to += '[';
+    std::apply([&](const auto&... part) { ((separate(), write_json(to, part)), ...); }, x);
+    to += ']';
+  } else {
+    to += '[';
+    for (const auto& element : x) separate(), write_json<typename T::value_type>(to, element);
+    to += ']';
+  }
+}
+
+/// Fills a `T` that was just constructed. Throws `json_mistake`.
+template <class T>
+void read_json(const json_value& from, T& into);
+
+/// Whether the field is optional, or its struct initialises it to something other than zero or
+/// empty. `field` still has its initial value.
+template <class Field>
+bool has_json_default(const Field& field) {
+  if constexpr (kind_of<Field>() == wire_kind::optional) return true;
+  std::string initial, zero;
+  write_json(initial, field);
+  write_json(zero, Field{});
+  return initial != zero;
+}
+
+/// `may_omit` says which further fields may be missing, by name.
+template <class T, class Filter>
+void read_json_fields(const json_value& from, T& into, Filter may_omit) {
+  from.allow_only(json_names<T>);
+  std::size_t next = 0;
+  each_field(into, [&](auto& field) {
+    const std::string_view name = json_names<T>[next++];
+    if (const auto given = from.member(name)) read_json(*given, field);
+    else if (!may_omit(name) && !has_json_default(field)) from.reject_member(name, "is missing");
+  });
+}
+
+template <class Duration>
+void read_json_time(const json_value& from, std::chrono::sys_time<Duration>& into) {
+  using real_seconds = std::chrono::duration<double>;
+  const json_time given = from.time();
+  if (std::chrono::abs(real_seconds{given.seconds.time_since_epoch()}) + real_seconds{1} >=
+      real_seconds{Duration::max()})
+    from.reject("is too far from 1970 for this field");
+  into = std::chrono::floor<Duration>(given.seconds) + std::chrono::floor<Duration>(given.fraction);
+}
+
+template <class T>
+void read_json_collection(const json_value& from, T& into) {
+  into.clear();
+  if constexpr (map_of_texts<T>) {
+    for (const std::string_view name : from.names())
+      read_json(from.member(name).value(), into[std::string{name}]);
+  } else {
+    for (std::size_t i = 0, size = from.size(); i < size; ++i) {
+      auto element = [] {
+        if constexpr (!map_container<T>) return typename T::value_type{};
+        else return std::pair<typename T::key_type, typename T::mapped_type>{};
+      }();
+      read_json(from.element(i), element);
+      if constexpr (!keyed_container<T>) into.emplace_back(std::move(element));
+      else if (!into.insert(std::move(element)).second) from.element(i).reject("is a duplicate");
+    }
+  }
+}
+
+template <class T>
+void read_json(const json_value& from, T& into) {
+  using enum wire_kind;
+  constexpr wire_kind kind = json_kind<T>();
+  if constexpr (kind == boolean) {
+    into = from.boolean();
+  } else if constexpr (kind == integer && std::is_signed_v<T>) {
+    into =
+        static_cast<T>(from.integer(std::numeric_limits<T>::min(), std::numeric_limits<T>::max()));
+  } else if constexpr (kind == integer) {
+    into = static_cast<T>(from.natural(std::numeric_limits<T>::max()));
+  } else if constexpr (kind == enumeration) {
+    std::underlying_type_t<T> number{};
+    read_json(from, number);
+    into = T{number};
+  } else if constexpr (kind == real) {
+    into = static_cast<T>(from.real(std::numeric_limits<T>::max()));
+  } else if constexpr (kind == text) {
+    into = from.text();
+  } else if constexpr (kind == duration) {
+    typename T::rep count{};
+    read_json(from, count);
+    into = T{count};
+  } else if constexpr (kind == time) {
+    read_json_time(from, into);
+  } else if constexpr (kind == optional) {
+    if (from.is_null()) into.reset();
+    else read_json(from, into.emplace());
+  } else if constexpr (kind == aggregate) {
+    read_json_fields(from, into, [](std::string_view) { return false; });
+  } else if constexpr (kind == tuple || kind == array) {
+    from.require_size(std::tuple_size_v<T>);
+    std::size_t next = 0;
+    std::apply([&](auto&... part) { (read_json(from.element(next++), part), ...); }, into);
+  } else {
+    read_json_collection(from, into);
+  }
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+/// The part of the JSON mapping that does not depend on an event's type. It keeps Boost.JSON out of
+/// the programs that use routes.
+namespace coppice::detail {
+
+/// Thrown for a value that does not fit its field.
+struct json_mistake {
+  std::string field;  ///< such as `items[2].count`
+  std::string what;  ///< continues the sentence "field 'count' "
+};
+
+/// A time of any precision.
+struct json_time {
+  std::chrono::sys_seconds seconds;
+  std::chrono::nanoseconds fraction;
+};
+
+/// A view of one parsed value, which knows its place. It must not outlive its parent. The accessors
+/// throw `json_mistake`. Numbers and booleans may also be written as strings, as in a query.
+class json_value {
+ public:
+  /// `root` points to a `boost::json::value`.
+  explicit json_value(const void* root) noexcept : value_(root) {}
+
+  bool is_null() const noexcept;
+  bool is_text() const noexcept;
+  bool boolean() const;
+  std::int64_t integer(std::int64_t min, std::int64_t max) const;
+  std::uint64_t natural(std::uint64_t max) const;
+  double real(double max) const;
+  std::string_view text() const;
+  json_time time() const;
+
+  /// Of an array.
+  std::size_t size() const;
+  void require_size(std::size_t elements) const;
+  json_value element(std::size_t index) const;
+
+  /// Of an object.
+  std::vector<std::string_view> names() const;
+  std::optional<json_value> member(std::string_view name) const;
+  void allow_only(std::span<const std::string_view> known) const;
+
+  [[noreturn]] void reject(std::string what) const;
+  [[noreturn]] void reject_member(std::string_view name, std::string what) const;
+
+ private:
+  std::string path() const;
+
+  const void* value_;
+  const json_value* parent_ = nullptr;
+  std::string_view name_{};
+  std::optional<std::size_t> index_{};
+};
+
+/// Invalid UTF-8 becomes U+FFFD.
+void append_json_text(std::string& to, std::string_view text);
+/// NaN and the infinities become `null`.
+void append_json_real(std::string& to, double x);
+void append_json_real(std::string& to, float x);
+/// RFC 3339 in UTC. A time outside the years 0 to 9999 becomes `null`.
+void append_json_time(std::string& to, json_time time);
+std::optional<json_time> parse_rfc3339(std::string_view text);
+
+}  // namespace coppice::detail

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/actor.hpp>
+#include <coppice/runtime/http/detail/json.hpp>
+#include <coppice/runtime/http/http.hpp>
+#include <coppice/supervision/groups/detail/keyed.hpp>
+
+#include <chrono>
+#include <span>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+
+/// A route with its event's type erased.
+namespace coppice::detail {
+
+/// A request that a router has yet to answer.
+struct route_call {
+  const actor_base* router;
+  reply_slot<http::response> slot;
+  unsigned status;  ///< of a success
+
+  void succeed(std::string json);
+  void fail(const error& why);
+};
+
+struct route {
+  std::string method;
+  std::string pattern;
+  unsigned status = 200;
+  std::chrono::milliseconds deadline{0};
+  ref<> target{};
+  /// The names of the event's fields; of its key and idempotency key, or empty.
+  std::span<const std::string_view> fields{};
+  std::string_view key{}, idempotency_key{};
+
+  /// Makes the event from `input` and asks `target`. Throws `json_mistake` before it takes `call`.
+  /// Null for an event stream, and for a target that takes the `http::request` itself.
+  void (*forward)(const route& self, cell& asker, const json_value& input,
+                  route_call& call) = nullptr;
+  /// Of an event stream: an event's key and its JSON.
+  std::string (*key_text)(const void* event) = nullptr;
+  std::string (*json_text)(const void* event) = nullptr;
+
+  bool has_body() const noexcept { return method != "GET" && method != "DELETE"; }
+};
+
+template <class E, class Field>
+std::string_view name_of_member(Field E::*member) {
+  const E event{};
+  std::string_view found;
+  std::size_t next = 0;
+  each_field(event, [&](const auto& field) {
+    const void* const address = &field;
+    if (address == &(event.*member)) found = json_names<E>[next];
+    ++next;
+  });
+  return found;
+}
+
+template <class E>
+void describe_event(route& into) {
+  into.fields = json_names<E>;
+  if constexpr (keyed_event<E>) into.key = name_of_member(E::key);
+  if constexpr (requires { typename member<std::remove_cv_t<decltype(E::idempotency_key)>>::type; })
+    into.idempotency_key = name_of_member(E::idempotency_key);
+}
+
+/// Rejects a key or an idempotency key that the receiver would refuse, to name its field.
+void check_key_sizes(const route& of, const json_value& input);
+
+template <class E>
+void forward_as_event(const route& self, cell& asker, const json_value& input, route_call& call) {
+  E event{};
+  read_json_fields(input, event, [&self](std::string_view name) {
+    return name == self.idempotency_key || (!self.has_body() && name != self.key);
+  });
+  check_key_sizes(self, input);
+  detail_asked::make<E>(asker, detail_ref::get(self.target), std::move(event),
+                        self.deadline.count())
+      .then([call = std::move(call)](result<typename E::reply> reply) mutable {
+        if (!reply) return call.fail(reply.error());
+        if constexpr (std::is_same_v<typename E::reply, http::response>) {
+          call.slot.answer(std::move(*reply));
+        } else {
+          std::string json;
+          write_json(json, *reply);
+          call.succeed(std::move(json));
+        }
+      });
+}
+
+template <class E>
+std::string key_text_of(const void* event) {
+  if constexpr (keyed_event<E>) return key_of(*static_cast<const E*>(event));
+  else return {};
+}
+
+template <class E>
+std::string json_text_of(const void* event) {
+  std::string json;
+  write_json(json, *static_cast<const E*>(event));
+  return json;
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/http/error_status_private.hpp>
+
+#include <coppice/actors/failure_kind.hpp>
+#include <coppice/actors/log.hpp>
+
+#include <array>
+#include <cstdio>
+#include <random>
+
+namespace coppice::http {
+
+namespace {
+
+unsigned status_of_kind(failure_kind kind) noexcept {
+  switch (kind) {
+    case failure_kind::not_found: return 404;
+    case failure_kind::conflict: return 409;
+    case failure_kind::forbidden: return 403;
+    case failure_kind::unspecified: break;
+  }
+  return 400;
+}
+
+}  // namespace
+
+response error_status::complete(response with) const {
+  if (status == 503) with.headers.emplace_back("Retry-After", "1");
+  return with;
+}
+
+error_status status_for(const actor_base& reporter, const error& why) {
+  const errc code = why.code();
+  if (code == errc::failed)
+    return {status_of_kind(failure_kind_of(why)),
+            why.why() ? why.why()->what : "the request was refused"};
+  if (code == errc::timeout || code == errc::expired) return {504, "there was no answer in time"};
+  // These codes indicate a bug in the service, so a retry would not help.
+  const bool is_wrong = code == errc::unknown_event || code == errc::gone || code == errc::denied ||
+                        code == errc::cycle;
+  // Only the code is used, so an error that a handler forwards keeps its status.
+  if (error{code}.not_executed() && !is_wrong)
+    return {503, "the service is busy", "try again in a moment"};
+  std::array<char, 9> number{};
+  std::snprintf(number.data(), number.size(), "%08x", std::random_device{}());
+  log(reporter, log_level::error, "a request has failed",
+      {{"number", number.data()}, {"why", why}});
+  return {
+      500, "the service has failed",
+      "the operator can find the cause in the log under the number " + std::string{number.data()}};
+}
+
+}  // namespace coppice::http

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/http/event_streams_private.hpp>
+
+namespace coppice::http {
+
+std::shared_ptr<stream> event_streams::open(subject of) {
+  const std::lock_guard lock{mutex_};
+  if (open_.size() >= limit_)
+    std::erase_if(open_, [](const auto& entry) {
+      const std::shared_ptr<stream> client = entry.second.lock();
+      return !client || client->closed();
+    });
+  if (open_.size() >= limit_) return nullptr;
+  auto made = std::make_shared<stream>(stream_format::event_stream);
+  open_.emplace(std::move(of), made);
+  return made;
+}
+
+void event_streams::publish(const subject& of, const std::function<std::string()>& json) {
+  const std::lock_guard lock{mutex_};
+  auto [next, end] = open_.equal_range(of);
+  const std::string record = next == end ? std::string{} : json();
+  while (next != end) {
+    const std::shared_ptr<stream> client = next->second.lock();
+    if (client && client->push(record)) {
+      ++next;
+      continue;
+    }
+    if (client) client->end();
+    next = open_.erase(next);
+  }
+}
+
+void event_streams::end_all() {
+  const std::lock_guard lock{mutex_};
+  for (const auto& [of, each] : std::exchange(open_, {}))
+    if (const std::shared_ptr<stream> client = each.lock()) client->end();
+}
+
+}  // namespace coppice::http

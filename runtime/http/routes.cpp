@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/http/routes.hpp>
+
+#include <coppice/actors/detail/clipped.hpp>
+#include <coppice/runtime/http/error_status_private.hpp>
+#include <coppice/runtime/http/event_streams_private.hpp>
+#include <coppice/runtime/http/route_table_private.hpp>
+#include <coppice/runtime/queue/detail/topic_builder.hpp>
+
+#include <algorithm>
+#include <array>
+
+#include <boost/beast/http/status.hpp>
+#include <boost/json.hpp>
+
+namespace coppice::http {
+
+namespace {
+
+/// RFC 9457. `field` is an extension.
+response problem(const error_status& what, std::string_view field = {}) {
+  const auto title =
+      boost::beast::http::obsolete_reason(boost::beast::http::int_to_status(what.status));
+  std::string body = R"({"title":)";
+  detail::append_json_text(body, {title.data(), title.size()});
+  body += R"(,"status":)" + std::to_string(what.status) + R"(,"detail":)";
+  detail::append_json_text(body, what.message + (what.hint.empty() ? "" : "; ") + what.hint);
+  if (!field.empty()) detail::append_json_text(body += R"(,"field":)", field);
+  return what.complete(
+      {.status = what.status, .content_type = "application/problem+json", .body = body + "}\n"});
+}
+
+response no_route(const request& asked, const std::string& allowed) {
+  const std::string path = detail::clipped(asked.path, 256);
+  if (allowed.empty()) return problem({404, "there is no " + path});
+  response refused = problem({405, path + " does not support this method", "use " + allowed});
+  refused.headers.emplace_back("Allow", allowed);
+  return refused;
+}
+
+/// Why the route cannot work; empty if it can.
+std::string why_invalid(const detail::route& route, const std::vector<std::string>& parameters) {
+  if (route.json_text) {
+    if (parameters.empty() || (parameters.size() == 1 && parameters.front() == route.key))
+      return {};
+    return "the only parameter of an event stream can be the event's `key`";
+  }
+  if (route.status < 200 || route.status > 299) return "its status must be from 200 to 299";
+  if (route.deadline.count() < 1 || route.deadline > std::chrono::hours{24})
+    return "its deadline must be from 1 ms to 24 h";
+  for (const std::string& name : parameters)
+    if (route.forward &&
+        std::find(route.fields.begin(), route.fields.end(), name) == route.fields.end())
+      return "its event has no field '" + name + "'";
+  return {};
+}
+
+/// Adds the values that take precedence over the body, the strongest last.
+void add_url_and_headers(const detail::route& route, const request& asked,
+                         const route_table::match& found, boost::json::object& fields) {
+  for (const auto& [name, value] : asked.query)
+    if (std::find(route.fields.begin(), route.fields.end(), name) != route.fields.end())
+      fields[name] = value;
+  if (!route.idempotency_key.empty())
+    if (const auto header = asked.headers.find("idempotency-key"); header != asked.headers.end()) {
+      std::string_view key = header->second;
+      if (key.size() > 1 && key.front() == '"' && key.back() == '"')
+        key = key.substr(1, key.size() - 2);
+      // An unset variable in a client must not turn deduplication off.
+      if (key.empty())
+        throw detail::json_mistake{std::string{route.idempotency_key},
+                                   "comes from the header Idempotency-Key, which is empty"};
+      fields[route.idempotency_key] = key;
+    }
+  for (const auto& [name, value] : found.parameters) fields[name] = value;
+}
+
+}  // namespace
+
+struct router::implementation {
+  implementation(const routes& api, detail::cell& owner)
+      : options(api.options_), all(api.all_), here(owner) {}
+  ~implementation() {
+    for (const auto& [name, topic] : observed) topic->set_observer(name, {});
+    streams->end_all();
+  }
+  implementation(const implementation&) = delete;
+  implementation& operator=(const implementation&) = delete;
+
+  void add(std::size_t number);
+  response open_stream(route_table::match found) const;
+  void forward(const request& asked, const route_table::match& found,
+               detail::route_call& call) const;
+
+  const routes_options options;
+  const std::vector<detail::route> all;
+  detail::cell& here;
+  route_table table;
+  const std::shared_ptr<event_streams> streams = std::make_shared<event_streams>(options.streams);
+  std::vector<std::pair<std::string, std::shared_ptr<detail::topic_context>>> observed;
+};
+
+void router::implementation::add(std::size_t number) {
+  const detail::route& route = all[number];
+  const auto refuse = [&route](const std::string& why) {
+    throw bad_result{
+        error{errc::invalid, "route " + route.method + ' ' + route.pattern + ": " + why}};
+  };
+  const auto parameters = table.add(route.method, route.pattern);
+  if (!parameters) refuse(parameters.error().why()->what);
+  if (const std::string why = why_invalid(route, *parameters); !why.empty()) refuse(why);
+  if (!route.json_text) return;
+  const auto topic = detail::find_topic(here.home(), detail_ref::get(route.target));
+  if (!topic) refuse("an event stream needs the ref that `children::topic` has returned");
+  observed.emplace_back(here.path() + ' ' + route.pattern, topic);
+  const auto key_text = parameters->empty() ? nullptr : route.key_text;
+  topic->set_observer(observed.back().first, [to = streams, number, key_text,
+                                              json_text = route.json_text](const void* event) {
+    to->publish({number, key_text ? key_text(event) : ""}, [&] { return json_text(event); });
+  });
+}
+
+response router::implementation::open_stream(route_table::match found) const {
+  std::string key = found.parameters.empty() ? "" : std::move(found.parameters.front().second);
+  auto records = streams->open({found.route.value_or(0), std::move(key)});
+  if (!records) return problem({503, "too many event streams are open", "try again later"});
+  return {.content_type = "text/event-stream",
+          .headers = {{"X-Accel-Buffering", "no"}},  // or nginx holds the events back
+          .records = std::move(records)};
+}
+
+void router::implementation::forward(const request& asked, const route_table::match& found,
+                                     detail::route_call& call) const {
+  if (asked.body.size() > options.body_bytes)
+    return call.slot.answer(
+        problem({413, "the body is too large",
+                 "send at most " + std::to_string(options.body_bytes) + " bytes"}));
+  std::array<unsigned char, 2'048> buffer;  // NOLINT(*-member-init): an arena
+  boost::json::monotonic_resource arena{buffer.data(), buffer.size()};
+  boost::json::value input(boost::json::object_kind, &arena);
+  if (!asked.body.empty()) {
+    boost::json::parse_options limits;
+    limits.max_depth = options.depth;
+    boost::json::error_code failure;
+    input = boost::json::parse(asked.body, failure, &arena, limits);
+    if (failure == boost::json::error::too_deep)
+      return call.slot.answer(problem(
+          {400, "the body has more than " + std::to_string(options.depth) + " levels of nesting"}));
+    if (failure || !input.is_object())
+      return call.slot.answer(
+          problem({400, "the body must be a JSON object", failure ? failure.message() : ""}));
+  }
+  const detail::route& route = all[found.route.value_or(0)];
+  try {
+    add_url_and_headers(route, asked, found, input.get_object());
+    route.forward(route, here, detail::json_value{&input}, call);
+  } catch (const detail::json_mistake& wrong) {
+    call.slot.answer(problem({400, "field '" + wrong.field + "' " + wrong.what}, wrong.field));
+  }
+}
+
+router::router(const routes& api) : impl_(std::make_unique<implementation>(api, *cell_)) {
+  if (api.options_.depth < 1 || api.options_.depth > 100)
+    throw bad_result{error{errc::invalid, "the routes' depth must be from 1 to 100"}};
+  for (std::size_t number = 0; number < impl_->all.size(); ++number) impl_->add(number);
+}
+
+router::~router() = default;
+
+void router::on(request asked, reply_slot<response> slot) {
+  route_table::match found = impl_->table.find(asked.method, path_segments(asked));
+  if (!found.route) return slot.answer(no_route(asked, found.allowed));
+  const detail::route& route = impl_->all[*found.route];
+  if (route.json_text) return slot.answer(impl_->open_stream(std::move(found)));
+  detail::route_call call{this, std::move(slot), route.status};
+  if (route.forward) return impl_->forward(asked, found, call);
+  for (auto& [name, value] : found.parameters) asked.query[std::string{name}] = std::move(value);
+  ask(detail_ref::make<ref<request>>(detail_ref::get(route.target)), std::move(asked),
+      route.deadline)
+      .then([call = std::move(call)](result<response> reply) mutable {
+        if (reply) call.slot.answer(std::move(*reply));
+        else call.fail(reply.error());
+      });
+}
+
+}  // namespace coppice::http
+
+namespace coppice::detail {
+
+void route_call::succeed(std::string json) {
+  json += '\n';
+  slot.answer(http::response{.status = status, .body = std::move(json)});
+}
+
+/// The client's values are the likely cause of `invalid`, such as a reused idempotency key.
+void route_call::fail(const error& why) {
+  if (why.code() == errc::invalid && why.why()) slot.answer(http::problem({400, why.why()->what}));
+  else slot.answer(http::problem(http::status_for(*router, why)));
+}
+
+void check_key_sizes(const route& of, const json_value& input) {
+  constexpr std::size_t max_bytes = 256;
+  for (const std::string_view name : {of.key, of.idempotency_key}) {
+    const std::optional<json_value> given = name.empty() ? std::nullopt : input.member(name);
+    if (!given || !given->is_text()) continue;
+    if (given->text().size() > max_bytes || (given->text().empty() && name == of.key))
+      given->reject("must have 1 to 256 bytes");
+  }
+}
+
+}  // namespace coppice::detail

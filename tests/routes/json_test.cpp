@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/http/detail/json.hpp>
+
+#include <doctest/doctest.h>
+#include <boost/json.hpp>
+
+#include <cmath>
+#include <map>
+#include <optional>
+#include <random>
+#include <set>
+#include <vector>
+
+using namespace coppice::detail;
+using namespace std::chrono_literals;
+using instant = std::chrono::system_clock::time_point;
+
+namespace {
+
+enum class colour : std::uint8_t { red, green };
+struct line {
+  std::string sku;
+  int count = 1;
+};
+struct everything {
+  std::int64_t low = 0;
+  std::uint64_t high = 0;
+  bool flag = false;
+  float ratio = 0;
+  colour shade{};
+  std::optional<std::string> note;
+  std::vector<line> lines;
+  std::map<std::string, int> by_name;
+  std::map<int, bool> by_number;
+  std::set<int> unique;
+  std::array<int, 2> two{};
+  std::pair<int, std::string> both;
+  std::chrono::seconds wait{};
+  instant at;
+};
+
+/// The value written back, or the mistake.
+template <class T>
+std::string round_trip(std::string_view text) try {
+  const boost::json::value parsed = boost::json::parse(text);
+  T value{};
+  read_json(json_value{&parsed}, value);
+  std::string written;
+  write_json(written, value);
+  return written;
+} catch (const json_mistake& wrong) {
+  return wrong.field + ' ' + wrong.what;
+}
+
+constexpr std::string_view complete =
+    R"({"low":-9223372036854775808,"high":18446744073709551615,"flag":true,"ratio":0.1,"shade":1,)"
+    R"("note":"a\"\\\n\u0000é","lines":[{"sku":"x","count":2}],"by_name":{"a":1},)"
+    R"("by_number":[[1,true]],"unique":[1,2],"two":[3,4],"both":[5,"b"],"wait":60,)"
+    R"("at":"2030-01-31T12:00:00.250Z"})";
+
+}  // namespace
+
+TEST_CASE("every kind of field survives a round trip, and 64-bit integers stay exact") {
+  CHECK(round_trip<everything>(complete) == complete);
+  CHECK(round_trip<std::int64_t>("9007199254740993") == "9007199254740993");
+  CHECK(round_trip<std::int64_t>("\"-9007199254740993\"") == "-9007199254740993");
+  CHECK(round_trip<std::vector<bool>>("[true,\"false\"]") == "[true,false]");
+}
+
+TEST_CASE("a number that its field cannot hold exactly is refused") {
+  for (const char* text : {"1.0", "1e3", "9223372036854775808", "\"\"", "\"1 \"", "null", "true"})
+    CHECK_MESSAGE(round_trip<std::int64_t>(text).starts_with(" must be an integer from -9"), text);
+  CHECK(round_trip<std::uint8_t>("256") == " must be an integer from 0 to 255");
+  CHECK(round_trip<std::uint64_t>("-1").starts_with(" must be an integer from 0"));
+  CHECK(round_trip<std::uint64_t>("18446744073709551616").starts_with(" must be an integer"));
+  for (const char* text : {"1e39", "\"nan\"", "\"inf\""})
+    CHECK(round_trip<float>(text) == " must be a finite number");
+}
+
+TEST_CASE("a mistake names the field by its path") {
+  using lines = std::map<std::string, std::vector<line>>;
+  CHECK(round_trip<lines>(R"({"a":[{"sku":"x"}]})") == R"({"a":[{"sku":"x","count":1}]})");
+  CHECK(round_trip<lines>(R"({"a":[{"sku":"x"},{}]})") == "a[1].sku is missing");
+  CHECK(round_trip<lines>(R"({"a":[{"sku":7}]})") == "a[0].sku must be a string");
+  CHECK(round_trip<lines>(R"({"a":[{"sku":"x","n":1}]})") == "a[0].n is unknown; use sku, count");
+  CHECK(round_trip<std::set<int>>("[1,1]") == "[1] is a duplicate");
+  CHECK(round_trip<std::array<int, 2>>("[1]") == " must have 2 elements");
+}
+
+TEST_CASE("times are RFC 3339, and are written in UTC") {
+  CHECK(round_trip<instant>(R"("2030-01-01t00:30:00+01:00")") == R"("2029-12-31T23:30:00Z")");
+  CHECK(round_trip<instant>(R"("1969-12-31T23:59:59.0000000019Z")") ==
+        R"("1969-12-31T23:59:59.000000001Z")");
+  CHECK(round_trip<std::chrono::sys_days>(R"("9999-12-31T12:00:00Z")") ==
+        R"("9999-12-31T00:00:00Z")");
+  CHECK(round_trip<instant>(R"("9999-01-01T00:00:00Z")") == " is too far from 1970 for this field");
+  for (const char* text : {R"("2030-02-30T00:00:00Z")", R"("2030-01-01T24:00:00Z")", "0", R"("")",
+                           R"("2030-01-01T00:00:00")", R"("2030-01-01T00:00:00.Z")"})
+    CHECK_MESSAGE(round_trip<instant>(text).starts_with(" must be an RFC 3339 time"), text);
+}
+
+TEST_CASE("values that JSON cannot express are still written as valid JSON") {
+  std::string text;
+  write_json(text, std::tuple{std::nan(""), std::string{"a\xff"}, instant::min(),
+                              std::chrono::sys_time<std::chrono::milliseconds>::max()});
+  CHECK(text == "[null,\"a\xef\xbf\xbd\",\"1677-09-21T00:12:43.145224192Z\",null]");
+}
+
+TEST_CASE("a mutated body is either refused, or read to a value that is written stably") {
+  std::mt19937 random{1};
+  int accepted = 0, refused = 0;
+  for (int n = 0; n < 5'000; ++n) {
+    constexpr std::string_view letters = "0123456789-+.eETZ:,\"[]{}";
+    std::string text{complete};
+    text[random() % text.size()] = letters[random() % letters.size()];
+    boost::json::error_code invalid;
+    boost::json::parse(text, invalid);
+    if (invalid) continue;
+    const std::string first = round_trip<everything>(text);
+    ++(first.starts_with('{') && first.ends_with('}') ? accepted : refused);
+    if (first.starts_with("{\"low\"")) CHECK(round_trip<everything>(first) == first);
+  }
+  CHECK(accepted > 100);
+  CHECK(refused > 100);
+}
