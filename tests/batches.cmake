@@ -32,7 +32,7 @@ batch(supervision address arguments auto_shutdown backoff call_order calls child
 batch(supervision group guard ignore restart shutdown stuck subtree supervision_otp tree)
 batch(supervision mode overload pool_scaling)
 
-batch(config digest formats golden kafka keys mutation read reference rules secret store toml url
+batch(config digest formats golden kafka keys mutation ranges read reference rules secret store toml url
       warnings)
 
 batch(wire certificates links poller tls)
@@ -40,7 +40,7 @@ batch(wire frame handle_table peer_session route session watch_table)
 batch(wire backlog golden lanes proxy_table relations)
 
 batch(cluster liveness liveness_doubt liveness_options liveness_questions liveness_simulation
-      cluster_log group_hosts mode_overrides permissions phi store_agreement)
+      cluster_log group_hosts mode_overrides optional_peers permissions phi store_agreement)
 batch(cluster cluster configuration liveness_suspended members silent supervisor_calls)
 batch(cluster attacks crowds)
 
@@ -50,7 +50,7 @@ batch(http api api_modes client door hostile metrics public_address server strea
 batch(engines broker broker_words)
 batch(engines engines engine_records etcd)
 
-batch(command cluster groups launcher missing output queues restart_plan rolling)
+batch(command chaos_plan cluster groups launcher missing output queues restart_plan rolling)
 batch(command bring_up backup command_line modes pids remote store store_check store_faults up
       whole_nodes)
 batch(command load load_hosts load_request load_schedule load_statistics)

@@ -5,11 +5,13 @@ groups:
   - name: coppice.nodes
     rules:
       # A job counts as a Coppice cluster if it has exported Coppice metrics. ALERTS keeps the alert
-      # firing when all nodes have been down for longer than a day.
+      # firing when all nodes have been down for longer than a day. A target whose label `node` names
+      # an absent node of a range is not expected to answer.
       - alert: CoppiceNodeDown
         expr: |
           up == 0 and on (job)
             (last_over_time(coppice_uptime_seconds[1d]) or ALERTS{alertname="CoppiceNodeDown"})
+            unless on (job, node) label_replace(coppice_member_absent, "node", "$1", "member", "(.+)")
         for: 1m
         labels:
           severity: critical

@@ -39,6 +39,7 @@ struct member {
   std::chrono::milliseconds since{0};  ///< that the opinion has been so
   bool session = false;  ///< events can be sent there now, if only into a buffer
   std::uint64_t buffered_bytes = 0;  ///< sent, or waiting to be, and not confirmed
+  bool absent = false;  ///< beyond its range's `min` and not running, which is normal
 };
 
 /// Tells an actor, see `cluster::follow`: first what is thought of each node, then each change.
@@ -78,6 +79,7 @@ class cluster {
   const std::vector<std::string>& roles() const noexcept;
   bool has_role(std::string_view role) const noexcept;
   /// The nodes that the config gives a role, in its order; this one may be among them.
+  /// So may absent nodes of a range: see `members`.
   std::vector<std::string> nodes_with(std::string_view role) const;
 
   /// The address of an actor, `node:/path`. Nobody is asked: what is sent there waits until the

@@ -56,6 +56,7 @@ void cluster_shell::on_bytes(wire::link& from, std::span<const std::byte> bytes)
   auto* c = static_cast<connection*>(from.owner);
   if (!c) return;
   const time_point at = now();
+  if (discards(*c, c->of, at)) return;
   const bool goes_on = c->reader.feed(
       bytes, [&](frame_kind kind, std::span<const std::byte> x) { return on_frame(*c, kind, x); });
   if (c->carries && c->of) {
@@ -130,6 +131,7 @@ bool cluster_shell::on_hello(connection& c, std::span<const std::byte> payload) 
     return false;
   }
   peer* p = find(verdict.peer);
+  if (discards(c, p, at)) return false;
   c.of = p;
   p->machine->link_opened(c.id, false, verdict.certificate_name, at);
   p->machine->frame(c.id, frame_kind::hello, payload, at);
@@ -285,6 +287,7 @@ void cluster_shell::attach(peer& p, const association_action& a, const associati
   p.silent = {};
   c->second->reader.open(*p.arrivals, a.told);
   if (a.resumed) counts_.reconnects.fetch_add(1, std::memory_order_relaxed);
+  if (optional_peers_) optional_peers_->on_link();
   detail::liveness_actions todo;
   liveness_->connected(p.index, from_wire(a.peer.incarnation), at, todo);
   carry_out(todo);

@@ -61,6 +61,7 @@ std::vector<member> cluster_shell::members() const {
       m.incarnation = to_string(x.seen.incarnation);
       m.silent_for = std::chrono::duration_cast<std::chrono::milliseconds>(now() - x.heard);
     }
+    m.absent = x.absent && x.seen.what != opinion::up && x.seen.what != opinion::suspect;
     m.phi = x.seen.phi;
     m.reason = x.reason;
     m.since =

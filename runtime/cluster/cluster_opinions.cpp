@@ -6,6 +6,7 @@
 #include <coppice/runtime/config/config.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
+#include <algorithm>
 #include <utility>
 
 namespace coppice {
@@ -42,6 +43,10 @@ void cluster_shell::carry_out(detail::liveness_actions& todo) {
         if (change.from != change.to) p.changed = now();
         p.reason = change.reason;
       }
+      if (optional_peers_) {
+        optional_peers_->on_opinion(p.index, change.to, now());
+        if (change.to == opinion::up) p.absent = false;
+      }
       const bool bad = change.to == opinion::suspect || change.to == opinion::unreachable;
       note(p, bad ? weight::warning : weight::info,
            "node " + change.peer + " is " + std::string{name(change.to)} + ": " + change.reason);
@@ -67,6 +72,21 @@ void cluster_shell::send_gossip(peer& p, const gossip& g) {
   if (bytes.size() <= wire::max_frame) p.session->control(frame_kind::gossip, bytes);
 }
 
+void cluster_shell::track_optional_peers(time_point at) {
+  for (const auto& p : peers_) {
+    p->absent = optional_peers_->is_absent(p->index, at);
+    p->machine->keep_dialling(!p->absent, at);
+    carry_out(*p);
+  }
+  if (!optional_peers_->take_report_due()) return;
+  gossip report;
+  report.running.emplace();
+  for (const detail::peer_index each : optional_peers_->running())
+    report.running->push_back(peers_[each]->entry.name);
+  for (const auto& p : peers_)
+    if (p->machine->link() != wire::no_link) send_gossip(*p, report);
+}
+
 void cluster_shell::on_gossip(peer& p, std::span<const std::byte> payload) {
   gossip g;
   detail::reader from{payload, 4 * payload.size() + 1'024};
@@ -78,6 +98,13 @@ void cluster_shell::on_gossip(peer& p, std::span<const std::byte> payload) {
   if (g.question) liveness_->asked(p.index, *g.question, now(), todo);
   if (g.answer) liveness_->answered(p.index, *g.answer, now(), todo);
   carry_out(todo);
+  if (g.running && optional_peers_) {
+    std::vector<detail::peer_index> running;
+    for (const auto& other : peers_)
+      if (std::find(g.running->begin(), g.running->end(), other->entry.name) != g.running->end())
+        running.push_back(other->index);
+    optional_peers_->on_report(p.index, running);
+  }
   if ((g.config.empty() && g.config_bytes == 0) || !std::exchange(p.config_comes, false)) return;
   std::string what;
   for (const std::string& line : difference(options_.canonical, g.config))

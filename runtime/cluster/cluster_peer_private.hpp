@@ -4,6 +4,7 @@
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/wire/peer_session_private.hpp>
 
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -18,6 +19,7 @@ struct cluster_shell::connection {
   wire::frame_reader reader;
   peer* of = nullptr;  ///< the peer whose association knows this link
   bool carries = false;  ///< the session
+  peer* cut_from = nullptr;  ///< set once data from this peer was discarded
 };
 
 struct cluster_shell::peer {
@@ -46,6 +48,9 @@ struct cluster_shell::peer {
   node_incarnation linked{};  ///< the peer incarnation of the last link
 
   const std::shared_ptr<wire::peer_session> session = std::make_shared<wire::peer_session>();
+
+  std::atomic<bool> absent{entry.optional};  ///< see `optional_peers`
+  std::atomic<time_point> cut_until{time_point::min()};
 
   std::mutex guard;  ///< guards the state that other threads read
   detail::peer_view seen{};

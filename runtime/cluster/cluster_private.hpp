@@ -7,6 +7,7 @@
 #include <coppice/runtime/cluster/group_hosts_private.hpp>
 #include <coppice/runtime/cluster/liveness.hpp>
 #include <coppice/runtime/cluster/mode_sync_private.hpp>
+#include <coppice/runtime/cluster/optional_peers_private.hpp>
 #include <coppice/runtime/cluster/permissions.hpp>
 #include <coppice/runtime/wire/association.hpp>
 #include <coppice/runtime/wire/exchange.hpp>
@@ -28,6 +29,7 @@ struct cluster_options {
     std::string name, zone;
     std::vector<std::string> roles;
     std::string address, http;
+    bool optional = false;  ///< see `node_config::is_optional`
   };
 
   std::string cluster = "local";
@@ -67,6 +69,8 @@ struct gossip {
   std::optional<detail::liveness_answer> answer{};
   std::string config{};  ///< the sender's, when the digests differ; empty if it is too long
   std::uint64_t config_bytes = 0;  ///< how long it is
+  /// The optional nodes that the sender is connected to; see `optional_peers`.
+  std::optional<std::vector<std::string>> running{};
 };
 
 class cluster_shell final : public wire::link_events {
@@ -96,6 +100,11 @@ class cluster_shell final : public wire::link_events {
   std::vector<member> members() const;
   coppice::traffic traffic() const;
   void follow(const ref<member_changed>& who);
+  /// Fault injection: discards everything from the peer for `time`, as if the network dropped it.
+  /// Zero ends that. Returns false if there is no such peer. Any thread.
+  bool cut_from(std::string_view node, std::chrono::milliseconds time);
+  /// The peers whose data is being discarded. Any thread.
+  std::vector<std::string> cut_peers() const;
 
   void on_open(const wire::link_ptr& opened) override;
   void on_bytes(wire::link& from, std::span<const std::byte> bytes) override;
@@ -126,6 +135,11 @@ class cluster_shell final : public wire::link_events {
   /// Questions and answers about third nodes, and the configuration of one whose file differs.
   void on_gossip(peer& p, std::span<const std::byte> payload);
   void send_gossip(peer& p, const gossip& g);
+  /// Dials the optional peers that are expected to run, and reports those that do.
+  void track_optional_peers(time_point at);
+  /// Whether the link is cut. Once it has lost data, it stays so until it is closed.
+  bool discards(connection& c, peer* from, time_point at);
+  void close_links_of_ended_cuts(time_point at);
   /// By time or by bytes, whichever comes first.
   void acknowledge_if_due(peer& p, time_point at);
   /// Tells the actors that follow the members.
@@ -157,6 +171,8 @@ class cluster_shell final : public wire::link_events {
   wire::link_id last_link_ = 0;
   std::optional<wire::reception> reception_;
   std::optional<detail::liveness> liveness_;
+  std::optional<detail::optional_peers> optional_peers_;  ///< if the cluster has optional nodes
+  bool has_cut_links_ = false;
   time_point actors_time_{};
   bool parting_ = false;
   detail::cluster_log log_;

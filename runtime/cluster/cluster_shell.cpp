@@ -103,6 +103,15 @@ cluster_shell::cluster_shell(system& home, cluster_options options,
   reception_.emplace(me, names, options_.limits);
   names.pop_back();
   liveness_.emplace(options_.liveness, options_.node, incarnation_, names, now());
+  if (std::any_of(options_.nodes.begin(), options_.nodes.end(),
+                  [](const auto& e) { return e.optional; })) {
+    std::vector<bool> optional;
+    for (const auto& p : peers_) {
+      optional.push_back(p->entry.optional);
+      p->machine->keep_dialling(!p->entry.optional, born_);
+    }
+    optional_peers_.emplace(optional);
+  }
   detail::node_context& context = detail::context_of(detail::core_of(home));
   if (carrier_) context.roles = own_->roles;
   context.nodes = options_.nodes.size();
@@ -217,6 +226,8 @@ void cluster_shell::on_time() {
       std::lock_guard lock{p->guard};
       p->seen.phi = liveness_->view(p->index).phi;
     }
+    if (optional_peers_) track_optional_peers(at);
+    if (has_cut_links_) close_links_of_ended_cuts(at);
     give_up_the_overrun(at);
     // Coming late, it was this node that did not listen.
     give_up_the_silent(std::min<time_point::duration>(since, 2 * actors_period), at);

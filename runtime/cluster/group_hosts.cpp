@@ -39,6 +39,7 @@ struct group_hosts::others {
   struct node {
     std::string name;
     bool near;  ///< in the same zone
+    bool optional;
   };
 
   ref<> at(const std::string& place) {
@@ -78,7 +79,10 @@ class group_hosts::teller final
  public:
   explicit teller(std::shared_ptr<others> all)
       : others_(std::move(all)), agreement_(others_->nodes.size()), has_store_(!others_->store) {
-    for (const auto& n : others_->nodes) peers_.push_back({.name = n.name, .near = n.near});
+    for (const auto& n : others_->nodes) {
+      if (n.optional) agreement_.mark_optional(peers_.size());
+      peers_.push_back({.name = n.name, .near = n.near});
+    }
   }
 
   // ---- groups of this node ----------------------------------------------------------------------
@@ -414,7 +418,7 @@ group_hosts::group_hosts(system& home, const cluster_options& options, wire::exc
   others_->ready = options.ready;
   others_->store = options.store;
   for (const auto& e : options.nodes)
-    if (e.name != options.node) others_->nodes.push_back({e.name, e.zone == own->zone});
+    if (e.name != options.node) others_->nodes.push_back({e.name, e.zone == own->zone, e.optional});
   follower_ = home.spawn<teller>({.id = "coppice.groups", .capacity = 60'000}, others_);
 }
 

@@ -48,9 +48,10 @@ bool store_agreement::has_majority() const {
   const auto agrees = [this](const peer_state& p) {
     return p.said.reachable && p.said.id == own_->id;
   };
-  const auto users =
-      1 + static_cast<std::size_t>(std::count_if(peers_.begin(), peers_.end(), agrees));
-  return decision() == verdict::admitted && 2 * users > peers_.size() + 1;
+  const auto counts = [](const peer_state& p) { return !p.optional || !p.said.id.empty(); };
+  const auto users = 1 + std::count_if(peers_.begin(), peers_.end(), agrees);
+  const auto nodes = 1 + std::count_if(peers_.begin(), peers_.end(), counts);
+  return decision() == verdict::admitted && 2 * users > nodes;
 }
 
 void store_agreement::establish_if_possible() {

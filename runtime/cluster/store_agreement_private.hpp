@@ -35,6 +35,9 @@ class store_agreement {
 
   explicit store_agreement(std::size_t peers) : peers_(peers) {}
 
+  /// The peer counts towards the size of the cluster only while it announces a store.
+  void mark_optional(std::size_t peer) { peers_[peer].optional = true; }
+
   /// This node has reached the store `id`. An empty `id` is unknown, and agrees with any other;
   /// only then may this be called again.
   void propose(const std::string& id, std::uint64_t wall_time);
@@ -56,6 +59,7 @@ class store_agreement {
   struct peer_state {
     store_announcement said{};
     bool settled = false;
+    bool optional = false;
   };
   bool has_majority() const;
   void establish_if_possible();

@@ -111,6 +111,7 @@ int bring_up(const cluster_config& config, const up_request& request, const term
   if (!nodes) return wrong(nodes.error());
   if (request.nodes.empty()) {
     std::erase_if(*nodes, [&](const node_config& node) {
+      if (node.is_optional()) return true;  // `coppice scale` starts it
       const bool elsewhere = !is_here(node);
       if (elsewhere)
         to.err << node.name << ": " << node.address << " is not on this machine: left out\n";

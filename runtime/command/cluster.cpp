@@ -41,6 +41,13 @@ result<std::vector<node_config>> chosen(const cluster_config& config,
   return nodes;
 }
 
+std::vector<node_config> nodes_of_range(const cluster_config& config, std::string_view range) {
+  std::vector<node_config> nodes;
+  for (const node_config& node : config.nodes)
+    if (!range.empty() && node.range == range) nodes.push_back(node);
+  return nodes;
+}
+
 namespace {
 
 /// A user who can run this command as a node's user may do what that node may.

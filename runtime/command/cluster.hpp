@@ -32,6 +32,9 @@ result<target> target_of(std::string_view text);
 result<std::vector<node_config>> chosen(const cluster_config& config,
                                         const std::vector<std::string>& names);
 
+/// The nodes of the range with this name, in order; empty if there is none.
+std::vector<node_config> nodes_of_range(const cluster_config& config, std::string_view range);
+
 /// Where a node's HTTP can be reached, and with what: its token, and with http_tls a certificate
 /// whose key can be read here, that of an admin first. The error says what is lacking.
 result<http::call> reach(const cluster_config& config, const node_config& node, std::string path);

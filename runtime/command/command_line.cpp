@@ -2,8 +2,11 @@
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/backup.hpp>
 #include <coppice/runtime/command/bring_up.hpp>
+#include <coppice/runtime/command/certificates.hpp>
+#include <coppice/runtime/command/chaos_flags.hpp>
 #include <coppice/runtime/command/command_line.hpp>
 #include <coppice/runtime/command/groups.hpp>
+#include <coppice/runtime/command/health.hpp>
 #include <coppice/runtime/command/load_flags.hpp>
 #include <coppice/runtime/command/modes.hpp>
 #include <coppice/runtime/command/queues.hpp>
@@ -13,13 +16,15 @@
 #include <coppice/runtime/command/store.hpp>
 #include <coppice/runtime/command/topics.hpp>
 #include <coppice/runtime/command/trees.hpp>
+#include <coppice/runtime/command/up_client.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
-#include <coppice/runtime/wire/certificates.hpp>
 
 #include <cstdint>
 #include <cstdlib>
 #include <ctime>
+#include <filesystem>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <ostream>
 #include <string>
@@ -65,6 +70,8 @@ struct options {
   queue_order order{};
   unsubscribe_request removal{};
   std::string group{};
+  std::uint32_t count = 0;
+  bool live = false;
 };
 
 class command_line {
@@ -74,6 +81,7 @@ class command_line {
 
  private:
   void cluster_commands();
+  void range_commands();
   void group_commands();
   void queue_commands();
   void topic_commands();
@@ -87,11 +95,13 @@ class command_line {
 
   int tell_about();
   int with_cluster(const std::function<int(const cluster_config&)>& go);
+  /// Leaves out the absent nodes of ranges, unless nodes were named.
+  int with_present(const std::function<int(const cluster_config&)>& go);
   int check();
   int explain();
   int reference();
   int init_certificates();
-  int issue_certificates();
+  int issue(bool file_was_named);
   int wrong(const error& e, int code = exit_usage);
   wire::certificate_options certificate_options() const;
 
@@ -112,6 +122,15 @@ command_line::command_line(const terminal& to) : to_(to) {
   config_commands();
   certificate_commands();
   load::add_command(app_, to_, chosen_);
+  const auto faults = std::make_shared<chaos::flags>();
+  CLI::App* const inject = command(
+      app_, "chaos", "Injects faults into the nodes that `up` runs, and checks that they recover.",
+      [this, faults] {
+        return with_cluster([&](const auto& c) { return chaos::run(c, o_.file, *faults, to_); });
+      });
+  chaos::declare(*inject, *faults);
+  takes_file(inject, false);
+  takes_certificate(inject);
   command(app_, "help", "Shows the help for a command.", [this] {
     return tell_about();
   })->add_option("command", o_.commands, "the command, e.g. config check");
@@ -172,7 +191,7 @@ void command_line::cluster_commands() {
 
   CLI::App* status =
       command(app_, "status", "Shows the state of each node and its view of its peers.", [this] {
-        return with_cluster(
+        return with_present(
             [this](const cluster_config& c) { return show_status(c, o_.nodes, o_.json, to_); });
       });
   takes_file(status, true);
@@ -181,9 +200,10 @@ void command_line::cluster_commands() {
   status->add_flag("--json", o_.json, "print each node's response as a JSON object");
 
   CLI::App* tree = command(app_, "tree", "Shows the supervision trees.", [this] {
-    return with_cluster([this](const cluster_config& c) {
+    const auto show = [this](const cluster_config& c) {
       return show_trees(c, {o_.what, o_.nodes, o_.json, o_.follow}, to_);
-    });
+    };
+    return o_.what.empty() || o_.what.starts_with('/') ? with_present(show) : with_cluster(show);
   });
   tree->add_option("path", o_.what,
                    "subtree to show, e.g. /shop/stock or alpha:/shop/stock; default: all");
@@ -220,13 +240,37 @@ void command_line::cluster_commands() {
       });
   start->add_option("node", o_.what, "node name")->required();
   takes_file(start, false);
+  range_commands();
   group_commands();
+}
+
+void command_line::range_commands() {
+  CLI::App* resize = command(
+      app_, "scale", "Starts or stops nodes of a range under `up`, and waits for them.", [this] {
+        return with_cluster(
+            [this](const auto& c) { return scale(c, o_.file, o_.what, o_.count, o_.yes, to_); });
+      });
+  resize->add_option("range", o_.what, "`worker` for the nodes worker-{n}")->required();
+  resize->add_option("count", o_.count, "how many of its nodes are to run")->required();
+  resize->add_flag("--yes", o_.yes, "stop even the last node that serves a group");
+  takes_file(resize, false);
+  takes_certificate(resize);
+
+  CLI::App* health =
+      command(app_, "health", "Exits with 0 if a node on this machine is ready.", [this] {
+        return with_cluster(
+            [this](const auto& c) { return probe_health(c, o_.what, o_.live, to_); });
+      });
+  health->add_option("node", o_.what, "node name")->required();
+  health->add_flag("--live", o_.live, "check only that it does not need a restart");
+  takes_file(health, false);
+  takes_certificate(health);
 }
 
 void command_line::group_commands() {
   CLI::App* groups = command(
       app_, "groups", "Shows where actor groups run and how their requests are routed.", [this] {
-        return with_cluster(
+        return with_present(
             [this](const cluster_config& c) { return show_groups(c, o_.nodes, o_.json, to_); });
       });
   takes_file(groups, true);
@@ -264,7 +308,7 @@ void command_line::group_commands() {
   restart->add_flag("--yes", o_.yes, "continue even if the service or a group becomes unavailable");
 
   CLI::App* mode = command(app_, "mode", "Lists the degraded modes, or overrides one.", [this] {
-    return with_cluster([this](const auto& c) { return run_mode_command(c, o_.mode, to_); });
+    return with_present([this](const auto& c) { return run_mode_command(c, o_.mode, to_); });
   });
   add_mode_arguments(*mode, o_.mode);
   takes_file(mode, false);
@@ -277,7 +321,7 @@ void command_line::state_commands() {
   state->require_subcommand(1);
   const auto below = [this, state](const char* name, const char* help, decltype(&get_state) go) {
     CLI::App* const sub = command(*state, name, help, [this, go] {
-      return with_cluster([&](const cluster_config& c) { return go(c, o_.group, o_.what, to_); });
+      return with_present([&](const cluster_config& c) { return go(c, o_.group, o_.what, to_); });
     });
     sub->add_option("group", o_.group, "the id of a durable group")->required();
     takes_file(sub, false);
@@ -297,7 +341,7 @@ void command_line::queue_commands() {
   queue->final_callback([this, queue] {
     if (!queue->get_subcommands().empty()) return;
     chosen_ = [this] {
-      return with_cluster([this](const cluster_config& c) { return show_queues(c, o_.json, to_); });
+      return with_present([this](const cluster_config& c) { return show_queues(c, o_.json, to_); });
     };
   });
   takes_file(queue, false);
@@ -305,7 +349,7 @@ void command_line::queue_commands() {
   queue->add_flag("--json", o_.json, "print JSON");
   const auto below = [this, queue](const char* name, const char* help,
                                    const std::function<int(const cluster_config&)>& go) {
-    CLI::App* const sub = command(*queue, name, help, [this, go] { return with_cluster(go); });
+    CLI::App* const sub = command(*queue, name, help, [this, go] { return with_present(go); });
     sub->add_option("queue", o_.order.queue, "queue name")->required();
     takes_file(sub, false);
     takes_certificate(sub);
@@ -347,7 +391,7 @@ void command_line::topic_commands() {
   topic->final_callback([this, topic] {
     if (!topic->get_subcommands().empty()) return;
     chosen_ = [this] {
-      return with_cluster([this](const cluster_config& c) { return show_topics(c, o_.json, to_); });
+      return with_present([this](const cluster_config& c) { return show_topics(c, o_.json, to_); });
     };
   });
   takes_file(topic, false);
@@ -356,7 +400,7 @@ void command_line::topic_commands() {
   CLI::App* const remove = command(
       *topic, "unsubscribe",
       "Removes a subscription that no node declares, and discards its waiting messages.", [this] {
-        return with_cluster([this](const auto& c) { return unsubscribe(c, o_.removal, to_); });
+        return with_present([this](const auto& c) { return unsubscribe(c, o_.removal, to_); });
       });
   remove->add_option("topic", o_.removal.topic, "topic name")->required();
   remove->add_option("subscription", o_.removal.subscription, "subscription name")->required();
@@ -439,13 +483,14 @@ void command_line::certificate_commands() {
       [this] { return init_certificates(); });
   common(init);
   init->add_option("--cluster", o_.cluster, "cluster name, as in the cluster file")->required();
-  CLI::App* issue =
+  CLI::App* sign =
       command(*cert, "issue", "Issues node certificates, signed by the certificate authority.",
-              [this] { return issue_certificates(); });
-  common(issue);
-  issue->add_option("node", o_.nodes, "node names")->required();
-  issue
-      ->add_option(
+              [this, cert] { return issue(cert->get_subcommand("issue")->count("--config") > 0); });
+  common(sign);
+  sign->add_option("node", o_.nodes, "names of nodes, or of ranges in the cluster file")
+      ->required();
+  takes_file(sign, false);
+  sign->add_option(
           "--address", o_.addresses,
           "addresses of the machine, for other servers that use the same certificate, such as etcd")
       ->delimiter(',');
@@ -520,12 +565,20 @@ int command_line::with_cluster(const std::function<int(const cluster_config&)>& 
   return go(*config);
 }
 
+int command_line::with_present(const std::function<int(const cluster_config&)>& go) {
+  return with_cluster([&](const cluster_config& config) {
+    return go(o_.nodes.empty() ? without_absent_nodes(config, o_.file) : config);
+  });
+}
+
 // ---- about files --------------------------------------------------------------------------------
 
 int command_line::check() {
   return with_cluster([this](const cluster_config& config) {
     std::string names;
-    for (const node_config& node : config.nodes) names += (names.empty() ? "" : ", ") + node.name;
+    for (const node_config& node : config.nodes)
+      if (node.index == 0) names += (names.empty() ? "" : ", ") + node.name;
+      else if (node.index + 1 == node.count.max) names += " to " + node.name;
     to_.out << o_.file << ": nothing is wrong; cluster '" << config.cluster.name << "' of "
             << config.nodes.size() << (config.nodes.size() == 1 ? " node: " : " nodes: ") << names
             << '\n';
@@ -564,13 +617,14 @@ int command_line::init_certificates() {
   return 0;
 }
 
-int command_line::issue_certificates() {
-  for (const std::string& node : o_.nodes) {
-    const auto made = wire::issue_certificate(o_.folder, node, certificate_options());
-    if (!made) return wrong(made.error(), exit_failed);
-    to_.out << made->certificate.string() << '\n' << made->key.string() << '\n';
-  }
-  return 0;
+/// Certificates are often issued before there is a cluster file.
+int command_line::issue(bool file_was_named) {
+  const auto config = read_config(o_.file);
+  if (!config && file_was_named) return wrong(config.error());
+  if (std::error_code unknown; !config && std::filesystem::exists(o_.file, unknown))
+    to_.err << "warning: " << o_.file << " has mistakes, so its ranges are unknown\n";
+  return issue_certificates(o_.folder, o_.nodes, config.value_or(cluster_config{}),
+                            certificate_options(), to_);
 }
 
 }  // namespace

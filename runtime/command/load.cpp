@@ -3,6 +3,7 @@
 #include <coppice/runtime/command/load.hpp>
 #include <coppice/runtime/command/load_client.hpp>
 #include <coppice/runtime/command/load_report.hpp>
+#include <coppice/runtime/command/load_retries.hpp>
 #include <coppice/runtime/command/load_wakeups.hpp>
 
 #include <sys/resource.h>
@@ -45,10 +46,12 @@ class load_run {
     for (;;) {
       handle_signals();
       start_due_requests();
-      for (const completion& ended : client_.advance()) record(ended);
-      if (schedule_.finished() && client_.in_flight() == 0) return finish();
+      for (const completion& ended : client_.advance()) retry_or_record(ended);
+      if (schedule_.finished() && client_.in_flight() == 0 && !retries_.next_time())
+        return finish();
       if (elapsed() >= next_report_) report_second();
-      const auto next = schedule_.next_time(client_.connection_free()).value_or(next_report_);
+      auto next = schedule_.next_time(client_.connection_free()).value_or(next_report_);
+      if (client_.connection_free()) next = std::min(next, retries_.next_time().value_or(next));
       wakeups_.set_timer(std::min<std::chrono::nanoseconds>(next, next_report_) - elapsed());
       client_.wait(wakeups_.signal_descriptor(), wakeups_.timer_descriptor());
     }
@@ -73,12 +76,28 @@ class load_run {
 
   void start_due_requests() {
     const auto now = elapsed();
+    while (client_.connection_free()) {
+      const auto again = retries_.take(now);
+      if (!again) break;
+      if (signal_ != 0 || failed_) {
+        record({again->number, again->last});
+        continue;
+      }
+      ++retried_;
+      client_.start(options_.requests.expand(again->number, again->attempt));
+    }
     while (const auto step = schedule_.next(now, client_.connection_free())) {
       if (step->expired)
         record({step->number, outcome::not_sent,
                 "it could not start within --timeout; raise --connections or lower --rate"});
       else client_.start(options_.requests.expand(step->number));
     }
+  }
+
+  void retry_or_record(const completion& ended) {
+    const auto deadline = schedule_.due(ended.number) + options_.timing.timeout;
+    if (!options_.retry || !retries_.add(ended.number, ended.how, elapsed(), deadline))
+      record(ended);
   }
 
   void record(const completion& ended) {
@@ -112,6 +131,7 @@ class load_run {
       accepted_.close();
       if (!accepted_) accepted_failed();
     }
+    if (options_.retry) print(format_retries(retried_, options_.json));
     print(format_summary(total_, took, options_.json));
     if (!total_.has_response() && signal_ == 0)
       fail_run("no request got a response; check the URL and the server");
@@ -141,6 +161,8 @@ class load_run {
   std::ofstream& accepted_;
   wakeups wakeups_;  ///< precedes the client, whose resolver threads inherit the signal mask
   schedule schedule_;
+  retries retries_;
+  std::uint64_t retried_ = 0;
   client client_;
   statistics second_, total_;
   std::chrono::steady_clock::time_point start_ = std::chrono::steady_clock::now();

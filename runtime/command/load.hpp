@@ -19,6 +19,7 @@ struct load_options {
   std::size_t connections = 1;
   std::optional<std::string> accepted_file{};
   bool json = false;
+  bool retry = false;
 };
 
 /// Runs the load and returns the exit code:

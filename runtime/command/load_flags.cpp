@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/command/flag_values.hpp>
 #include <coppice/runtime/command/load.hpp>
 #include <coppice/runtime/command/load_flags.hpp>
 #include <coppice/runtime/command/load_hosts.hpp>
 
-#include <charconv>
 #include <filesystem>
 #include <memory>
 #include <ostream>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -29,34 +28,8 @@ struct load_flags {
   std::optional<std::string> accepted_file{};
   std::optional<std::string> cluster_file{};
   bool json = false;
+  bool retry = false;
 };
-
-/// Splits `500ms` into 500 and `ms`. The number is 0 if it is missing or too large.
-std::pair<std::uint64_t, std::string_view> split_number(std::string_view text) {
-  std::uint64_t number = 0;
-  const char* const end = std::from_chars(text.data(), text.data() + text.size(), number).ptr;
-  return {number, text.substr(static_cast<std::size_t>(end - text.data()))};
-}
-
-result<std::uint64_t> parse_count(const std::string& flag, const std::string& text,
-                                  std::uint64_t maximum) {
-  const auto [number, rest] = split_number(text);
-  if (rest.empty() && number >= 1 && number <= maximum) return number;
-  return error{errc::invalid, flag + ": '" + text + "' is invalid; give a whole number from 1 to " +
-                                  std::to_string(maximum)};
-}
-
-result<std::chrono::milliseconds> parse_duration(const std::string& flag, const std::string& text) {
-  using unit = std::pair<std::string_view, std::uint64_t>;
-  constexpr std::uint64_t day_ms = 86'400'000;
-  const auto [number, suffix] = split_number(text);
-  for (const unit& u : {unit{"ms", 1}, unit{"s", 1'000}, unit{"m", 60'000}, unit{"h", 3'600'000}})
-    if (suffix == u.first && number >= 1 && number <= day_ms / u.second)
-      return std::chrono::milliseconds{static_cast<std::int64_t>(number * u.second)};
-  return error{errc::invalid, flag + ": '" + text +
-                                  "' is not a duration from 1ms to 24h; give a whole number and a "
-                                  "unit, such as 500ms, 60s, 5m or 1h"};
-}
 
 /// A cluster file that the user named must exist; the default one is optional.
 result<void> check_urls(const load_flags& flags) {
@@ -91,7 +64,8 @@ result<load_options> validate(const load_flags& flags) {
                       .timing = {.rate = *rate, .duration = *duration, .timeout = *timeout},
                       .connections = *connections,
                       .accepted_file = flags.accepted_file,
-                      .json = flags.json};
+                      .json = flags.json,
+                      .retry = flags.retry};
 }
 
 void declare_flags(CLI::App& app, load_flags& flags) {
@@ -128,6 +102,10 @@ void declare_flags(CLI::App& app, load_flags& flags) {
   add_optional("--config", flags.cluster_file,
                "the cluster file; default: cluster.toml, if it exists")
       ->envname("COPPICE_CONFIG");
+  app.add_flag(
+      "--retry", flags.retry,
+      "within --timeout, repeat a request that lost its connection or got 500, 502, 503 or 504, "
+      "at the next URL with the same path");
   app.add_flag("--json", flags.json, "print one JSON object per line");
   app.footer(
       "{n} in a URL, body or header is replaced with the request's number, starting at 1.\n"

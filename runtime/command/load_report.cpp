@@ -65,6 +65,11 @@ std::string format_second(const progress& at, const statistics& ended, bool json
   return line.str() + '\n';
 }
 
+std::string format_retries(std::uint64_t count, bool json) {
+  if (json) return R"({"type":"retries","count":)" + std::to_string(count) + "}\n";
+  return "retries: " + std::to_string(count) + '\n';
+}
+
 std::string format_summary(const statistics& ended, std::chrono::microseconds elapsed, bool json) {
   const std::string seconds = thousandths(elapsed.count() / 1'000);
   if (json) return R"({"type":"summary","seconds":)" + seconds + ',' + json_fields(ended) + "}\n";

@@ -22,5 +22,7 @@ std::string format_second(const progress& at, const statistics& ended, bool json
 
 /// A table of percentiles by outcome, or one JSON object.
 std::string format_summary(const statistics& ended, std::chrono::microseconds elapsed, bool json);
+/// How many times requests were sent again.
+std::string format_retries(std::uint64_t count, bool json);
 
 }  // namespace coppice::command::load

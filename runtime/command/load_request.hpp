@@ -30,8 +30,8 @@ struct request_template {
   std::optional<std::string> body{};
   std::vector<std::string> headers{};
 
-  /// Numbers start at 1.
-  numbered_request expand(std::uint64_t number) const;
+  /// Numbers start at 1. Each further attempt goes to the next URL with the same path and query.
+  numbered_request expand(std::uint64_t number, unsigned attempt = 0) const;
 };
 
 }  // namespace coppice::command::load

@@ -76,7 +76,7 @@ std::vector<std::string> unready_first(const cluster_survey& survey) {
   std::vector<std::string> names;
   for (const bool ready : {false, true})
     for (const node_row& row : survey.rows)
-      if (row.ready == ready) names.push_back(row.name);
+      if (row.ready == ready && !row.absent) names.push_back(row.name);
   return names;
 }
 
@@ -139,7 +139,10 @@ result<std::vector<rolling_task>> plan_restart(const cluster_config& file,
   }
   std::set<std::string> added;
   const std::vector<std::string> order = names.empty() ? unready_first(survey) : names;
+  std::size_t present = 0;
   for (const node_row& row : survey.rows) {
+    if (row.absent) continue;
+    ++present;
     if (!row.trouble.empty() &&
         (survey.unstarted.contains(row.name) || !unaware_of(row.name, survey).empty()))
       added.insert(row.name);
@@ -148,7 +151,7 @@ result<std::vector<rolling_task>> plan_restart(const cluster_config& file,
     return error{errc::failed,
                  "the file replaces every node of this `coppice up`, which exits with its last "
                  "node: add the new nodes first, and remove the old ones in a second restart"};
-  if (file.nodes.size() - added.size() < 2 && !accept_outage)
+  if (present - added.size() < 2 && !accept_outage)
     return error{errc::invalid,
                  added.empty()
                      ? "the cluster has one node, so the service is unavailable while it "

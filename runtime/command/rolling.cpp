@@ -14,13 +14,6 @@ const node_row* find(const std::vector<node_row>& all, const std::string& name) 
   return found == all.end() ? nullptr : &*found;
 }
 
-bool is_seen_up(const std::vector<node_row>& all, const std::string& name) {
-  for (const node_row& row : all)
-    for (const auto& [member, opinion] : row.opinions)
-      if (member == name && opinion == "up") return true;
-  return false;
-}
-
 bool has_same_members(const node_row& node, const std::vector<node_row>& all) {
   return node.opinions.size() == all.size() &&
          std::all_of(all.begin(), all.end(),
@@ -43,7 +36,7 @@ std::string what_is_missing(const std::vector<node_row>& all, const std::string&
   for (const node_row& r : all) {
     if (!r.trouble.empty())
       return r.name + " does not answer: " + r.trouble +
-             (is_seen_up(all, r.name)
+             (is_seen_as(all, r.name, "up")
                   ? "; its peers report it as up: if its HTTP settings have changed, restart it on "
                     "its own machine"
                   : "; if it was stopped, run `coppice start " + r.name + '`');
@@ -87,6 +80,9 @@ rolling::step rolling::look(const std::vector<node_row>& all, time_point now,
 rolling::step rolling::begin_task(const std::vector<node_row>& all, time_point now,
                                   const process_state& process) {
   const rolling_task& task = tasks_[at_];
+  if (const node_row* const row = find(all, task.node);
+      row && row->absent && task.action == node_action::restart)
+    return {step::kind::wait, {}, tasks_[at_++].node + ": is not running, and needs no restart"};
   // The node itself need not be ready: that may be the reason for the restart.
   if (const std::string missing = what_is_missing(expected_of(all), task.node); !missing.empty()) {
     if (now - since_ >= options_.timeout) return fail(missing);
@@ -112,7 +108,7 @@ rolling::step rolling::begin_task(const std::vector<node_row>& all, time_point n
 rolling::step rolling::await_stop(const std::vector<node_row>& all, time_point now,
                                   const process_state& process) {
   const std::string& name = tasks_[at_].node;
-  if (!process.kept && !is_seen_up(all, name)) return finish_task("has stopped", now);
+  if (!process.kept && !is_seen_as(all, name, "up")) return finish_task("has stopped", now);
   if (now - since_ < options_.deadline) return {};
   return fail(name + " has not stopped within " + duration_text(options_.deadline));
 }
@@ -174,7 +170,7 @@ std::string rolling::how_to_continue(std::size_t from) const {
 
 /// The rows that must be healthy for the current task.
 std::vector<node_row> rolling::expected_of(std::vector<node_row> all) const {
-  std::erase_if(all, [this](const node_row& r) { return unstarted_.contains(r.name); });
+  std::erase_if(all, [this](const node_row& r) { return r.absent || unstarted_.contains(r.name); });
   // Otherwise two nodes that both need a restart to become ready would block each other.
   const node_row* const current = in_progress_ ? &row_before_ : find(all, tasks_[at_].node);
   if (!current || current->ready) return all;

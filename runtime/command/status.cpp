@@ -42,6 +42,7 @@ answer ask(const cluster_config& config, const node_config& node) {
     a.row = std::move(*row);
     a.text = *got;
   }
+  a.row.optional = node.is_optional();
   return a;
 }
 
@@ -59,8 +60,23 @@ std::vector<answer> ask_all(const cluster_config& config, const std::vector<node
 std::string opinions_text(const node_row& row) {
   std::string text;
   for (const auto& [name, opinion] : row.opinions)
-    text += (text.empty() ? "" : ", ") + name + ' ' + opinion;
+    if (opinion != "absent") text += (text.empty() ? "" : ", ") + name + ' ' + opinion;
   return text.empty() ? "-" : text;
+}
+
+std::string range_lines(const std::vector<node_config>& nodes, const std::vector<node_row>& rows) {
+  std::map<std::string, std::pair<node_count, unsigned>> ranges;
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (nodes[i].range.empty()) continue;
+    auto& [count, running] = ranges[nodes[i].range];
+    count = nodes[i].count;
+    running += rows[i].trouble.empty() ? 1 : 0;
+  }
+  std::string text;
+  for (const auto& [name, range] : ranges)
+    text += "range " + name + ": " + std::to_string(range.second) + " running, min " +
+            std::to_string(range.first.min) + ", max " + std::to_string(range.first.max) + '\n';
+  return text;
 }
 
 /// Throws if the response is malformed.
@@ -81,6 +97,14 @@ http::mode_report read_mode_report(const json::object& body) {
 }
 
 }  // namespace
+
+bool is_seen_as(const std::vector<node_row>& all, const std::string& name,
+                std::string_view opinion) {
+  for (const node_row& row : all)
+    for (const auto& [member, held] : row.opinions)
+      if (member == name && held == opinion) return true;
+  return false;
+}
 
 result<node_row> read_members(std::string_view text) {
   try {
@@ -118,6 +142,8 @@ result<node_row> read_members(std::string_view text) {
         row.store_identity = as_text(*id);
     }
     if (body.as_object().contains("modes")) row.modes = read_mode_report(body.as_object());
+    if (const auto* faults = body.as_object().if_contains("faults"))
+      row.cut_from = json::value_to<std::vector<std::string>>(faults->at("cut_from"));
     return row;
   } catch (const std::exception& e) {
     return error{errc::failed, std::string{"the response is not from a Coppice node: "} + e.what()};
@@ -144,7 +170,9 @@ std::string status_table(const std::vector<node_row>& rows) {
   std::vector<std::vector<std::string>> cells{
       {"NODE", "STATE", "INCARNATION", "UP", "ACTORS", "RESTARTS", "DEAD LETTERS", "SEES"}};
   for (const node_row& r : rows) {
-    if (!r.trouble.empty()) cells.push_back({r.name, "no answer", "", "", "", "", "", ""});
+    const bool is_lost = r.optional && is_seen_as(rows, r.name, "unreachable");
+    if (!r.trouble.empty())
+      cells.push_back({r.name, is_lost ? "lost" : "no answer", "", "", "", "", "", ""});
     else
       cells.push_back({r.name,
                        !r.ready             ? "not ready"
@@ -164,11 +192,16 @@ std::string status_table(const std::vector<node_row>& rows) {
     for (const std::string& reason : r.reasons) out += "  " + reason + '\n';
     for (const std::string& child : r.missing) out += "  " + child + '\n';
     for (const std::string& outage : r.degraded) out += "  " + outage + '\n';
+    for (const std::string& peer : r.cut_from.value_or(std::vector<std::string>{}))
+      out += "  an injected fault discards everything from " + peer + '\n';
     if (r.modes)
       for (const std::string& line : mode_status_lines(*r.modes)) out += "  " + line + '\n';
   }
   std::set<std::string> warnings;
-  for (const node_row& r : rows) warnings.insert(r.warnings.begin(), r.warnings.end());
+  for (const node_row& r : rows) {
+    warnings.insert(r.warnings.begin(), r.warnings.end());
+    if (r.cut_from) warnings.insert("cluster.allow_faults is on, so `coppice chaos` can cut links");
+  }
   for (const std::string& warning : warnings) out += "warning: " + warning + '\n';
   return out;
 }
@@ -194,7 +227,7 @@ int show_status(const cluster_config& config, const std::vector<std::string>& na
     if (as_json) to.out << got.text;
     rows.push_back(std::move(got.row));
   }
-  if (!as_json) to.out << status_table(rows);
+  if (!as_json) to.out << status_table(rows) << (names.empty() ? range_lines(*nodes, rows) : "");
   if (std::all_of(rows.begin(), rows.end(), [](const node_row& r) { return !r.trouble.empty(); }))
     to.err << "No node answers. If none runs: `coppice up` starts them.\n";
   const bool all = std::all_of(rows.begin(), rows.end(), [](const node_row& r) { return r.ready; });

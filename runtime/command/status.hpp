@@ -34,7 +34,14 @@ struct node_row {
   std::string store_location{}, store_state{}, store_reason{}, store_identity{};
   std::string program{}, config_digest{};  ///< see `launch_digest`; empty from an older release
   std::optional<http::mode_report> modes{};  ///< none from an older release
+  std::optional<std::vector<std::string>> cut_from{};  ///< none: it does not allow faults
+  bool optional = false;  ///< see `node_config::is_optional`
+  bool absent = false;  ///< it is optional, and no process is known to run as it
 };
+
+/// Whether any of these nodes has that opinion of the named one.
+bool is_seen_as(const std::vector<node_row>& all, const std::string& name,
+                std::string_view opinion);
 
 /// Reads what /api/members answers. The error: it is something else.
 result<node_row> read_members(std::string_view json);

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-/// `coppice kill`, `stop`, `drain`, `undrain` and `restart`.
+/// `coppice kill`, `stop`, `start`, `scale`, `drain`, `undrain` and `restart`.
 namespace coppice::command {
 
 /// `alpha:/shop/stock`, or a path alone in a cluster of one node: kills an actor by the node's API.
@@ -24,6 +24,11 @@ int stop(const cluster_config& config, const std::string& config_path, const std
 /// it is ready.
 int start(const cluster_config& config, const std::string& config_path, const std::string& node,
           const terminal& to);
+
+/// Has `coppice up` run the first `count` nodes of a range, and no others. Starts and stops them
+/// one at a time, and waits for each. `last_too`: also stops the last node that serves a group.
+int scale(const cluster_config& config, const std::string& config_path, const std::string& range,
+          std::uint32_t count, bool last_too, const terminal& to);
 
 /// Has other nodes asked in the place of this one, and waits until nobody waits for its answers; or
 /// ends that. `last_too`: also if no other node runs one of its groups.

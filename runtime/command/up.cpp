@@ -453,7 +453,10 @@ void shell::write_pids() {
 void shell::write_state() {
   up_state all{.up = identify(::getpid()).value_or(process_id{}), .context = config_->context()};
   for (std::size_t i = 0; i < children_.size(); ++i) {
-    if (processes_[i].listening >= 0) continue;
+    if (processes_[i].listening >= 0) {
+      all.store = identify(children_[i].number);
+      continue;
+    }
     process_state& node = all.nodes[processes_[i].name] = children_[i].state;
     node.kept = launcher_.keeps(i);
     node.running = children_[i].number > 0;

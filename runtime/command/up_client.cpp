@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <fstream>
 #include <future>
+#include <map>
 #include <utility>
 
 #include <boost/json.hpp>
@@ -44,6 +45,17 @@ surveyed_node survey_node(const cluster_config& file, const node_config& node) {
   return {std::move(*row), std::move(settings)};
 }
 
+/// Whether an optional node is worth asking: a peer expects it, or no peer can tell.
+bool may_run(const std::vector<node_row>& rows, const std::string& name) {
+  bool any_answers = false;
+  for (const node_row& row : rows) {
+    any_answers = any_answers || row.trouble.empty();
+    for (const auto& [member, opinion] : row.opinions)
+      if (member == name && opinion != "absent") return true;
+  }
+  return !any_answers;
+}
+
 /// `up` chooses the file for its store process only once.
 result<void> check_store_is_served(const cluster_config& running, const cluster_config& file,
                                    const std::string& config_path) {
@@ -67,6 +79,7 @@ up_client::up_client(const cluster_config& file, const std::string& config_path)
 
 void up_client::refresh() {
   state_.nodes.clear();
+  state_.store.reset();
   running_ = legacy_ = false;
   if (!pids_) return;
   // A killed `up` leaves its state behind.
@@ -85,6 +98,13 @@ void up_client::refresh() {
 process_state up_client::process_of(const std::string& node) const {
   const auto found = state_.nodes.find(node);
   return found == state_.nodes.end() ? process_state{} : found->second;
+}
+
+std::optional<process_id> up_client::process_id_of(const std::string& node) const {
+  if (!pids_) return std::nullopt;
+  const auto running = pids_->read();
+  const auto found = running.find(node);
+  return found == running.end() ? std::nullopt : std::optional{found->second};
 }
 
 bool up_client::manages(const node_config& node) const {
@@ -160,24 +180,54 @@ std::optional<store_config> up_client::running_store() const {
 }
 
 cluster_survey up_client::survey() const {
+  const std::vector<node_config>& nodes = file_.nodes;
   cluster_survey all;
-  std::vector<std::future<surveyed_node>> answers;
-  for (const node_config& node : file_.nodes) {
-    answers.push_back(std::async(std::launch::async, [this, &node] {
-      const auto entry = running_entry(node.name);
-      return survey_node(file_, entry ? *entry : node);
-    }));
-    if (!legacy_ && !state_.nodes.contains(node.name) && manages(node))
-      all.unstarted.insert(node.name);
-  }
-  for (auto& answer : answers) {
-    surveyed_node node = answer.get();
-    all.rows.push_back(std::move(node.row));
-    all.settings.push_back(std::move(node.settings));
+  all.settings.resize(nodes.size());
+  for (const node_config& node : nodes)
+    all.rows.push_back({.name = node.name, .trouble = "is not running"});
+  const auto ask = [&](const auto& is_wanted) {
+    std::map<std::size_t, std::future<surveyed_node>> answers;
+    for (std::size_t i = 0; i < nodes.size(); ++i)
+      if (is_wanted(nodes[i]))
+        answers[i] = std::async(std::launch::async, [this, &node = nodes[i]] {
+          const auto entry = running_entry(node.name);
+          return survey_node(file_, entry ? *entry : node);
+        });
+    for (auto& [i, answer] : answers) {
+      surveyed_node node = answer.get();
+      all.rows[i] = std::move(node.row);
+      all.settings[i] = std::move(node.settings);
+    }
+  };
+  const auto must_run = [this](const node_config& node) {
+    return !node.is_optional() || process_of(node.name).kept;
+  };
+  ask(must_run);
+  ask([&](const node_config& node) { return !must_run(node) && may_run(all.rows, node.name); });
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    node_row& row = all.rows[i];
+    row.optional = nodes[i].is_optional();
+    row.absent = !must_run(nodes[i]) && !row.trouble.empty() &&
+                 !is_seen_as(all.rows, row.name, "up") &&
+                 !is_seen_as(all.rows, row.name, "suspect");
+    if (!legacy_ && !row.optional && !state_.nodes.contains(row.name) && manages(nodes[i]))
+      all.unstarted.insert(row.name);
   }
   for (const auto& [name, process] : state_.nodes)
     if (process.kept) all.kept.insert(name);
   return all;
+}
+
+cluster_config without_absent_nodes(const cluster_config& file, const std::string& config_path) {
+  const auto is_optional = [](const node_config& node) { return node.is_optional(); };
+  if (std::none_of(file.nodes.begin(), file.nodes.end(), is_optional)) return file;
+  const std::vector<node_row> rows = up_client{file, config_path}.survey().rows;
+  cluster_config present = file;
+  present.nodes.clear();
+  for (std::size_t i = 0; i < rows.size(); ++i)
+    if (!rows[i].absent || is_seen_as(rows, rows[i].name, "unreachable"))
+      present.nodes.push_back(file.nodes[i]);
+  return present;
 }
 
 }  // namespace coppice::command

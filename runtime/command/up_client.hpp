@@ -24,6 +24,11 @@ class up_client {
   const process_states& processes() const noexcept { return state_.nodes; }
   process_state process_of(const std::string& node) const;
 
+  /// The process that serves the store file, if `up` runs one now.
+  std::optional<process_id> store_process_id() const { return state_.store; }
+  /// The node's process, if `up` runs one now.
+  std::optional<process_id> process_id_of(const std::string& node) const;
+
   /// Whether `up` runs this node, or would on request.
   bool manages(const node_config& node) const;
   /// Fails if `up` would not start the node as the file describes it.
@@ -34,7 +39,8 @@ class up_client {
   result<node_config> running_entry(const std::string& node) const;
   /// The [store] that the nodes were started with; empty if `up` does not say.
   std::optional<store_config> running_store() const;
-  /// Queries all nodes of the file in parallel.
+  /// Has a row for each node of the file. Queries them in parallel, except optional nodes that
+  /// their peers report as absent.
   cluster_survey survey() const;
 
   /// These return false if the request could not be delivered.
@@ -51,5 +57,9 @@ class up_client {
   bool running_ = false;
   bool legacy_ = false;
 };
+
+/// The file without the optional nodes that neither run nor were lost, for the commands that query
+/// every node.
+cluster_config without_absent_nodes(const cluster_config& file, const std::string& config_path);
 
 }  // namespace coppice::command

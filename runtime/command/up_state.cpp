@@ -25,15 +25,17 @@ std::string write_up_state(const up_state& state) {
                                {"file", file - files.begin()}};
   }
   const up_context& context = state.context;
-  return json::serialize(
-      json::object{{"pid", state.up.number},
-                   {"started", state.up.started},
-                   {"config_path", context.config_path},
-                   {"selection", json::array(context.selection.begin(), context.selection.end())},
-                   {"search_path", context.search_path},
-                   {"directory", context.directory},
-                   {"nodes", std::move(nodes)},
-                   {"files", std::move(files)}});
+  json::object body{{"pid", state.up.number},
+                    {"started", state.up.started},
+                    {"config_path", context.config_path},
+                    {"selection", json::array(context.selection.begin(), context.selection.end())},
+                    {"search_path", context.search_path},
+                    {"directory", context.directory},
+                    {"nodes", std::move(nodes)},
+                    {"files", std::move(files)}};
+  if (state.store)
+    body["store"] = json::object{{"pid", state.store->number}, {"started", state.store->started}};
+  return json::serialize(body);
 }
 
 std::optional<up_state> read_up_state(std::string_view text) try {
@@ -42,7 +44,12 @@ std::optional<up_state> read_up_state(std::string_view text) try {
   const json::value body = json::parse(text, {}, options);
   const auto as_text = [](const json::value& v) { return std::string{v.as_string()}; };
   up_state state;
-  state.up = {body.at("pid").to_number<pid_t>(), body.at("started").to_number<std::uint64_t>()};
+  const auto as_process = [](const json::value& v) {
+    return process_id{v.at("pid").to_number<pid_t>(), v.at("started").to_number<std::uint64_t>()};
+  };
+  state.up = as_process(body);
+  if (const json::value* const store = body.as_object().if_contains("store"))
+    state.store = as_process(*store);
   state.context.config_path = as_text(body.at("config_path"));
   for (const json::value& name : body.at("selection").as_array())
     state.context.selection.push_back(as_text(name));

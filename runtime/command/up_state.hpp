@@ -43,6 +43,7 @@ struct up_state {
   process_id up{};
   up_context context{};
   process_states nodes{};
+  std::optional<process_id> store{};  ///< while the store's process runs
 
   bool operator==(const up_state&) const = default;
 };

@@ -44,6 +44,7 @@ struct cluster_identity {
   std::string name{};
   cluster_profile profile = cluster_profile::usual;
   std::vector<std::string> bulk{};  ///< patterns of paths
+  bool allow_faults = false;  ///< nodes accept requests to cut their links, for `coppice chaos`
 
   bool operator==(const cluster_identity&) const = default;
 };
@@ -58,6 +59,15 @@ struct tls_config {
   bool operator==(const tls_config&) const = default;
 };
 
+/// How many nodes of a range must run, and how many may.
+struct node_count {
+  std::uint32_t min = 0;
+  std::uint32_t max = 0;  ///< 0: the entry is one node, not a range
+
+  bool operator==(const node_count&) const = default;
+};
+
+/// One node. An entry with `count` in the file becomes `count.max` of these.
 struct node_config {
   std::string name{};
   std::string address{};  ///< "host:port" or "unix:/path", where peers dial it
@@ -70,6 +80,12 @@ struct node_config {
   bool http_tls = false;
   std::string directory{};
   std::string listen{};  ///< as `address`; empty: there
+  node_count count{};  ///< of the range that the node belongs to
+  std::string range{};  ///< that range's name: "worker" for "worker-{n}"; empty: none
+  std::uint32_t index = 0;  ///< its `n`
+
+  /// The cluster is complete without this node, because it is beyond its range's `min`.
+  bool is_optional() const noexcept { return count.max > 0 && index >= count.min; }
 
   bool operator==(const node_config&) const = default;
 };

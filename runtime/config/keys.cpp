@@ -47,6 +47,11 @@ constexpr key cluster_keys[] = {
      .looks = &path_pattern,
      .example = "[\"/orders/archive/**\"]",
      .agreed = true},
+    {.name = "allow_faults",
+     .field = bind<&cluster_config::cluster, &cluster_identity::allow_faults>(),
+     .what = "If true, an admin can make a node ignore its peers for a while, as `coppice chaos` "
+             "does for the fault `cut`. `coppice status` shows a warning.",
+     .why = "A production cluster should not offer a way to partition it."},
 };
 
 // ---- [tls] --------------------------------------------------------------------------------------
@@ -179,6 +184,14 @@ constexpr key node_keys[] = {
      .range = text_length,
      .looks = &file_path,
      .example = "\"run/alpha\""},
+    {.name = "count",
+     .field = bind<&cluster_config::nodes, &node_config::count>(),
+     .what = "Makes the entry a range of `max` nodes. In its other values, `{n}` is a node's "
+             "number, from 0, and `{7200+n}` is a sum. The first `min` nodes must run. The others "
+             "may start and stop at any time, without a restart of their peers.",
+     .why = "By default an entry is one node, which must run.",
+     .range = {0, 256},
+     .example = "{ min = 2, max = 32 }"},
 };
 
 // ---- [limits] -----------------------------------------------------------------------------------
@@ -670,7 +683,9 @@ constexpr section all_sections[] = {
      .repeated = true,
      .required = true,
      .entries = {1, 256},
-     .what = "One entry per node. Nodes form a full mesh, which limits their number.",
+     .what =
+         "One entry per node, or per range of nodes. Nodes form a full mesh, which limits their "
+         "number.",
      .keys = node_keys,
      .count = [](const cluster_config& config) { return config.nodes.size(); },
      .append = [](cluster_config& config) { config.nodes.emplace_back(); }},
@@ -766,6 +781,7 @@ value default_of(const section& in, const key& of, cluster_profile profile) {
 bool is_none(const value& of) {
   if (const auto* text = std::get_if<std::string>(&of)) return text->empty();
   if (const auto* texts = std::get_if<std::vector<std::string>>(&of)) return texts->empty();
+  if (const auto* count = std::get_if<node_count>(&of)) return count->max == 0;
   return false;
 }
 

@@ -25,7 +25,8 @@
 namespace coppice::detail {
 
 /// What a key's value can be in the file.
-using value = std::variant<bool, std::int64_t, double, std::string, std::vector<std::string>>;
+using value =
+    std::variant<bool, std::int64_t, double, std::string, std::vector<std::string>, node_count>;
 
 /// Of one text in a list.
 inline constexpr std::int64_t most_entry_bytes = 4'096;
@@ -38,6 +39,7 @@ enum class key_type : std::uint8_t {
   text,
   texts,   ///< a list of them
   secret,
+  count,  ///< a `node_count`
 };
 
 /// How a row reaches its member: `bind<&cluster_config::limits, &limits_config::ack_every>()`.
@@ -131,6 +133,7 @@ constexpr key_type type_of() {
   else if constexpr (std::is_floating_point_v<T>) return key_type::real;
   else if constexpr (std::is_same_v<T, std::string>) return key_type::text;
   else if constexpr (std::is_same_v<T, secret>) return key_type::secret;
+  else if constexpr (std::is_same_v<T, node_count>) return key_type::count;
   else {
     static_assert(std::is_same_v<T, std::vector<std::string>>,
                   "a key's member is a bool, an enum, a number, a duration, a text, a list of "

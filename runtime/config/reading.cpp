@@ -2,6 +2,7 @@
 #include <coppice/runtime/config/reading_private.hpp>
 
 #include <coppice/runtime/config/keys.hpp>
+#include <coppice/runtime/config/node_ranges_private.hpp>
 #include <coppice/runtime/config/text_private.hpp>
 
 #include <algorithm>
@@ -11,6 +12,8 @@ namespace coppice::detail {
 // ---- mistakes -----------------------------------------------------------------------------------
 
 void problems::add(place at, std::string what) {
+  if (const auto once = reported_.find(at); once != reported_.end())
+    if (std::exchange(once->second, true)) return;
   ++count_;
   if (!plenty()) found_.emplace_back(at, std::move(what));
 }
@@ -57,6 +60,7 @@ std::string expected(const key& of) {
     case key_type::text: return "a text: " + std::string{of.looks->expected};
     case key_type::texts: return "a list of texts, each " + std::string{of.looks->expected};
     case key_type::secret: return std::string{of.looks->expected};
+    case key_type::count: return std::string{expected_node_count};
   }
   return {};
 }
@@ -81,6 +85,9 @@ class value_reader {
           return fits(*text, found.at) ? std::optional<value>{*text} : std::nullopt;
         return of_wrong_type(found);
       case key_type::texts: return texts(found);
+      case key_type::count:
+        if (const auto count = node_count_in(found)) return *count;
+        return refuse(found.at, "is invalid; expected " + expected(key_));
     }
     return std::nullopt;
   }
@@ -311,6 +318,7 @@ class file_reader {
     if (!in) return unknown_top(e, table || tables);
     into_.stands(std::string{in->name}, 0, e.value.at);
     if (table && !in->repeated) return read_section(*in, 0, *table, e.value.at);
+    if (tables && in->name == "node") return read_nodes(*in, *list, e.value.at);
     if (tables && in->repeated) return read_repeated(*in, *list, e.value.at);
     into_.stands(std::string{in->name}, 0, e.value.at, false);
     if (table || tables)
@@ -337,6 +345,16 @@ class file_reader {
     into_.wrong.add(
         e.at, "the key " + shortened(e.name) + " stands before any section" +
                   (homes.empty() ? "; expected none there" : "; it belongs to " + listed(homes)));
+  }
+
+  void read_nodes(const section& in, const std::vector<item>& list, place at) {
+    const expanded_nodes all = expand_node_ranges(list, into_.wrong);
+    read_repeated(in, all.entries, at);
+    std::vector<node_config>& nodes = into_.config.nodes;
+    for (std::size_t i = 0; i < nodes.size(); ++i) {
+      nodes[i].range = all.origins[i].range;
+      nodes[i].index = all.origins[i].index;
+    }
   }
 
   void read_repeated(const section& in, const std::vector<item>& list, place at) {

@@ -21,6 +21,8 @@ class problems {
   explicit problems(std::string_view file) : file_(file) {}
 
   void add(place at, std::string what);
+  /// Keeps only the first mistake at this place, which is read once for each node of a range.
+  void report_once(place at) { reported_.emplace(at, false); }
   bool none() const { return count_ == 0; }
   /// So many that further ones need not be put into words: `add` with any text will do.
   bool plenty() const { return found_.size() >= most_kept; }
@@ -33,6 +35,7 @@ class problems {
   std::string file_;
   std::vector<std::pair<place, std::string>> found_;
   std::size_t count_ = 0;
+  std::map<place, bool> reported_;
 };
 
 class reading {

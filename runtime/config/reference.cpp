@@ -35,6 +35,7 @@ std::string type_of(const key& of) {
     case key_type::text: return "text";
     case key_type::texts: return "list of texts";
     case key_type::secret: return "reference to a secret";
+    case key_type::count: return "table of min and max, or one number for both";
   }
   return {};
 }
@@ -45,6 +46,7 @@ std::string range_of(const key& of) {
   switch (of.field.type) {
     case key_type::boolean: return {};
     case key_type::whole:
+    case key_type::count:
     case key_type::real: return number(least, unit) + " to " + number(most, unit);
     case key_type::choice: {
       std::vector<std::string> words;

@@ -3,6 +3,7 @@
 #include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/config/formats.hpp>
 #include <coppice/runtime/config/keys.hpp>
+#include <coppice/runtime/config/node_ranges_private.hpp>
 #include <coppice/runtime/config/reading_private.hpp>
 #include <coppice/runtime/config/text_private.hpp>
 
@@ -387,6 +388,7 @@ void check_orders(reading& of) {
 
 void check_rules(reading& of) {
   check_names(of);
+  check_node_ranges(of);
   check_listeners(of);
   check_reach(of);
   check_http(of);

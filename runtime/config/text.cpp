@@ -86,6 +86,8 @@ std::string to_toml(const key& of, const value& v) {
                             : in_quotes(of.words[static_cast<std::size_t>(*whole)]);
   if (const auto* real = std::get_if<double>(&v)) return to_toml(*real);
   if (const auto* text = std::get_if<std::string>(&v)) return in_quotes(*text);
+  if (const auto* count = std::get_if<node_count>(&v))
+    return "{ min = " + std::to_string(count->min) + ", max = " + std::to_string(count->max) + " }";
   std::string out = "[";
   for (const auto& one : std::get<std::vector<std::string>>(v)) {
     if (out.size() > 1) out += ", ";

@@ -78,7 +78,7 @@ std::vector<std::string> config_warnings(const cluster_config& config, const hos
     if (at->loopback() || at->wildcard()) {
       stay.push_back(node.name);
       if (example.empty()) example = node.address;
-    } else if (is_name(*at) && node.listen.empty()) {
+    } else if (is_name(*at) && node.listen.empty() && !node.is_optional()) {
       by_name[at->host].push_back(node.name);
     }
   }

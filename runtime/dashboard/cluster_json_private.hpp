@@ -25,6 +25,7 @@ struct node_result {
   node_reply reply{};
   bool is_late = false;  ///< the node has not answered yet, and this is an earlier reply or a 504
   std::chrono::milliseconds age{0};
+  bool is_absent = false;  ///< see `member::absent`
 };
 
 struct viewer {

@@ -80,7 +80,10 @@ std::vector<node_result> dispatcher::read(std::span<const node_entry> from,
   std::unique_lock lock{state_->mutex};
   for (const node_entry& node : from) {
     if (auto refused = refusal_if_away(members, node.name)) {
-      results.push_back({&node, std::move(*refused)});
+      const auto is_absent = [&node](const member& m) { return m.absent && m.name == node.name; };
+      results.push_back({.node = &node,
+                         .reply = std::move(*refused),
+                         .is_absent = std::any_of(members.begin(), members.end(), is_absent)});
       continue;
     }
     const reply_cache::key key{node.name, request.route, request.query};

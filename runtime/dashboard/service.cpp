@@ -71,7 +71,11 @@ http::response service::operator()(const http::request& asked) {
 }
 
 node_reply service::about_cluster(const std::string& what, const http::request& asked) {
-  const auto read = [this](const node_request& r) { return nodes_.read(options_.nodes, r); };
+  const auto read = [this](const node_request& r) {
+    std::vector<node_result> all = nodes_.read(options_.nodes, r);
+    std::erase_if(all, [](const node_result& one) { return one.is_absent; });
+    return all;
+  };
   if (what == "cluster")
     return {200, cluster_json({cluster_, node_, is_admin_, may_post(asked)}, read({"summary"}))};
   if (what == "timeline") {

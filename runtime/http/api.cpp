@@ -22,7 +22,7 @@ namespace {
 constexpr std::string_view all_paths =
     "/health/live, /health/ready, /metrics, /api/tree, /api/tree/follow, /api/members, "
     "/api/groups, /api/queues, /api/letters, /api/queue, /api/kill, /api/stop, /api/restart, "
-    "/api/topics, /api/topic, /api/state/list, /api/state/get, /api/mode, /api/drain and "
+    "/api/topics, /api/topic, /api/state/list, /api/state/get, /api/mode, /api/cut, /api/drain and "
     "/api/undrain";
 
 response as_json(const json::value& body, unsigned status = 200) {
@@ -146,6 +146,7 @@ struct api::implementation {
   response list_state(const request& asked);
   response get_state(const request& asked);
   response set_mode(const request& asked);
+  response cut(const request& asked);
   /// What is done to this node itself. `doing`: the answer's key.
   response steer(const request& asked, const char* action, const char* doing,
                  result<void> (node_view::*how)());
@@ -181,6 +182,7 @@ response api::operator()(const request& asked) {
       {"GET", "/api/topics", false, [](auto& me, const auto&) { return me.topics(); }},
       {"POST", "/api/topic", false, [](auto& me, const auto& r) { return me.change_topic(r); }},
       {"POST", "/api/mode", false, [](auto& me, const auto& r) { return me.set_mode(r); }},
+      {"POST", "/api/cut", false, [](auto& me, const auto& r) { return me.cut(r); }},
       // They change nothing, but only a POST requires an admin.
       {"POST", "/api/state/list", false, [](auto& me, const auto& r) { return me.list_state(r); }},
       {"POST", "/api/state/get", false, [](auto& me, const auto& r) { return me.get_state(r); }},
@@ -275,6 +277,7 @@ response api::implementation::members() {
   body["missing"] = as_array(me.missing);
   if (!me.config_digest.empty())
     body["config"] = json::object{{"digest", me.config_digest}, {"program", to_utf8(me.program)}};
+  if (me.allows_faults) body["faults"] = json::object{{"cut_from", as_array(me.cut_from)}};
   if (me.store) body["store"] = as_object(*me.store, "location");
   json::array brokers;
   for (const dependency_row& broker : me.brokers) brokers.push_back(as_object(broker, "queue"));
@@ -510,6 +513,25 @@ response api::implementation::set_mode(const request& asked) {
   return as_json(body);
 }
 
+response api::implementation::cut(const request& asked) {
+  constexpr std::uint64_t longest_ms = 600'000;
+  std::string why;
+  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
+  const std::string from = value_of(texts, "from"), text = value_of(texts, "ms");
+  const auto ms = text == "0" ? std::optional<std::uint64_t>{0} : number_in(text);
+  if (why.empty() && (from.empty() || !ms || *ms > longest_ms))
+    why = "the body needs `from`, and `ms` from 0 to " + std::to_string(longest_ms);
+  if (!why.empty()) {
+    tell({"cut", from, who(asked), true, why});
+    return refusal(400, why, R"({"from":"beta","ms":"3000"})");
+  }
+  const auto done = node.cut(from, std::chrono::milliseconds{ms.value_or(0)});
+  tell(
+      {"cut", from + ' ' + text + " ms", who(asked), true, done ? "done" : done.error().message()});
+  if (!done) return refusal_of(done.error());
+  return as_json({{"cut", from}});
+}
+
 response api::implementation::steer(const request& asked, const char* action, const char* doing,
                                     result<void> (node_view::*how)()) {
   const std::string me = node.status().name;
@@ -558,6 +580,7 @@ result<std::string> node_view::state_json(const std::string&, const std::string&
 result<removal_step> node_view::unsubscribe(const std::string&, const std::string&) {
   return cannot().error();
 }
+result<void> node_view::cut(const std::string&, std::chrono::milliseconds) { return cannot(); }
 result<override_outcome> node_view::set_mode(const override_row&) { return cannot().error(); }
 
 }  // namespace coppice::http

@@ -44,6 +44,8 @@
 ///   a durable group's keys. `POST /api/state/get` `{"group":"pages","key":"ab"}`: a key's state.
 /// - `POST /api/mode` `{"mode":"basic","set":"on"}`: overrides a degraded mode on all nodes; `set`
 ///   may also be `off` or `auto`. `/api/members` lists the modes.
+/// - `POST /api/cut` `{"from":"beta","ms":"3000"}`: discards that peer's data for a while; `"0"`
+///   ends that. Requires `cluster.allow_faults`.
 /// - `POST /api/restart` `{}`: the same as `stop`, with the exit code 75, for the supervisor of the
 ///   process to start it again at once.
 ///
@@ -82,6 +84,8 @@ struct node_status {
   std::optional<dependency_row> store{};  ///< none: the node needs no store
   std::vector<dependency_row> brokers{};
   std::string program{}, config_digest{};  ///< of the cluster file that it has read
+  bool allows_faults = false;
+  std::vector<std::string> cut_from{};  ///< the peers whose data it discards
 };
 
 /// Another node as this one sees it.
@@ -90,7 +94,7 @@ struct member {
   std::string address{};
   std::string zone{};
   std::vector<std::string> roles{};
-  std::string opinion{};  ///< `up`, `suspect`, `unreachable`
+  std::string opinion{};  ///< the name of an `opinion`, or `absent`
   std::string why{};  ///< the last change of opinion
   std::string incarnation{};  ///< empty: not known yet
   std::chrono::milliseconds since{0};  ///< that the opinion has been so
@@ -251,12 +255,15 @@ class node_view {
   /// Returns soon, and is called again until it is done. `running`: the subscription is in use.
   virtual result<removal_step> unsubscribe(const std::string& topic,
                                            const std::string& subscription);
+
+  /// Discards the peer's data for `time`. `denied`: the cluster file does not allow faults.
+  virtual result<void> cut(const std::string& from, std::chrono::milliseconds time);
 };
 
 /// Of each attempt to change something.
 struct audit_record {
   std::string action;  ///< `kill`, `stop`, `drain`, `undrain`, `restart`; of a queue `retry`,
-                       ///< `drop`, `pause`, `resume`; `mode`; `unsubscribe`
+                       ///< `drop`, `pause`, `resume`; `mode`; `unsubscribe`; `cut`
   std::string target;  ///< a path, or a node's name
   std::string peer;  ///< who asked: address and port, and by whose certificate
   bool allowed = false;

@@ -195,6 +195,8 @@ http::node_status api_view::status() {
       s.missing.push_back("THE QUEUE " + id + " IS PAUSED: run `coppice queue resume " + id +
                           "` to resume it");
   add_dependencies(s);
+  s.allows_faults = of_.options.config->cluster.allow_faults;
+  s.cut_from = shell.cut_peers();
   if (const auto entry = node_named(*of_.options.config, s.name)) {
     s.program = entry->program;
     s.config_digest = launch_digest(*of_.options.config, *entry);
@@ -205,8 +207,9 @@ http::node_status api_view::status() {
 std::vector<http::member> api_view::members() {
   std::vector<http::member> all;
   for (const coppice::member& m : of_.nodes->members())
-    all.push_back({m.name, m.address, m.zone, m.roles, std::string{name(m.opinion)}, m.reason,
-                   m.incarnation, m.since});
+    all.push_back({m.name, m.address, m.zone, m.roles,
+                   std::string{m.absent ? "absent" : name(m.opinion)}, m.reason, m.incarnation,
+                   m.since});
   return all;
 }
 
@@ -236,8 +239,11 @@ std::vector<metric> api_view::metrics() {
                   metric_type::gauge};
   metric silent{"coppice_member_silent_seconds", "Seconds since anything was received from a peer.",
                 metric_type::gauge};
+  metric absent{"coppice_member_absent",
+                "1 for each node beyond its range's min that is not running.", metric_type::gauge};
   for (const coppice::member& x : of_.nodes->members()) {
-    if (x.self) continue;
+    if (x.absent) absent.samples.push_back({{{"member", x.name}}, 1});
+    if (x.self || x.absent) continue;
     for (const opinion o :
          {opinion::unknown, opinion::up, opinion::suspect, opinion::unreachable, opinion::left})
       opinions.samples.push_back(
@@ -249,6 +255,7 @@ std::vector<metric> api_view::metrics() {
   all.push_back(std::move(opinions));
   all.push_back(std::move(buffered));
   all.push_back(std::move(silent));
+  if (!absent.samples.empty()) all.push_back(std::move(absent));
   append(cluster_shell_access::of(*of_.nodes).hosts().views(timeout), all);
   add_dependencies(all);
   of_.traces->add_metrics(all);
@@ -311,6 +318,15 @@ result<void> api_view::drain() {
 
 result<void> api_view::undrain() {
   cluster_shell_access::of(*of_.nodes).hosts().drain(false);
+  return {};
+}
+
+result<void> api_view::cut(const std::string& from, std::chrono::milliseconds time) {
+  if (!of_.options.config->cluster.allow_faults)
+    return error{errc::denied,
+                 "this node was started without `allow_faults = true` in [cluster] of its file"};
+  if (!cluster_shell_access::of(*of_.nodes).cut_from(from, time))
+    return error{errc::not_found, "this node has no peer '" + detail::clipped(from, 64) + "'"};
   return {};
 }
 

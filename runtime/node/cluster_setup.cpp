@@ -35,7 +35,7 @@ cluster_options cluster_part(const cluster_config& config, const std::string& no
   o.cluster = config.cluster.name;
   o.node = node;
   for (const node_config& n : config.nodes)
-    o.nodes.push_back({n.name, n.zone, n.roles, n.address, n.http});
+    o.nodes.push_back({n.name, n.zone, n.roles, n.address, n.http, n.is_optional()});
   o.digest = digest(config);
   o.canonical = canonical(config);
   o.limits = limits_of(config);

@@ -293,7 +293,8 @@ struct simulation::implementation {
     o.cluster = "simulated";
     o.node = n.name;
     for (const std::string& each : options.nodes)
-      o.nodes.push_back({each, {}, options.roles[each], each + ":7000", {}});
+      o.nodes.push_back(
+          {each, {}, options.roles[each], each + ":7000", {}, options.optional.contains(each)});
     o.limits = options.limits;
     o.bulk = options.bulk;
     o.allow = options.allow;
@@ -474,7 +475,8 @@ void simulation::after(span time, std::function<void()> what) {
 }
 
 void simulation::start() {
-  for (std::size_t i = 0; i < size(); ++i) start(i);
+  for (std::size_t i = 0; i < size(); ++i)
+    if (!impl_->options.optional.contains(impl_->options.nodes[i])) start(i);
 }
 void simulation::start(std::size_t node) { impl_->start(node); }
 
@@ -580,11 +582,12 @@ std::size_t simulation::links(std::size_t a, std::size_t b) const {
 bool simulation::all_up() {
   std::vector<std::vector<member>> views;
   for (const auto& n : impl_->nodes) {
-    if (!n->running() || n->stalled()) return false;
-    views.push_back(n->cluster().members());
+    if (n->running() ? n->stalled() : !impl_->options.optional.contains(n->name())) return false;
+    views.push_back(n->running() ? n->cluster().members() : std::vector<member>{});
   }
   for (std::size_t judge = 0; judge < size(); ++judge)
     for (std::size_t of = 0; of < size(); ++of) {
+      if (views[judge].empty() || views[of].empty()) continue;
       const member& seen = views[judge][of];
       if (seen.opinion != opinion::up || seen.incarnation != views[of][of].incarnation ||
           (judge != of && !seen.session))

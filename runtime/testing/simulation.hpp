@@ -13,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -88,6 +89,8 @@ struct simulation_options {
   std::function<void(class simulated_node&, bool is_ready)> on_readiness{};
   /// Whether the node tells its peers that it is ready. Null: it always does.
   std::function<bool(class simulated_node&)> is_ready{};
+  /// The nodes beyond a range's `min` in a cluster file. `start()` leaves them out.
+  std::set<std::string> optional{};
 };
 
 /// One node. Its process comes and goes; what is asked of that needs it to be `running`.
@@ -166,7 +169,7 @@ class simulation {
   void note(std::string_view what);
 
   // ---- processes --------------------------------------------------------------------------
-  /// Starts the nodes that do not run.
+  /// Starts the nodes that do not run, except optional ones.
   void start();
   void start(std::size_t node);
   /// Calls `action` with the node's clock up to date, then schedules the actors that it has woken.
@@ -200,6 +203,7 @@ class simulation {
   std::size_t links(std::size_t a, std::size_t b) const;
 
   /// All nodes run and hold all others to be up, in their present lives, and have sessions.
+  /// Optional nodes that do not run are left out.
   bool all_up();
 
  private:

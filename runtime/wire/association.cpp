@@ -76,7 +76,7 @@ std::chrono::milliseconds association::pause() {
 }
 
 void association::again(time_point now) {
-  if (phase_ != phase::running) return;
+  if (phase_ != phase::running || (!keeps_dialling_ && !in_session_)) return;
   dial_at_ = now + pause();
   if (attempts_ < 64) ++attempts_;
   dial_if_due(now);
@@ -108,7 +108,16 @@ void association::look_for_link(time_point now) {
 void association::start(time_point now) {
   if (phase_ != phase::fresh) return;
   phase_ = phase::running;
-  again(now);
+  dial_at_ = now;
+  ++attempts_;
+  dial_if_due(now);
+}
+
+void association::keep_dialling(bool on, time_point now) {
+  if (std::exchange(keeps_dialling_, on) == on || in_session_) return;
+  dial_at_.reset();
+  attempts_ = 0;
+  look_for_link(now);
 }
 
 void association::dial_failed(bool refused, std::string_view why, time_point now) {

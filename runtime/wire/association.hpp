@@ -112,6 +112,10 @@ class association {
   /// that comes in earlier is the start.
   void start(time_point now);
 
+  /// Whether to dial a peer without a session, apart from the one dial at the start. It is on by
+  /// default. Links that the peer dials are accepted either way.
+  void keep_dialling(bool on, time_point now);
+
   /// A dial has led to a link, or a link has come in that is this peer's, see `reception`.
   /// `certificate_name` is empty without TLS.
   void link_opened(link_id link, bool outgoing, std::string_view certificate_name, time_point now);
@@ -249,6 +253,7 @@ class association {
   std::optional<time_point> farewell_{};  ///< by then the peer has closed it
 
   // Those that might.
+  bool keeps_dialling_ = true;
   bool dialling_ = false;  ///< a dial has not been answered yet
   time_point dial_deadline_{};
   std::optional<time_point> dial_at_{};

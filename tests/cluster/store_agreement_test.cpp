@@ -153,3 +153,13 @@ TEST_CASE("nodes that start together never serve two stores, in any order of mes
     REQUIRE(std::none_of(nodes.begin(), nodes.end(), undecided));
   }
 }
+
+TEST_CASE("absent nodes of a range do not count against the majority") {
+  store_agreement node{30};
+  for (std::size_t peer = 2; peer < 30; ++peer) node.mark_optional(peer);
+  node.propose("file", 20);
+  node.hear(0, {"file", 20, true, true});
+  REQUIRE(node.decision() == verdict::admitted);
+  node.hear(1, {"other", 10, true, true});
+  CHECK(node.decision() == verdict::admitted);
+}

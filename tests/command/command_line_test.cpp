@@ -60,9 +60,10 @@ TEST_CASE("a wrong command line exits with 2 and says what is wrong") {
   const auto unknown = tools::coppice({"kil", "alpha"});
   CHECK(unknown.code == 2);
   CHECK(unknown.err ==
-        "coppice: there is no command 'kil'; there are up run status tree kill stop start groups "
+        "coppice: there is no command 'kil'; there are up run status tree kill stop start scale "
+        "health groups "
         "drain "
-        "undrain restart mode queue topic state store config cert load help\n"
+        "undrain restart mode queue topic state store config cert load chaos help\n"
         "Try 'coppice --help'.\n");
   const auto below = tools::coppice({"config", "chek"});
   CHECK(below.err ==

@@ -24,3 +24,10 @@ TEST_CASE("a header needs a name, a colon and a single line") {
   for (const std::string bad : {"", "A", ": b", "A b: c", "A: b\r\nC: d"})
     CHECK_MESSAGE(!check_header(bad), bad);
 }
+
+TEST_CASE("a retry goes to the next server that has the same path") {
+  const request_template requests{.urls = {"http://a/x/{n}", "http://a/y", "http://b/x/{n}"}};
+  CHECK(requests.expand(1, 1).url == "http://b/x/1");
+  CHECK(requests.expand(1, 2).url == "http://a/x/1");
+  CHECK(requests.expand(2, 1).url == "http://a/y");
+}

@@ -301,3 +301,19 @@ address = "alpha.invalid:7101"
   CHECK(contains(error_with({"--config", file}), "--accepted: cannot create"));
   ::unsetenv("COPPICE_CONFIG");
 }
+
+TEST_CASE("--retry repeats requests that failed for a passing reason, until the timeout") {
+  const bound_socket down;
+  recording_server server{[](const http::request& r, const http::way_back& reply) {
+    reply({.status = id_of(r) == 1 ? 503u : id_of(r) == 2 ? 409u : 200u});
+  }};
+  const json_run run{{down.url + "?id={n}", server.url(), "--rate", "100", "--for", "100ms",
+                      "--retry", "--timeout", "3s"}};
+  CHECK(run.count("200") == 8);
+  CHECK(run.count("409") == 1);
+  CHECK(run.count("503") + run.count("connect_failed") == 1);
+  std::map<int, int> arrivals;
+  for (const http::request& r : server.requests()) ++arrivals[id_of(r)];
+  CHECK(arrivals[1] > 1);
+  for (int id = 2; id <= 10; ++id) CHECK(arrivals[id] == 1);
+}

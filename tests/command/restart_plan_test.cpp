@@ -134,3 +134,14 @@ TEST_CASE("a crash applies no change that could split the cluster or its data") 
   moved.store.file = "other.db";
   CHECK(!check_unattended(file_of("ab"), moved));
 }
+
+TEST_CASE(
+    "absent nodes of a range are neither restarted nor started, and do not count as running") {
+  edit e{"abc", "abcd"};
+  e.survey.rows[3].absent = true;
+  CHECK(e.plan() == "~a~b~c");
+  edit alone{"a", "ab"};
+  alone.survey.rows[1].absent = true;
+  alone.survey.settings[0].nodes = 2;
+  CHECK(mentions(alone.plan(), "confirm with --yes"));
+}

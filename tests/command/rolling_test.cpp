@@ -250,3 +250,14 @@ TEST_CASE("a node that comes back with another store ends the restart, unless th
   CHECK(after("available").starts_with("n0 has started with another store"));
   CHECK(after("mismatch") == "n0: is back after 0.0 s");
 }
+
+TEST_CASE(
+    "a node that an autoscaler has removed meanwhile neither is restarted nor blocks others") {
+  std::vector<node_row> rows = cluster{3}.look();
+  rows[2] = {.name = "n2", .trouble = "is not running", .absent = true};
+  rolling plan{restarts({"n2", "n0"})};
+  CHECK(plan.look(rows, {}).text == "n2: is not running, and needs no restart");
+  const rolling::step next = plan.look(rows, {});
+  CHECK(next.what == kind::restart);
+  CHECK(next.node == "n0");
+}

@@ -93,6 +93,7 @@ TEST_CASE("no two rows are bound to one member, and no two keys of a section hav
                         : k.field.type == key_type::real   ? value{2.5}
                         : k.field.type == key_type::choice ? value{std::int64_t{1}}
                         : k.field.type == key_type::text   ? value{std::string{"x"}}
+                        : k.field.type == key_type::count  ? value{node_count{1, 2}}
                         : k.field.type == key_type::texts  ? value{std::vector<std::string>{"x"}}
                                                            : value{std::string{"env:X"}};
     k.field.set(after, 0, other);
@@ -227,7 +228,7 @@ TEST_CASE("each key refuses each type that is not its own") {
 
 TEST_CASE("each example is taken") {
   each_key([](const section& s, const key& k) {
-    if (k.example.empty()) return;
+    if (k.example.empty() || k.field.type == key_type::count) return;  // see ranges_test.cpp
     const auto parsed = tools::parse(file_with(s, k, std::string{k.example}));
     CHECK(tools::said(parsed) == "");
   });

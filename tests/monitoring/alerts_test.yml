@@ -25,6 +25,22 @@ tests:
               summary: "Node b:1 of shop does not answer scrapes."
               runbook_url: docs/operating/alerts.md#coppicenodedown
 
+  - name: an absent node of a range is not down, but a lost one is
+    interval: 1m
+    input_series:
+      - {series: 'up{job="shop",instance="w2:1",node="w2"}', values: 0x13}
+      - {series: 'up{job="shop",instance="w3:1",node="w3"}', values: 0x13}
+      - {series: 'coppice_uptime_seconds{job="shop",instance="w0:1",node="w0"}', values: 1x13}
+      - {series: 'coppice_member_absent{job="shop",instance="w0:1",node="w0",member="w3"}', values: 1x13}
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: CoppiceNodeDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, instance: "w2:1", node: w2}
+            exp_annotations:
+              summary: "Node w2:1 of shop does not answer scrapes."
+              runbook_url: docs/operating/alerts.md#coppicenodedown
+
   - name: three restarts count; one restart and a foreign process do not
     interval: 1m
     input_series:

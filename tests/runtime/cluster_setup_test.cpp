@@ -172,6 +172,8 @@ const std::set<std::string> read_in_place{"cluster.profile",
                                           "actors.own_threads",
                                           "actors.pending_asks",
                                           "actors.mailbox_bytes",
+                                          "cluster.allow_faults",
+                                          "node.count",
                                           "store.file",
                                           "queue.name",
                                           "queue.url",
@@ -195,6 +197,7 @@ detail::value changed(const detail::key& k, const detail::value& before) {
     case key_type::text: return std::string{"127.0.0.1:7"};
     case key_type::texts: return std::vector<std::string>{"/other"};
     case key_type::secret: return std::string{"env:PATH"};
+    case key_type::count: return node_count{1, 2};
   }
   return before;
 }

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/command/cluster.hpp>
+#include <coppice/runtime/wire/certificates.hpp>
+
+#include <string>
+#include <vector>
+
+namespace coppice::command {
+
+/// `coppice cert issue`. A name that is a range of the cluster file, if there is one, stands for
+/// those of its nodes that have no certificate yet; with `overwrite`, for all of them.
+int issue_certificates(const std::string& folder, const std::vector<std::string>& names,
+                       const cluster_config& config, const wire::certificate_options& options,
+                       const terminal& to);
+
+}  // namespace coppice::command

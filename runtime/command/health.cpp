@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/health.hpp>
+
+#include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/config/formats.hpp>
+
+#include <ostream>
+
+namespace coppice::command {
+
+int probe_health(const cluster_config& config, const std::string& name, bool live,
+                 const terminal& to) {
+  auto node = node_named(config, name);
+  if (!node) {
+    to.err << sentence(node.error()) << '\n';
+    return exit_usage;
+  }
+  // A DNS outage must not fail the liveness probes of all nodes.
+  if (const auto at = detail::endpoint_of(node->http); at && at->wildcard())
+    node->http = (at->host == "::" ? "[::1]:" : "127.0.0.1:") + std::to_string(at->port);
+  auto call = reach(config, *node, live ? "/health/live" : "/health/ready");
+  if (call) call->deadline = std::chrono::seconds{2};
+  const auto got = call ? http::get(*call) : result<http::response>{call.error()};
+  if (!got) {
+    to.err << name << ": " << sentence(got.error()) << '\n';
+    return exit_failed;
+  }
+  to.out << got->body;
+  return got->status == 200 ? 0 : exit_failed;
+}
+
+}  // namespace coppice::command
