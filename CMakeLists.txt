@@ -65,7 +65,6 @@ set(CMAKE_UNITY_BUILD OFF)
 
 if(COPPICE_EXAMPLES)
   add_subdirectory(examples)
-  add_subdirectory(tests/shop)  # which the demo runs, too
 endif()
 if(COPPICE_KAFKA AND (COPPICE_EXAMPLES OR COPPICE_BENCH OR COPPICE_TESTS))
   add_subdirectory(tests/kafka)

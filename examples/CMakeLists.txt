@@ -1,9 +1,25 @@
 # SPDX-License-Identifier: BSD-3-Clause
 add_compile_options(${COPPICE_QUICK_OPTIONS})
+if(COPPICE_TESTS)
+  enable_testing()
+endif()
 
 # starter: the template of docs/start.md, which is a project of its own.
 add_subdirectory(starter)
 coppice_instrument(starter)
+
+# auction: the service of the demo, which is a project of its own too.
+add_subdirectory(auction)
+coppice_instrument(auction)
+if(TARGET auction_test)
+  coppice_instrument(auction_test)
+endif()
+
+# sensor: roles, permissions, and a ref to an actor on another node.
+add_executable(sensor sensor/sensor.cpp)
+target_link_libraries(sensor PRIVATE coppice_runtime_core)
+set_target_properties(sensor PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/sensor)
+coppice_instrument(sensor)
 
 # orders: a service of several kinds of actors, to learn from.
 add_executable(orders orders/main.cpp)
@@ -32,7 +48,7 @@ target_link_libraries(hits PRIVATE coppice_runtime)
 set_target_properties(hits PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/hits)
 coppice_instrument(hits)
 
-# hooks: what is taken over HTTP waits in a queue; and who sends and receives in its demo.
+# hooks: what is taken over HTTP waits in a queue; and the receiver of its demo.
 add_executable(hooks hooks/hooks.cpp)
 add_executable(hooks_world hooks/world.cpp)
 foreach(program hooks hooks_world)
@@ -69,8 +85,7 @@ target_link_libraries(upgrade_service PRIVATE coppice_runtime)
 coppice_instrument(upgrade_service)
 
 # The variant of the bank that tests/examples/transfers.sh runs.
-if(COPPICE_TESTS)
-  enable_testing()
-endif()
 add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/transfers
                  ${PROJECT_BINARY_DIR}/tests/examples/transfers)
+add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/workers
+                 ${PROJECT_BINARY_DIR}/tests/examples/workers)

@@ -89,6 +89,7 @@ foreach(layer durable queue single)
                            <coppice/runtime/durable/durable.hpp> <fstream> <random>)
 endforeach()
 coppice_tests(outbox LINKS coppice_runtime_testing SQLite::SQLite3)
+coppice_tests(routes LINKS coppice_runtime_testing)
 coppice_tests(trace LINKS coppice_runtime_testing)
 coppice_tests(engines LINKS coppice_runtime coppice_actors_testing rabbitmq::rabbitmq
               PostgreSQL::PostgreSQL LABELS servers)
@@ -161,10 +162,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   set_tests_properties(coroutines PROPERTIES TIMEOUT 240 LABELS coroutines)
 endif()
 
-# Scripts that run whole programs: tests/examples/<name>_test.sh BUILD_DIRECTORY, and the same of the
-# shop.
+# Scripts that run whole programs: tests/examples/<name>_test.sh BUILD_DIRECTORY.
 if(COPPICE_EXAMPLES)
-  file(GLOB scripts CONFIGURE_DEPENDS examples/*_test.sh shop/*_test.sh)
+  file(GLOB scripts CONFIGURE_DEPENDS examples/*_test.sh)
   foreach(script IN LISTS scripts)
     cmake_path(GET script STEM name)
     add_test(NAME examples.${name} COMMAND ${script} ${PROJECT_BINARY_DIR})

@@ -12,31 +12,20 @@ build=$(cd "$1" && pwd)
 . "$(dirname "$0")/../tickets/hall.sh"
 trap 'close_hall; rm -rf "$folder"' EXIT
 trap 'exit 130' INT TERM
-fail() {
-  echo "DEMO FAILED: $1"
-  tail -n 30 up.log | cut -c 1-200
-  exit 1
-}
 numbers() { sed -n 's/.*| \/home: \([0-9]*\) visits$/\1/p' up.log; }
 counted() { [ "$(numbers | wc -l)" -ge "$1" ]; }
-kill_store() {
-  case " ${COPPICE_SERVERS:-} " in *' etcd '*) kill_server etcd && return ;; esac
-  kill -KILL "$(pgrep -f "store serve --data $folder/hits.db")" && echo "the store has been killed"
-}
 
 echo "Three nodes count visits together, examples/hits/cluster.toml."
 open_hall hits || fail "the nodes have not come up"
-kills=0
-for what in alpha store beta gamma store; do
-  until_so counted $((kills * 3 + 3)) || fail "nobody counts any more"
-  if [ $what = store ]; then
-    kill_store || fail "the store does not run"
-  else
-    coppice kill $what || fail "$what could not be killed"
-  fi
-  kills=$((kills + 1))
-done
-until_so counted $((kills * 3 + 3)) || fail "nobody counts any more"
+until_so counted 3 || fail "no visit is counted"
+faults=kill,store kills=6
+if [[ " ${COPPICE_SERVERS:-} " == *' etcd '* ]]; then
+  faults=kill
+  kill_server etcd || fail "etcd could not be killed"
+fi
+coppice chaos --seed 1 --faults $faults --for ${kills}s --every 1s --recovery "${limit}s" ||
+  fail "the nodes have not recovered"
+until_so counted $(($(numbers | wc -l) + 3)) || fail "no visit is counted any more"
 close_hall || fail "the nodes have not stopped in order"
 grep -q '/home: .*[a-z]:' up.log && fail "an ask has failed"
 last=$(numbers | sort -n | tail -n 1) told=$(numbers | wc -l)

@@ -1,23 +1,18 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
-# Orders come in at three nodes while each of them is killed. Exits with 0 only if every order that was
-# answered has ended once, shelves and accounts have what they should, and no reservation is left.
-# Usage: demo.sh BUILD_DIRECTORY [ORDERS]
+# Orders arrive at three nodes, which are killed, paused and cut off. Exits with 0 only if every order
+# has ended once, shelves and accounts have what they should, and no reservation is left.
+# Usage: demo.sh BUILD_DIRECTORY [ORDERS]    ORDERS is rounded up to a multiple of 15
 set -u
 if [ $# -lt 1 ] || [ ! -x "$1/examples/orders/orders" ]; then
   echo "usage: demo.sh BUILD_DIRECTORY [ORDERS] (with examples/orders/orders in it)" >&2
   exit 2
 fi
-[ "${2:-240}" -ge 63 ] || { echo "with fewer than 63 orders no node would be killed" >&2; exit 2; }
 build=$(cd "$1" && pwd)
 . "$(dirname "$0")/../tickets/hall.sh"
-trap 'close_hall; rm -rf "$folder"' EXIT
+sender=''
+trap '[ -z "$sender" ] || kill -KILL "$sender"; close_hall; rm -rf "$folder"' EXIT
 trap 'exit 130' INT TERM
-fail() {
-  echo "DEMO FAILED: $1"
-  tail -n 30 up.log | cut -c 1-200
-  exit 1
-}
 # web METHOD PATH: at one node after another, until one answers.
 web() {
   local until=$((SECONDS + limit))
@@ -34,22 +29,33 @@ has_no_reservations() { said=$(coppice state get stock "$1") && [[ $said == *'"o
 echo "Three nodes sell nails and hammers, examples/orders/cluster.toml."
 open_hall orders || fail "the nodes have not come up"
 mapfile -t doors < <(sed -n 's/.*"--door", "\(.*\)".*/\1/p' cluster.toml)
-turn=0 orders=${2:-240} said='' victims=(alpha beta gamma)
+rate=$(((${2:-240} + 14) / 15))
+turn=0 orders=$((15 * rate)) said='' urls=()
 articles=(nails hammers) customers=(ann bo cy)
-for ((i = 0; i < orders; i++)); do
-  quantity=$((i % 30 == 29 ? 5000 : 1 + i % 12))  # now and then more than there is
-  query="id=$i&customer=${customers[i % 3]}&article=${articles[i % 2]}&quantity=$quantity"
-  web POST "/order?$query" || fail "order $i was not taken"
-  [ $((i % (orders / 3))) -ne 20 ] || coppice kill "${victims[i / (orders / 3)]}" || fail "a node could not be killed"
+quantities=(3 5 7 2 12 5000)  # the last one is more than there is
+for address in "${doors[@]}"; do
+  for kind in 0 1 2 3 4 5; do
+    query="customer=${customers[kind % 3]}&article=${articles[kind % 2]}&quantity=${quantities[kind]}"
+    urls+=("http://$address/order?id={n}&$query")
+  done
 done
+coppice load "${urls[@]}" --post '' --rate $rate --for 15s --retry --timeout "${limit}s" \
+  --accepted accepted.txt >sender.log 2>&1 &
+sender=$!
+# This seed has a pause and a cut that outlast the nodes' sessions.
+coppice chaos --seed 29 --faults kill,pause,cut --for 15s --every 2500ms --recovery "${limit}s" ||
+  fail "the nodes have not recovered"
+wait "$sender"
+sender=''
+[ "$(wc -l <accepted.txt)" = $orders ] || fail "not every order was taken: $(tail sender.log)"
 shipped=0 refused=0
 declare -A sold=([nails]=0 [hammers]=0) spent=([ann]=0 [bo]=0 [cy]=0)
 for ((i = 0; i < orders; i++)); do
-  until_so has_ended $i || fail "order $i has no end: $said"
+  until_so has_ended $((i + 1)) || fail "order $((i + 1)) has no end: $said"
   read -r state cents _ <<<"$said"
   if [ "$state" = refused ]; then refused=$((refused + 1)) && continue; fi
   shipped=$((shipped + 1))
-  sold[${articles[i % 2]}]=$((sold[${articles[i % 2]}] + 1 + i % 12))
+  sold[${articles[i % 2]}]=$((sold[${articles[i % 2]}] + quantities[i % 6]))
   spent[${customers[i % 3]}]=$((spent[${customers[i % 3]}] + cents))
 done
 for article in "${articles[@]}"; do
@@ -63,4 +69,4 @@ for customer in "${customers[@]}"; do
 done
 [ $shipped -gt 0 ] && [ $refused -gt 0 ] || fail "$shipped shipped, $refused refused"
 close_hall || fail "the nodes have not stopped in order"
-echo "DEMO PASSED: $orders orders over 3 kills: $shipped shipped, $refused refused, nothing missing or reserved."
+echo "DEMO PASSED: $orders orders over 6 faults: $shipped shipped, $refused refused, nothing missing or reserved."

@@ -12,23 +12,13 @@ build=$(cd "$1" && pwd) rounds=${2:-5}
 . "$(dirname "$0")/hall.sh"
 trap 'close_hall; rm -rf "$folder"' EXIT
 trap 'exit 130' INT TERM
-fail() {
-  echo "DEMO FAILED: $1"
-  cat status.txt 2>/dev/null
-  tail -n 20 up.log | cut -c 1-200
-  exit 1
-}
 
 echo "64 visitors buy tickets at counters on three nodes, examples/tickets/cluster.toml."
 open_hall || fail "the nodes have not come up"
 coppice groups
 echo
-for ((round = 1; round <= rounds; ++round)); do
-  for node in alpha beta gamma; do
-    coppice kill $node || fail "$node could not be killed"
-    until_so well || fail "$node has not come back"
-  done
-done
+coppice chaos --seed 1 --faults kill --node alpha,beta,gamma --for $((3 * rounds))s --every 1s \
+  --recovery "${limit}s" || fail "the nodes have not recovered"
 for node in alpha beta gamma; do
   coppice drain $node && coppice undrain $node || fail "$node could not be drained"
 done

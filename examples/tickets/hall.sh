@@ -36,11 +36,28 @@ open_hall() {
   free_port && door=$port  # of those that have one
   ports[8080]=$door
   text=${text//:8080\"/:$door\"}
+  for shown in 7100 8100 8080; do  # the first ports of ranges
+    [[ $text == *"{$shown+n}"* ]] || continue
+    free_ports 8
+    ports[$shown]=$port
+    text=${text//"{$shown+n}"/"{$port+n}"}
+    port=$((port + 7)) door=${ports[8080]}
+  done
   start_servers "$example" || { echo "the servers have not started"; return 1; }
   printf '%s\n' "$text" "$served" >cluster.toml
+  if grep -q '^ca = "certificates/' cluster.toml; then
+    coppice cert init certificates --cluster "$example" >/dev/null &&
+      coppice cert issue certificates alpha beta gamma >/dev/null || return 1
+  fi
   coppice up cluster.toml >up.log 2>&1 &
   up=$!
   until_so well || { cat up.log; return 1; }
+}
+
+fail() {
+  echo "DEMO FAILED: $1"
+  tail -n 30 up.log | cut -c 1-200
+  exit 1
 }
 
 # Every node is ready, and up in the opinion of all others.

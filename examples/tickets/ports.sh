@@ -11,3 +11,13 @@ free_port() {
   port=$((port < 31999 ? port + 1 : 20000))
   while in_use $port; do port=$((port < 31999 ? port + 1 : 20000)); done
 }
+
+# free_ports COUNT: leaves in $port the first of so many consecutive free ones. The caller adds
+# COUNT - 1 to $port before it asks for more.
+free_ports() {
+  local next=0
+  while [ $next -lt "$1" ]; do
+    [ $next -gt 0 ] || free_port
+    if in_use $((port + next)); then next=0; else next=$((next + 1)); fi
+  done
+}

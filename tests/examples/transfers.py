@@ -189,7 +189,7 @@ class Site:
         for a, b in itertools.combinations(self.nodes, 2):
             relay = self.relays[a, b] = Process(f"relay-{a.name}-{b.name}", self.folder)
             stack.callback(relay.close)
-            relay.start(self.build / "tests/shop/orders_relay",
+            relay.start(self.build / "tests/examples/transfers/transfers_relay",
                         f"{a.name}-{b.name}", f"{b.name}-{b.name}",
                         f"{b.name}-{a.name}", f"{a.name}-{a.name}")
         if self.has_store_process:

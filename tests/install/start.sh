@@ -62,9 +62,11 @@ fail() {
 # Ports of this run, in place of those of the page.
 . "$(dirname "$0")/../../examples/tickets/ports.sh"
 ports=()
-for shown in 7101 7102 8101 8102; do
-  free_port
-  ports+=(-e "s/127\.0\.0\.1:$shown/127.0.0.1:$port/")
+for shown in 7100 8100 8080; do
+  free_ports 5
+  ports+=(-e "s/{$shown+n}/{$port+n}/")
+  for n in 0 1 2 3 4; do ports+=(-e "s/127\.0\.0\.1:$((shown + n))/127.0.0.1:$((port + n))/g"); done
+  port=$((port + 4))
 done
 
 # alike: without what may differ.
@@ -154,7 +156,7 @@ block() {  # block LANGUAGE MARK TEXT
       [ -z "$running" ] || fail "the first terminal is busy" "$text"
       : >"$log"
       since=0
-      (eval "exec $text") >"$log" 2>&1 </dev/null &
+      (eval "exec $(sed "${ports[@]}" <<<"$text")") >"$log" 2>&1 </dev/null &
       running=$!
       ;;
     ':first terminal prints')

@@ -2,7 +2,10 @@
 # The service of ../transfers.py. Neither `./dev test` nor CI builds or runs it.
 add_executable(transfers_service EXCLUDE_FROM_ALL service.cpp)
 target_link_libraries(transfers_service PRIVATE coppice_runtime)
-add_dependencies(transfers_service coppice_command orders_relay)
+add_executable(transfers_relay EXCLUDE_FROM_ALL relay.cpp)
+target_include_directories(transfers_relay PRIVATE ${PROJECT_SOURCE_DIR}/tests)
+target_link_libraries(transfers_relay PRIVATE Threads::Threads)
+add_dependencies(transfers_service coppice_command transfers_relay)
 coppice_instrument(transfers_service)
 
 add_test(NAME build_transfers_service

@@ -1,0 +1,103 @@
+#!/bin/bash
+# SPDX-License-Identifier: BSD-3-Clause
+# The auction under load, failures, overload, scale-out and a rolling restart. Exits with 0 only if
+# every accepted bid was counted once and mailed.
+# Usage: demo.sh BUILD_DIRECTORY [--stay]    --stay leaves the cluster running
+set -u
+export LC_ALL=C
+if [ $# -lt 1 ] || [ ! -x "$1/examples/auction/auction" ]; then
+  echo "usage: demo.sh BUILD_DIRECTORY [--stay] (with examples/auction/auction in it)" >&2
+  exit 2
+fi
+build=$(cd "$1" && pwd) stay=${2:-}
+. "$(dirname "$0")/../tickets/hall.sh"
+bidders='' visitors=''
+end_load() {  # end_load PROCESS: `coppice load` waits for its requests in flight
+  [ -z "$1" ] || { kill "$1" 2>/dev/null; wait "$1"; }
+}
+trap 'end_load "$bidders"; end_load "$visitors"; close_hall; rm -rf "$folder"' EXIT
+trap 'exit 130' INT TERM
+say() { printf '\n%s\n' "$*"; }
+show() { sed 's/^ */   /'; }
+run() { "$@" >step.txt 2>&1 || fail "$* has failed: $(<step.txt)"; }
+web() { curl -fsS -m 10 "http://127.0.0.1:$door$1" "${@:2}"; }
+field() { web "$1" | grep -o "\"$2\":[0-9a-z]*" | cut -d : -f 2; }
+on_three_nodes() { for n in 0 1 2; do echo "http://127.0.0.1:$((door + n))$1"; done; }
+
+open_hall auction || fail "the nodes have not come up"
+echo "1. Three nodes run examples/auction, each with the whole API."
+echo "   Dashboard: http://127.0.0.1:${ports[8100]}/"
+run web /auctions -d '{"id":"vase","title":"A vase","ends":"2999-01-01T00:00:00Z"}'
+
+say "2. From now on, 100 bids a second arrive. Bid n offers n cents, and is retried after a failure."
+mapfile -t urls < <(on_three_nodes /auctions/vase/bids)
+coppice load "${urls[@]}" --post '{"bidder":"b{n}","cents":{n}}' --header 'Idempotency-Key: {n}' \
+  --rate 100 --for 1h --retry --timeout 60s --accepted accepted.txt >bids.txt 2>&1 &
+bidders=$!
+until_so grep -q '^2s' bids.txt || fail "the load has not started: $(<bids.txt)"
+grep '^2s' bids.txt | show
+
+say "3. An actor crashes, and its supervisor restarts it."
+run coppice kill node-1:/auction/api
+restarted() { coppice tree node-1:/auction/api >step.txt && grep -q 'running .*restarts 1' step.txt; }
+until_so restarted || fail "the actor was not restarted"
+head -n 1 step.txt | tr -s ' ' | show
+
+say "4. A node is killed. The others take over its auctions and queues until it is back."
+run coppice chaos --seed 1 --for 1s --faults kill --node node-2 --recovery "${limit}s" --gap 10s \
+  --probe "curl -fsS -m 5 http://127.0.0.1:$door/auctions/vase"
+head -n 1 step.txt | sed 's/^ *[0-9.]* s//' | show
+
+say "5. Visitors ask for 320 pages a second. Each has an estimate, but three nodes can make only 240."
+mapfile -t urls < <(on_three_nodes /auctions/vase)
+coppice load "${urls[@]}" --rate 320 --for 1h --retry --timeout 60s >pages.txt 2>&1 &
+visitors=$!
+is_basic() { [ "$(coppice mode basic | awk '$2 == "basic" && $3 == "on"' | wc -l)" "$@" ]; }
+pool_sizes() { coppice groups | awk '$1 == "/auction/appraisers" {printf " %s", $3}'; }
+until_so is_basic -gt 0 || fail "the degraded mode has not turned on"
+echo "The pools have grown from 1 replica to$(pool_sizes), and the degraded mode is on." | show
+echo "Pages are still served, without their estimates:" | show
+tail -n 1 pages.txt | sed 's/^[0-9]*s//' | show
+
+say "6. Three more nodes join, without a restart of the others."
+run coppice scale node 6
+show <step.txt
+has_estimates() { is_basic -eq 0 && [ "$(field /auctions/vase estimate)" -gt 0 ]; }
+until_so has_estimates || fail "the degraded mode has not turned off"
+echo "The degraded mode is off, and pages have their estimates again." | show
+end_load "$visitors"
+visitors=''
+
+say "7. A rolling restart replaces every process, and the cluster shrinks to three nodes."
+run coppice restart
+grep 'is back' step.txt | show
+run coppice scale node 3
+tail -n 1 step.txt | show
+
+say "8. The bidders' list of accepted bids is compared with the mails and the service's counts."
+end_load "$bidders"
+bidders=''
+outcome() { awk -v name="$1" '$1 == name {count = $2} END {print count + 0}' bids.txt; }
+accepted=$(outcome 201) low=$(outcome 409) sent=$(($(outcome all) - $(outcome cancelled)))
+unanswered=$((sent - accepted - low))
+echo "$sent bids: $accepted accepted, $low outbid meanwhile, $unanswered failed; $(grep ^retries bids.txt)" | show
+mailed() { cut -d ' ' -f 2 mail.txt | sort -u; }
+missing() { sort accepted.txt | comm -3 - <(mailed) | wc -l; }
+settled() { [ "$(missing)" = 0 ] && [ "$(field /auctions/vase/statistics total)" = "$accepted" ]; }
+until_so settled
+stored=$(field /auctions/vase bids) counted=$(field /auctions/vase/statistics total)
+echo "$stored stored, $counted counted, $(mailed | wc -l) mailed; $(missing) ids differ" | show
+[ "$accepted" -gt 100 ] && [ "$unanswered" = 0 ] || fail "bids have failed: $(tail bids.txt)"
+[ "$stored" = "$accepted" ] && settled || fail "bids were lost or repeated"
+
+if [ "$stay" = --stay ]; then
+  trap - EXIT
+  say "The cluster is still running. To use it, and to stop it:"
+  printf 'cd %q; export PATH=%q:$PATH COPPICE_RUNTIME_DIR=%q\n' "$folder" "$build/runtime" \
+    "$COPPICE_RUNTIME_DIR" | show
+  echo "coppice status; curl http://127.0.0.1:$door/auctions/vase" | show
+  echo "kill $up" | show
+else
+  close_hall || fail "the nodes have not stopped cleanly"
+fi
+say "DEMO PASSED: no bid has failed, and none was lost or counted twice."

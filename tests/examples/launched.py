@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""A range of nodes named node-{n}, under a real `coppice up` on loopback."""
+import json
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from cluster import DEADLINE, Process, eventually, request, require
+
+
+def consecutive_ports(count: int) -> int:
+    script = Path(__file__).resolve().parents[2] / "examples/tickets/ports.sh"
+    return int(subprocess.check_output(
+        ["bash", "-c", f'. "$0"; free_ports {count}; echo $port', script]))
+
+
+class Launched:
+    """A failed test leaves its folder with the logs."""
+
+    def __init__(self, build: Path, program: str, nodes: tuple[int, int], *,
+                 arguments: Sequence[str] = (), settings: str = "", tls: bool = False) -> None:
+        """`nodes` is the range's min and max. `settings` continues the table [cluster]."""
+        self.command = build / "runtime/coppice"
+        self.folder = Path(tempfile.mkdtemp(prefix="coppice-test-"))
+        self.environment = dict(os.environ, COPPICE_RUNTIME_DIR=str(self.folder / "run"))
+        self.up = Process("up", self.folder)
+        peers = consecutive_ports(3 * nodes[1])
+        self.admin, self.door = peers + nodes[1], peers + 2 * nodes[1]
+        files = 'ca = "tls/ca.crt"\ncertificate = "tls/{node}.crt"\nkey = "tls/{node}.key"'
+        (self.folder / "cluster.toml").write_text(f"""
+[cluster]
+name = "test"
+{settings}
+[tls]
+{files if tls else "insecure = true"}
+[[node]]
+name = "node-{{n}}"
+count = {{ min = {nodes[0]}, max = {nodes[1]} }}
+address = "127.0.0.1:{{{peers}+n}}"
+http = "127.0.0.1:{{{self.admin}+n}}"
+http_tls = {json.dumps(tls)}
+program = "{build / program}"
+arguments = {json.dumps(["--door", f"127.0.0.1:{{{self.door}+n}}", *arguments])}
+""")
+        self.children: list[subprocess.Popen[str]] = []
+        if tls:
+            self.coppice("cert", "init", "tls", "--cluster", "test")
+            self.coppice("cert", "issue", "tls", "node")
+
+    def __enter__(self) -> "Launched":
+        self.up.start("env", f"COPPICE_RUNTIME_DIR={self.folder / 'run'}", self.command, "up")
+        try:
+            eventually(self.check_healthy)
+        except BaseException:
+            self.up.close()
+            raise
+        return self
+
+    def __exit__(self, failed: object, *_: object) -> None:
+        for child in self.children:
+            child.kill()
+            child.wait()
+        try:
+            if not failed:
+                self.up.stop(signal.SIGTERM)
+                shutil.rmtree(self.folder)
+        finally:
+            self.up.close()
+            if self.folder.exists():
+                print(f"The logs and the store are in {self.folder}")
+
+    def spawn(self, *arguments: str) -> "subprocess.Popen[str]":
+        child = subprocess.Popen([self.command, *arguments], cwd=self.folder, env=self.environment,
+                                 text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.children.append(child)
+        return child
+
+    def coppice(self, *arguments: str, code: int = 0) -> str:
+        """Runs a command, which must exit with `code`. Returns all its output."""
+        child = self.spawn(*arguments)
+        output = child.communicate(timeout=3 * DEADLINE)[0]
+        require(child.returncode == code,
+                f"coppice {' '.join(arguments)} exited with {child.returncode}:\n{output}")
+        return output
+
+    def check_healthy(self) -> None:
+        status = self.coppice("status")
+        require(not any(word in status for word in ("suspect", "unreachable", "unknown", "left")),
+                status)
+
+    def log(self) -> str:
+        return (self.folder / "up.log").read_text(errors="replace")
+
+    def pid_of(self, node: str) -> int:
+        lines = next((self.folder / "run").glob("*.pids")).read_text().splitlines()
+        return next(int(line.split()[1]) for line in lines if line.split()[0] == node)
+
+    def urls(self, nodes: Sequence[int], *paths: str) -> list[str]:
+        return [f"http://127.0.0.1:{self.door + n}{path}" for n in nodes for path in paths]
+
+    def get(self, path: str, node: int = 0) -> Any:
+        status, text = request(self.door + node, "GET", path)
+        require(status == 200, f"GET {path}: {status} {text}")
+        return json.loads(text)
+
+
+def load_outcomes(load: "subprocess.Popen[str]") -> dict[str, int]:
+    """Waits for a `coppice load --json`. Requests that were never sent are left out."""
+    summary = json.loads(load.communicate(timeout=DEADLINE)[0].splitlines()[-1])
+    return {name: row["count"] for name, row in summary["outcomes"].items() if name != "cancelled"}

@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Scales a range out and in. The scenario `figures` only measures, and runs only if it is named."""
+import json
+import re
+import signal
+import sys
+import time
+from pathlib import Path
+
+from cluster import eventually, request, require, run_scenarios
+from launched import Launched, load_outcomes
+
+BUILD = Path(sys.argv[1]).resolve()
+SERVICE = "tests/examples/workers/workers_service"
+KEYS = range(16)
+
+
+def out_and_in() -> None:
+    """From 2 nodes to 8 and back, under a load that retries nothing."""
+    with Launched(BUILD, SERVICE, (2, 10)) as cluster:
+        options = ("--rate", "50", "--for", "1h", "--timeout", "60s", "--json")
+        loads = {kind: cluster.spawn("load", *cluster.urls((0, 1), *(f"/{kind}/{k}" for k in KEYS)),
+                                     "--post", "", *options) for kind in ("counters", "jobs")}
+        loads["work"] = cluster.spawn("load", *cluster.urls((0, 1), "/work"), *options)
+        print(cluster.coppice("scale", "node", "8"), end="")
+        for n in range(8):
+            def check_share(n: int = n) -> None:
+                tree = cluster.coppice("tree", f"node-{n}:/workers/jobs")
+                require(tree.count("running") > 1, f"node-{n} has no partition of the queue")
+            eventually(check_share)
+        require("range node: 8 running, min 2, max 10" in cluster.coppice("status"), "no range line")
+        print(cluster.coppice("scale", "node", "2"), end="")
+        for kind, load in loads.items():
+            load.terminate()
+            outcomes = load_outcomes(load)
+            require(list(outcomes) == ["200"], f"requests to /{kind} have failed: {outcomes}")
+
+            def check_total(kind: str = kind, expected: int = outcomes["200"]) -> None:
+                found = sum(cluster.get(f"/{kind}/{k}")["value"] for k in KEYS)
+                require(found == expected, f"/{kind}: {found} counted, {expected} accepted")
+            if kind != "work":
+                eventually(check_total)
+
+
+def absent_and_lost() -> None:
+    with Launched(BUILD, SERVICE, (1, 6)) as cluster:
+        require("store" in json.loads(cluster.coppice("status", "--json")), "the store is not used")
+        require("the store" in cluster.log(), "one node of a range must share its store")
+        require("1 to 6 nodes, not 7" in cluster.coppice("scale", "node", "7", code=2), "no limit")
+        require("it has node" in cluster.coppice("scale", "nod", "2", code=2), "no hint")
+        require("--yes" in cluster.coppice("restart", code=2), "the only node was restarted")
+        cluster.coppice("scale", "node", "2")
+        restarted = re.findall(r"(\S+): is back", cluster.coppice("restart"))
+        require(restarted == ["node-0", "node-1"], f"restart has touched {restarted}")
+        eventually(cluster.check_healthy)
+        for command in ("status", "groups", "tree", "queue", "topic", "mode"):
+            require("node-5" not in cluster.coppice(command), f"{command} names an absent node")
+        require("node-5" not in cluster.log(), "the log names an absent node")
+        require("node-5" not in request(cluster.admin, "GET", "/api/dashboard/timeline")[1]
+                and len(json.loads(request(cluster.admin, "GET", "/api/dashboard/cluster")[1])["nodes"]) == 2,
+                "the dashboard shows absent nodes")
+        metrics = request(cluster.admin, "GET", "/metrics")[1]
+        require('coppice_member_absent{member="node-5"} 1' in metrics
+                and 'coppice_member_opinion{member="node-5"' not in metrics, metrics)
+
+        stray = cluster.spawn("run", "node-4")
+        eventually(lambda: require("node-4 up" in cluster.coppice("status"), "node-4 has not joined"))
+        require("not under this" in cluster.coppice("scale", "node", "2", code=1), "node-4 ignored")
+        stray.send_signal(signal.SIGKILL)
+        eventually(lambda: require(re.search(r"node-4 +lost", cluster.coppice("status", code=1)),
+                                   "node-4 is not reported as lost"))
+        cluster.coppice("restart")
+
+
+def tls() -> None:
+    """Certificates for a range, and probes that work with http_tls."""
+    cluster = Launched(BUILD, SERVICE, (1, 3), tls=True)
+    with open(cluster.folder / "cluster.toml", "a") as file:
+        file.write('roles = ["admin"]\n')
+    with cluster:
+        require(cluster.coppice("cert", "issue", "tls", "node").count("is kept") == 3, "replaced")
+        cluster.coppice("health", "node-2", "--live", code=1)
+        cluster.coppice("scale", "node", "3")
+        cluster.coppice("health", "node-2")
+        cluster.coppice("drain", "node-2")
+        require("drained" in cluster.coppice("health", "node-2", code=1), "no reason")
+        cluster.coppice("health", "node-2", "--live")
+        page = (Path(__file__).parents[2] / "docs/operating/kubernetes.md").read_text()
+        (cluster.folder / "pods.toml").write_text(page.split("```toml")[1].split("```")[0])
+        require("of 32 nodes" in cluster.coppice("config", "check", "pods.toml"), "the page's file")
+
+
+def cpu_nanoseconds(pid: int) -> int:
+    return sum(int(task.read_text().split()[0]) for task in Path(f"/proc/{pid}/task").glob("*/schedstat"))
+
+
+def figures() -> None:
+    with Launched(BUILD, SERVICE, (2, 8)) as cluster:
+        def completed_per_second() -> float:
+            output = cluster.coppice("load", *cluster.urls((0, 1), "/work"), "--rate", "3000", "--for",
+                                     "5s", "--connections", "128", "--timeout", "1s", "--json")
+            seconds = [json.loads(line) for line in output.splitlines() if '"second"' in line]
+            return sum(int(s["outcomes"]["200"]["count"]) for s in seconds[1:5]) / 4
+        few, joins = completed_per_second(), []
+        for n in range(2, 8):
+            begin = time.monotonic()
+            cluster.coppice("scale", "node", str(n + 1))
+            cluster.get("/counters/0", n)
+            joins.append(time.monotonic() - begin)
+        many = completed_per_second()
+        print(f"2 nodes: {few:.0f}/s; 8 nodes: {many:.0f}/s; ratio {many / few:.2f}, target 3.2")
+        print(f"a new node has served a durable request after at most {max(joins):.2f} s, target 2")
+    seconds = 20
+    with Launched(BUILD, SERVICE, (2, 2)) as fixed, Launched(BUILD, SERVICE, (2, 32)) as elastic:
+        time.sleep(3)
+        pids = [each.pid_of("node-0") for each in (fixed, elastic)]
+        before = [cpu_nanoseconds(pid) for pid in pids]
+        time.sleep(seconds)
+        used = [(cpu_nanoseconds(pid) - then) / seconds / 1e7 for pid, then in zip(pids, before)]
+        print(f"an idle node uses {used[0]:.2f} % of a core, and {used[1]:.2f} % with 30 absent peers: "
+              f"{used[1] - used[0]:+.2f}, target 0.2")
+
+
+if __name__ == "__main__":
+    ONLY = sys.argv[2] if len(sys.argv) > 2 else None
+    TESTS = {"out_and_in": out_and_in, "absent_and_lost": absent_and_lost, "tls": tls}
+    sys.exit(run_scenarios({**TESTS, "figures": figures} if ONLY else TESTS, ONLY))
