@@ -6,6 +6,10 @@
 
 namespace coppice {
 
+namespace {
+constexpr std::uint8_t invalid_request_kind = 255;  // never a `failure_kind`
+}  // namespace
+
 error fail(failure_kind kind, std::string what) {
   return error{errc::failed,
                detail::cause_of_kind(static_cast<std::uint8_t>(kind), std::move(what))};
@@ -25,6 +29,14 @@ cause_ptr detail::cause_of_kind(std::uint8_t kind, std::string what, std::string
   cause marked = *plain;
   marked.kind = kind;
   return std::make_shared<const cause>(std::move(marked));
+}
+
+error detail::invalid_request(std::string what) {
+  return error{errc::invalid, cause_of_kind(invalid_request_kind, std::move(what))};
+}
+
+bool detail::is_invalid_request(const error& e) noexcept {
+  return e.code() == errc::invalid && e.why() && e.why()->kind == invalid_request_kind;
 }
 
 }  // namespace coppice

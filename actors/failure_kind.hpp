@@ -27,6 +27,11 @@ namespace detail {
 /// `make_cause` with a kind, which may be one that this build does not know.
 cause_ptr cause_of_kind(std::uint8_t kind, std::string what, std::string where = {},
                         std::uint32_t incarnation = 0, cause_ptr because = nullptr);
+
+/// An `errc::invalid` whose cause is a value in the request. That code also reports faults of the
+/// service, such as an unreadable record, which an HTTP client must not be blamed for or told.
+error invalid_request(std::string what);
+bool is_invalid_request(const error& e) noexcept;
 }  // namespace detail
 
 }  // namespace coppice

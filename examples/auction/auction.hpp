@@ -74,7 +74,7 @@ struct get_sum {
 };
 struct appraise {
   static constexpr std::string_view name = "auction.appraise";
-  static constexpr auto priority = priority::optional;  // shed first under overload
+  static constexpr auto priority = coppice::priority::optional;  // shed first under overload
   std::int64_t cents = 0;
   using reply = sum;
 };

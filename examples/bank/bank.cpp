@@ -146,8 +146,6 @@ class gate : public coppice::actor<coppice::interleaved<http::request>> {
     return std::from_chars(text.data(), end, n).ptr == end ? n : 0;
   }
   static coppice::result<http::response> respond(const coppice::result<amount>& a) {
-    if (!a && a.error().code() == coppice::errc::invalid)
-      return http::refusal(409, "this id was used for a different transfer");
     if (!a) return a.error();
     return http::response{.content_type = "text/plain", .body = std::to_string(a->cents) + '\n'};
   }

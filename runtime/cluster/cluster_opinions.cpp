@@ -77,6 +77,10 @@ void cluster_shell::track_optional_peers(time_point at) {
     p->absent = optional_peers_->is_absent(p->index, at);
     p->machine->keep_dialling(!p->absent, at);
     carry_out(*p);
+    // The only dial may have failed in its handshake, which fails no request.
+    const bool is_given_up = p->absent && !p->machine->in_session() && !p->machine->is_connecting();
+    if (std::exchange(p->was_given_up, is_given_up) != is_given_up && is_given_up)
+      actors_->unreachable(*p->actors, "node " + p->entry.name + " is not running");
   }
   if (!optional_peers_->take_report_due()) return;
   gossip report;

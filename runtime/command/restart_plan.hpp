@@ -31,7 +31,7 @@ struct cluster_survey {
   std::vector<node_row> rows{};
   std::vector<running_settings> settings{};  ///< for each row; meaningless if it has no answer
   std::set<std::string> kept{};  ///< nodes that the local `up` keeps running, removed ones too
-  std::set<std::string> unstarted{};  ///< nodes that the local `up` can run, and never has
+  std::set<std::string> unstarted{};  ///< nodes that the local `up` has yet to start
 };
 
 /// Fails if a node with `file` must not run beside, or in place of, one with these settings.

@@ -32,8 +32,8 @@ result<void> check_count(const cluster_config& config, const std::vector<node_co
                                   ": choose another number, or change its `count`"};
 }
 
-/// The node drains when it gets SIGTERM.
-result<void> stop_and_wait(const node_config& node, up_client& up) {
+/// The node drains when it gets SIGTERM. False: it was waiting to be restarted after a crash.
+result<bool> stop_and_wait(const node_config& node, up_client& up) {
   if (!up.stop(node.name) && up.process_of(node.name).kept)
     return error{errc::failed, "the request did not reach `coppice up`; is it still running?"};
   const bool was_running = up.process_of(node.name).running;
@@ -45,7 +45,7 @@ result<void> stop_and_wait(const node_config& node, up_client& up) {
     std::this_thread::sleep_for(std::chrono::milliseconds{20});
   }
   const std::string end = up.process_of(node.name).last_end;
-  if (!was_running || !up.is_running() || end == "exit code 0") return {};
+  if (!was_running || !up.is_running() || end == "exit code 0") return was_running;
   return error{errc::failed,
                "has not stopped cleanly: " + end + " (see the output of `coppice up`)"};
 }
@@ -86,9 +86,10 @@ int scale(const cluster_config& config, const std::string& config_path, const st
       if (const std::string paths = only_here(*groups); !paths.empty())
         return failed(to, node.name,
                       "is the last node that serves " + paths + ": confirm with --yes");
-    if (const auto stopped = stop_and_wait(node, up); !stopped)
-      return failed(to, node.name, sentence(stopped.error()));
-    report(node.name, "has drained and stopped");
+    const auto stopped = stop_and_wait(node, up);
+    if (!stopped) return failed(to, node.name, sentence(stopped.error()));
+    if (*stopped) report(node.name, "has drained and stopped");
+    else to.out << node.name << ": had already exited; its peers may report it as lost\n";
   }
   for (const node_row& row : up.survey().rows)
     for (std::size_t n = count; n < nodes.size(); ++n)

@@ -210,8 +210,10 @@ cluster_survey up_client::survey() const {
     row.absent = !must_run(nodes[i]) && !row.trouble.empty() &&
                  !is_seen_as(all.rows, row.name, "up") &&
                  !is_seen_as(all.rows, row.name, "suspect");
-    if (!legacy_ && !row.optional && !state_.nodes.contains(row.name) && manages(nodes[i]))
-      all.unstarted.insert(row.name);
+    // A raised `min` can require a node that was scaled in.
+    const bool is_new = !state_.nodes.contains(row.name) ||
+                        (!process_of(row.name).kept && is_seen_as(all.rows, row.name, "absent"));
+    if (!legacy_ && !row.optional && is_new && manages(nodes[i])) all.unstarted.insert(row.name);
   }
   for (const auto& [name, process] : state_.nodes)
     if (process.kept) all.kept.insert(name);

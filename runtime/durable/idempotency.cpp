@@ -38,10 +38,11 @@ void idempotent_turn::begin(const event_type& event, std::span<const std::byte> 
       stored && stored->period > 0)
     return key_.clear();
   if (failure)
-    return refuse(std::string{"a request with an idempotency key cannot be encoded: "} + failure);
+    return refuse({errc::invalid,
+                   std::string{"a request with an idempotency key cannot be encoded: "} + failure});
   if (key_.size() > max_idempotency_key_bytes)
-    return refuse("an idempotency key must have at most 256 bytes; this one has " +
-                  std::to_string(key_.size()));
+    return refuse(invalid_request("an idempotency key must have at most 256 bytes; this one has " +
+                                  std::to_string(key_.size())));
   fingerprint_.push_back(route_hash(event.wire ? event.wire_name : event.type_name));
   reader from{fields, 0};
   std::size_t count = 0;
@@ -67,18 +68,19 @@ void idempotent_turn::take(const store::record& found) {
 
 void idempotent_turn::take_row(const store::piece& row) {
   if (!read_value(row.value, stored_.emplace()))
-    return refuse("the stored reply for the idempotency key '" + clipped(key_, 64) +
-                  "' is damaged");
+    return refuse({errc::invalid, "the stored reply for the idempotency key '" + clipped(key_, 64) +
+                                      "' is damaged"});
   const std::vector<std::uint64_t>& first = stored_->fingerprint;
   const auto [mine, theirs] =
       std::mismatch(fingerprint_.begin(), fingerprint_.end(), first.begin(), first.end());
   if (mine != fingerprint_.end() && theirs != first.end())
-    refuse("the idempotency key '" + clipped(key_, 64) +
-           "' was used for a request with other content; use a new key for each request");
+    refuse(invalid_request(
+        "the idempotency key '" + clipped(key_, 64) +
+        "' was used for a request with other content; use a new key for each request"));
 }
 
-void idempotent_turn::refuse(std::string why) {
-  stored_ = {{}, static_cast<std::uint8_t>(errc::invalid), std::move(why)};
+void idempotent_turn::refuse(const error& why) {
+  stored_ = {{}, static_cast<std::uint8_t>(why.code()), why.why()->what, why.why()->kind};
 }
 
 error idempotent_turn::stored_error() const {

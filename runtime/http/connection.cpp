@@ -72,6 +72,7 @@ void connection::close() {
 }
 
 void connection::on_tick(clock::time_point now) {
+  if (phase_ == phase::streaming && records_->wants_disconnect()) return close();
   if (phase_ == phase::streaming && !writing_ && now - last_written_ >= limits().stream_pause) {
     // Keep-alive: only a write detects a peer that disappeared silently.
     const bool events = records_->format() == stream_format::event_stream;

@@ -34,6 +34,7 @@ error_status status_for(const actor_base& reporter, const error& why) {
   if (code == errc::failed)
     return {status_of_kind(failure_kind_of(why)),
             why.why() ? why.why()->what : "the request was refused"};
+  if (detail::is_invalid_request(why)) return {400, why.why()->what};
   if (code == errc::timeout || code == errc::expired) return {504, "there was no answer in time"};
   // These codes indicate a bug in the service, so a retry would not help.
   const bool is_wrong = code == errc::unknown_event || code == errc::gone || code == errc::denied ||

@@ -26,7 +26,7 @@ void event_streams::publish(const subject& of, const std::function<std::string()
       ++next;
       continue;
     }
-    if (client) client->end();
+    if (client) client->disconnect();
     next = open_.erase(next);
   }
 }

@@ -17,6 +17,8 @@ namespace coppice::http {
 
 namespace {
 
+constexpr std::size_t max_key_bytes = 256;
+
 /// RFC 9457. `field` is an extension.
 response problem(const error_status& what, std::string_view field = {}) {
   const auto title =
@@ -67,9 +69,10 @@ void add_url_and_headers(const detail::route& route, const request& asked,
       if (key.size() > 1 && key.front() == '"' && key.back() == '"')
         key = key.substr(1, key.size() - 2);
       // An unset variable in a client must not turn deduplication off.
-      if (key.empty())
-        throw detail::json_mistake{std::string{route.idempotency_key},
-                                   "comes from the header Idempotency-Key, which is empty"};
+      if (key.empty() || key.size() > max_key_bytes)
+        throw detail::json_mistake{
+            std::string{route.idempotency_key},
+            "comes from the header Idempotency-Key, which must have 1 to 256 bytes"};
       fields[route.idempotency_key] = key;
     }
   for (const auto& [name, value] : found.parameters) fields[name] = value;
@@ -122,6 +125,10 @@ void router::implementation::add(std::size_t number) {
 
 response router::implementation::open_stream(route_table::match found) const {
   std::string key = found.parameters.empty() ? "" : std::move(found.parameters.front().second);
+  if (key.size() > max_key_bytes) {
+    const std::string field{found.parameters.front().first};
+    return problem({400, "field '" + field + "' must have 1 to 256 bytes"}, field);
+  }
   auto records = streams->open({found.route.value_or(0), std::move(key)});
   if (!records) return problem({503, "too many event streams are open", "try again later"});
   return {.content_type = "text/event-stream",
@@ -131,10 +138,6 @@ response router::implementation::open_stream(route_table::match found) const {
 
 void router::implementation::forward(const request& asked, const route_table::match& found,
                                      detail::route_call& call) const {
-  if (asked.body.size() > options.body_bytes)
-    return call.slot.answer(
-        problem({413, "the body is too large",
-                 "send at most " + std::to_string(options.body_bytes) + " bytes"}));
   std::array<unsigned char, 2'048> buffer;  // NOLINT(*-member-init): an arena
   boost::json::monotonic_resource arena{buffer.data(), buffer.size()};
   boost::json::value input(boost::json::object_kind, &arena);
@@ -170,6 +173,9 @@ router::~router() = default;
 void router::on(request asked, reply_slot<response> slot) {
   route_table::match found = impl_->table.find(asked.method, path_segments(asked));
   if (!found.route) return slot.answer(no_route(asked, found.allowed));
+  if (const std::size_t limit = impl_->options.body_bytes; asked.body.size() > limit)
+    return slot.answer(problem(
+        {413, "the body is too large", "send at most " + std::to_string(limit) + " bytes"}));
   const detail::route& route = impl_->all[*found.route];
   if (route.json_text) return slot.answer(impl_->open_stream(std::move(found)));
   detail::route_call call{this, std::move(slot), route.status};
@@ -192,18 +198,15 @@ void route_call::succeed(std::string json) {
   slot.answer(http::response{.status = status, .body = std::move(json)});
 }
 
-/// The client's values are the likely cause of `invalid`, such as a reused idempotency key.
 void route_call::fail(const error& why) {
-  if (why.code() == errc::invalid && why.why()) slot.answer(http::problem({400, why.why()->what}));
-  else slot.answer(http::problem(http::status_for(*router, why)));
+  slot.answer(http::problem(http::status_for(*router, why)));
 }
 
 void check_key_sizes(const route& of, const json_value& input) {
-  constexpr std::size_t max_bytes = 256;
   for (const std::string_view name : {of.key, of.idempotency_key}) {
     const std::optional<json_value> given = name.empty() ? std::nullopt : input.member(name);
     if (!given || !given->is_text()) continue;
-    if (given->text().size() > max_bytes || (given->text().empty() && name == of.key))
+    if (given->text().size() > http::max_key_bytes || (given->text().empty() && name == of.key))
       given->reject("must have 1 to 256 bytes");
   }
 }

@@ -38,6 +38,18 @@ void stream::end() {
   if (wake_ && in_flight_ == 0) wake_();
 }
 
+void stream::disconnect() {
+  const std::lock_guard lock{guard_};
+  ended_ = disconnect_ = true;
+  waiting_ = {};
+  lost_ = 0;
+}
+
+bool stream::wants_disconnect() const {
+  const std::lock_guard lock{guard_};
+  return disconnect_;
+}
+
 bool stream::closed() const {
   std::lock_guard lock{guard_};
   return ended_ || detached_;

@@ -38,6 +38,8 @@ class stream {
   bool push(std::string_view record);
   /// The client gets what waits, then the end.
   void end();
+  /// Discards what waits, and closes the connection even if the client does not read.
+  void disconnect();
   /// The client is gone, or `end` was called: pushing is no use.
   bool closed() const;
   /// Everything pushed so far has been handed to the operating system.
@@ -56,6 +58,7 @@ class stream {
   std::string take();
   void written();
   bool at_end() const;
+  bool wants_disconnect() const;
 
   const stream_format format_;
   mutable std::mutex guard_;
@@ -64,6 +67,7 @@ class stream {
   std::size_t in_flight_ = 0;  ///< bytes taken and not yet written
   std::uint64_t lost_ = 0;     ///< records since the gap was last told
   bool ended_ = false;         ///< by the producer
+  bool disconnect_ = false;    ///< by the producer
   bool detached_ = false;      ///< by the connection
   std::function<void()> wake_;
 };

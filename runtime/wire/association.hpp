@@ -149,6 +149,10 @@ class association {
   /// The link that carries the session, or none.
   link_id link() const noexcept { return link_; }
   bool in_session() const noexcept { return in_session_; }
+  /// A dial or a handshake is in progress.
+  bool is_connecting() const noexcept {
+    return dialling_ || dialled_.link != no_link || welcoming();
+  }
   /// The present session's number, or that of the next.
   std::uint64_t session() const noexcept { return number_; }
   /// It has stopped: it has no link, and will have none.

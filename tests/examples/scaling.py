@@ -72,6 +72,16 @@ def absent_and_lost() -> None:
         cluster.coppice("restart")
 
 
+def raised_min() -> None:
+    with Launched(BUILD, SERVICE, (2, 4)) as cluster:
+        cluster.coppice("scale", "node", "3")
+        cluster.coppice("scale", "node", "2")
+        file = cluster.folder / "cluster.toml"
+        file.write_text(file.read_text().replace("min = 2", "min = 4"))
+        joined = re.findall(r"(\S+): has joined", cluster.coppice("restart"))
+        require(joined == ["node-2", "node-3"], f"restart has started {joined}")
+
+
 def tls() -> None:
     """Certificates for a range, and probes that work with http_tls."""
     cluster = Launched(BUILD, SERVICE, (1, 3), tls=True)
@@ -123,5 +133,6 @@ def figures() -> None:
 
 if __name__ == "__main__":
     ONLY = sys.argv[2] if len(sys.argv) > 2 else None
-    TESTS = {"out_and_in": out_and_in, "absent_and_lost": absent_and_lost, "tls": tls}
+    TESTS = {"out_and_in": out_and_in, "absent_and_lost": absent_and_lost, "raised_min": raised_min,
+             "tls": tls}
     sys.exit(run_scenarios({**TESTS, "figures": figures} if ONLY else TESTS, ONLY))

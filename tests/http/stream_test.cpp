@@ -149,6 +149,19 @@ TEST_CASE("a client that does not read holds its stream's bytes and no more, and
   CHECK(tools::eventually([&] { return n.finished.load(); }));
 }
 
+TEST_CASE("a producer can disconnect a client that does not read, long before the write deadline") {
+  newspaper n{{.write_deadline = 1h, .stream_bytes = 100'000}};
+  peer p{n.server.address()};
+  p.send(get);
+  REQUIRE(p.received("chunked"));
+  REQUIRE(tools::eventually([&] { return n.news->caught_up(); }));
+  REQUIRE(n.news->push(std::string(std::size_t{32} << 20U, 'x')));  // more than the sockets hold
+  REQUIRE(p.received("xxx"));
+  REQUIRE_FALSE(n.news->push("1"));
+  n.news->disconnect();
+  CHECK(tools::eventually([&] { return n.finished.load(); }));
+}
+
 TEST_CASE("a record larger than a stream is taken while nothing else waits") {
   newspaper n{{.stream_bytes = 1'000}};
   peer p{n.server.address()};

@@ -52,6 +52,7 @@ class baskets : public durable<basket, add_items, get_basket> {
     if (g.how == "missing") co_return fail(failure_kind::not_found, "no such basket");
     if (g.how == "private") co_return fail(failure_kind::forbidden, "not yours");
     if (g.how == "plain") co_return fail("no");
+    if (g.how == "unreadable") co_return error{errc::invalid, "secret"};
     if (g.how == "later") co_return not_now("secret");
     if (g.how == "crash") throw std::runtime_error{"secret"};
     auto waiting = pause(g.how == "slow" ? 3s : 0s);
@@ -188,7 +189,8 @@ TEST_CASE("Idempotency-Key makes a repeat get the first response, also if that w
   CHECK(post("k", "3").find("was used for a request with other content") != std::string::npos);
   CHECK(post("k", "3").starts_with("400 "));
   CHECK(post("", "3") ==
-        bad_field("request", "comes from the header Idempotency-Key, which is empty"));
+        bad_field("request",
+                  "comes from the header Idempotency-Key, which must have 1 to 256 bytes"));
   for (int repeat = 0; repeat < 2; ++repeat)
     CHECK(post("n", "-1") == R"(409 {"title":"Conflict","status":409,"detail":"too few"})");
 }
@@ -203,10 +205,12 @@ TEST_CASE("errors become statuses, and internal causes stay in the log") {
   CHECK(get("plain").status == 400);
   CHECK(get("later").status == 503);
   CHECK(get("later").headers.at(0).first == "Retry-After");
-  const http::response crashed = get("crash");
-  CHECK(crashed.status == 500);
-  CHECK(crashed.body.find("secret") == std::string::npos);
-  CHECK(s.run.logged().back().find("secret") != std::string::npos);
+  for (const char* how : {"crash", "unreadable"}) {
+    const http::response failed = get(how);
+    CHECK(failed.status == 500);
+    CHECK(failed.body.find("secret") == std::string::npos);
+    CHECK(s.run.logged().back().find("secret") != std::string::npos);
+  }
   CHECK(get("slow", "DELETE").status == 200);
   CHECK(get("slow").status == 504);
 }
@@ -225,6 +229,8 @@ TEST_CASE("a route can lead to a plain handler, a topic or a queue") {
   site s;
   CHECK(s.text({.method = "PUT", .path = "/files/a", .query = {{"file", "b"}}, .body = "{"}) ==
         "200 a {");
+  CHECK(s.call({.method = "PUT", .path = "/files/a", .body = std::string(1'001, 'x')}).status ==
+        413);
   for (const char* path : {"/news", "/queue"})
     CHECK(s.text({.method = "POST", .path = path, .body = R"({"id":"b","items":1})"}) == "202 {}");
 }
@@ -247,6 +253,7 @@ TEST_CASE("an event stream gets its key's messages, and ends if it is slow or th
   http::response other = follow("/baskets/c/feed");
   CHECK(slow.content_type == "text/event-stream");
   CHECK(follow("/baskets/d/feed").status == 503);
+  CHECK(follow(("/baskets/" + std::string(257, 'x') + "/feed").c_str()).status == 400);
   REQUIRE(s.run.ask(s.news, added{"b", 1}));
   s.run.run_until_idle();
   CHECK_FALSE(slow.records->caught_up());
@@ -256,6 +263,7 @@ TEST_CASE("an event stream gets its key's messages, and ends if it is slow or th
   REQUIRE(s.run.ask(s.news, added{"b", 2}));
   s.run.run_until_idle();
   CHECK(slow.records->closed());
+  CHECK(slow.records->caught_up());  // what waited is discarded
   CHECK_FALSE(other.records->closed());
 
   REQUIRE(s.run.ask(s.tree->root(), terminate_child{"api"}));

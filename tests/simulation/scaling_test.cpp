@@ -151,6 +151,24 @@ TEST_CASE("absent nodes are dialled once, and one that has left not at all") {
   CHECK(e.dials == 0);
 }
 
+TEST_CASE("a request to an absent node fails at once, wherever the only dial to it has failed") {
+  for (std::chrono::microseconds alive{0}; alive < 3ms; alive += 100us) {
+    CAPTURE(alive.count());
+    elastic e{1};
+    e.run.start(2);
+    REQUIRE(e.settles());
+    for (std::size_t n = 0; n < required; ++n) e.run.end(n, testing::crash::killed);
+    e.run.start(0);
+    e.run.advance(alive);
+    e.run.end(2, testing::crash::killed);
+    e.run.advance(10s);
+    const ref<job> absent = e.run[0].cluster().at<job>("w2:/work/direct").value();
+    auto asked = e.run[0].run().begin_ask(absent, job{"a"}, 2s);
+    REQUIRE(e.run.advance_until([&] { return asked.answered(); }, 3s));
+    CHECK(asked.take().error().code() == errc::unreachable);
+  }
+}
+
 TEST_CASE("optional nodes whose first dials have failed find each other through their peers") {
   elastic e{1};
   e.set_dials_between_optional_nodes(testing::dial_fate::fails);

@@ -85,7 +85,7 @@ class idempotent_turn {
   /// `failure`: why the event could not be encoded, or null.
   void begin(const event_type& event, std::span<const std::byte> fields, const char* failure);
   void take_row(const store::piece& row);
-  void refuse(std::string why);
+  void refuse(const error& why);
   error stored_error() const;
   void remember_reply(std::span<const std::byte> bytes, bool is_encoded);
   void remember_error(const error& why);
