@@ -52,7 +52,7 @@ say "5. Visitors ask for 320 pages a second. Each has an estimate, but three nod
 mapfile -t urls < <(on_three_nodes /auctions/vase)
 coppice load "${urls[@]}" --rate 320 --for 1h --retry --timeout 60s >pages.txt 2>&1 &
 visitors=$!
-is_basic() { [ "$(coppice mode basic | awk '$2 == "basic" && $3 == "on"' | wc -l)" "$@" ]; }
+is_basic() { test "$(coppice mode basic | awk '$2 == "basic" && $3 == "on"' | wc -l)" "$@"; }
 pool_sizes() { coppice groups | awk '$1 == "/auction/appraisers" {printf " %s", $3}'; }
 until_so is_basic -gt 0 || fail "the degraded mode has not turned on"
 echo "The pools have grown from 1 replica to$(pool_sizes), and the degraded mode is on." | show

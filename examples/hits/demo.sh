@@ -20,7 +20,7 @@ open_hall hits || fail "the nodes have not come up"
 until_so counted 3 || fail "no visit is counted"
 faults=kill,store kills=6
 if [[ " ${COPPICE_SERVERS:-} " == *' etcd '* ]]; then
-  faults=kill
+  faults='kill'
   kill_server etcd || fail "etcd could not be killed"
 fi
 coppice chaos --seed 1 --faults $faults --for ${kills}s --every 1s --recovery "${limit}s" ||
