@@ -46,9 +46,11 @@ std::optional<placeholder> find_placeholder(std::string_view text, std::size_t f
 std::string numbered(std::string_view text, std::uint32_t n) {
   std::string out;
   std::size_t from = 0;
-  for (; const auto next = find_placeholder(text, from); from = next->end)
+  while (const auto next = find_placeholder(text, from)) {
     out.append(text.substr(from, next->begin - from))
         .append(std::to_string(std::uint64_t{next->base} + n));
+    from = next->end;
+  }
   return out.append(text.substr(from));
 }
 
@@ -109,8 +111,8 @@ std::optional<node_count> node_count_in(const item& found) {
   const auto* const table = std::get_if<std::vector<entry>>(&found.is);
   if (table && table->size() != 2) return std::nullopt;
   const auto number = [&](std::string_view name) -> std::int64_t {
-    const item* const value = table ? value_named(found, name) : &found;
-    const auto* const whole = value ? std::get_if<std::int64_t>(&value->is) : nullptr;
+    const item* const given = table ? value_named(found, name) : &found;
+    const auto* const whole = given ? std::get_if<std::int64_t>(&given->is) : nullptr;
     return whole ? *whole : -1;
   };
   const std::int64_t min = number("min"), max = number("max");
