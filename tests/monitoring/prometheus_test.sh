@@ -18,6 +18,7 @@ begin_cluster
 add_node front hooks 'roles = ["door", "admin"]' "arguments = [\"--door\", \"$hooks_door\"]" "$token"
 add_node alpha hooks 'roles = ["courier"]' 'http_tls = true'
 add_node catalog catalog 'roles = ["door", "data"]' "arguments = [\"--door\", \"$catalog_door\"]" "$token"
+add_node spare hooks 'count = { min = 0, max = 1 }'  # absent, which raises no alert
 KAFKA_BOOTSTRAP='' start_kafka hooks >/dev/null || fail "the mock of Kafka did not start"
 echo "$served" >>cluster.toml
 start_cluster
@@ -29,6 +30,7 @@ sed -E 's/^( +for:) .*/\1 1s/' "$rules" >alerts.yml
   awk '/^```/ { inside = $0 == "```yaml"; next } inside' "$source_dir/docs/operating/alerts.md" |
     sed "s|/usr/share/coppice/monitoring/||; s/10.0.0.1:8101/${http[alpha]}/
          s/10.0.0.2:8101/${http[front]}/; s/10.0.0.3:8101/${http[catalog]}/"
+  echo "  - {job_name: spare, static_configs: [{targets: ['${http[spare]}'], labels: {job: shop, node: spare}}]}"
 } >prometheus.yml
 ! grep -q '10\.0\.0\.' prometheus.yml || fail "the page has a target that this test does not replace"
 free_port && api=127.0.0.1:$port
@@ -45,6 +47,7 @@ overload() {
 }
 until_so overload || fail "the catalog sheds no requests"
 await 'count(up{job="shop"} == 1) == 3'
+await 'up{job="shop", node="spare"} == 0'
 
 names=$(grep -v '^ *#' "$rules" | grep -oE '\b(coppice|process)_[a-z_]+' | sort -u)
 [ -n "$names" ] || fail "the rules name no metric"
