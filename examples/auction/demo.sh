@@ -32,7 +32,7 @@ run web /auctions -d '{"id":"vase","title":"A vase","ends":"2999-01-01T00:00:00Z
 say "2. From now on, 100 bids a second arrive. Bid n offers n cents, and is retried after a failure."
 mapfile -t urls < <(on_three_nodes /auctions/vase/bids)
 coppice load "${urls[@]}" --post '{"bidder":"b{n}","cents":{n}}' --header 'Idempotency-Key: {n}' \
-  --rate 100 --for 1h --retry --timeout 60s --accepted accepted.txt >bids.txt 2>&1 &
+  --rate 100 --for 1h --retry --timeout 5m --accepted accepted.txt >bids.txt 2>&1 &
 bidders=$!
 until_so grep -q '^2s' bids.txt || fail "the load has not started: $(<bids.txt)"
 grep '^2s' bids.txt | show
@@ -44,7 +44,7 @@ until_so restarted || fail "the actor was not restarted"
 head -n 1 step.txt | tr -s ' ' | show
 
 say "4. A node is killed. The others take over its auctions and queues until it is back."
-run coppice chaos --seed 1 --for 1s --faults kill --node node-2 --recovery "${limit}s" --gap 10s \
+run coppice chaos --seed 1 --for 1s --faults kill --node node-2 --recovery "${limit}s" --gap "${limit}s" \
   --probe "curl -fsS -m 5 http://127.0.0.1:$door/auctions/vase"
 head -n 1 step.txt | sed 's/^ *[0-9.]* s//' | show
 

@@ -63,12 +63,13 @@ class load_run {
   void handle_signals() {
     while (const int number = wakeups_.take_signal()) {
       if (signal_ != 0) {
+        is_abandoned_ = true;
         for (const completion& ended : client_.abandon()) record(ended);
         continue;
       }
       signal_ = number;
       total_.record_cancelled(schedule_.cancel());
-      if (client_.in_flight() > 0)
+      if (client_.in_flight() > 0 || retries_.next_time())
         to_.err << "coppice load: waiting for the requests in flight; a second signal abandons "
                    "them\n";
     }
@@ -79,7 +80,7 @@ class load_run {
     while (client_.connection_free()) {
       const auto again = retries_.take(now);
       if (!again) break;
-      if (signal_ != 0 || failed_) {
+      if (is_abandoned_ || failed_) {
         record({again->number, again->last});
         continue;
       }
@@ -168,6 +169,7 @@ class load_run {
   std::chrono::steady_clock::time_point start_ = std::chrono::steady_clock::now();
   std::chrono::seconds next_report_{1};
   int signal_ = 0;
+  bool is_abandoned_ = false;  ///< by a second signal; until then, retries go on
   bool failed_ = false;
 };
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <iterator>
 #include <mutex>
 #include <thread>
@@ -231,6 +232,20 @@ TEST_CASE("a signal ends the load after the requests in flight, with a summary a
     CHECK(run.count("200") + run.count("cancelled") == 6'000);
     CHECK(std::ssize(numbers_in(f.path + "/accepted")) == run.count("200"));
   }
+}
+
+TEST_CASE("a request is still retried after the first signal") {
+  std::atomic<int> arrivals{0};
+  recording_server server{
+      [&arrivals, runner = ::pthread_self()](const http::request&, const http::way_back& reply) {
+        if (++arrivals == 1) ::pthread_kill(runner, SIGINT);
+        reply({.status = arrivals < 3 ? 504U : 200U});
+      }};
+  const json_run run{{server.url(), "--rate", "1", "--for", "1m", "--connections", "1", "--retry",
+                      "--timeout", "1m"}};
+  CHECK(run.code == 128 + SIGINT);
+  CHECK(run.count("200") == 1);
+  CHECK(run.count("cancelled") == 59);
 }
 
 TEST_CASE("a second signal abandons the requests in flight") {
