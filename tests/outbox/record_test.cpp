@@ -110,6 +110,13 @@ TEST_CASE("messages, reminders, subscriptions and keys of an earlier build are r
   CHECK(s.rows("i/") + s.rows("x/") == 0);
 }
 
+TEST_CASE("failure kinds keep the numbers under which they are stored and sent") {
+  CHECK(fail(failure_kind::not_found, "").why()->kind == 1);
+  CHECK(fail(failure_kind::conflict, "").why()->kind == 2);
+  CHECK(fail(failure_kind::forbidden, "").why()->kind == 3);
+  CHECK(detail::invalid_request("").why()->kind == 255);
+}
+
 TEST_CASE("the stored reply for an idempotency key is read with and without a failure kind") {
   std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/idempotency-rows.txt"};
   for (const failure_kind kind : {failure_kind::unspecified, failure_kind::conflict}) {
