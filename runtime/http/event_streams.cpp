@@ -26,7 +26,10 @@ void event_streams::publish(const subject& of, const std::function<std::string()
       ++next;
       continue;
     }
-    if (client) client->disconnect();
+    if (client && !client->closed()) {
+      too_slow_.add(1);
+      client->disconnect();
+    }
     next = open_.erase(next);
   }
 }

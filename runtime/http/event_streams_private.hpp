@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/metric_registry.hpp>
 #include <coppice/runtime/http/stream.hpp>
 
 #include <cstddef>
@@ -19,7 +20,9 @@ class event_streams {
   /// A route's number, and the key that its client follows.
   using subject = std::pair<std::size_t, std::string>;
 
-  explicit event_streams(std::size_t limit) noexcept : limit_(limit) {}
+  /// `too_slow` counts the clients that are disconnected, and must outlive this object.
+  event_streams(std::size_t limit, detail::metric_series& too_slow) noexcept
+      : limit_(limit), too_slow_(too_slow) {}
 
   /// Null if the limit is reached.
   std::shared_ptr<stream> open(subject of);
@@ -29,6 +32,7 @@ class event_streams {
 
  private:
   const std::size_t limit_;
+  detail::metric_series& too_slow_;
   std::mutex mutex_;
   std::multimap<subject, std::weak_ptr<stream>> open_;
 };

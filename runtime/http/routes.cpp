@@ -2,6 +2,7 @@
 #include <coppice/runtime/http/routes.hpp>
 
 #include <coppice/actors/detail/clipped.hpp>
+#include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/http/error_status_private.hpp>
 #include <coppice/runtime/http/event_streams_private.hpp>
 #include <coppice/runtime/http/route_table_private.hpp>
@@ -99,7 +100,10 @@ struct router::implementation {
   const std::vector<detail::route> all;
   detail::cell& here;
   route_table table;
-  const std::shared_ptr<event_streams> streams = std::make_shared<event_streams>(options.streams);
+  const std::shared_ptr<event_streams> streams = std::make_shared<event_streams>(
+      options.streams, here.home().metrics.own(
+                           detail::metric_kind::counter, "coppice_http_slow_streams_total",
+                           "Event streams that were closed because their client fell behind.", {}));
   std::vector<std::pair<std::string, std::shared_ptr<detail::topic_context>>> observed;
 };
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/metrics.hpp>
 #include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/queue/topic.hpp>
 #include <coppice/runtime/testing/memory_store.hpp>
@@ -260,8 +261,13 @@ TEST_CASE("an event stream gets its key's messages, and ends if it is slow or th
   CHECK(other.records->caught_up());
 
   REQUIRE(slow.records->push(std::string(1'024 * 1'024 - 40, 'x')));
+  const auto too_slow = [&s] {
+    return metrics::value(s.run.system(), "coppice_http_slow_streams_total");
+  };
+  CHECK(too_slow() == 0);
   REQUIRE(s.run.ask(s.news, added{"b", 2}));
   s.run.run_until_idle();
+  CHECK(too_slow() == 1);
   CHECK(slow.records->closed());
   CHECK(slow.records->caught_up());  // what waited is discarded
   CHECK_FALSE(other.records->closed());
@@ -273,6 +279,11 @@ TEST_CASE("an event stream gets its key's messages, and ends if it is slow or th
   REQUIRE(s.run.ask(s.news, added{"c", 1}));
   s.run.run_until_idle();
   CHECK_FALSE(other.records->caught_up());
+
+  other.records->end();  // a stream that has ended was not slow
+  REQUIRE(s.run.ask(s.news, added{"c", 2}));
+  s.run.run_until_idle();
+  CHECK(too_slow() == 1);
 }
 
 TEST_CASE("a router with an invalid route does not start, and says why") {
