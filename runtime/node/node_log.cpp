@@ -222,9 +222,12 @@ void node_log::on_dead_letter(const dead_letter& d) noexcept {
     count(&node_metrics::log_left_out, d.left_out);
     return;
   }
+  std::string_view text = d.text;
+  if (text.empty() && d.why == dead_letter_reason::unconfirmed)
+    text = "it is unknown whether this one-way message was delivered";
   if (const auto n = admit(topic::dead_letter, d.left_out))
     log_->warn("path={} dead letter: {} event={}{}{}{}", d.to.empty() ? "-" : d.to, name(d.why),
-               d.event, d.text.empty() ? "" : ": ", d.text, left_out_text(*n));
+               d.event.empty() ? "-" : d.event, text.empty() ? "" : ": ", text, left_out_text(*n));
 }
 
 void node_log::on_stall(const stall& s) noexcept {
