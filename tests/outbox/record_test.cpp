@@ -117,6 +117,15 @@ TEST_CASE("failure kinds keep the numbers under which they are stored and sent")
   CHECK(detail::invalid_request("").why()->kind == 255);
 }
 
+TEST_CASE("a failed reply in a record is its code and text, followed by its kind if it has one") {
+  const auto stored = [](const error& why) {
+    const std::vector<std::byte> bytes = detail::failed_outcome(why);
+    return std::string{reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+  };
+  CHECK(stored(fail("no")) == "\x10\xa2no");
+  CHECK(stored(fail(failure_kind::conflict, "no")) == "\x10\xa2no\x02");
+}
+
 TEST_CASE("the stored reply for an idempotency key is read with and without a failure kind") {
   std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/idempotency-rows.txt"};
   for (const failure_kind kind : {failure_kind::unspecified, failure_kind::conflict}) {

@@ -2,6 +2,8 @@
 // The messages whose bytes docs/internals/wire.md shows are those that are written.
 #include "two_nodes.hpp"
 
+#include <coppice/actors/failure_kind.hpp>
+
 #include <doctest/doctest.h>
 
 #include <cstdio>
@@ -28,6 +30,7 @@ struct restock {
 };
 struct stock : actor<reserve, restock> {
   result<reserved> on(const reserve& r) {
+    if (r.sku != "nails") return fail(failure_kind::not_found, "unknown");
     if (r.quantity > left_) return fail("sold out");
     return reserved{left_ -= r.quantity};
   }
@@ -89,7 +92,12 @@ TEST_CASE("the messages on the page about the wire are those that two nodes exch
   s.alpha.run.run_until_idle();
   s.deliver(s.alpha, s.beta);
   CHECK(passed(s.beta, s.alpha) == shown("failure"));
+  auto unknown = s.alpha.run.begin_ask(far, reserve{"glue", 1}, 200ms);
+  s.alpha.run.run_until_idle();
+  s.deliver(s.alpha, s.beta);
+  CHECK(passed(s.beta, s.alpha) == shown("failure kind"));
   s.settle();
+  CHECK(failure_kind_of(unknown.take().error()) == failure_kind::not_found);
   CHECK(asked.take().value().left == 180);
   CHECK(refused.take().error().code() == errc::failed);
 }
