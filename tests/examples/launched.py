@@ -98,7 +98,9 @@ arguments = {json.dumps(["--door", f"127.0.0.1:{{{self.door}+n}}", *arguments])}
 
     def pid_of(self, node: str) -> int:
         lines = next((self.folder / "run").glob("*.pids")).read_text().splitlines()
-        return next(int(line.split()[1]) for line in lines if line.split()[0] == node)
+        pids = [int(line.split()[1]) for line in lines if line.split()[0] == node]
+        require(pids, f"{node} is not running")
+        return pids[0]
 
     def urls(self, nodes: Sequence[int], *paths: str) -> list[str]:
         return [f"http://127.0.0.1:{self.door + n}{path}" for n in nodes for path in paths]

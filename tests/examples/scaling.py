@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Scales a range out and in. The scenario `figures` only measures, and runs only if it is named."""
+import functools
 import json
 import re
 import signal
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -15,31 +17,60 @@ SERVICE = "tests/examples/workers/workers_service"
 KEYS = range(16)
 
 
+Loads = dict[str, "subprocess.Popen[str]"]
+
+
+def start_loads(cluster: Launched) -> Loads:
+    options = ("--rate", "50", "--for", "1h", "--timeout", "60s", "--json")
+    loads = {kind: cluster.spawn("load", *cluster.urls((0, 1), *(f"/{kind}/{k}" for k in KEYS)),
+                                 "--post", "", *options) for kind in ("counters", "jobs")}
+    loads["work"] = cluster.spawn("load", *cluster.urls((0, 1), "/work"), *options)
+    return loads
+
+
+def check_loads(cluster: Launched, loads: Loads) -> None:
+    """Ends the loads. Every request must have succeeded, and have been counted once."""
+    for kind, load in loads.items():
+        load.terminate()
+        outcomes = load_outcomes(load)
+        require(list(outcomes) == ["200"], f"requests to /{kind} have failed: {outcomes}")
+
+        def check_total(kind: str = kind, expected: int = outcomes["200"]) -> None:
+            found = sum(cluster.get(f"/{kind}/{k}")["value"] for k in KEYS)
+            require(found == expected, f"/{kind}: {found} counted, {expected} accepted")
+        if kind != "work":
+            eventually(check_total)
+
+
+def check_share(cluster: Launched, n: int) -> None:
+    tree = cluster.coppice("tree", f"node-{n}:/workers/jobs")
+    require(tree.count("running") > 1, f"node-{n} has no partition of the queue")
+
+
 def out_and_in() -> None:
     """From 2 nodes to 8 and back, under a load that retries nothing."""
     with Launched(BUILD, SERVICE, (2, 10)) as cluster:
-        options = ("--rate", "50", "--for", "1h", "--timeout", "60s", "--json")
-        loads = {kind: cluster.spawn("load", *cluster.urls((0, 1), *(f"/{kind}/{k}" for k in KEYS)),
-                                     "--post", "", *options) for kind in ("counters", "jobs")}
-        loads["work"] = cluster.spawn("load", *cluster.urls((0, 1), "/work"), *options)
+        loads = start_loads(cluster)
         print(cluster.coppice("scale", "node", "8"), end="")
         for n in range(8):
-            def check_share(n: int = n) -> None:
-                tree = cluster.coppice("tree", f"node-{n}:/workers/jobs")
-                require(tree.count("running") > 1, f"node-{n} has no partition of the queue")
-            eventually(check_share)
+            eventually(functools.partial(check_share, cluster, n))
         require("range node: 8 running, min 2, max 10" in cluster.coppice("status"), "no range line")
         print(cluster.coppice("scale", "node", "2"), end="")
-        for kind, load in loads.items():
-            load.terminate()
-            outcomes = load_outcomes(load)
-            require(list(outcomes) == ["200"], f"requests to /{kind} have failed: {outcomes}")
+        check_loads(cluster, loads)
 
-            def check_total(kind: str = kind, expected: int = outcomes["200"]) -> None:
-                found = sum(cluster.get(f"/{kind}/{k}")["value"] for k in KEYS)
-                require(found == expected, f"/{kind}: {found} counted, {expected} accepted")
-            if kind != "work":
-                eventually(check_total)
+
+def killed_under_load() -> None:
+    """An optional node is killed and started again, under a load that retries nothing."""
+    with Launched(BUILD, SERVICE, (2, 4)) as cluster:
+        loads = start_loads(cluster)
+        cluster.coppice("scale", "node", "3")
+        eventually(lambda: check_share(cluster, 2))
+        killed = cluster.pid_of("node-2")
+        cluster.coppice("kill", "node-2")
+        eventually(lambda: require(cluster.pid_of("node-2") != killed, "no restart"))
+        eventually(cluster.check_healthy)
+        eventually(lambda: check_share(cluster, 2))
+        check_loads(cluster, loads)
 
 
 def absent_and_lost() -> None:
@@ -133,6 +164,6 @@ def figures() -> None:
 
 if __name__ == "__main__":
     ONLY = sys.argv[2] if len(sys.argv) > 2 else None
-    TESTS = {"out_and_in": out_and_in, "absent_and_lost": absent_and_lost, "raised_min": raised_min,
-             "tls": tls}
+    TESTS = {"out_and_in": out_and_in, "killed_under_load": killed_under_load,
+             "absent_and_lost": absent_and_lost, "raised_min": raised_min, "tls": tls}
     sys.exit(run_scenarios({**TESTS, "figures": figures} if ONLY else TESTS, ONLY))
