@@ -33,8 +33,21 @@ add_custom_target(concurrency_tests)
 # Supervisors find it by the stack's addresses, and what they say is what is tested.
 set(sanitizer_options UBSAN_OPTIONS=print_stacktrace=1 ASAN_OPTIONS=detect_stack_use_after_return=0)
 
-# These files cannot run under ThreadSanitizer and are reported as skipped there. Each says why.
-set(empty_under_tsan actors.interop_test actors.printer_test runtime.memory_keeper_test)
+# These tests cannot run under ThreadSanitizer. The first three files say why. The others use
+# librdkafka, whose C11 threads the sanitizer does not intercept, and in which it crashes.
+set(skipped_under_tsan actors.interop_test actors.printer_test runtime.memory_keeper_test
+                       .*kafka.* smoke.prometheus)
+list(JOIN skipped_under_tsan | skipped_under_tsan)
+
+# add_test_or_skip(NAME COMMAND...)
+function(add_test_or_skip name)
+  if(COPPICE_SANITIZE STREQUAL "thread" AND name MATCHES "^(${skipped_under_tsan})$")
+    add_test(NAME ${name} COMMAND sh -c "exit 77")
+    set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
+  else()
+    add_test(NAME ${name} COMMAND ${ARGN})
+  endif()
+endfunction()
 
 function(coppice_tests layer)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "LINKS;LABELS;PRECOMPILE")
@@ -64,11 +77,7 @@ function(coppice_tests layer)
     if(NOT cases AND NOT name MATCHES "_test$")
       continue()  # support code
     endif()
-    if(COPPICE_SANITIZE STREQUAL "thread" AND "${layer}.${name}" IN_LIST empty_under_tsan)
-      add_test(NAME ${layer}.${name} COMMAND sh -c "exit 77")
-    else()
-      add_test(NAME ${layer}.${name} COMMAND test_${layer} --source-file=*/${layer}/${name}.cpp)
-    endif()
+    add_test_or_skip(${layer}.${name} test_${layer} --source-file=*/${layer}/${name}.cpp)
     set_tests_properties(${layer}.${name} PROPERTIES
                          TIMEOUT 240 LABELS "${layer};${arg_LABELS}"
                          ENVIRONMENT "${sanitizer_options}")
@@ -189,8 +198,8 @@ if(COPPICE_EXAMPLES)
     if(name MATCHES "^(machines|etcd)$")  # which begin with empty machines
       set(runner machines.sh)
     endif()
-    add_test(NAME runbooks.${name}
-             COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/runbooks/${runner} ${page} ${PROJECT_BINARY_DIR})
+    add_test_or_skip(runbooks.${name}
+                     ${CMAKE_CURRENT_SOURCE_DIR}/runbooks/${runner} ${page} ${PROJECT_BINARY_DIR})
     set_tests_properties(runbooks.${name} PROPERTIES TIMEOUT 600 COST 100 LABELS runbooks)
   endforeach()
   set_tests_properties(runbooks.machines runbooks.etcd runbooks.postgresql runbooks.migration

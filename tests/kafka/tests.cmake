@@ -8,7 +8,7 @@ foreach(program test_kafka_rules test_kafka_client)
 endforeach()
 target_compile_definitions(test_kafka_client PRIVATE KAFKA_MOCK="$<TARGET_FILE:kafka_mock>")
 add_dependencies(test_kafka_client kafka_mock)
-add_test(NAME kafka.rules_test COMMAND test_kafka_rules)
+add_test_or_skip(kafka.rules_test test_kafka_rules)
 set_tests_properties(kafka.rules_test PROPERTIES TIMEOUT 240 LABELS kafka)
 
 foreach(program kafka_service test_kafka_client)
@@ -19,14 +19,14 @@ foreach(program kafka_service test_kafka_client)
 endforeach()
 
 foreach(name producer_test consumer_test)
-  add_test(NAME kafka.${name} COMMAND test_kafka_client --source-file=*/${name}.cpp)
+  add_test_or_skip(kafka.${name} test_kafka_client --source-file=*/${name}.cpp)
   set_tests_properties(kafka.${name} PROPERTIES TIMEOUT 900 LABELS servers
                        FIXTURES_REQUIRED test_kafka_client ENVIRONMENT "${sanitizer_options}")
 endforeach()
 
 function(kafka_scenario test scenario labels)
-  add_test(NAME ${test} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/kafka/conformance.sh
-                                ${PROJECT_BINARY_DIR} ${scenario})
+  add_test_or_skip(${test} ${CMAKE_CURRENT_SOURCE_DIR}/kafka/conformance.sh
+                           ${PROJECT_BINARY_DIR} ${scenario})
   set_tests_properties(${test} PROPERTIES TIMEOUT 900 LABELS "${labels}"
                        FIXTURES_REQUIRED kafka_service ENVIRONMENT "${sanitizer_options}")
 endfunction()

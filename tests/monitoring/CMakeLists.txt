@@ -36,8 +36,8 @@ if(COPPICE_EXAMPLES)
                    --target coppice_command hooks catalog kafka_mock)
   set_tests_properties(build_monitored_cluster PROPERTIES
                        TIMEOUT 1800 LABELS servers FIXTURES_SETUP monitored_cluster RUN_SERIAL ON)
-  add_test(NAME smoke.prometheus
-           COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/prometheus_test.sh ${PROJECT_BINARY_DIR})
+  add_test_or_skip(smoke.prometheus
+                   ${CMAKE_CURRENT_SOURCE_DIR}/prometheus_test.sh ${PROJECT_BINARY_DIR})
   set_tests_properties(smoke.prometheus PROPERTIES
                        TIMEOUT 600 LABELS "servers;smoke" FIXTURES_REQUIRED monitored_cluster)
 endif()
