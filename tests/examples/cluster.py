@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 # Seconds. Only ends a test that hangs: it is far longer than any step needs.
 DEADLINE = float(os.environ.get("COPPICE_TEST_DEADLINE", "120"))
@@ -144,7 +144,7 @@ class Cluster:
                       f'http = "127.0.0.1:{node.admin_port}"']
         (self.folder / "cluster.toml").write_text("\n".join(lines) + "\n")
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, failed: object, *_: object) -> None:

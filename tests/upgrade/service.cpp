@@ -7,6 +7,11 @@
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/node/node.hpp>
 
+#if __has_include(<coppice/actors/failure_kind.hpp>)
+#include <coppice/actors/failure_kind.hpp>
+#define HAS_FAILURE_KINDS
+#endif
+
 #include <cstdint>
 #include <filesystem>
 #include <string>
@@ -72,7 +77,11 @@ class ledger : public coppice::durable<history, Message, list_history, erase_his
   coppice::result<coppice::done> on(const Message& message) {
     if (message.mode != "apply" && std::filesystem::exists("outage")) {
       if (message.mode == "defer") return coppice::not_now("deferred by the test");
+#ifdef HAS_FAILURE_KINDS
+      return coppice::fail(coppice::failure_kind::conflict, "rejected by the test");
+#else
       return coppice::fail("rejected by the test");
+#endif
     }
     this->change().ids.push_back(message.id);
 #ifdef APPENDED_FIELD

@@ -28,7 +28,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from cluster import DEADLINE, Cluster, Node, eventually, load, require, run_scenarios
+from cluster import DEADLINE, Cluster, Node, eventually, load, request, require, run_scenarios
+from launched import consecutive_ports
 
 SETTINGS = """
 [liveness]
@@ -68,10 +69,34 @@ class Client:
     completed: int = 0
 
 
+class NumberedCluster(Cluster):
+    """Nodes that the cluster file can list one by one, or describe as a range."""
+
+    def __init__(self) -> None:
+        super().__init__(SETTINGS)
+        first_port = consecutive_ports(2 * len(self.nodes))
+        for n, node in enumerate(self.nodes):
+            node.name = node.process.name = f"node-{n}"
+            node.peer_port = first_port + n
+            node.admin_port = node.peer_port + len(self.nodes)
+        self.write_file(as_range=False)
+
+    def write_file(self, *, as_range: bool) -> None:
+        def entry(name: str, peer: object, admin: object) -> str:
+            return (f'[[node]]\nname = "{name}"\naddress = "127.0.0.1:{peer}"\n'
+                    f'http = "127.0.0.1:{admin}"\n')
+        first = self.nodes[0]
+        whole = entry("node-{n}", f"{{{first.peer_port}+n}}", f"{{{first.admin_port}+n}}")
+        listed = "".join(entry(node.name, node.peer_port, node.admin_port) for node in self.nodes)
+        file = self.folder / "cluster.toml"
+        file.write_text(file.read_text().partition("[[node]]")[0]
+                        + (f"{whole}count = {len(self.nodes)}\n" if as_range else listed))
+
+
 class Deployment:
     """The running service, and a model of what it must contain."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: NumberedCluster) -> None:
         self.cluster = cluster
         self.versions: dict[Node, Version] = {}
         self.serving: list[Node] = []
@@ -207,6 +232,14 @@ class Deployment:
             total = sum(message.bonus for message in self.applied[key])
             require(bonus == total, f"the appended field of {key} is {bonus}, not {total}")
 
+    def check_failures(self) -> None:
+        """During the outage, a failure reaches every caller, whichever version has sent it."""
+        for node, i in itertools.product(self.serving, range(KEYS)):
+            path = f"/accounts?key=direct-{i}&mode=reject&id=0&bonus=0"
+            status, text = request(node.service_port, "POST", path)
+            require(status == 500 and "failed: rejected by the test" in text,
+                    f"{node.name}: POST {path}: {status} {text}")
+
     def verify(self) -> None:
         """Waits for the queues to deliver what they can, then reads each key through each node."""
         if self.standalone:
@@ -289,6 +322,7 @@ class Rollout:
                 else:
                     self.replace_store()
                 self.await_progress()
+            deployment.check_failures()
             deployment.verify()
         deployment.set_version(self.version)
         deployment.verify()
@@ -296,7 +330,7 @@ class Rollout:
 
 @contextlib.contextmanager
 def new_deployment() -> Iterator[Deployment]:
-    with Cluster(SETTINGS) as cluster:
+    with NumberedCluster() as cluster:
         deployment = Deployment(cluster)
         yield deployment
         deployment.stop()
@@ -354,11 +388,15 @@ def move_by_backup(writer: Version, reader: Version, command: Version) -> None:
 
 
 def upgrade_and_roll_back(old: Version, current: Version) -> None:
-    """A cluster is upgraded and rolled back. Each version delivers what the other enqueued."""
+    """A cluster is upgraded and rolled back. Each version delivers what the other enqueued.
+
+    Current nodes read the cluster as a range, beside old nodes that have read a list.
+    """
     with new_deployment() as deployment:
         deployment.start_cluster(old)
         for version in (current, old):
             deployment.fill(backlog_for(version))
+            deployment.cluster.write_file(as_range=not version.is_old)
             Rollout(deployment, version).run()
             deployment.end_outage()
 
