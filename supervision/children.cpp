@@ -254,14 +254,13 @@ detail::cell* children::add_group(const detail::actor_type& type, const group_sp
                                  "\": a pool grows while requests wait for a free replica, so "
                                  "`max_copies` requires `in_hand`: set it, as in .in_hand = 1"}};
   using made_of =
-      detail::factory<detail::group, detail::supervisor_place, builder, detail::pool_options>;
+      detail::factory<detail::group, detail::supervisor_place, builder, detail::pool_setup>;
   constexpr const detail::factory_type& made_by =
-      detail::factory_type_of<detail::group, detail::supervisor_place, builder,
-                              detail::pool_options>;
+      detail::factory_type_of<detail::group, detail::supervisor_place, builder, detail::pool_setup>;
   const auto below = book_below(spec.id, type, made_by);
   // Without `in_hand`, requests wait in the replicas' mailboxes.
   below->max_wait = spec.in_hand == 0 ? spec.max_wait : milliseconds{0};
-  detail::pool_options options{spec, std::move(make_extra)};
+  detail::pool_setup options{spec, std::move(make_extra)};
   options.spec.copies = copies_here(spec);
   options.spec.max_copies = options.spec.copies > 0 ? std::max(spec.copies, spec.max_copies) : 0;
   made_of factory{{detail::supervisor_place{scope_, below, false, nullptr}, std::move(build),

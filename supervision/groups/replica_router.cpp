@@ -23,7 +23,7 @@ std::uint32_t capacity_of(const group_peer& there) {
 
 }  // namespace
 
-group::router::router(group& of, const pool_options& options)
+group::router::router(group& of, const pool_setup& options)
     : group_(of),
       registry_(spawned(of.cell_->home(), "coppice.groups")),
       ledger_(std::make_shared<group_ledger>(of.cell_, options.spec.max_copies)),

@@ -22,7 +22,7 @@ namespace coppice::detail {
 /// retry.
 class group::router {
  public:
-  router(group& of, const pool_options& options);
+  router(group& of, const pool_setup& options);
   ~router();
 
   void route_event(node* event);

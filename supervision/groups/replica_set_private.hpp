@@ -13,7 +13,7 @@ namespace coppice::detail {
 /// those beyond them.
 class group::replica_set {
  public:
-  replica_set(group& of, const pool_options& options)
+  replica_set(group& of, const pool_setup& options)
       : group_(of), options_(options), size_(options.spec.copies) {}
 
   /// The replicas that receive events.
@@ -44,7 +44,7 @@ class group::replica_set {
   void retire(added_replica& r);
 
   group& group_;
-  const pool_options options_;
+  const pool_setup options_;
   std::uint32_t size_;
   std::vector<added_replica> added_;
 };

@@ -5,7 +5,7 @@
 
 namespace coppice::detail {
 
-group::group(const supervisor_place& where, builder build, const pool_options& options)
+group::group(const supervisor_place& where, builder build, const pool_setup& options)
     : supervisor(where, std::move(build)), router_(new router{*this, options}) {}
 
 group::~group() = default;

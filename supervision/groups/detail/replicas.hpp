@@ -98,7 +98,7 @@ struct with_more {
 };
 
 using replica_maker = std::function<child_maker()>;
-struct pool_options {
+struct pool_setup {
   group_spec spec;  ///< with `copies` and `max_copies` as they apply to this node
   replica_maker make_replica;  ///< for those beyond `copies`
 };
@@ -108,7 +108,7 @@ class group final : public supervisor {
   template <template <class...> class List>
   using events = supervisor::events<with_more<List>::template type>;
 
-  group(const supervisor_place& where, builder build, const pool_options& options);
+  group(const supervisor_place& where, builder build, const pool_setup& options);
   ~group();
 
   using supervisor::on;
