@@ -39,8 +39,10 @@ def sound_service() -> None:
         require("allow_faults is on" in cluster.coppice("status"), "status does not show the setting")
         output = count_under_chaos(cluster, "kill,pause,cut,restart,actor,store", 6, code=0)
         require(output.count("recovered after") == 6, output)
+        # `up` delays the restart of a node that has run for less than a second, and says so.
+        restarted = r"node-0 *\| (is started again, as requested|exit code 75: .*; again in)"
         for effect in (r"node-. *\| killed by SIGKILL", r"the store *\| killed by SIGKILL",
-                       "audit: cut", "started again, as requested", "audit: kill /"):
+                       "audit: cut", restarted, "audit: kill /"):
             require(re.search(effect, cluster.log()), f"the nodes' log lacks '{effect}'")
         require(cluster.coppice("chaos", "--for", "1s", "--at-once", "2", "--faults", "kill", *PATIENT)
                 .count("kill node-") == 2, "--at-once")
