@@ -66,10 +66,28 @@ std::vector<fault_kind> kinds_in(const std::vector<std::string>& names,
   return kinds;
 }
 
+/// The name of a range stands for those of its nodes that run.
+std::vector<std::string> victims_in(const std::vector<std::string>& names,
+                                    const cluster_config& config,
+                                    const std::vector<std::string>& running) {
+  std::vector<std::string> victims;
+  for (const std::string& name : names) {
+    std::vector<node_config> nodes = nodes_of_range(config, name);
+    if (nodes.empty()) nodes.push_back(node_named(config, name).value());
+    std::erase_if(nodes, [&running](const node_config& node) {
+      return std::find(running.begin(), running.end(), node.name) == running.end();
+    });
+    if (nodes.empty()) reject("--node: `coppice up` does not run " + name + " on this machine");
+    for (const node_config& node : nodes)
+      if (std::find(victims.begin(), victims.end(), node.name) == victims.end())
+        victims.push_back(node.name);
+  }
+  return names.empty() ? running : victims;
+}
+
 plan_options plan_in(const flags& given, const cluster_config& config, const up_client& up) {
   constexpr std::int64_t max_steps = 100'000;
   plan_options plan{.seed = seed_in(given.seed),
-                    .victims = given.nodes,
                     .nodes = nodes_under(up, config),
                     .duration = parse_duration("--for", given.duration).value(),
                     .every = parse_duration("--every", given.every).value(),
@@ -77,11 +95,7 @@ plan_options plan_in(const flags& given, const cluster_config& config, const up_
   if (plan.duration / plan.every > max_steps)
     reject("--for and --every make more than 100000 steps; choose a longer --every");
   plan.kinds = kinds_in(given.faults, config, plan.nodes.size());
-  for (const std::string& name : plan.victims)
-    if (std::find(plan.nodes.begin(), plan.nodes.end(), node_named(config, name).value().name) ==
-        plan.nodes.end())
-      reject("--node: `coppice up` does not run " + name + " on this machine");
-  if (plan.victims.empty()) plan.victims = plan.nodes;
+  plan.victims = victims_in(given.nodes, config, plan.nodes);
   return plan;
 }
 
@@ -151,7 +165,7 @@ void declare(CLI::App& command, flags& into) {
                   "any of kill,pause,cut,restart,actor,store; default: all but store, and cut only "
                   "with cluster.allow_faults")
       ->delimiter(',');
-  command.add_option("--node", into.nodes, "the nodes that get faults; default: all")
+  command.add_option("--node", into.nodes, "the nodes or ranges that get faults; default: all")
       ->delimiter(',');
   option("--every", into.every, "DURATION", "the time from one fault to the next");
   option("--at-once", into.at_once, "NUMBER", "simultaneous faults, on different nodes");

@@ -104,6 +104,8 @@ def wrong_usage() -> None:
     plan = cluster.coppice("chaos", "--seed", "7", "--plan")
     with cluster:
         require(cluster.coppice("chaos", "--seed", "7", "--plan") == plan, "the plan has changed")
+        for names in ("node", "node-0,node"):  # a range means its running nodes, each once
+            require(cluster.coppice("chaos", "--seed", "7", "--node", names, "--plan") == plan, names)
         for arguments, expected in ((("--faults", "cut"), "allow_faults = true"),
                                     (("--faults", "fire"), "choose from kill"),
                                     (("--node", "node-2"), "does not run node-2"),
