@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""Follows the auction's bids as server-sent events, on each of three nodes."""
+"""Server-sent events over real sockets: on each of three nodes, and to a client that does not read."""
 import http.client
 import json
 import sys
@@ -11,9 +11,9 @@ from launched import Launched
 BUILD = Path(sys.argv[1]).resolve()
 
 
-def follow(port: int, auction: str) -> http.client.HTTPResponse:
+def follow(port: int, path: str) -> http.client.HTTPResponse:
     connection = http.client.HTTPConnection("127.0.0.1", port, DEADLINE)
-    connection.request("GET", f"/auctions/{auction}/feed")
+    connection.request("GET", path)
     response = connection.getresponse()
     require(response.getheader("Content-Type") == "text/event-stream", str(response.getheaders()))
     return response
@@ -25,7 +25,7 @@ def feeds() -> None:
             rows = [line for line in cluster.coppice("groups").splitlines() if "bids.feed" in line]
             require(len(rows) == 3 and all(row.count("node-") == 3 for row in rows), str(rows))
         eventually(check_feeds_are_known)
-        streams = [follow(cluster.door + n, "a") for n in range(3)]
+        streams = [follow(cluster.door + n, "/auctions/a/feed") for n in range(3)]
         for auction in ("b", "a"):
             body = json.dumps({"id": auction, "title": "", "ends": "2999-01-01T00:00:00Z"})
             require(request(cluster.door, "POST", "/auctions", body)[0] == 201, "no auction")
@@ -43,5 +43,35 @@ def feeds() -> None:
                 require(False, "the stream was cut off at shutdown, instead of ending")
 
 
+def slow_reader() -> None:
+    with Launched(BUILD, "tests/examples/workers/workers_service", (1, 1), arguments=["--notes"]) as cluster:
+        def slow_streams() -> str:
+            lines = request(cluster.admin, "GET", "/metrics")[1].splitlines()
+            return next(line for line in lines if line.startswith("coppice_http_slow_streams_total")).split()[-1]
+
+        def publish_and_read(stream: http.client.HTTPResponse, text: str) -> None:
+            status, body = request(cluster.door, "POST", "/notes/a", json.dumps({"text": text}))
+            require(200 <= status < 300, f"publishing got {status} {body}")
+            line = next(line for line in stream if line.startswith(b"data: "))
+            require(json.loads(line[6:])["text"] == text, "the stream has another note")
+
+        stalled, reading = follow(cluster.door, "/notes/a/feed"), follow(cluster.door, "/notes/a/feed")
+        published = 0
+        while slow_streams() == "0":  # the kernel's socket buffers fill first
+            require(published < 500, "the stalled client has been kept for 100 MB")
+            publish_and_read(reading, f"{published:200000}")
+            published += 1
+        require(published > 5, "the stalled client was dropped before it was 1 MiB behind")
+        try:
+            received = stalled.read()
+        except http.client.IncompleteRead as cut:
+            received = cut.partial
+        require(received.count(b"data: ") < published, "the stalled client has received everything")
+        publish_and_read(reading, "still here")
+        publish_and_read(follow(cluster.door, "/notes/a/feed"), "connected again")
+        require(slow_streams() == "1", "another stream has been counted as slow")
+
+
 if __name__ == "__main__":
-    sys.exit(run_scenarios({"feeds": feeds}, None))
+    sys.exit(run_scenarios({"feeds": feeds, "slow_reader": slow_reader},
+                           sys.argv[2] if len(sys.argv) > 2 else None))

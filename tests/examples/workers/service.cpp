@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// The service of ../scaling.py and ../chaos.py: durable counters, a queue into more of them, and a
-// pool of handlers that wait.
+// The service of ../scaling.py, ../chaos.py and ../streams.py: durable counters, a queue into more
+// of them, a pool of handlers that wait, and a topic with an event stream.
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/queue.hpp>
+#include <coppice/runtime/queue/topic.hpp>
 
 using namespace std::chrono_literals;
 namespace http = coppice::http;
@@ -26,6 +27,12 @@ struct look {
   std::string id;
   static constexpr auto key = &look::id;
   using reply = total;
+};
+struct note {
+  static constexpr std::string_view name = "workers.note";
+  std::string id, text;
+  static constexpr auto key = &note::id;
+  using reply = coppice::done;
 };
 struct flush {};
 struct worked {
@@ -71,9 +78,10 @@ class waiter : public coppice::actor<work> {
 int main(int argc, char** argv) {
   coppice::program service{"workers", "A service for tests of scaling and of coppice chaos."};
   http::door_options door;
-  bool lossy = false;
+  bool lossy = false, with_notes = false;
   service.option("--door", door.address, "where it listens");
   service.flag("--lossy", lossy, "acknowledge before committing");
+  service.flag("--notes", with_notes, "add the topic");
   return service.run(argc, argv, [&](coppice::children& top) {
     const auto counters = top.keyed<tally>("counters", lossy);
     const auto consumers = top.keyed<tally>("consumers", false);
@@ -85,6 +93,11 @@ int main(int argc, char** argv) {
     api.post<add>("/jobs/{id}", top.queue<add>("jobs", consumers));
     api.get<look>("/jobs/{id}", consumers);
     api.get<work>("/work", pool);
+    if (with_notes) {
+      const auto notes = top.topic<note>("notes");
+      api.post<note>("/notes/{id}", notes);
+      api.events("/notes/{id}/feed", notes);
+    }
     top.add<http::door>({.id = "door", .backoff = {}}, door, top.add<http::router>("api", api));
   });
 }
