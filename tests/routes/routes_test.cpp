@@ -149,6 +149,12 @@ TEST_CASE("the path wins over the query, and the query over the body") {
       R"(201 {"owner":"@b","items":2})");
 }
 
+TEST_CASE("of a name that the body repeats, the last value counts") {
+  site s;
+  CHECK(s.post(R"({"owner":"a","items":1,"items":2})") == R"(201 {"owner":"a@b","items":2})");
+  CHECK(s.post(R"({"owner":"a","owner":1,"items":1})") == bad_field("owner", "must be a string"));
+}
+
 TEST_CASE("an escaped slash stays in its segment, unless an actor in front has changed the path") {
   site s;
   http::request r{.method = "POST",
