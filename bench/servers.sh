@@ -37,8 +37,10 @@ for kind in $kinds; do
   starts=3
   while [ "$kind" = rabbitmq ] && [ -n "$seconds" ] && sleep 5 && kill -0 $row 2>/dev/null; do
     kill_server rabbitmq
-    starts=$((starts + 1))  # the next one when all three are there
-    until_so sh -c "[ \$(cat r?-log/* | grep -c 'Server startup complete') -ge $starts ]"
+    # All three must run before the next kill. Under this load, a start can take over a minute.
+    starts=$((starts + 1))
+    limit=300 until_so sh -c "[ \$(cat r?-log/* | grep -c 'Server startup complete') -ge $starts ]" ||
+      { kill $row; exit 1; }
   done
   wait $row || exit 1
   # Such a file never becomes smaller by itself.
