@@ -223,8 +223,10 @@ void node_log::on_dead_letter(const dead_letter& d) noexcept {
     return;
   }
   std::string_view text = d.text;
+  // An ended session holds only bytes. A durable actor's held message still has its type.
   if (text.empty() && d.why == dead_letter_reason::unconfirmed)
-    text = "it is unknown whether this one-way message was delivered";
+    text = d.event.empty() ? "it is unknown whether this one-way message was delivered"
+                           : "it was not sent, although its sender's state may have been committed";
   if (const auto n = admit(topic::dead_letter, d.left_out))
     log_->warn("path={} dead letter: {} event={}{}{}{}", d.to.empty() ? "-" : d.to, name(d.why),
                d.event.empty() ? "-" : d.event, text.empty() ? "" : ": ", text, left_out_text(*n));

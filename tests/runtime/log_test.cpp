@@ -261,9 +261,12 @@ TEST_CASE("a record says what to do about it where that is known") {
     log.on_dead_letter({dead_letter_reason::unknown_event, "order", "/shop", 0, "give it a name"});
     log.on_dead_letter({dead_letter_reason::gone, "order", "/shop", 3, {}});
     log.on_dead_letter({dead_letter_reason::unconfirmed, {}, {}, 0, {}});
+    log.on_dead_letter({dead_letter_reason::unconfirmed, "order", "/shop", 0, {}});
     log.on_missing_worker("no memory");
   }
   const std::string text = scratch.text("log");
+  CHECK(text.find(" path=/shop dead letter: unconfirmed event=order: it was not sent, although its "
+                  "sender's state may have been committed\n") != std::string::npos);
   CHECK(text.find(" path=- dead letter: unconfirmed event=-: it is unknown whether this one-way "
                   "message was delivered\n") != std::string::npos);
   CHECK_MESSAGE(text.find(" warning node=node path=/shop dead letter: unknown_event event=order: "
