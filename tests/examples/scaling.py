@@ -2,6 +2,7 @@
 """Scales a range out and in. The scenario `figures` only measures, and runs only if it is named."""
 import functools
 import json
+import os
 import re
 import signal
 import subprocess
@@ -66,7 +67,14 @@ def killed_under_load() -> None:
         cluster.coppice("scale", "node", "3")
         eventually(lambda: check_share(cluster, 2))
         killed = cluster.pid_of("node-2")
-        cluster.coppice("kill", "node-2")
+        # Until it is suspected, the others keep sending to it: the kill finds requests in flight.
+        os.kill(killed, signal.SIGSTOP)
+        try:
+            eventually(lambda: require(
+                re.search("node-2 (suspect|unreachable)", cluster.coppice("status", "--node", "node-0")),
+                "node-2 is not suspected"))
+        finally:
+            os.kill(killed, signal.SIGKILL)
         eventually(lambda: require(cluster.pid_of("node-2") != killed, "no restart"))
         eventually(cluster.check_healthy)
         eventually(lambda: check_share(cluster, 2))

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Server-sent events over real sockets: on each of three nodes, and to a client that does not read."""
+import contextlib
 import http.client
 import json
 import sys
+import time
 from pathlib import Path
+from typing import Any
 
 from cluster import DEADLINE, eventually, request, require, run_scenarios
 from launched import Launched
@@ -19,6 +22,16 @@ def follow(port: int, path: str) -> http.client.HTTPResponse:
     return response
 
 
+def next_event(stream: http.client.HTTPResponse) -> Any:
+    """Returns None at the end of the stream. Keep-alives would defeat the socket's timeout."""
+    end = time.monotonic() + DEADLINE
+    while line := stream.readline():
+        if line.startswith(b"data: ") and line.endswith(b"\n"):
+            return json.loads(line[6:])
+        require(time.monotonic() < end, "the stream has neither an event nor an end")
+    return None
+
+
 def feeds() -> None:
     with Launched(BUILD, "examples/auction/auction", (3, 3)) as cluster:
         def check_feeds_are_known() -> None:
@@ -32,9 +45,9 @@ def feeds() -> None:
             bid = json.dumps({"bidder": "x\n\ndata: y", "cents": 5})
             require(request(cluster.door, "POST", f"/auctions/{auction}/bids", bid)[0] == 201, "no bid")
         for stream in streams:
-            line = next(line for line in stream if line.startswith(b"data: "))
-            require(json.loads(line[6:]) == {"id": "a", "bidder": "x\n\ndata: y", "cents": 5, "number": 1},
-                    f"the stream has {line!r}")
+            event = next_event(stream)
+            require(event == {"id": "a", "bidder": "x\n\ndata: y", "cents": 5, "number": 1},
+                    f"the stream has {event}")
         cluster.coppice("restart")
         for stream in streams:
             try:
@@ -52,8 +65,7 @@ def slow_reader() -> None:
         def publish_and_read(stream: http.client.HTTPResponse, text: str) -> None:
             status, body = request(cluster.door, "POST", "/notes/a", json.dumps({"text": text}))
             require(200 <= status < 300, f"publishing got {status} {body}")
-            line = next(line for line in stream if line.startswith(b"data: "))
-            require(json.loads(line[6:])["text"] == text, "the stream has another note")
+            require(next_event(stream) == {"id": "a", "text": text}, "the stream lacks the note")
 
         stalled, reading = follow(cluster.door, "/notes/a/feed"), follow(cluster.door, "/notes/a/feed")
         published = 0
@@ -62,11 +74,11 @@ def slow_reader() -> None:
             publish_and_read(reading, f"{published:200000}")
             published += 1
         require(published > 5, "the stalled client was dropped before it was 1 MiB behind")
-        try:
-            received = stalled.read()
-        except http.client.IncompleteRead as cut:
-            received = cut.partial
-        require(received.count(b"data: ") < published, "the stalled client has received everything")
+        received = []
+        with contextlib.suppress(http.client.IncompleteRead):  # it may be cut off inside a chunk
+            while event := next_event(stalled):
+                received.append(int(event["text"]))
+        require(received == list(range(len(received))), f"the stalled stream has gaps: {received}")
         publish_and_read(reading, "still here")
         publish_and_read(follow(cluster.door, "/notes/a/feed"), "connected again")
         require(slow_streams() == "1", "another stream has been counted as slow")
