@@ -138,6 +138,11 @@ list(FILTER server_tests INCLUDE REGEX "^(engines|smoke)\\.")
 set_tests_properties(${server_tests} PROPERTIES TIMEOUT 900 FIXTURES_REQUIRED server_tests)
 set_tests_properties(engines.migration_test PROPERTIES TIMEOUT 3600)  # a million keys
 
+# The timeout only ends a hang. Under ThreadSanitizer, a simulation can take over four minutes.
+get_directory_property(simulations TESTS)
+list(FILTER simulations INCLUDE REGEX "^simulation\\.")
+set_tests_properties(${simulations} PROPERTIES TIMEOUT 900)
+
 target_include_directories(test_simulation PRIVATE simulation)
 target_include_directories(test_examples PRIVATE ${PROJECT_SOURCE_DIR}/examples)
 
