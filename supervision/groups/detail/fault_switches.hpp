@@ -14,12 +14,15 @@ struct fault_switches {
   bool deduplicate_requests = true;  ///< a repeated request gets its stored reply
   bool confirm_reads = true;  ///< a read-only turn's output waits for a version check
   bool release_orphaned_requests = true;  ///< an actor that ends returns its uncommitted requests
+  bool identify_commits = true;  ///< a record names its last commits, even on a node without peers
   // Queues:
   bool track_delivery_ranges = true;  ///< a consumer of many keys keeps more than the last number
   bool waiting_is_no_attempt = true;  ///< the attempt timeout starts with the handler
   bool deduplicate_deliveries = true;  ///< a durable consumer applies each message once
   bool settle_first = true;  ///< a message's outcome is committed before the next of its key
   bool suspect_after_death = true;  ///< after a crash, messages are delivered one by one at first
+  bool check_stored_key = true;  ///< a message is never deduplicated under another key than its own
+  bool share_permits = true;  ///< an inbox gives a free permit to the receiver that has fewest
   // The outbox, reminders and idempotency keys:
   bool scan_after_adoption = true;  ///< a partition scans for rows only after its last commit
   bool poll_outbox = true;  ///< rows are found even if the sender's notification is lost
@@ -27,6 +30,7 @@ struct fault_switches {
   bool check_reminder_nonce = true;  ///< a reminder that was replaced or has fired is dropped
   bool check_reminder_time = true;  ///< the actor's own clock decides that a reminder is due
   bool see_uncommitted_keys = true;  ///< an idempotency key counts before it is committed
+  bool separate_deferred_events = true;  ///< an event that a handler defers is not a repeat
   // Singletons:
   bool end_with_lease = true;  ///< no turn begins after the lease has expired
 };

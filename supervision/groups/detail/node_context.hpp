@@ -54,6 +54,8 @@ class node_context final : public core::extension {
   /// The last request id that a group here has used. Ids begin above those of the node's earlier
   /// incarnations, which the store knows. Zero: the store has not answered yet.
   std::atomic<std::uint64_t> last_request_id{0};
+  /// This node's wall clock disagrees with those of its peers, so it must expire no stored data.
+  std::atomic<bool> is_clock_suspect{false};
   fault_switches rules;
 
  private:
