@@ -3,11 +3,29 @@
 
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
+#include <random>
+
 namespace coppice::detail {
+
+namespace {
+
+/// The highest bit is set, so that the size of a record does not depend on chance.
+std::uint64_t random_writer_id() {
+  std::random_device source;
+  return std::uniform_int_distribution<std::uint64_t>{std::uint64_t{1} << 63}(source);
+}
+
+}  // namespace
+
+durable_registry::durable_registry() : writer_id(random_writer_id()) {}
 
 durable_registry& durable_registry::of(core& home) {
   node_context& context = context_of(home);
   return context.get_or_create(context.durable);
+}
+
+bool durable_registry::has_other_writers(core& home) {
+  return context_of(home).nodes > 1 || of(home).is_store_shared;
 }
 
 result<void> durable_registry::add(const std::string& id, const std::string& path,

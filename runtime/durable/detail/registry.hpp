@@ -5,6 +5,8 @@
 #include <coppice/runtime/durable/detail/receiver.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 
+#include <atomic>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -22,13 +24,23 @@ struct schema;
 /// The durable groups of one actor system, and their way to the store.
 class durable_registry {
  public:
+  durable_registry();
   static durable_registry& of(core& home);
+  /// Whether another process may write this node's records, without telling it: the node has peers,
+  /// or its store is shared. Thread-safe.
+  static bool has_other_writers(core& home);
 
   /// Opens the store at the first call, and may throw `bad_result`. The node sets it before it
   /// starts its tree. Null: this system has no store.
   std::function<store::address()> open_store;
   /// The actor that is told about receivers and outbox rows. Set together with `open_store`.
   cell_ptr relay;
+  /// A second process of this node can use the store, as in an overlapping deployment. That is true
+  /// of servers, and false of a file that this process has locked.
+  std::atomic<bool> is_store_shared{false};
+  /// Identifies this process in the records that it commits. Random, because neither node names nor
+  /// seeds are unique.
+  const std::uint64_t writer_id;
 
   // These are thread-safe.
   /// Fails if a group at another path has this id. `state`: null if operators cannot inspect it.
