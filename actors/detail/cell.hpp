@@ -77,6 +77,7 @@ struct actor_type {
   const proxy_type* proxy;  ///< null: it is the actor itself
   bool forwards;  ///< a group or a guard: taking a request is not the start of its handler
   bool durable;  ///< a group of durable actors, a queue or a topic
+  bool keyed;  ///< a group with an actor for each key, which can fail independently
 };
 
 /// One constant per actor class and constructor signature: how an incarnation is made, afresh

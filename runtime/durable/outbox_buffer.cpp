@@ -10,8 +10,6 @@ namespace coppice::detail {
 
 namespace {
 
-/// A row that exceeds this size is closed.
-constexpr std::size_t max_outbox_row_bytes = std::size_t{256} << 10;
 /// Counted for each message and reminder, so that empty ones are bounded too.
 constexpr std::size_t outbox_overhead = 64;
 
@@ -22,10 +20,11 @@ std::uint64_t fingerprint_of(const stored_message& x) {
 }  // namespace
 
 outbox_buffer::outbox_buffer(std::shared_ptr<receiver_backlog> own_group, std::string sender,
-                             outbox_ledger& ledger)
+                             outbox_ledger& ledger, std::size_t max_row_bytes)
     : own_group_(std::move(own_group)),
       sender_(std::move(sender)),
       ledger_(ledger),
+      max_row_bytes_(max_row_bytes),
       reminder_count_(ledger.reminders.size()) {}
 
 outbox_buffer::~outbox_buffer() {
@@ -104,7 +103,7 @@ void outbox_buffer::stage_message(outgoing_message&& x, std::uint64_t now) {
   auto& [prefix, open] =
       *open_rows_.try_emplace(outbox_prefix(x.to->id, x.partition), open_row{{x.to, x.partition}})
            .first;
-  if (open.bytes > max_outbox_row_bytes || open.row.shape != x.shape || open.row.names != x.names) {
+  if (open.bytes > max_row_bytes_ || open.row.shape != x.shape || open.row.names != x.names) {
     close(prefix, open, now);
     open.row = {std::move(x.shape), std::move(x.names)};
   }

@@ -42,7 +42,7 @@ class outbox_buffer {
 
   /// `sender`: the actor's group and key, as in its record's key. `ledger` must outlive the buffer.
   outbox_buffer(std::shared_ptr<receiver_backlog> own_group, std::string sender,
-                outbox_ledger& ledger);
+                outbox_ledger& ledger, std::size_t max_row_bytes);
   ~outbox_buffer();
   outbox_buffer(const outbox_buffer&) = delete;
   outbox_buffer& operator=(const outbox_buffer&) = delete;
@@ -94,6 +94,7 @@ class outbox_buffer {
   const std::shared_ptr<receiver_backlog> own_group_;
   const std::string sender_;
   outbox_ledger& ledger_;
+  const std::size_t max_row_bytes_;
 
   std::vector<outgoing_message> turn_messages_;
   /// By name; empty: it is cancelled.

@@ -15,9 +15,6 @@ namespace coppice::detail {
 
 namespace {
 
-/// With this much in the outbox, further messages wait in the mailbox for the next commit.
-constexpr std::size_t max_staged_outbox_bytes = std::size_t{4} << 20;
-
 /// Notifies the relay when its commit has ended. A commit whose outcome is unknown counts too.
 class deferred_notice final : public deferred_output {
  public:
@@ -46,8 +43,8 @@ std::int64_t persister::wall_now() const noexcept {
 
 outbox_buffer& persister::outbox() {
   if (!outbox_)
-    outbox_ =
-        std::make_unique<outbox_buffer>(own_group()->backlog, record().substr(2), dedup_.outbox);
+    outbox_ = std::make_unique<outbox_buffer>(own_group()->backlog, record().substr(2),
+                                              dedup_.outbox, context_.limits.outbox_row_bytes);
   return *outbox_;
 }
 
@@ -62,7 +59,7 @@ std::uint64_t persister::counter_floor() {
 void persister::stage_outbox() {
   if (!outbox_->has_turn_changes()) return;
   outbox_->stage_turn(counter_floor());
-  if (outbox_->staged_bytes() > max_staged_outbox_bytes) commits_.on_commit_full();
+  if (outbox_->staged_bytes() > context_.limits.staged_outbox_bytes) commits_.on_commit_full();
 }
 
 void persister::add_outbox_to_commit() {

@@ -7,17 +7,6 @@
 
 namespace coppice::detail {
 
-namespace {
-
-/// The limit for cached blocks. Other blocks are read when their events are due for delivery.
-constexpr std::size_t max_cached_bytes = std::size_t{1} << 20;
-/// A block that exceeds this size is closed.
-constexpr std::size_t max_block_bytes = std::size_t{256} << 10;
-/// Above this many ranges of acknowledged events, the oldest block with gaps is rewritten.
-constexpr std::size_t max_gaps = 200;
-
-}  // namespace
-
 std::string block_log::key_of(char kind, std::uint64_t first) const {
   std::string key;
   key.reserve(folder_.size() + 18);
@@ -49,7 +38,7 @@ void block_log::enqueue(const event_row& e) {
   next_.add(e);
   next_index_.add({e.number, e.key, e.born, e.shape});
   uncommitted_ += e.body.size();
-  if (next_.size() > max_block_bytes) end_block();
+  if (next_.size() > limits_.block_bytes) end_block();
 }
 
 bool block_log::take(std::uint64_t number, taken& into) {
@@ -92,15 +81,16 @@ std::string block_log::where(std::uint64_t number) {
 std::string block_log::with_gaps() {
   // The removal of a subscription deletes its blocks, and leaves their numbers in the record.
   if (blocks_.empty()) gone_ = {};
-  else if (gone_.ranges.size() > max_gaps) gone_.remove(0, blocks_.begin()->first - 1);
-  return gone_.ranges.size() > max_gaps ? where(gone_.ranges.front().from) : std::string{};
+  else if (gone_.ranges.size() > limits_.block_gaps) gone_.remove(0, blocks_.begin()->first - 1);
+  return gone_.ranges.size() > limits_.block_gaps ? where(gone_.ranges.front().from)
+                                                  : std::string{};
 }
 
 void block_log::has_read(std::string value, pieces& to) {
   const auto at = blocks_.find(reads_);
   if (at == blocks_.end()) return;  // its last event was acknowledged meanwhile
   remember(at->first, at->second, std::move(value));
-  if (gone_.ranges.size() <= max_gaps) return;
+  if (gone_.ranges.size() <= limits_.block_gaps) return;
   block_writer rows, index;
   event_row e;
   bool any_gone = false;
@@ -124,7 +114,7 @@ void block_log::remember(std::uint64_t first, block& b, std::string value) {
   in_memory_ += value.size();
   b.value = block_reader{std::make_shared<const std::string>(std::move(value))};
   remembered_.push_back(first);
-  while (in_memory_ > max_cached_bytes && remembered_.size() > 1) {
+  while (in_memory_ > limits_.cached_block_bytes && remembered_.size() > 1) {
     const auto oldest = blocks_.find(remembered_.front());
     remembered_.pop_front();
     if (oldest != blocks_.end() && &oldest->second != &b) forget(oldest->second);
@@ -142,7 +132,7 @@ void block_log::end_block() {
   write(block_first_, next_, next_index_, ended_);
   block& b = blocks_.emplace_hint(blocks_.end(), block_first_, block{block_last_, count})->second;
   const std::string& value = ended_[ended_.size() - 2].value;
-  if (in_memory_ == 0 || in_memory_ + value.size() <= max_cached_bytes)
+  if (in_memory_ == 0 || in_memory_ + value.size() <= limits_.cached_block_bytes)
     remember(block_first_, b, value);
 }
 

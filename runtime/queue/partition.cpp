@@ -64,8 +64,9 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
       base_('q' + record.record().substr(1) + '/'),
       lane_(static_cast<std::uint32_t>(std::stoul(record.key()))),
       waiter_{cell_ptr{&here_}},
-      engine_(base_, state.gone),
-      loader_(std::make_unique<partition_loader>(base_, limiter_->spec, engine_)),
+      engine_(base_, state.gone, context_of(here_).limits),
+      loader_(std::make_unique<partition_loader>(base_, limiter_->spec, engine_,
+                                                 context_of(here_).limits.rows_per_load)),
       streams_(std::make_unique<stream_table>()),
       receivers_(std::max<std::size_t>(limiter_->spec.in_hand / 4, 1)),
       random_(here_.home().clock.rouse

@@ -14,9 +14,6 @@ namespace coppice::detail {
 
 namespace {
 
-/// A scan grows from the minimum while all its rows are adopted. Most rows in a scan for reminders
-/// may not be due yet.
-constexpr std::uint32_t fewest_message_rows = 100, fewest_reminder_rows = 8, most_added_rows = 900;
 constexpr tick room_poll_ms = 250;
 
 }  // namespace
@@ -51,13 +48,14 @@ void partition::scan_outbox() {
   // Another partition may make room, and does not tell this one.
   if (!has_room_for_rows()) return wake_at(here_.now() + room_poll_ms);
   scan_ = outbox_scan::running;
+  const internal_limits& limits = context_of(here_).limits;
   store::look question;
   if (takes_reminders()) {
-    question = {{}, fewest_reminder_rows + rows_per_scan_, reminder_prefix(receiver)};
+    question = {{}, limits.reminder_rows_per_scan + rows_per_scan_, reminder_prefix(receiver)};
     question.to =
         key_at_time(question.from, wall_now() + reminder_horizon(context_of(here_).nodes));
   } else {
-    question = {{}, fewest_message_rows + rows_per_scan_, outbox_prefix(receiver, lane_)};
+    question = {{}, limits.message_rows_per_scan + rows_per_scan_, outbox_prefix(receiver, lane_)};
     question.to = end_of_prefix(question.from);
   }
   // A scan before the last adoption is committed would find the same rows again.
@@ -92,9 +90,12 @@ void partition::adopt(const store::record& found) {
     ++adopted;
     bytes += row.value.size();
   }
-  const std::uint32_t fewest = takes_reminders() ? fewest_reminder_rows : fewest_message_rows;
+  const internal_limits& limits = context_of(here_).limits;
+  const std::uint32_t fewest =
+      takes_reminders() ? limits.reminder_rows_per_scan : limits.message_rows_per_scan;
   const bool was_cut_short = adopted == fewest + rows_per_scan_ || bytes > store::max_row_bytes / 8;
-  rows_per_scan_ = was_cut_short ? std::min(3 * adopted, most_added_rows) : rows_per_scan_ / 2;
+  rows_per_scan_ =
+      was_cut_short ? std::min(3 * adopted, limits.rows_added_to_scan) : rows_per_scan_ / 2;
   scan_ = again || was_cut_short ? outbox_scan::wanted : outbox_scan::idle;
 }
 

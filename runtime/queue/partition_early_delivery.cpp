@@ -3,6 +3,9 @@
 #include <coppice/runtime/queue/partition_private.hpp>
 
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
+
+#include <algorithm>
 
 namespace coppice::detail {
 
@@ -28,7 +31,8 @@ class deferred_checkpoint final : public deferred_output {
 std::size_t partition::early_window() const {
   if (!limiter_->consumer || limiter_->source.is_inbox) return 0;
   const receiver_ptr consumer = durable_registry::of(here_.home()).receiver_at(*limiter_->consumer);
-  return consumer && consumer->what == receiver::kind::keyed ? limiter_->spec.in_hand : 0;
+  if (!consumer || consumer->what != receiver::kind::keyed) return 0;
+  return std::min(limiter_->spec.in_hand, context_of(here_).limits.early_deliveries);
 }
 
 /// Called before a commit. The changes of a suspended turn are not part of that commit.

@@ -13,11 +13,10 @@ namespace coppice::detail {
 
 std::optional<store::look> partition_loader::next_request() const {
   if (is_complete()) return std::nullopt;
-  constexpr std::uint32_t rows_per_page = 10'000;
   constexpr std::string_view first = "tido", last = "tidr";  // kinds of rows, by stage
   const auto at = static_cast<std::size_t>(stage_);
   return store::look{{},
-                     rows_per_page,
+                     rows_per_page_,
                      next_key_.empty() ? prefix_ + first[at] + '/' : next_key_,
                      prefix_ + last[at] + '0',
                      stage_ == stage::dead_letters};

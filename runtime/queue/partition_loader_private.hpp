@@ -26,8 +26,9 @@ class partition_loader {
   };
 
   /// `prefix` begins the keys of all rows. `spec` and `blocks` must outlive the loader.
-  partition_loader(std::string prefix, const queue_spec& spec, block_log& blocks)
-      : prefix_(std::move(prefix)), spec_(spec), blocks_(blocks) {}
+  partition_loader(std::string prefix, const queue_spec& spec, block_log& blocks,
+                   std::uint32_t rows_per_page)
+      : prefix_(std::move(prefix)), spec_(spec), blocks_(blocks), rows_per_page_(rows_per_page) {}
 
   bool is_complete() const noexcept { return stage_ == stage::complete; }
   /// Empty when it is complete.
@@ -45,6 +46,7 @@ class partition_loader {
   const std::string prefix_;
   const queue_spec& spec_;
   block_log& blocks_;
+  const std::uint32_t rows_per_page_;
   stage stage_ = stage::retries;
   std::string next_key_;  ///< empty: the first of this stage
   contents found_;

@@ -4,6 +4,7 @@
 #include <coppice/runtime/durable/detail/number_set.hpp>
 #include <coppice/runtime/queue/detail/event_block.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
+#include <coppice/supervision/groups/detail/internal_limits.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -32,7 +33,8 @@ class block_log {
 
   /// `folder`: the key prefix. `gone`: acknowledged events whose block still exists; the caller
   /// stores this set in the partition's record.
-  block_log(std::string folder, number_set& gone) : folder_(std::move(folder)), gone_(gone) {}
+  block_log(std::string folder, number_set& gone, const internal_limits& limits = {})
+      : folder_(std::move(folder)), limits_(limits), gone_(gone) {}
 
   /// Loads a block's index from the store, and calls `tell` for each unacknowledged event.
   void open(std::uint64_t first, const std::string& index,
@@ -76,6 +78,7 @@ class block_log {
   void forget(block& b);
 
   const std::string folder_;
+  const internal_limits limits_;
   number_set& gone_;
   block_map blocks_;
   std::size_t in_memory_ = 0;  ///< bytes of blocks

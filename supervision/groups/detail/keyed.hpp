@@ -305,6 +305,7 @@ constexpr actor_type describe_keyed() {
   t.events = table::table;
   t.forwards = true;
   t.durable = requires { typename T::durable_turns; };
+  t.keyed = !requires { Group::actor_class::always; };
   return t;
 }
 template <class T, class Group>

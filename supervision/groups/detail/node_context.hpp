@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/supervision/groups/detail/fault_switches.hpp>
+#include <coppice/supervision/groups/detail/internal_limits.hpp>
 
 #include <atomic>
 #include <cstddef>
@@ -63,6 +64,7 @@ class node_context final : public core::extension {
   /// Whether the store exists already or is configured. Null: it does if it can be opened.
   std::function<bool()> has_store;
   fault_switches rules;
+  internal_limits limits;
 
  private:
   std::mutex mutex_;
