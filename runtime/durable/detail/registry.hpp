@@ -6,6 +6,7 @@
 #include <coppice/runtime/store/detail/store.hpp>
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -35,6 +36,8 @@ class durable_registry {
   std::function<store::address()> open_store;
   /// The actor that is told about receivers and outbox rows. Set together with `open_store`.
   cell_ptr relay;
+  /// The largest row that the store's engine takes. The node sets it before it starts its tree.
+  std::size_t max_value_bytes = std::size_t{9} << 20;
   /// A second process of this node can use the store, as in an overlapping deployment. That is true
   /// of servers, and false of a file that this process has locked.
   std::atomic<bool> is_store_shared{false};
