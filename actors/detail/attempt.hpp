@@ -33,6 +33,9 @@ struct delivery_progress {
   std::uint64_t epoch = 0;
   /// Inclusive ranges above `floor` that will never be delivered again.
   std::vector<std::pair<std::uint64_t, std::uint64_t>> settled{};
+  /// The `route_hash` of the key by which the queue has ordered the message; of the empty text if
+  /// it has none. 0: the sender did not say.
+  std::uint64_t key = 0;
 };
 
 /// A message as a newer build encoded it, with fields that this build does not know.

@@ -2,6 +2,7 @@
 #include <coppice/runtime/durable/detail/delivery_log.hpp>
 
 #include <algorithm>
+#include <utility>
 
 namespace coppice::detail {
 
@@ -58,6 +59,11 @@ delivery_verdict delivery_log::judge(std::uint64_t number, const delivery_progre
 // `applied` matters only for dead letters here: they come back under a higher number.
 delivery_verdict delivery_log::judge_in_order(std::uint64_t number, std::uint64_t last,
                                               const delivery_progress& told) {
+  // A singleton with this actor's id and key has written the log, so `last` may be of any key.
+  if (floor != 0) {
+    if (number <= last) return judge(number, told);
+    *this = {.applied = std::move(applied), .overran = overran};
+  }
   if (keeps_number(number, told)) {
     if (applied.has(number)) return delivery_verdict::duplicate;
     return told.epoch < forgotten_at ? delivery_verdict::postponed : delivery_verdict::fresh;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 
+#include <coppice/actors/detail/trace_span.hpp>
+#include <coppice/runtime/durable/detail/order_hash.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
@@ -18,6 +20,18 @@ std::uint64_t fingerprint_of(const stored_message& x) {
 }
 
 }  // namespace
+
+outgoing_message message_for_inbox(std::shared_ptr<receiver_backlog> to,
+                                   const stored_message& message, std::string_view order) {
+  // One partition for each receiving actor keeps that actor's deduplication table small.
+  const auto partition =
+      static_cast<std::uint32_t>(1 + route_hash(message.to) % (inbox_partitions - 1));
+  return {std::move(to),
+          partition,
+          {},
+          {},
+          {order_hash(order), row_value(message), current_packed_context()}};
+}
 
 outbox_buffer::outbox_buffer(std::shared_ptr<receiver_backlog> own_group, std::string sender,
                              outbox_ledger& ledger, std::size_t max_row_bytes)
@@ -103,9 +117,10 @@ void outbox_buffer::stage_message(outgoing_message&& x, std::uint64_t now) {
   auto& [prefix, open] =
       *open_rows_.try_emplace(outbox_prefix(x.to->id, x.partition), open_row{{x.to, x.partition}})
            .first;
-  if (open.bytes > max_row_bytes_ || open.row.shape != x.shape || open.row.names != x.names) {
+  if (open.bytes > max_row_bytes_ || open.row.shape != x.shape || open.row.names != x.names ||
+      open.row.event != x.event) {
     close(prefix, open, now);
-    open.row = {std::move(x.shape), std::move(x.names)};
+    open.row = {std::move(x.shape), std::move(x.names), {}, std::move(x.event)};
   }
   open.bytes += x.message.body.size() + outbox_overhead;
   open.row.messages.push_back(std::move(x.message));
@@ -117,6 +132,8 @@ void outbox_buffer::close(const std::string& prefix, open_row& x, std::uint64_t 
   if (x.row.messages.empty()) return;
   staged_.rows.push_back(
       {outbox_key(prefix, next_counter(now), x.row.messages.size(), sender_), row_value(x.row)});
+  // Small messages whose schemas alternate make many rows, which are mostly key and schema.
+  staged_bytes_ += staged_.rows.back().key.size() + x.row.shape.size() + x.row.names.size();
   x.bytes = 0;
 }
 

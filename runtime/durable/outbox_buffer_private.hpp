@@ -28,7 +28,18 @@ struct outgoing_message {
   std::uint32_t partition = 0;
   std::string shape{}, names{};  ///< see `outbox_row`
   outbox_row::message message{};
+  std::string event{};  ///< see `outbox_row`
 };
+
+/// Whether a keyed group accepts the key.
+constexpr bool is_receiver_key(std::string_view key) noexcept {
+  constexpr std::size_t longest = 256;
+  return !key.empty() && key.size() <= longest;
+}
+
+/// Addresses `message` to an inbox. Messages with the same `order` are delivered in order.
+outgoing_message message_for_inbox(std::shared_ptr<receiver_backlog> to,
+                                   const stored_message& message, std::string_view order);
 
 /// Turns one actor's messages and reminders into rows. What a turn adds takes effect with
 /// `stage_turn`, so a commit in the middle of a turn includes nothing of it. Pure, except that it

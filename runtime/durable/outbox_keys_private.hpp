@@ -22,6 +22,7 @@ struct outbox_row {
   };
   std::string shape{}, names{};  ///< the schema of the bodies; empty: they are `stored_message`s
   std::vector<message> messages{};
+  std::string event{};  ///< the name of the bodies' event; empty as `shape`, or it is not recorded
 };
 
 inline constexpr std::string_view outbox_root = "o/";

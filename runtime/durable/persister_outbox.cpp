@@ -29,6 +29,23 @@ class deferred_notice final : public deferred_output {
   rows_written what_;
 };
 
+/// A message was addressed to this actor, but its event has the key `now` in this build. Passes it
+/// on through the outbox once an operator has retried it. Doing so unasked would make two builds
+/// pass it back and forth.
+result<done> readdress(persister& from, const request_node<stored_message>& x,
+                       const std::string& now) {
+  const attempt* const delivery = attempt_of(x);
+  if (!delivery || delivery->progress.origin == 0 || !is_receiver_key(now))
+    return error{errc::invalid, "the event '" + x.value.event + "' was stored for the key '" +
+                                    x.value.to + "', but its `key` is '" + now +
+                                    "' in this build; retry the dead letter to deliver it there"};
+  stored_message moved = x.value;
+  moved.to = now;
+  from.will_add_rows();
+  from.outbox().add(message_for_inbox(from.own_group()->backlog, moved, moved.from + '/' + now));
+  return done{};
+}
+
 }  // namespace
 
 // ---- sending ------------------------------------------------------------------------------------
@@ -123,6 +140,15 @@ const node* persister::unpack(request_node<stored_message>* x, const event_type&
     const trace_scope never_sent{nullptr};
     unpacked_.reset(event.wire->decode_event(from));
     if (unpacked_) {
+      // A reminder belongs to its actor, whatever the key of its event is.
+      if (own.key_in && place_->scope == consumer_scope::one_key && message.reminder.empty() &&
+          context_.rules.check_stored_key)
+        if (const std::string now = own.key_in(*unpacked_); now != key()) {
+          here_.detach_in_hand();
+          begin(false);
+          end(new deferred_reply<stored_message>{x, readdress(*this, *x, now)});
+          return nullptr;
+        }
       stored_ = &message;
       return unpacked_.get();
     }

@@ -98,8 +98,9 @@ std::string moved_field(const schema_node& theirs, std::string_view their_names,
 
 schema_node parse_shape(std::string_view shape) { return shape_parser{shape}.value(); }
 
-schema::schema(std::string of_shape, std::vector<std::string_view> of_fields)
-    : shape(std::move(of_shape)), fields(std::move(of_fields)) {
+schema::schema(std::string of_shape, std::vector<std::string_view> of_fields,
+               std::string_view of_event, key_reader of_key)
+    : shape(std::move(of_shape)), fields(std::move(of_fields)), event(of_event), key_in(of_key) {
   for (const std::string_view field : fields) {
     const std::uint64_t hash = field.empty() ? 0 : route_hash(field) % 0xffff + 1;
     names += static_cast<char>(hash >> 8);
@@ -108,6 +109,9 @@ schema::schema(std::string of_shape, std::vector<std::string_view> of_fields)
 }
 
 std::string schema_conflict(stored_schema stored, const schema& own) {
+  if (!stored.event.empty() && stored.event != own.event)
+    return "it was stored as the event '" + std::string{stored.event} + "', not '" +
+           std::string{own.event} + "'; retry it with a build that expects that name";
   if (stored.shape == own.shape && stored.names == own.names) return {};
   if (auto why = shapes_differ(own.shape, stored.shape)) return "a type has changed: " + *why;
   const schema_node theirs = parse_shape(stored.shape);

@@ -19,6 +19,14 @@ namespace coppice::detail {
 /// RabbitMQ takes back a message that has not been acknowledged for 30 minutes.
 constexpr std::chrono::milliseconds max_attempt_timeout = std::chrono::minutes{25};
 
+namespace {
+
+broker_message message_in(const event_broker::taken& m) {
+  return {.body = m.body, .names = m.names, .event = m.with.event};
+}
+
+}  // namespace
+
 class acknowledging_consumer final : public broker_consumer {
  public:
   acknowledging_consumer(const bridge_context& bridge, std::shared_ptr<event_broker> from)
@@ -92,7 +100,7 @@ void acknowledging_consumer::log_suspension() {
 
 void acknowledging_consumer::deliver(broker_intake::message&& m) {
   const trace_scope scope{bridge_.trace_origin(m.with.traceparent)};
-  request* const event = bridge_.codec.decode({m.body, m.names});
+  request* const event = bridge_.codec.decode(message_in(m));
   if (!event) return move_undecodable_to_store(std::move(m));
   // It may have killed its last consumer, and the partitions detect poison messages.
   if (m.again) {
@@ -135,7 +143,7 @@ void acknowledging_consumer::move_to_store(broker_intake::message&& m) {
                         // If the queue is full or the message too large, the consumer gets it
                         // again.
                         m.again = stored.error().code() != errc::limit;
-                        const auto fields = bridge_.codec.stored_fields({m.body, m.names});
+                        const auto fields = bridge_.codec.stored_fields(message_in(m));
                         if (!fields || !check_size(fields->size(), nullptr)) intake_.release(m);
                         intake_.retry(std::move(m));
                       });
@@ -144,7 +152,7 @@ void acknowledging_consumer::move_to_store(broker_intake::message&& m) {
 void acknowledging_consumer::move_undecodable_to_store(broker_intake::message&& m) {
   if (!intake_.begin_write(m)) return;
   ++in_flight_;
-  queue_stray message = stray_in({m.body, m.names});
+  queue_stray message = stray_in(message_in(m));
   bridge_.store_undecoded(std::move(message), longest_wait.count(),
                           [this, m = std::move(m)](const result<done>& stored) mutable {
                             --in_flight_;

@@ -4,7 +4,10 @@
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/time.hpp>
+#include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/queue/detail/broker_bridge.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
+#include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <span>
 #include <utility>
@@ -77,6 +80,10 @@ std::shared_ptr<attempt> bridge_context::deliver(request* event, call_mark mark,
                                                  delivery_progress told, tick timeout,
                                                  on_outcome then) const {
   auto* const pending = new broker_delivery{std::move(then)};  // the bridge's cell owns it
+  if (!mark.lane.empty() && context_of(here).rules.check_stored_key) {
+    const schema::key_reader key_in = queue->event_schema.key_in;
+    told.key = route_hash(key_in ? key_in(*event) : std::string{});
+  }
   mark.delivery =
       std::make_shared<attempt>(here.home(), queue->gate_slot, timeout, std::move(told));
   if (request* const ready = pending->timer.prepare(here, queue->consumer.get(), event, *pending,
@@ -92,12 +99,14 @@ void bridge_context::store_undecoded(queue_stray message, std::int64_t timeout_m
 
 queue_stray stray_in(const broker_message& message) {
   const std::string_view body = message.body;
-  constexpr std::size_t longest_shape = 4'096;  // many are kept, see `partition::enqueue`
+  constexpr std::size_t longest_shape = 4'096,
+                        longest_name = 256;  // many are kept, see `partition::enqueue`
   reader from{std::as_bytes(std::span{body}), body.size()};
   if (std::string_view shape;
       from.text(shape) && shape.starts_with('{') && shape.size() <= longest_shape)
     return {std::string{shape}, std::string{body.substr(body.size() - from.left())},
-            std::string{message.names.substr(0, longest_shape)}};
+            std::string{message.names.substr(0, longest_shape)},
+            std::string{message.event.substr(0, longest_name)}};
   std::vector<std::byte> bytes;
   writer{bytes}.text(body);
   return {{}, {reinterpret_cast<const char*>(bytes.data()), bytes.size()}};

@@ -106,7 +106,8 @@ void broker_bridge::update_lag() {
 void broker_bridge::enqueue(std::string body, std::optional<std::string> key,
                             const char* encoding_failure, reply_slot<done> slot) {
   if (const original_message* const m = original_in(slot); m && !ordered_) {
-    queue_stray newer{m->shape, m->fields, std::string{names_of(*m)}};
+    queue_stray newer{m->shape, m->fields, std::string{names_of(*m)},
+                      std::string{queue_.event_schema.event}};
     return context_->store_undecoded(std::move(newer), enqueue_timeout_ms,
                                      relay_to(std::move(slot)));
   }
@@ -119,6 +120,8 @@ void broker_bridge::enqueue(std::string body, std::optional<std::string> key,
                                                                     std::to_string(unconfirmed()) +
                                                                     " events wait for it"}));
   event_broker::headers with{current_traceparent(), context_->wall_ms(), std::move(key)};
+  // Other programs share a bare queue, and have their own names for its event.
+  if (!context_->codec.bare) with.event = queue_.event_schema.event;
   if (unordered_) unordered_->add(std::move(body), std::move(slot), std::move(with));
   else enqueue_in_order({0, std::move(body), std::move(slot), std::move(with)});
   context_->request_poll();

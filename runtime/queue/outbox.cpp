@@ -12,7 +12,7 @@ namespace coppice::detail {
 
 namespace {
 
-constexpr std::size_t max_turn_outbox_bytes = std::size_t{8} << 20, longest_receiver_key = 256;
+constexpr std::size_t max_turn_outbox_bytes = std::size_t{8} << 20;
 
 /// Whether the turn handles a message of this receiver's backlog, and has added none yet.
 bool replaces_own_message(persister& from, const receiver& to) {
@@ -33,8 +33,8 @@ result<void> check_backlog(persister& from, const receiver& to) {
   return backlog_is_full(*to.backlog, most);
 }
 
-outgoing_message message_for_inbox(const receiver& to, const std::string& sender,
-                                   const encoded_event& event) {
+outgoing_message wrap_for_inbox(const receiver& to, const std::string& sender,
+                                const encoded_event& event) {
   stored_message wrapped{"0",
                          sender,
                          std::string{event.type.wire_name},
@@ -46,20 +46,13 @@ outgoing_message message_for_inbox(const receiver& to, const std::string& sender
   if (to.what == receiver::kind::keyed) wrapped.to = *event.key;
   if (to.what == receiver::kind::topic)
     wrapped.to = std::to_string(partition_for(event.key.value_or(sender)));
-  // One partition for each receiving actor keeps that actor's deduplication table small.
-  const auto partition =
-      static_cast<std::uint32_t>(1 + route_hash(wrapped.to) % (inbox_partitions - 1));
-  return {to.backlog,
-          partition,
-          {},
-          {},
-          {order_hash(order), row_value(wrapped), current_packed_context()}};
+  return message_for_inbox(to.backlog, wrapped, order);
 }
 
 result<void> check_event(const receiver& to, const encoded_event& event) {
   if (auto fits = check_size(event.fields.size(), event.failure); !fits) return fits;
   const std::size_t size = event.key ? event.key->size() : 0;
-  if (to.what != receiver::kind::keyed || (size > 0 && size <= longest_receiver_key)) return {};
+  if (to.what != receiver::kind::keyed || (event.key && is_receiver_key(*event.key))) return {};
   return error_access::declined(
       error{errc::invalid, "the key of the delivered event '" + std::string{event.type.wire_name} +
                                "' must have 1 to 256 bytes; it has " + std::to_string(size)});
@@ -97,7 +90,8 @@ outgoing_message message_for_queue(std::shared_ptr<receiver_backlog> to, const s
           partition_for(key.value_or(sender)),
           std::string{of.shape},
           std::string{of.names},
-          {key ? order_hash(*key) : 0, std::string{fields}, current_packed_context()}};
+          {key ? order_hash(*key) : 0, std::string{fields}, current_packed_context()},
+          std::string{of.event}};
 }
 
 void deliver_encoded(persister& from, cell* to, const encoded_event& event) {
@@ -116,9 +110,9 @@ void deliver_encoded(persister& from, cell* to, const encoded_event& event) {
   if (accepted && !from.is_turn_refused()) accepted = check_backlog(from, *known);
   if (!accepted) return from.refuse_turn(accepted.error());
   if (known->what != receiver::kind::queue)
-    return outbox.add(message_for_inbox(*known, outbox.sender(), event));
-  outbox.add(message_for_queue(known->backlog, outbox.sender(), event.key,
-                               {event.own.shape, event.own.names}, event.text()));
+    return outbox.add(wrap_for_inbox(*known, outbox.sender(), event));
+  outbox.add(message_for_queue(known->backlog, outbox.sender(), event.key, event.own.as_stored(),
+                               event.text()));
 }
 
 cell_ptr find_receiver(const actor_base& here, std::string_view id,

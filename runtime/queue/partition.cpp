@@ -200,6 +200,10 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
   if (!what)
     return make_dead_letter(p, errc::invalid, false,
                             std::string{"it is damaged: "} + from.failure());
+  if (const char* const why = check_key(p, *what)) {
+    destroy(what);
+    return make_dead_letter(p, errc::invalid, false, why);
+  }
   if (limiter_->source.is_inbox && !enter_receiver(p, *what)) return destroy(what);
   if (serial_deliveries_ > 0) {
     touch();
@@ -231,6 +235,7 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
   delivery_progress told = ledger_.progress_for(p.number, p.receiver);
   const bool waits = !make_early(p, told) && context_of(here_).rules.settle_first;
   mark_position(mark, told);
+  told.key = p.key;
   mark.delivery =
       std::make_shared<attempt>(here_.home(), limiter_->gate_slot, timeout, std::move(told));
   if (verdicts_[e.shape].newer) {

@@ -4,6 +4,7 @@
 #include <coppice/runtime/queue/partition_private.hpp>
 
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
+#include <coppice/runtime/queue/detail/placement.hpp>
 #include <coppice/runtime/queue/outbox_polling_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
@@ -107,13 +108,18 @@ void partition::adopt_row(const store::piece& row) {
   if (!read_value(row.value, stored)) {
     stored.messages = {{partition_schedule::no_key, row.value}};
     shape = shape_number({});  // it becomes a dead letter
-  } else if (!stored.shape.empty() && (stored.shape != limiter_->event_schema.shape ||
-                                       stored.names != limiter_->event_schema.names)) {
-    shape = shape_number({stored.shape, stored.names});
+  } else if (const stored_schema of{stored.shape, stored.names, stored.event};
+             !of.shape.empty() && of != limiter_->event_schema.as_stored()) {
+    shape = shape_number(of);
   }
+  // The sender's build had a durable group with this queue's id.
+  const bool is_for_inbox = stored.shape.empty() && !limiter_->source.is_inbox;
   for (const outbox_row::message& message : stored.messages) {
     ++limiter_->messages;
-    append(message.order, shape, message.body, message.trace);
+    if (stored_message x; is_for_inbox && read_value(message.body, x))
+      append(order_hash(x.to), shape_number({x.shape, x.names, x.event}), x.fields, message.trace);
+    else
+      append(message.order, is_for_inbox ? shape_number({}) : shape, message.body, message.trace);
   }
 }
 

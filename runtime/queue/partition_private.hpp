@@ -37,6 +37,7 @@ struct partition::pending_delivery : waiting {
   retry_record past;
   attempt_timer timer;
   std::uint64_t receiver = 0;  ///< in an inbox: the hash of its key, never 0
+  std::uint64_t key = 0;  ///< see `delivery_progress`
   std::size_t slot = 0;  ///< in `in_flight_`
 };
 

@@ -19,7 +19,7 @@ namespace {
 /// as during a store outage, events are refused.
 constexpr std::size_t max_uncommitted_bytes = std::size_t{8} << 20;
 /// More than the builds of an event need; a foreign producer may send any number of schemas.
-constexpr std::size_t max_schemas = 300, max_schema_bytes = std::size_t{128} << 10;
+constexpr std::size_t max_schemas = 600, max_schema_bytes = std::size_t{128} << 10;
 
 }  // namespace
 
@@ -56,27 +56,36 @@ void partition::take_rows(const store::record& found) {
 
 stored_schema partition::schema_at(std::size_t number) const {
   const std::vector<std::string>& all = state_.shapes;
-  const bool named = number + 1 < all.size() && all[number + 1].starts_with('#');
-  return {all[number], named ? std::string_view{all[number + 1]}.substr(1) : std::string_view{}};
+  std::size_t next = number + 1;
+  const auto take = [&](char mark) {
+    if (next == all.size() || !all[next].starts_with(mark)) return std::string_view{};
+    return std::string_view{all[next++]}.substr(1);
+  };
+  return {all[number], take('#'), take('@')};
 }
 
 std::uint32_t partition::shape_number(stored_schema of) {
   std::vector<std::string>& all = state_.shapes;
-  const bool own =
-      of.shape == limiter_->event_schema.shape && of.names == limiter_->event_schema.names;
-  std::size_t at = 0;
-  while (at < all.size() && (all[at] != of.shape || schema_at(at).names != of.names)) ++at;
-  if (at == all.size()) {
-    std::size_t bytes = 2 * of.shape.size() + of.names.size();
+  const auto index_of = [&](const stored_schema& x) {
+    std::size_t at = 0;
+    while (at < all.size() && (all[at] != x.shape || schema_at(at) != x)) ++at;
+    return at;
+  };
+  if (index_of(of) == all.size()) {
+    std::size_t bytes = 3 * of.shape.size() + 2 * of.names.size() + of.event.size();
     for (const std::string& entry : all) bytes += entry.size();
-    const bool fits = of.shape.starts_with('{') && at < max_schemas && bytes <= max_schema_bytes;
-    if (!own && !fits && !(of.shape.empty() && of.names.empty())) return shape_number({});
-    // An older release uses the first entry with its shape, which must not have our names.
-    if (!of.names.empty() && std::find(all.begin(), all.end(), of.shape) == all.end())
-      all.emplace_back(of.shape);
-    at = all.size();
-    all.emplace_back(of.shape);
-    if (!of.names.empty()) all.push_back('#' + std::string{of.names});
+    const bool fits =
+        of.shape.starts_with('{') && all.size() < max_schemas && bytes <= max_schema_bytes;
+    if (!fits && of != limiter_->event_schema.as_stored() && of != stored_schema{})
+      return shape_number({});
+    // An older release labels its messages with the first entry that agrees in the parts that it
+    // knows. That entry must not have further parts.
+    for (const stored_schema& x : {stored_schema{of.shape, {}}, {of.shape, of.names}, of}) {
+      if (index_of(x) < all.size()) continue;
+      all.emplace_back(x.shape);
+      if (!x.names.empty()) all.push_back('#' + std::string{x.names});
+      if (!x.event.empty()) all.push_back('@' + std::string{x.event});
+    }
   }
   while (verdicts_.size() < all.size()) {
     const stored_schema theirs = schema_at(verdicts_.size());
@@ -84,7 +93,7 @@ std::uint32_t partition::shape_number(stored_schema of) {
                                               : schema_conflict(theirs, limiter_->event_schema),
                          has_more_fields(theirs.shape, limiter_->event_schema.shape)});
   }
-  return static_cast<std::uint32_t>(at);
+  return static_cast<std::uint32_t>(index_of(of));
 }
 
 void partition::open() {
@@ -94,7 +103,7 @@ void partition::open() {
   limiter_->dead_letters += letters_.size();
   limiter_->messages += schedule_.size();
   record_.will_change();
-  shape_ = shape_number({limiter_->event_schema.shape, limiter_->event_schema.names});
+  shape_ = shape_number(limiter_->event_schema.as_stored());
   take_over();
   for (store::piece& row : found.notes) {
     const char kind = row.key[base_.size()];
@@ -120,7 +129,8 @@ result<done> partition::enqueue(std::uint32_t key, const char* wrong) {
   std::optional<stored_schema> other;
   if (const call_mark* const mark = record_.mark(); mark && mark->original) {
     body = mark->original->fields;
-    other = stored_schema{mark->original->shape, names_of(*mark->original)};
+    other = stored_schema{mark->original->shape, names_of(*mark->original),
+                          limiter_->event_schema.event};
   }
   if (const auto fits = check_size(body.size(), wrong); !fits) return refuse(fits.error());
   return admit(key, other, body);
@@ -132,7 +142,7 @@ result<done> partition::enqueue(const queue_stray& e) {
   if (e.fields.size() > max_uncommitted_bytes)
     return refuse(error{errc::invalid, "the message is too large: it has " +
                                            std::to_string(e.fields.size()) + " bytes"});
-  return admit(partition_schedule::no_key, stored_schema{e.shape, e.names}, e.fields);
+  return admit(partition_schedule::no_key, stored_schema{e.shape, e.names, e.event}, e.fields);
 }
 
 bool partition::is_congested() const noexcept {

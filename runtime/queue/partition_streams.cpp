@@ -18,7 +18,7 @@ stream_state partition::sync(const stream_sync& request) {
     if (!ledger.has(r.offset)) {
       if (is_congested() || !take_room()) break;
       const std::uint64_t number =
-          append(r.key, shape_number({r.shape, r.names}), r.fields, r.trace);
+          append(r.key, shape_number({r.shape, r.names, r.event}), r.fields, r.trace);
       ledger.open(r.offset, r.key);
       streams_->positions[number] = {stream, r.offset, r.key};
       write(key_of('p', number), position_row{request.stream, r.offset, r.key});
@@ -65,6 +65,14 @@ void partition::settle_position(std::uint64_t number) {
   if (!found) return;
   found.mapped().of->second.settle(found.mapped().offset, found.mapped().key);
   erase(key_of('p', found.key()));
+}
+
+void partition::rekey_position(std::uint64_t number, std::uint32_t key) {
+  const auto found = streams_->positions.find(ledger_.first_number(number));
+  if (found == streams_->positions.end()) return;
+  stream_table::position& own = found->second;
+  own.of->second.rekey(std::exchange(own.key, key), key);
+  write(key_of('p', found->first), position_row{own.of->first, own.offset, key});
 }
 
 void partition::mark_position(call_mark& mark, delivery_progress& told) {

@@ -44,6 +44,7 @@ std::optional<store::look> partition::read(const queue_call& c, const store::rec
         !decode(from, l))
       continue;
     if (c.what == retry) {
+      rekey_letter(l);
       to.changed += requeue_letter(l);
       continue;
     }

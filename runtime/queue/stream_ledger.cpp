@@ -38,15 +38,20 @@ void stream_ledger::advance(std::int64_t finished) {
 
 void stream_ledger::open(std::int64_t offset, std::uint32_t key) {
   open_.insert(offset);
-  if (key != partition_schedule::no_key) ++open_by_bucket_[key_filter::bucket_of(key)];
+  rekey(partition_schedule::no_key, key);
 }
 
 void stream_ledger::settle(std::int64_t offset, std::uint32_t key) {
   open_.erase(offset);
   if (const auto after = open_.lower_bound(offset); after != open_.begin())
     report_gap_after(*std::prev(after));
-  if (key == partition_schedule::no_key) return;
-  const auto bucket = open_by_bucket_.find(key_filter::bucket_of(key));
+  rekey(key, partition_schedule::no_key);
+}
+
+void stream_ledger::rekey(std::uint32_t from, std::uint32_t to) {
+  if (to != partition_schedule::no_key) ++open_by_bucket_[key_filter::bucket_of(to)];
+  if (from == partition_schedule::no_key) return;
+  const auto bucket = open_by_bucket_.find(key_filter::bucket_of(from));
   if (--bucket->second == 0) open_by_bucket_.erase(bucket);
 }
 

@@ -44,6 +44,8 @@ class stream_ledger {
   void open(std::int64_t offset, std::uint32_t key);
   /// The record was handled, or its dead letter was deleted.
   void settle(std::int64_t offset, std::uint32_t key);
+  /// An open record has got another key.
+  void rekey(std::uint32_t from, std::uint32_t to);
 
   /// `departures`: the number of messages that have left the queue's partition.
   stream_state state(std::uint64_t departures);

@@ -43,13 +43,13 @@ void topic_publisher::merge_subscriptions() {
 result<done> topic_publisher::publish(const encoded_event& event) {
   if (topic_->copy_declared(declared_version_, declared_)) merge_subscriptions();
   // A message from a newer build keeps the fields that this build does not know.
-  stored_schema schema{event.own.shape, event.own.names};
+  stored_schema schema = event.own.as_stored();
   std::string_view fields = event.text();
   if (const stored_message* const stored = record_.stored_in_turn()) {
-    schema = {stored->shape, stored->names};
+    schema = {stored->shape, stored->names, schema.event};
     fields = stored->fields;
   } else if (const call_mark* const mark = record_.mark(); mark && mark->original) {
-    schema = {mark->original->shape, names_of(*mark->original)};
+    schema = {mark->original->shape, names_of(*mark->original), schema.event};
     fields = mark->original->fields;
   }
   outbox_buffer& outbox = record_.outbox();

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/groups/key_router_private.hpp>
 
+#include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -31,6 +33,13 @@ std::string id_of(const std::string& key) {
 bool is_number_below(const std::string& key, std::uint32_t end) noexcept {
   const std::uint64_t number = number_in(key);
   return key == "0" || (number > 0 && number < end);
+}
+
+/// A keyed actor gets a queue's messages in order only if the queue has used the same key.
+bool is_ordered_by_another_key(const node& x, const std::string& key) noexcept {
+  const attempt* const delivery =
+      x.type->kind == node_kind::request ? attempt_of(static_cast<const request&>(x)) : nullptr;
+  return delivery && delivery->progress.key != 0 && delivery->progress.key != route_hash(key);
 }
 
 }  // namespace
@@ -72,6 +81,10 @@ dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on) {
                std::to_string(key.size()));
   else if (limits_.always > 0 && !is_number_below(key, limits_.always))
     refuse(x, errc::invalid, "the group has no partition '" + id_of(key) + "'");
+  else if (limits_.always == 0 && !limits_.alone && is_ordered_by_another_key(*x, key))
+    refuse(x, errc::later,
+           "the queue's node and the consumer's node run builds in which the event has different "
+           "keys; the message waits until they agree");
   else if (!router_) serve(std::move(key), x);
   else router_->take(std::move(key), x, sent_on);
   return dispatch_result::kept;

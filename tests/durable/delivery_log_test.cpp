@@ -117,3 +117,18 @@ TEST_CASE("deliveries from an older node, which reports nothing, are judged one 
   CHECK(log.judge(5, {}) == delivery_verdict::fresh);
   CHECK(log.judge(7, {}) == delivery_verdict::duplicate);
 }
+
+TEST_CASE("a keyed actor that continues a singleton's log applies lower numbers of its own key") {
+  delivery_log log;
+  const delivery_progress told{.floor = 3};
+  REQUIRE(log.judge(7, told) == delivery_verdict::fresh);
+  log.record(7, told);
+  CHECK(log.judge_in_order(7, 7, told) == delivery_verdict::duplicate);
+  CHECK(log.judge_in_order(5, 7, told) == delivery_verdict::fresh);
+  log.record(5, told);
+  CHECK(log.judge_in_order(5, 7, told) == delivery_verdict::duplicate);
+  CHECK(log.judge_in_order(9, 7, told) == delivery_verdict::fresh);
+  log.record(9, told);
+  CHECK(log.judge_in_order(5, 9, told) == delivery_verdict::duplicate);
+  CHECK(log.is_only(9));
+}

@@ -89,14 +89,14 @@ TEST_CASE("a queue that is there is used, unless somebody has declared it otherw
   CHECK(limited.error().why()->what.c_str() == doctest::Contains("'x-delivery-limit'"));
 }
 
-TEST_CASE("a message's field names, trace context and enqueue time pass through RabbitMQ") {
+TEST_CASE("a message's names, trace context and enqueue time pass through RabbitMQ") {
   const servers::rabbitmq one{1};
   const auto broker =
       coppice::detail::make_rabbitmq({.name = "jobs", .url = one.url()}, "site.jobs");
   const std::string names{"\0\xff", 2};
   broker->attach_names(names);
   REQUIRE(broker->open(1));
-  REQUIRE(broker->publish(1, "body", {"00-trace", 1'700'000'000'123}));
+  REQUIRE(broker->publish(1, "body", {"00-trace", 1'700'000'000'123, {}, "shop.job"}));
   std::vector<coppice::detail::event_broker::taken> taken;
   const auto deadline = std::chrono::steady_clock::now() + 60s;
   while (taken.empty() && std::chrono::steady_clock::now() < deadline)
@@ -104,6 +104,7 @@ TEST_CASE("a message's field names, trace context and enqueue time pass through 
   REQUIRE(taken.size() == 1);
   CHECK(taken[0].body == "body");
   CHECK(taken[0].names == names);
+  CHECK(taken[0].with.event == "shop.job");
   CHECK(taken[0].with.traceparent == "00-trace");
   CHECK(taken[0].with.enqueued_ms == 1'700'000'000'123);
 }

@@ -246,6 +246,32 @@ TEST_CASE("the field names beside a broker's message decide whether it is read")
   CHECK(coppice::metrics::value(s.run.system(), "coppice_queue_dead", {{"queue", "jobs"}}) == 1);
 }
 
+TEST_CASE("a broker's message names its event, and is not handled as another one") {
+  queue_stage<job> s;
+  s.begin();
+  REQUIRE(s.run.ask(s.jobs, job{1}));
+  CHECK(s.broker->last_headers.event == "broker.job");
+  s.source->next.events = {{.tag = 3, .body = "\xa3{i}\x91\x07", .with = {.event = "broker.job"}},
+                           {.tag = 4, .body = "\xa3{i}\x91\x08", .with = {.event = "broker.bill"}}};
+  s.run.advance(1s);
+  REQUIRE(s.handled.size() == 1);
+  CHECK(s.handled.front().number == 7);
+  CHECK(coppice::metrics::value(s.run.system(), "coppice_queue_dead", {{"queue", "jobs"}}) == 1);
+}
+
+TEST_CASE("a bare message names no event, and a named message is not taken for a bare one") {
+  queue_stage<line> s;
+  s.begin();
+  REQUIRE(s.run.ask(s.jobs, line{"own"}));
+  CHECK(s.broker->last_headers.event.empty());
+  s.source->next.events = {{.tag = 3, .body = "foreign"},
+                           {.tag = 4, .body = "\xa3{i}\x91\x08", .with = {.event = "broker.job"}}};
+  s.run.advance(1s);
+  REQUIRE(s.handled.size() == 1);
+  CHECK(s.handled.front().text == "foreign");
+  CHECK(coppice::metrics::value(s.run.system(), "coppice_queue_dead", {{"queue", "jobs"}}) == 1);
+}
+
 TEST_CASE("a broker's messages that wait for a slow consumer are each handled once") {
   class slow : public coppice::actor<job> {
    public:

@@ -3,7 +3,9 @@
 
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/actors/detail/field_names.hpp>
+#include <coppice/supervision/groups/detail/keyed.hpp>
 
+#include <concepts>
 #include <cstddef>
 #include <span>
 #include <string>
@@ -21,19 +23,30 @@ struct stored_schema {
   /// Two bytes for each field, in the order of the shape; zero for a field without a name. Empty if
   /// the writer recorded no names.
   std::string_view names;
+  std::string_view event{};  ///< the event's name; empty: the writer recorded none
+
+  bool operator==(const stored_schema&) const = default;
 };
 
 /// The schema of a type of this build.
 struct schema {
-  schema(std::string of_shape, std::vector<std::string_view> of_fields);
+  /// Returns the key of the event in an envelope.
+  using key_reader = std::string (*)(const node& x);
+
+  schema(std::string of_shape, std::vector<std::string_view> of_fields,
+         std::string_view of_event = {}, key_reader of_key = nullptr);
+
+  stored_schema as_stored() const noexcept { return {shape, names, event}; }
 
   std::string shape;
   std::vector<std::string_view> fields;  ///< their names, in the order of the shape
   std::string names;  ///< as in `stored_schema`
+  std::string_view event;  ///< the declared name; empty: the type has none
+  key_reader key_in;  ///< null: the type is not an event with a key
 };
 
-/// Why data with the stored schema cannot be read: a type differs, or a name has moved. Empty if it
-/// can. Appended and renamed fields are no reason.
+/// Why data with the stored schema cannot be read: it is another event, a type differs, or a name
+/// has moved. Empty if it can. Appended and renamed fields are no reason.
 std::string schema_conflict(stored_schema stored, const schema& own);
 
 /// Walks a type in the same order as `shape_of`.
@@ -54,13 +67,29 @@ void collect_names(std::vector<std::string_view>& to, const enclosing* around) {
   }
 }
 
+/// A named event whose key `key_of` accepts.
+template <class E>
+concept event_with_stored_key =
+    !wire_name<E>().empty() && keyed_event<E> && !std::same_as<type_of_key<E>, bool> &&
+    (std::same_as<type_of_key<E>, std::string> || std::integral<type_of_key<E>>);
+
+template <class E>
+std::string key_in_envelope(const node& x) {
+  if constexpr (request_event<E>)
+    if (x.type == &request_node<E>::as_request)
+      return key_of(static_cast<const request_node<E>&>(x).value);
+  return key_of(static_cast<const event_node<E>&>(x).value);
+}
+
 /// Never destroyed: a node in a global variable commits after function-local statics are gone.
 template <class T>
 const schema& schema_of() {
   static const schema* const made = [] {
     std::vector<std::string_view> fields;
     if constexpr (encodable<T>) collect_names<T>(fields, nullptr);
-    return new schema{shape_of<T>(), std::move(fields)};
+    schema::key_reader key = nullptr;
+    if constexpr (event_with_stored_key<T>) key = &key_in_envelope<T>;
+    return new schema{shape_of<T>(), std::move(fields), wire_name<T>(), key};
   }();
   return *made;
 }

@@ -92,6 +92,7 @@ class broker_actor final : public actor<E, poll_broker> {
     }
   }
   static bool read(const broker_message& m, E& into) {
+    if (!m.event.empty() && m.event != wire_name<E>()) return false;
     if constexpr (is_bare<E>()) {
       text_in(into) = m.body;
       if constexpr (has_key_field) into.*E::key = m.key;

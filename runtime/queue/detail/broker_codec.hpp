@@ -18,6 +18,7 @@ struct broker_message {
   std::string_view body;
   std::string_view names{};  ///< see `event_broker::attach_names`
   std::string_view key{};  ///< the record key
+  std::string_view event{};  ///< see `event_broker::headers`
 };
 
 /// What the bridge needs to know of the queue's event type.

@@ -46,8 +46,8 @@ struct partition_state {
   std::uint64_t last = 0;  ///< the number of the last event
   std::uint64_t owner = 0;  ///< the process that serves the partition; 0: it shut down cleanly
   bool paused = false;
-  /// The schemas of the events, which refer to them by index. An entry that begins with `#` has the
-  /// field names of the preceding entry.
+  /// The schemas of the events, which refer to them by index. Each is a shape, which may be
+  /// followed by `#` with its field names, and by `@` with its event's name.
   std::vector<std::string> shapes{};
   std::uint64_t alone = 0;  ///< the event that is in flight alone
   std::vector<queue_suspect> suspects{};
@@ -138,6 +138,12 @@ class partition final : private persister::commit_hook {
   bool enter_receiver(pending_delivery& p, const request& message);
   void leave_receiver(const pending_delivery& p);
 
+  // Messages that another build has stored under another key: partition_keys.cpp.
+  /// Why `message` must not be delivered in the order of its stored key; null: it may.
+  const char* check_key(pending_delivery& p, const request& message) const;
+  /// Gives a dead letter that is about to be retried the key that it has in this build.
+  void rekey_letter(dead_event& letter);
+
   // Records of a partitioned broker: partition_streams.cpp.
   void load_streams(std::vector<store::piece>& rows);
   void write_streams();
@@ -145,6 +151,7 @@ class partition final : private persister::commit_hook {
   /// Replaces the identity of a delivery with its stream and offset, if it has those.
   void mark_position(call_mark& mark, delivery_progress& told);
   void settle_position(std::uint64_t number);
+  void rekey_position(std::uint64_t number, std::uint32_t key);
 
   // The queue's size limit: partition_limit.cpp.
   bool take_room();

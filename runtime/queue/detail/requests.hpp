@@ -80,6 +80,7 @@ struct queue_stray {
   std::string shape{};  ///< its schema; empty: the message is not an event
   std::string fields{};  ///< encoded as in the message
   std::string names{};  ///< hashes of their names; may be empty
+  std::string event{};  ///< its name; empty: the producer has sent none
   static constexpr auto priority = never_shed;
   using reply = done;
 };

@@ -40,6 +40,7 @@ struct moved_record {
   std::uint32_t key = 0;  ///< its hash, or `partition_schedule::no_key`
   std::string shape{}, names{}, fields{};  ///< as in `queue_stray`
   std::string trace{};  ///< see `pack_context`
+  std::string event{};  ///< as in `queue_stray`
 };
 
 /// What the store knows of a stream. A record is *open* while it is in the store, also as a dead
