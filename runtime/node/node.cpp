@@ -9,9 +9,12 @@
 #include <coppice/runtime/node/node_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/relay_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <cstdlib>
+#include <filesystem>
 #include <random>
+#include <system_error>
 #include <thread>
 #include <utility>
 
@@ -77,6 +80,10 @@ node::implementation::implementation(node_options given, children::builder to_bu
       log.timeline.add(dashboard::event_kind::dependency, dependency, text);
       log.remark(warning ? cluster_options::weight::warning : cluster_options::weight::info, text);
     };
+  };
+  detail::context_of(detail::core_of(*home)).has_store = [this, is_remote = servers.has_value()] {
+    std::error_code failed;
+    return is_remote || store->is_open() || std::filesystem::exists(store->location(), failed);
   };
   store.emplace(*home, store_file(options), std::move(servers), options.engines,
                 remark_about("store"));

@@ -32,7 +32,7 @@ void lease::has_read(std::uint64_t version, const lease_record& found, lease_tim
   const bool is_free = version == 0 || found.holder.empty() ||
                        now - unchanged_since_ >= std::max(lasts_, found.lasts);
   if (is_mine || is_free) {
-    if (!is_mine || until_ == 0) record_ = {me_, found.term + 1};
+    if (!is_mine || until_ == 0) record_ = {me_, std::max(found.term + 1, min_term_)};
     record_.lasts = lasts_;
     part_ = part::takes;
     next_at_ = now;

@@ -1,17 +1,15 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/actors/codec/codec.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/system.hpp>
 #include <coppice/runtime/base/detail/process_id.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/single/lease_format_private.hpp>
 #include <coppice/runtime/single/single.hpp>
-#include <coppice/runtime/store/database_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <time.h>
 
 #include <algorithm>
-#include <span>
 #include <utility>
 
 namespace coppice::detail {
@@ -25,21 +23,6 @@ constexpr auto between_steps = 50ms;
 constexpr auto store_time = 1h;
 /// Without a renewal, the singleton is killed 1/`last_part` of the lease duration before expiry.
 constexpr lease_time last_part = 10;
-
-std::string record_of(const std::string& path) { return "c" + path; }
-
-std::string as_bytes_of(const lease_record& r) {
-  std::vector<std::byte> bytes;
-  writer to{bytes};
-  encode(to, r);
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-}
-lease_record lease_record_in(const std::string& value) {
-  lease_record r;
-  reader from{std::as_bytes(std::span{value}), 65'536};
-  decode(from, r);
-  return r;
-}
 
 }  // namespace
 
@@ -64,7 +47,8 @@ lease_manager::lease_manager(store::address at, lease_time lasts, lease_clock no
 void lease_manager::on(acquire_lease w, reply_slot<lease_ptr> slot) {
   const std::string name = w.path;
   if (const auto before = all_.find(name); before != all_.end()) give_back(name, before->second);
-  all_.emplace(name, single{lease{me_, lasts_}, std::move(w), std::move(slot), ++number_});
+  lease state{me_, lasts_, w.min_term};
+  all_.emplace(name, single{std::move(state), std::move(w), std::move(slot), ++number_});
   on(poll_leases{});
 }
 
@@ -78,7 +62,7 @@ void lease_manager::give_back(const std::string& name, single& s) {
   if (s.held) {
     s.held->over = true;
     const lease::question q = s.state.give_back();
-    ask(store_, store::change{record_of(name), q.seen, as_bytes_of(q.record)}, store_time)
+    ask(store_, store::change{lease_key(name), q.seen, encode_lease(q.record)}, store_time)
         .then([](const result<store::written>&) {});
   }
   all_.erase(name);
@@ -106,13 +90,13 @@ void lease_manager::ask_next(const std::string& name, single& s) {
     return &found->second;
   };
   if (q->writes) {
-    ask(store_, store::change{record_of(name), q->seen, as_bytes_of(q->record)}, store_time)
+    ask(store_, store::change{lease_key(name), q->seen, encode_lease(q->record)}, store_time)
         .then([this, still, name, term = q->record.term](const result<store::written>& done) {
           single* const one = still();
           if (!one) {  // released meanwhile, but the record may now name this node
             if (done && done->version != 0)
               ask(store_,
-                  store::change{record_of(name), done->version, as_bytes_of({{}, term, lasts_})},
+                  store::change{lease_key(name), done->version, encode_lease({{}, term, lasts_})},
                   store_time)
                   .then([](const result<store::written>&) {});
             return;
@@ -121,11 +105,11 @@ void lease_manager::ask_next(const std::string& name, single& s) {
           apply_lease_state(*one);
         });
   } else {
-    ask(store_, store::look{record_of(name)}, store_time)
+    ask(store_, store::look{lease_key(name)}, store_time)
         .then([this, still](const result<store::record>& found) {
           single* const one = still();
           if (!one) return;
-          if (found) one->state.has_read(found->version, lease_record_in(found->value), now_());
+          if (found) one->state.has_read(found->version, decode_lease(found->value), now_());
           apply_lease_state(*one);
           on(poll_leases{});  // the lease may be free
         });
@@ -171,8 +155,6 @@ cell_ptr lease_manager_of(const cell& here) {
                            here.path()}};
   return manager;
 }
-
-std::uint64_t lone_term() { return store::microseconds_now(); }
 
 dispatch_result refuse_late(node* x, cell& here) {
   if (x->type->kind != node_kind::request) {

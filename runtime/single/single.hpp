@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/construction.hpp>
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/single/detail/lease_holder.hpp>
 #include <coppice/runtime/single/detail/lease_manager.hpp>
 #include <coppice/supervision/children.hpp>
 
@@ -54,24 +55,22 @@ class single_actor : public actor<Es...> {
 
 namespace detail {
 
-/// This node's lease manager; null if the cluster has no other nodes. Throws `bad_result` if there
-/// are other nodes but no store.
-cell_ptr lease_manager_of(const cell& here);
-/// The term on a node without peers. It is greater than that of the previous process.
-std::uint64_t lone_term();
+template <class... Es>
+void as_single_actor(const single_actor<Es...>*);
+template <class T>
+concept has_term = requires(const T* object) { detail::as_single_actor(object); };
+
 /// Rejects an event that arrived after the lease expired. A request is then retried elsewhere.
 dispatch_result refuse_late(node* x, cell& here);
 
 /// Wraps a plain actor: constructs it once the node holds the lease, and dispatches events to it
 /// only while the lease is valid.
 template <class T, class... As>
-class leased_actor final : public actor<> {
+class leased_actor final : public lease_holder {
  public:
   explicit leased_actor(const As&... as) : arguments_(as...) {}
   ~leased_actor() {
     if (made_) actor_type_of<T>.destroy(&place_);
-    if (held_) held_->over = true;
-    if (detail_ref::get(manager_)) this->send(manager_, release_lease{path()});
   }
 
   static constexpr actor_type describe() {
@@ -81,7 +80,7 @@ class leased_actor final : public actor<> {
     t.destroy = [](void* object) noexcept { static_cast<leased_actor*>(object)->~leased_actor(); };
     t.dispatch = [](void* object, node* x, cell& here) {
       auto& self = *static_cast<leased_actor*>(object);
-      if (self.held_ && !self.held_->is_valid()) return refuse_late(x, here);
+      if (self.has_expired()) return refuse_late(x, here);
       return actor_type_of<T>.dispatch(&self.place_, x, here);
     };
     t.started = [](void* object, cell& here) {
@@ -97,18 +96,8 @@ class leased_actor final : public actor<> {
 
  private:
   task<> start() {
-    std::uint64_t term = 0;
-    if (const cell_ptr manager = lease_manager_of(*cell_)) {
-      manager_ = detail_ref::make<ref<acquire_lease, release_lease>>(manager.get());
-      auto asked = this->ask(manager_, acquire_lease{path(), cell_ptr{cell_}}, longest_wait);
-      auto held = co_await asked;
-      held_ = held.value();
-      if (!held_->is_valid())
-        throw std::runtime_error{"the singleton's lease expired before it could start"};
-      term = held_->term;
-    } else {
-      term = lone_term();
-    }
+    auto acquired = acquire(has_term<T>);
+    const std::uint64_t term = co_await acquired;
     {
       const construction here{*cell_};
       term_under_construction() = term;
@@ -128,8 +117,6 @@ class leased_actor final : public actor<> {
   }
 
   std::tuple<As...> arguments_;
-  ref<acquire_lease, release_lease> manager_;
-  lease_ptr held_;  ///< null: there is no other node
   bool made_ = false;
   alignas(T) std::byte place_[sizeof(T)];
 };
@@ -158,7 +145,7 @@ class single_group final : public keyed_group {
   static group_spec fitted(const cell& parent, group_spec spec) {
     spec.most = 1;
     if constexpr (is_durable) T::durable_turns::template check<T>(parent, spec);
-    else lease_manager_of(parent);
+    else if (!lease_manager_of(parent) && has_term<T>) store_for_terms(parent);
     spec.child.start_deadline = std::chrono::hours{24};  // it waits for the store or the lease
     return spec;
   }

@@ -11,7 +11,7 @@ namespace coppice::detail {
 /// clock; they may show different times, and run up to 5 % fast or slow.
 using lease_time = std::int64_t;
 
-/// A singleton's lease as stored: which process holds it, and how often the holder has changed.
+/// A singleton's lease as stored: which process holds it, and the last term that was issued.
 struct lease_record {
   std::string holder{};  ///< empty: the lease is free
   std::uint64_t term = 0;
@@ -29,8 +29,9 @@ struct lease_record {
 class lease {
  public:
   /// `me`: a name that is unique among all processes and their incarnations. `lasts`: how long the
-  /// lease remains with a holder that does not renew it.
-  lease(std::string me, lease_time lasts) : me_(std::move(me)), lasts_(lasts) {}
+  /// lease remains with a holder that does not renew it. `min_term`: the lowest term to take.
+  lease(std::string me, lease_time lasts, std::uint64_t min_term = 0)
+      : me_(std::move(me)), lasts_(lasts), min_term_(min_term) {}
 
   struct question {
     bool writes = false;  ///< false: a read
@@ -57,6 +58,7 @@ class lease {
 
   std::string me_;
   lease_time lasts_;
+  std::uint64_t min_term_;
   part part_ = part::looks;
   std::uint64_t version_ = 0;  ///< of the record as last seen or written
   lease_record record_{};

@@ -37,6 +37,7 @@ using lease_ptr = std::shared_ptr<held_lease>;
 struct acquire_lease {
   std::string path;  ///< the same on all nodes
   cell_ptr actor;  ///< is killed when the lease expires
+  std::uint64_t min_term = 0;
   static constexpr auto priority = never_shed;
   using reply = lease_ptr;
 };
@@ -103,6 +104,10 @@ class lease_manager : public actor<acquire_lease, release_lease, poll_leases> {
   std::map<std::string, single> all_;  ///< by path
   std::uint64_t number_ = 0;
 };
+
+/// This node's lease manager; null if the cluster has no other nodes. Throws `bad_result` if there
+/// are other nodes but no store.
+cell_ptr lease_manager_of(const cell& here);
 
 /// Milliseconds since boot, including time spent suspended.
 lease_time boot_time();
