@@ -249,9 +249,11 @@ void cluster_shell::carry_out(peer& p, association_action& a) {
       p.arrivals.emplace(options_.limits);
       const bool reborn = p.met && *p.met != a.peer.incarnation;
       p.met = a.peer.incarnation;
-      const auto& shared = a.peer.features;
-      actors_->began(*p.actors, p.session->begin(bounds), reborn,
-                     std::find(shared.begin(), shared.end(), wire::trace_feature) != shared.end());
+      const auto shares = [&all = a.peer.features](std::string_view feature) {
+        return std::find(all.begin(), all.end(), feature) != all.end();
+      };
+      p.compares_clocks = shares(clock_feature);
+      actors_->began(*p.actors, p.session->begin(bounds), reborn, shares(wire::trace_feature));
       break;
     }
     case kind::attach: attach(p, a, nullptr); break;
@@ -285,6 +287,7 @@ void cluster_shell::attach(peer& p, const association_action& a, const associati
   p.linked = from_wire(a.peer.incarnation);
   c->second->carries = true;
   p.silent = {};
+  p.next_clock_question = at;
   c->second->reader.open(*p.arrivals, a.told);
   if (a.resumed) counts_.reconnects.fetch_add(1, std::memory_order_relaxed);
   if (optional_peers_) optional_peers_->on_link();

@@ -102,6 +102,7 @@ void cluster_shell::on_gossip(peer& p, std::span<const std::byte> payload) {
   if (g.question) liveness_->asked(p.index, *g.question, now(), todo);
   if (g.answer) liveness_->answered(p.index, *g.answer, now(), todo);
   carry_out(todo);
+  on_clock_gossip(p, g);
   if (g.running && optional_peers_) {
     std::vector<detail::peer_index> running;
     for (const auto& other : peers_)

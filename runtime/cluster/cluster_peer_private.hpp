@@ -46,6 +46,8 @@ struct cluster_shell::peer {
   detail::cluster_log::subject& losses;  ///< and about undeliverable messages to it
   time_point::duration silent{0};  ///< how long this node has run without receiving on the link
   node_incarnation linked{};  ///< the peer incarnation of the last link
+  bool compares_clocks = false;  ///< it has `clock_feature`
+  time_point next_clock_question{};
 
   const std::shared_ptr<wire::peer_session> session = std::make_shared<wire::peer_session>();
 

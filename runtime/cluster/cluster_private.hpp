@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/clock_rules_private.hpp>
 #include <coppice/runtime/cluster/cluster.hpp>
 #include <coppice/runtime/cluster/cluster_log_private.hpp>
 #include <coppice/runtime/cluster/directory.hpp>
@@ -23,6 +24,13 @@
 /// The composition of a node's part in a cluster: links, associations, sessions, liveness and the
 /// exchange of its actors. What thinks is in those; this carries out.
 namespace coppice {
+
+namespace detail {
+class clock_monitor;
+}
+
+/// The handshake feature of nodes that compare their wall clocks.
+inline constexpr std::string_view clock_feature = "clock";
 
 struct cluster_options {
   struct entry {
@@ -71,6 +79,8 @@ struct gossip {
   std::uint64_t config_bytes = 0;  ///< how long it is
   /// The optional nodes that the sender is connected to; see `optional_peers`.
   std::optional<std::vector<std::string>> running{};
+  std::optional<detail::clock_question> clock_question{};
+  std::optional<detail::clock_answer> clock_answer{};
 };
 
 class cluster_shell final : public wire::link_events {
@@ -135,6 +145,9 @@ class cluster_shell final : public wire::link_events {
   /// Questions and answers about third nodes, and the configuration of one whose file differs.
   void on_gossip(peer& p, std::span<const std::byte> payload);
   void send_gossip(peer& p, const gossip& g);
+  /// Asks the peer for its wall clock, if that is due.
+  void ask_for_clock(peer& p, time_point at);
+  void on_clock_gossip(peer& p, const gossip& g);
   /// Dials the optional peers that are expected to run, and reports those that do.
   void track_optional_peers(time_point at);
   /// Whether the link is cut. Once it has lost data, it stays so until it is closed.
@@ -161,6 +174,7 @@ class cluster_shell final : public wire::link_events {
   time_point born_{};
   tree_directory directory_;
   permissions permissions_;
+  detail::clock_monitor& clocks_;
   std::optional<wire::exchange> actors_;
   std::optional<group_hosts> hosts_;
   std::optional<detail::mode_sync> modes_;

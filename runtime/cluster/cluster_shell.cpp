@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/cluster/cluster_peer_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -41,6 +42,7 @@ cluster_shell::cluster_shell(system& home, cluster_options options,
       carrier_(std::move(carrier)),
       directory_(home),
       permissions_(options_.allow),
+      clocks_(detail::clock_monitor::start(home)),
       log_(options_.node, options_.log),
       unauthenticated_(log_.limit("connections that were refused", options_.lines_per_second)) {
   if (!options_.timers)
@@ -57,6 +59,7 @@ cluster_shell::cluster_shell(system& home, cluster_options options,
   me.incarnation = {incarnation_.high, incarnation_.low};
   me.digest = options_.digest;
   me.features.emplace_back(wire::trace_feature);
+  me.features.emplace_back(clock_feature);
 
   wire::exchange_options exchange;
   exchange.node = options_.node;
@@ -102,6 +105,7 @@ cluster_shell::cluster_shell(system& home, cluster_options options,
   names.push_back(options_.node);
   reception_.emplace(me, names, options_.limits);
   names.pop_back();
+  clocks_.join(options_.node, names);
   liveness_.emplace(options_.liveness, options_.node, incarnation_, names, now());
   if (std::any_of(options_.nodes.begin(), options_.nodes.end(),
                   [](const auto& e) { return e.optional; })) {
@@ -206,6 +210,7 @@ void cluster_shell::on_time() {
     if (const auto next = p->machine->next(); next && *next <= at) p->machine->time(at);
     carry_out(*p);
     acknowledge_if_due(*p, at);
+    ask_for_clock(*p, at);
   }
   for (const auto& late : reception_->time(at)) {
     counts_.refused.fetch_add(1, std::memory_order_relaxed);

@@ -4,12 +4,13 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/log.hpp>
+#include <coppice/runtime/base/clock_monitor_private.hpp>
 
 namespace coppice::detail {
 
 namespace {
 
-constexpr tick expiry_interval_ms = 600'000;
+constexpr tick expiry_interval_ms = 600'000, expiry_retry_ms = 10'000;
 constexpr std::size_t deletions_per_commit = 10'000;
 
 }  // namespace
@@ -96,6 +97,10 @@ bool partition::drop_some(const queue_call& c, queue_report& to) {
 void partition::expire_letters() {
   if (here_.now() < expire_at_) return;
   const std::int64_t oldest = wall_now() - limiter_->spec.life.count();
+  if (!may_expire(here_.home())) {
+    expire_at_ = here_.now() + expiry_retry_ms;
+    return;
+  }
   std::size_t deleted = 0;
   for (auto at = letters_.begin(); at != letters_.end() && deleted < deletions_per_commit;) {
     const auto letter = at++;
@@ -103,7 +108,8 @@ void partition::expire_letters() {
     delete_letter(letter, "the dead letter is older than the queue's time to live (`life`)");
     ++deleted;
   }
-  expire_at_ = here_.now() + (deleted < deletions_per_commit ? expiry_interval_ms : 10'000);
+  expire_at_ =
+      here_.now() + (deleted < deletions_per_commit ? expiry_interval_ms : expiry_retry_ms);
 }
 
 }  // namespace coppice::detail

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
+#include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/durable/detail/idempotency.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
@@ -78,8 +79,10 @@ class outbox_relay final
   }
 
   void on(const key_sweep_due&) {
-    read(expired_keys_question(wall_now()), [this](const result<store::record>& found) {
-      if (!found || found->rows.empty())
+    // The clock is checked after it was read, and by then it may have been corrected.
+    const std::int64_t now = wall_now();
+    read(expired_keys_question(now), [this, now](const result<store::record>& found) {
+      if (!found || found->rows.empty() || wall_now() < now || !may_expire(cell_->home()))
         return void(send_after("sweep", sweep_interval, key_sweep_due{}));
       std::vector<store::change> all = expired_keys_deletions(*found);
       const auto left = std::make_shared<std::size_t>(all.size());
@@ -132,7 +135,11 @@ class outbox_relay final
       retry_delay{1'000}, sweep_interval{300'000}, first_clock_check{1'000},
       longest_clock_check{60'000};
 
-  std::size_t nodes() const { return context_of(*cell_).nodes; }
+  /// A second process of a one-node service writes rows without notifying this one, as a peer may.
+  std::size_t nodes() const {
+    const bool is_shared = durable_registry::has_other_writers(cell_->home());
+    return std::max<std::size_t>(context_of(*cell_).nodes, is_shared ? 2 : 1);
+  }
   std::int64_t wall_now() const { return wall_time(*this).time_since_epoch() / milliseconds{1}; }
   route& route_of(const std::shared_ptr<receiver_backlog>& backlog) {
     return routes_.try_emplace(backlog->id, route{backlog}).first->second;
@@ -318,6 +325,7 @@ class outbox_relay final
 };
 
 void start_outbox_relay(coppice::system& home) {
+  clock_monitor::start(home);
   durable_registry& registry = durable_registry::of(core_of(home));
   if (!registry.relay)
     registry.relay = cell_ptr{detail_ref::get(home.spawn<outbox_relay>({.id = "coppice.outbox"}))};
