@@ -48,6 +48,9 @@ struct log_options {
   std::uint32_t records_per_second = 20;
   /// Each record as one JSON object, for machines.
   bool json = false;
+  /// With a config, its section `[log]` sets the options above that the program has left at their
+  /// defaults. True: `level` holds even if it is the default.
+  bool keeps_level = false;
 };
 
 struct node_options {
@@ -78,7 +81,8 @@ struct node_options {
   /// not live any more: `/health/live` says 503, with their paths.
   std::chrono::milliseconds stuck_limit = supervisor_spec{}.stuck_limit;
   /// The file in which durable actors keep their state (runtime/durable/durable.hpp). Empty:
-  /// `<name>.db` beside the program; with a config, `<cluster>.db`.
+  /// `file` in the config's `[store]`, or else `<name>.db` (with a config, `<cluster>.db`) beside
+  /// the program. A single node keeps using the latter if it exists and `file` does not.
   std::string data{};
   /// Stores and brokers besides those that the library includes, such as
   /// `coppice::engines::postgresql()`. `coppice::runtime` includes all, and `runtime_core` none.

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/config/formats.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/node/last_words_private.hpp>
 #include <coppice/runtime/node/node_log_private.hpp>
 #include <coppice/runtime/single/detail/lease_manager.hpp>
@@ -50,7 +51,11 @@ node_store::node_store(coppice::system& home, std::string file,
       health_(std::make_shared<store::health>(log_, [this] {
         if (peers) peers->propose_store(health_->identity());
         else decide(true, {});
-      })) {}
+      })) {
+  if (!servers_) return;
+  detail::durable_registry& registry = detail::durable_registry::of(detail::core_of(home_));
+  registry.is_store_shared = true;
+}
 
 std::string node_store::location() const {
   return servers_ ? detail::redacted(servers_->url) : file_;
@@ -206,13 +211,21 @@ std::string store_objection(const cluster_config& config) {
 
 std::string store_file(const node_options& options) {
   std::error_code failed;
-  if (!options.data.empty()) {
-    const fs::path whole = fs::absolute(options.data, failed);
-    return failed ? options.data : whole.string();
-  }
+  const auto whole = [&failed](const std::string& file) {
+    const fs::path path = fs::absolute(file, failed);
+    return failed ? file : path.string();
+  };
+  if (!options.data.empty()) return whole(options.data);
   const fs::path program = fs::read_symlink("/proc/self/exe", failed);
   const std::string& name = options.config ? options.config->cluster.name : options.name;
-  return (program.parent_path() / (name + ".db")).string();
+  std::string beside_program = (program.parent_path() / (name + ".db")).string();
+  if (!options.config || options.config->store.file.empty()) return beside_program;
+  const std::string& configured = options.config->store.file;
+  // Earlier releases ignored `file` here, and their data must not be replaced by an empty store.
+  if (options.config->nodes.size() <= 1 && !fs::exists(configured, failed) &&
+      fs::exists(beside_program, failed))
+    return beside_program;
+  return whole(configured);
 }
 
 std::string store_file(const cluster_config& config, const std::string& config_path) {

@@ -93,7 +93,7 @@ std::optional<store::server_options> store_servers(const cluster_config& config,
 /// The validation error for a cluster on several machines that configures no store; otherwise
 /// empty.
 std::string store_objection(const cluster_config& config);
-/// The file from the options; by default `<cluster>.db` or `<name>.db` in the program's directory.
+/// See `node_options::data`.
 std::string store_file(const node_options& options);
 /// `file` in [store]; by default `<cluster>.db` in the directory of the cluster file.
 std::string store_file(const cluster_config& config, const std::string& config_path);

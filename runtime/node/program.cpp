@@ -207,6 +207,7 @@ struct program::implementation {
     const log_config& log = read->log;
     if (!level_option || level_option->count() == 0)
       level = levels[static_cast<std::size_t>(log.level)];
+    options.log.keeps_level = true;
     if (options.log.file.empty()) options.log.file = for_node(log.file, options.node);
     options.log.json = log.format == log_format::json;
     options.log.records_per_second = log.records_per_second;
