@@ -78,6 +78,15 @@ groups:
           summary: "The store of {{ $labels.job }} is unreachable or full for node {{ $labels.instance }}."
           runbook_url: docs/operating/alerts.md#coppicestoreunavailable
 
+      # Fires until the node is restarted.
+      - alert: CoppiceStoreLostCommits
+        expr: coppice_store_rewinds_total > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The store of {{ $labels.job }} has lost commits that node {{ $labels.instance }} acknowledged."
+          runbook_url: docs/operating/alerts.md#coppicestorelostcommits
+
       - alert: CoppiceStoreSlow
         expr: histogram_quantile(0.99, rate(coppice_store_seconds_bucket[5m])) > 0.5
         for: 10m

@@ -79,6 +79,8 @@ void api_view::add_dependencies(http::health_report& to) const {
   if (std::string why = of_.store->why_not_ready(); !why.empty())
     to.reasons.push_back(std::move(why));
   else if (of_.store->is_open()) add("the store", store_row(*of_.store));
+  if (std::string loss = of_.store->health().rewind_report(); !loss.empty())
+    to.degraded.push_back(std::move(loss));
   for (const auto& [queue, now] : of_.brokers.states())
     add("the broker of the queue '" + queue + "'", broker_row(queue, now));
 }
@@ -97,6 +99,9 @@ void api_view::add_dependencies(std::vector<http::metric>& to) const {
     to.push_back(http::metric::of("coppice_store_full",
                                   "1 while the store refuses writes for lack of space.", gauge,
                                   is_full(*now.store)));
+    to.push_back(http::metric::of(
+        "coppice_store_rewinds_total", "Times that the store has lost commits of this process.",
+        http::metric_type::counter, static_cast<double>(of_.store->health().rewinds())));
     to.push_back(http::metric::of("coppice_unserved_queues",
                                   "Queues with stored messages that no running node serves.", gauge,
                                   static_cast<double>(of_.audit.findings().unserved.size())));

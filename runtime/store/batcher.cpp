@@ -2,6 +2,7 @@
 #include <coppice/runtime/store/batcher_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/store/late_change_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <sched.h>
@@ -15,8 +16,6 @@ using namespace std::chrono_literals;
 namespace {
 
 using clock = std::chrono::steady_clock;
-
-constexpr auto between_sweeps = 1min;
 
 /// Short, because no other process should have the file open.
 constexpr auto reopen_wait = 100ms;
@@ -38,6 +37,7 @@ class wake_scope {
 batcher::batcher(opener open, std::shared_ptr<health> state)
     : open_(std::move(open)),
       health_(std::move(state)),
+      rewinds_(detail::context_of(*cell_).node, random_process_id()),
       commit_timer_(cell_->home().metrics, "commit"),
       read_timer_(cell_->home().metrics, "read") {}
 
@@ -67,6 +67,7 @@ void batcher::gather() {
 
 void batcher::on(change c, reply_slot<written> slot) {
   commit_timer_.arrived(arrival_time());
+  c.seen = rewinds_.to_store(c.seen);
   changes_.push_back(std::move(c));
   written_.push_back(std::move(slot));
   if (changes_.size() == max_batch_size) work();
@@ -105,6 +106,7 @@ void batcher::on(const work_now&) {
 
 void batcher::on(const probe_due&) {
   in_mailbox_.keep_newest(cell_->depth());  // expired requests leave without reaching a handler
+  rewinds_.request_check();  // a proxy can hide that the servers were replaced
   if (changes_.empty() && looks_.empty()) send(self(), look{probe_key});
 }
 
@@ -122,11 +124,7 @@ void batcher::work() {
   detail::context_of(*cell_).last_request_id.compare_exchange_strong(
       none, first_number_ << calls_per_number);
   if (!write() || !read()) return send_later();
-  if (const auto now = clock::now(); all_ && now >= sweep_at_) {
-    sweep_at_ = now + between_sweeps;
-    all_->sweep();
-    note_blocked(now);
-  }
+  if (const auto now = clock::now(); all_ && sweeper_.run(*all_, now)) note_blocked(now);
   if (const auto now = clock::now(); all_ && all_->shrink()) {
     note_blocked(now);
     send_after("shrink", database::shrink_interval, work_now{});
@@ -147,6 +145,12 @@ result<void> batcher::open() {
     all_ = std::move(*again);
   }
   all_->stop = stop_token();
+  if (rewinds_.needs_check()) {
+    health_->await();
+    const auto marker = all_->read({rewinds_.key()});
+    if (!marker) return marker.error();
+    check_marker(*marker);
+  }
   if (health_->has_connected()) return {};
   if (detail::context_of(*cell_).nodes > 1) {
     const auto number = all_->take_number();
@@ -156,6 +160,13 @@ result<void> batcher::open() {
   report_available();
   health_->connect(all_->id());
   return {};
+}
+
+void batcher::check_marker(const record& found) {
+  const std::uint64_t lost = rewinds_.check(found);
+  if (lost == 0) return;
+  for (change& c : changes_) rewind_detector::invalidate(c);
+  health_->report_rewind(lost);
 }
 
 /// Called when the database has answered a request; a connection alone is not enough.
@@ -168,70 +179,99 @@ void batcher::report_available() {
 bool batcher::handle_failure(const error& why) {
   if (why.code() == errc::invalid && all_) return report_available(), false;
   const bool full = why.code() == errc::limit, transient = why.code() == errc::unreachable;
+  if (!full) rewinds_.request_check();
   if (!full && !(transient && is_file_)) all_.reset();
   health_->report(full ? availability::full : availability::unreachable, why.why()->what);
   return full || transient || !health_->has_connected();
 }
 
+/// Writes up to `count` of the leading changes with a commit marker, and sets `count` to how many.
+result<std::vector<written>> batcher::commit(std::size_t& count) {
+  if (auto ready = open(); !ready) return ready.error();
+  health_->await();
+  const detail::tick now = cell_->home().clock.read();
+  for (std::size_t i = 0; i < count; ++i) expire_if_late(changes_[i], written_[i], now);
+  const auto leading = [this](std::size_t most) { return std::span{changes_}.first(most); };
+  if (!rewinds_.should_mark(leading(count))) {
+    count = all_->max_changes_per_write(leading(count));
+    return write_what_fits(*all_, leading(count));
+  }
+  changes_.insert(changes_.begin(), rewinds_.next_marker());
+  const std::size_t fitting = all_->max_changes_per_write(leading(count + 1));
+  count = std::max<std::size_t>(fitting - 1, 1);
+  auto done = fitting > 1 ? write_what_fits(*all_, leading(fitting)) : write_marker_apart();
+  if (done) {
+    rewinds_.on_written(changes_.front(), done->front());
+    done->erase(done->begin());
+  }
+  changes_.erase(changes_.begin());
+  return done;
+}
+
+/// For a change that leaves no room for the marker, which is in front of it. The marker is written
+/// last, so that it survives only if the change does.
+result<std::vector<written>> batcher::write_marker_apart() {
+  auto large = write_what_fits(*all_, {&changes_[1], 1});
+  if (!large) return large;
+  auto both = write_what_fits(*all_, {changes_.data(), 1});
+  if (both) both->push_back(large->front());
+  return both;
+}
+
 bool batcher::write() {
-  std::size_t begun = 0, alone = 0;
-  bool succeeded = true;
-  while (begun < changes_.size()) {
+  for (std::size_t alone = 0; !changes_.empty();) {
     const auto since = clock::now();
-    std::span<const change> next = std::span{changes_}.subspan(begun);
-    const auto done = [&]() -> result<std::vector<written>> {
-      if (auto ready = open(); !ready) return ready.error();
-      next = next.first(alone > 0 ? 1 : all_->max_changes_per_write(next));
-      health_->await();
-      return write_what_fits(*all_, next);
-    }();
+    std::size_t count = alone > 0 ? 1 : changes_.size();
+    const auto done = commit(count);
     const auto returned = note_blocked(since);
-    if (!done && handle_failure(done.error())) {
-      succeeded = false;
-      break;
-    }
-    if (!done && done.error().code() == errc::invalid && next.size() > 1) {
-      alone = next.size();  // one change is invalid: write each alone so that the others succeed
+    if (!done && handle_failure(done.error())) return false;
+    if (!done && done.error().code() == errc::invalid && count > 1) {
+      alone = count;  // one change is invalid: write each alone so that the others succeed
       continue;
     }
     if (done) report_available();
     if (done && std::any_of(done->begin(), done->end(), [](const written& w) { return w.full; }))
       health_->report(availability::full, "it refuses writes; free space or raise its quota");
-    commit_timer_.answered(next.size(), returned);
+    commit_timer_.answered(count, returned);
     const std::size_t waiting = cell_->depth();  // before the answered callers send again
     {
       const wake_scope all{*answers_};
-      for (std::size_t i = 0; i < next.size(); ++i) {
-        reply_slot<written>& slot = written_[begun + i];
+      for (std::size_t i = 0; i < count; ++i) {
+        reply_slot<written>& slot = written_[i];
         if (!done) slot.answer(done.error());
         else if ((*done)[i].full)
           slot.answer(error{errc::limit, "the store is full: free some space"});
-        else slot.answer((*done)[i]);
+        else slot.answer(written{rewinds_.to_caller((*done)[i].version)});
       }
     }
-    begun += next.size();
+    changes_.erase(changes_.begin(), changes_.begin() + static_cast<std::ptrdiff_t>(count));
+    written_.erase(written_.begin(), written_.begin() + static_cast<std::ptrdiff_t>(count));
     if (alone > 0) --alone;
-    group_commit_.on_commit(next.size(), waiting, since, clock::now());
+    group_commit_.on_commit(count, waiting, since, clock::now());
   }
-  changes_.erase(changes_.begin(), changes_.begin() + static_cast<std::ptrdiff_t>(begun));
-  written_.erase(written_.begin(), written_.begin() + static_cast<std::ptrdiff_t>(begun));
-  return succeeded;
+  return true;
 }
 
 bool batcher::read() {
   std::size_t begun = 0;
-  bool succeeded = true;
+  bool succeeded = true, alone = false;
   while (begun < looks_.size()) {
     const auto since = clock::now();
+    const std::size_t count = alone ? 1 : looks_.size() - begun;
     auto found = [&]() -> result<std::vector<record>> {
       if (auto ready = open(); !ready) return ready.error();
       health_->await();
-      return all_->read_together(std::span{looks_}.subspan(begun));
+      return all_->read_together(std::span{looks_}.subspan(begun, count));
     }();
     const auto returned = note_blocked(since);
     if (!found && handle_failure(found.error())) {
       succeeded = false;
       break;
+    }
+    // The error does not say which read has caused it, so each is tried alone.
+    if (!found && count > 1) {
+      alone = true;
+      continue;
     }
     read_timer_.answered(found ? found->size() : 1, returned);
     if (!found) {
@@ -240,7 +280,10 @@ bool batcher::read() {
     }
     report_available();
     const wake_scope all{*answers_};
-    for (record& r : *found) read_[begun++].answer(std::move(r));
+    for (record& r : *found) {
+      r.version = rewinds_.to_caller(r.version);
+      read_[begun++].answer(std::move(r));
+    }
   }
   looks_.erase(looks_.begin(), looks_.begin() + static_cast<std::ptrdiff_t>(begun));
   read_.erase(read_.begin(), read_.begin() + static_cast<std::ptrdiff_t>(begun));

@@ -5,7 +5,9 @@
 #include <coppice/runtime/store/group_commit_private.hpp>
 #include <coppice/runtime/store/health_private.hpp>
 #include <coppice/runtime/store/request_timer_private.hpp>
+#include <coppice/runtime/store/rewind_detector_private.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
+#include <coppice/runtime/store/tombstone_sweeper_private.hpp>
 
 #include <chrono>
 #include <functional>
@@ -51,6 +53,9 @@ class batcher : public actor<change, look, work_now, probe_due> {
   void work();
   void send_later();
   result<void> open();
+  void check_marker(const record& found);
+  result<std::vector<written>> commit(std::size_t& count);
+  result<std::vector<written>> write_marker_apart();
   bool write();
   bool read();
   bool handle_failure(const error& why);
@@ -66,7 +71,8 @@ class batcher : public actor<change, look, work_now, probe_due> {
   std::shared_ptr<database> all_;  ///< null: it must be opened again after an error
   std::chrono::milliseconds pause_ = first_pause;
   group_commit group_commit_;
-  std::chrono::steady_clock::time_point sweep_at_{};
+  rewind_detector rewinds_;
+  tombstone_sweeper sweeper_;
   std::vector<change> changes_;
   std::vector<reply_slot<written>> written_;
   std::vector<look> looks_;

@@ -25,7 +25,8 @@ constexpr bool is_tombstone(std::string_view key, std::string_view value) noexce
 /// Holds the records, in a file or on remote servers. Functions block. Not thread-safe.
 ///
 /// Errors: `limit`, the store is full and nothing was written; `unreachable`, it does not respond
-/// and the outcome is unknown, so retry; `failed`, the same for a file, which must be opened again.
+/// and the outcome is unknown, so retry; `failed`, the same for a file, which must be opened again;
+/// `invalid`, one of the requests can never succeed, and nothing was written.
 class database {
  public:
   database() = default;
@@ -47,9 +48,11 @@ class database {
   virtual result<std::vector<record>> read_together(std::span<const look> all);
   /// Returns a number greater than all earlier ones and than the clock in microseconds.
   virtual result<std::uint64_t> take_number() = 0;
-  /// Deletes some or all of the tombstones that are older than a day. Called periodically; other
-  /// requests wait meanwhile.
-  virtual void sweep() {}
+  /// No later write gets a lower version, unless a clock goes back. 0: the engine needs no `sweep`.
+  virtual result<std::uint64_t> next_version() { return std::uint64_t{0}; }
+  /// Deletes some or all of the tombstones whose version is below the given one, and which are
+  /// older than a day by the wall clock. Other requests wait meanwhile. See `tombstone_sweeper`.
+  virtual void sweep(std::uint64_t /*below*/ = INT64_MAX) {}
   /// Returns some unused space to the file system, if that is due; other requests wait meanwhile.
   /// Call it between batches and once a second, and again after `shrink_interval` if it returns
   /// true.

@@ -54,6 +54,19 @@ bool health::connect(std::string_view id) {
   return true;
 }
 
+void health::report_rewind(std::uint64_t lost_transactions) {
+  lost_transactions_ += lost_transactions;
+  ++rewinds_;
+  if (log_) log_(true, rewind_report());
+}
+
+std::string health::rewind_report() const {
+  if (rewinds_ == 0) return {};
+  return "the store went back in time and has lost acknowledged commits, from up to " +
+         std::to_string(lost_transactions_) +
+         " of this node's transactions; see CoppiceStoreLostCommits in docs/operating/alerts.md";
+}
+
 outage::view health::current() const {
   const std::lock_guard lock{mutex_};
   return outage_.at(std::chrono::steady_clock::now());

@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <mutex>
 #include <set>
@@ -39,6 +40,8 @@ class health {
   void report(availability outcome, const std::string& reason = {});
   /// False: the store has another identity than at the first connection. An empty `id` is unknown.
   bool connect(std::string_view id);
+  /// The store has lost up to this many transactions of this node; see `rewind_detector`.
+  void report_rewind(std::uint64_t lost_transactions);
   bool is_admitted() const noexcept { return admitted_; }
 
   // For the node.
@@ -47,6 +50,10 @@ class health {
   bool has_connected() const noexcept { return connected_; }
   /// The `fingerprint`; empty if it is not known.
   std::string identity() const;
+  /// How often the store has lost commits of this process.
+  std::uint64_t rewinds() const noexcept { return rewinds_; }
+  /// Describes those losses to the operator. Empty if there was none.
+  std::string rewind_report() const;
 
  private:
   void log_change(const outage::view& now);
@@ -54,6 +61,7 @@ class health {
   const logger log_;
   const std::function<void()> on_connected_;
   std::atomic<bool> connected_{false}, admitted_{false};
+  std::atomic<std::uint64_t> rewinds_{0}, lost_transactions_{0};
   mutable std::mutex mutex_;
   outage outage_;
   std::string identity_;

@@ -51,6 +51,10 @@ struct server_options {
   /// When each kind of warning may be repeated.
   std::map<std::string, std::chrono::steady_clock::time_point> quiet_until{};
   std::stop_token stop{};  ///< see `database::stop`
+  std::uint64_t timeline = 0;  ///< of the last PostgreSQL primary; 0: unknown
+  /// Whether the next connection first compares the timelines of all servers.
+  bool compares_servers = true;
+  std::uint64_t revision = 0;  ///< the highest that etcd has reported
 };
 
 /// The format and identity of a cluster's store, on any kind of server.

@@ -4,19 +4,25 @@
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/relay_private.hpp>
 #include <coppice/runtime/single/detail/lease_manager.hpp>
+#include <coppice/runtime/store/batch_queue_private.hpp>
+#include <coppice/runtime/store/late_change_private.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
+#include <algorithm>
 #include <deque>
 #include <optional>
 #include <random>
 #include <set>
+#include <type_traits>
 #include <utility>
 #include <variant>
+#include <vector>
 
 namespace coppice::detail {
 
 struct store_step {};
+struct store_flush {};
 
 }  // namespace coppice::detail
 
@@ -31,6 +37,12 @@ struct memory_store::state {
   std::set<std::string> unavailable_for{};  ///< nodes
   const detail::core* crashing = nullptr;  ///< the system whose requests are no longer executed
   std::uint64_t connections = 0;
+  /// Each is owned by the registry that it points to, and so expires with its system.
+  std::vector<std::weak_ptr<detail::durable_registry*>> users{};
+
+  bool is_unavailable(const std::string& node) const {
+    return unavailable || unavailable_for.contains(node);
+  }
 };
 
 /// One process's view of the store: it executes requests in order, each in two steps.
@@ -49,7 +61,7 @@ class memory_store::connection : public actor<store::change, store::look, detail
   }
   void on(const detail::store_step&) {
     if (to_->crashing == &cell_->home()) return;
-    if (to_->unavailable || to_->unavailable_for.contains(node_)) {
+    if (to_->is_unavailable(node_)) {
       send_after(milliseconds{5}, detail::store_step{});
       return;
     }
@@ -81,6 +93,8 @@ class memory_store::connection : public actor<store::change, store::look, detail
   template <class Request>
   bool step(pending<Request>& request) {
     if (!request.reply) {
+      if constexpr (std::is_same_v<Request, store::change>)
+        store::expire_if_late(request.what, request.slot, cell_->now());
       request.reply = execute(request.what);
       return false;
     }
@@ -101,6 +115,83 @@ class memory_store::connection : public actor<store::change, store::look, detail
   std::deque<std::variant<commit, read>> requests_;
 };
 
+/// Like `connection`, but each step executes a batch or delivers the reply to one.
+class memory_store::batching_connection
+    : public actor<store::change, store::look, detail::store_flush, detail::store_step> {
+ public:
+  batching_connection(std::shared_ptr<state> to, std::string node, store_batching limits)
+      : to_(std::move(to)),
+        node_(std::move(node)),
+        limits_(limits),
+        random_(static_cast<std::minstd_rand::result_type>(to_->options.seed + to_->connections)),
+        requests_({limits.max_requests, limits.max_bytes, limits.max_pipelined_bytes,
+                   limits.max_change_bytes}) {}
+
+  void on(store::change c, reply_slot<store::written> slot) { add(std::move(c), std::move(slot)); }
+  void on(store::look l, reply_slot<store::record> slot) { add(std::move(l), std::move(slot)); }
+  void on(const detail::store_flush&) {
+    is_flush_due_ = false;
+    send_pending();
+  }
+  void on(const detail::store_step&) {
+    if (to_->crashing == &cell_->home()) return;
+    if (to_->is_unavailable(node_)) {
+      send_after(milliseconds{5}, detail::store_step{});
+      return;
+    }
+    const bool may_execute = replies_.size() < requests_.in_flight().size();
+    if (may_execute && (replies_.empty() || is_one_in(2))) execute_batch();
+    else deliver_reply();
+    is_step_due_ = false;
+    send_pending();
+  }
+
+ private:
+  template <class Request>
+  void add(Request request, reply_slot<typename Request::reply> slot) {
+    if (auto fits = requests_.check_size(request); !fits) return slot.answer(fits.error());
+    requests_.add(std::move(request), std::move(slot));
+    if (!std::exchange(is_flush_due_, true)) send(self(), detail::store_flush{});
+  }
+  bool is_one_in(std::uint32_t count) { return count > 0 && random_() % count == 0; }
+  void send_pending() {
+    requests_.start_batch(std::max<std::size_t>(limits_.max_in_flight, 1));
+    if (requests_.in_flight().empty() || std::exchange(is_step_due_, true)) return;
+    const auto most = static_cast<std::uint64_t>(to_->options.max_latency.count());
+    if (most == 0) send(self(), detail::store_step{});
+    else send_after(milliseconds{random_() % (most + 1)}, detail::store_step{});
+  }
+  void execute_batch() {
+    auto& [next, slots, look_slots, bytes] = requests_.in_flight(replies_.size());
+    for (std::size_t i = 0; i < slots.size(); ++i)
+      store::expire_if_late(next.changes[i], slots[i], cell_->now());
+    store::outcome& reply = replies_.emplace_back();
+    for (const store::change& c : next.changes) reply.changes.push_back(to_->records.write(c));
+    for (const store::look& l : next.looks) {
+      reply.looks.push_back(to_->records.read(l));
+      if (reply.looks.size() >= limits_.max_reads_per_reply) break;
+    }
+  }
+  void deliver_reply() {
+    if (!replies_.front().changes.empty() && is_one_in(to_->options.lose_one_reply_in))
+      return replies_.clear();
+    store::outcome reply = std::move(replies_.front());
+    replies_.pop_front();
+    auto done = requests_.finish_batch(reply.looks.size());
+    for (std::size_t i = 0; i < done.changes.size(); ++i) done.changes[i].answer(reply.changes[i]);
+    for (std::size_t i = 0; i < done.looks.size(); ++i)
+      done.looks[i].answer(std::move(reply.looks[i]));
+  }
+
+  const std::shared_ptr<state> to_;
+  const std::string node_;
+  const store_batching limits_;
+  std::minstd_rand random_;
+  store::batch_queue<reply_slot<store::written>, reply_slot<store::record>> requests_;
+  std::deque<store::outcome> replies_;  ///< to the leading batches in flight
+  bool is_flush_due_ = false, is_step_due_ = false;
+};
+
 memory_store::memory_store(memory_store_options options)
     : state_(std::make_shared<state>(state{options})) {}
 
@@ -110,9 +201,19 @@ void memory_store::attach(coppice::system& home, const std::string& node) {
   detail::core& core = detail::core_of(home);
   // Request ids rise from one process to the next.
   detail::context_of(core).last_request_id = ++state_->connections << 32;
-  const store::address address = home.spawn<connection>(
-      {.id = "coppice.store", .capacity = detail::lane::max_capacity}, state_, node);
-  detail::durable_registry::of(core).open_store = [address] { return store::address{address}; };
+  const spawn_options how{.id = "coppice.store", .capacity = detail::lane::max_capacity};
+  const std::optional<store_batching>& batching = state_->options.batching;
+  const store::address address =
+      batching ? store::address{home.spawn<batching_connection>(how, state_, node, *batching)}
+               : store::address{home.spawn<connection>(how, state_, node)};
+  detail::durable_registry& registry = detail::durable_registry::of(core);
+  const auto user = std::make_shared<detail::durable_registry*>(&registry);
+  registry.open_store = [address, user] { return store::address{address}; };
+  std::erase_if(state_->users, [](const auto& other) { return other.expired(); });
+  for (const auto& other : state_->users)
+    if (const auto alive = other.lock(); alive && *alive != &registry)
+      (*alive)->is_store_shared = registry.is_store_shared = true;
+  state_->users.push_back(user);
   detail::start_outbox_relay(home);
 }
 

@@ -6,8 +6,10 @@
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 /// A store for tests of durable actors, queues and singletons in virtual time.
@@ -27,12 +29,27 @@ class table;
 
 namespace testing {
 
+/// The limits with which a node of a cluster sends its requests to the store process. The defaults
+/// are the real ones. A request counts with its keys and values, and 64 bytes for each row.
+struct store_batching {
+  std::size_t max_requests = 4'096;  ///< changes in one batch, and as many reads
+  std::size_t max_bytes = std::size_t{8} << 20;  ///< of one batch, unless it has only one request
+  std::size_t max_in_flight = 8;  ///< batches
+  /// No further batch starts while this many bytes are in flight.
+  std::size_t max_pipelined_bytes = std::size_t{1} << 20;
+  std::size_t max_change_bytes = std::size_t{60} << 20;  ///< a larger request fails with `invalid`
+  std::size_t max_reads_per_reply = 4'096;  ///< a batch's further reads are sent again
+};
+
 struct memory_store_options {
   std::uint64_t seed = 0;  ///< of latencies and lost replies
   /// A request and its reply each take a random time up to this. 0: no virtual time passes.
   std::chrono::milliseconds max_latency{0};
   /// One reply to a commit in so many is lost, and the commit is sent again. 0: none is.
   std::uint32_t lose_one_reply_in = 0;
+  /// Sends requests in batches, with the code of a real node. Latency then applies to each batch,
+  /// and after a lost reply all batches in flight are sent again.
+  std::optional<store_batching> batching{};
 };
 
 /// Its records survive the trees, executors and simulated processes that use it. Use it on the
@@ -66,6 +83,7 @@ class memory_store {
  private:
   struct state;
   class connection;
+  class batching_connection;
   void attach(coppice::system& home, const std::string& node);
 
   const std::shared_ptr<state> state_;

@@ -61,6 +61,22 @@ TEST_CASE("a node is not ready before it reaches etcd, and degraded while etcd h
   servers::wait_until("both jobs", [&] { return alpha.handled() == 2; });
 }
 
+TEST_CASE("an idle node shows that etcd has lost its commits, and keeps serving") {
+  servers::etcd one{1};
+  observed_node alpha{{.url = one.url()}, {}};
+  alpha.await_healthy("coppice_store_rewinds_total 0");
+  one.back_up(one.file("snapshot"));
+  alpha.put(0, 1);
+
+  one.restore(one.file("snapshot"));
+
+  alpha.await("coppice_store_rewinds_total 1", 200, "has lost acknowledged commits");
+  CHECK(alpha.get("/api/members").body.find("has lost acknowledged commits") != std::string::npos);
+  servers::wait_until("a further job", [&] {
+    return alpha.node->outside().ask(alpha.jobs, job{1}, 5s).has_value();
+  });
+}
+
 TEST_CASE("an idle node is degraded while RabbitMQ hangs") {
   const servers::rabbitmq one{1};
   observed_node alpha{{}, {{.name = "jobs", .url = one.url()}}};

@@ -158,6 +158,22 @@ tests:
               summary: "The store of shop is unreachable or full for node b:1."
               runbook_url: docs/operating/alerts.md#coppicestoreunavailable
 
+  - name: the store loses commits of one node, which is restarted later
+    interval: 1m
+    input_series:
+      - {series: 'coppice_store_rewinds_total{job="shop",instance="a:1"}', values: 0x4 1x4 0x2}
+      - {series: 'coppice_store_rewinds_total{job="shop",instance="b:1"}', values: 0x12}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CoppiceStoreLostCommits, exp_alerts: []}
+      - eval_time: 5m
+        alertname: CoppiceStoreLostCommits
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, instance: "a:1"}
+            exp_annotations:
+              summary: "The store of shop has lost commits that node a:1 acknowledged."
+              runbook_url: docs/operating/alerts.md#coppicestorelostcommits
+      - {eval_time: 11m, alertname: CoppiceStoreLostCommits, exp_alerts: []}
+
   - name: 2 % of commits are slow, and reads are fast
     interval: 1m
     input_series:

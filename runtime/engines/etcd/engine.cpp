@@ -12,7 +12,8 @@ const detail::engine* etcd() noexcept {
                                              .check_url = &detail::parse_url,
                                              .open_store = &store::open_etcd,
                                              .read_snapshot = &store::read_etcd_snapshot,
-                                             .write_snapshot = &store::write_etcd_snapshot};
+                                             .write_snapshot = &store::write_etcd_snapshot,
+                                             .max_value_bytes = 1'200'000};
   return &descriptor;
 }
 

@@ -83,6 +83,20 @@ bool fits(const change& c) {
   return operations_of(c) + 2 <= etcd_operations && bytes_of(c) <= etcd_bytes;
 }
 
+/// A large change is committed before its rows are placed. A row that etcd then refused would block
+/// its record and all scans for ever.
+result<void> check_row_sizes(const change& c) {
+  constexpr std::size_t key_shown = 100;
+  // etcd's default for `max-request-bytes`, less the other keys of the transaction.
+  constexpr std::size_t limit = (std::size_t{3} << 19) - (std::size_t{16} << 10);
+  for (const piece& row : c.pieces)
+    if (const std::size_t bytes = row.key.size() + row.value.size(); bytes > limit)
+      return error{errc::invalid, "etcd: the row '" + row.key.substr(0, key_shown) +
+                                      "' is too large: it has " + std::to_string(bytes) +
+                                      " bytes, and the limit is " + std::to_string(limit)};
+  return {};
+}
+
 // ---- writing ------------------------------------------------------------------------------------
 
 std::size_t etcd::max_changes_per_write(std::span<const change> all) const {
@@ -97,6 +111,8 @@ std::size_t etcd::max_changes_per_write(std::span<const change> all) const {
 }
 
 result<std::vector<written>> etcd::write(std::span<const change> all) {
+  for (const change& c : all)
+    if (auto sizes = check_row_sizes(c); !sizes) return sizes.error();
   std::vector<written> outcomes(all.size());
   std::vector<small_change> small;
   for (std::size_t i = 0; i < all.size(); ++i) {

@@ -36,7 +36,11 @@ result<void> etcd_session::open() {
   if (!mark) return mark.error();
   options_.id = mark->id;
   const std::string_view servers = text_of(part_of(*found, "header"), "cluster_id");
-  if (!options_.servers_id.empty() && options_.servers_id != servers) ++options_.restored;
+  // Servers that were restored from a copy of their directories keep their id.
+  if ((!options_.servers_id.empty() && options_.servers_id != servers) ||
+      revision_in(*found) < options_.revision)
+    ++options_.restored;
+  options_.revision = revision_in(*found);
   options_.servers_id = servers;
   mark_ = std::move(stored);
   line_.keep_connection();
@@ -52,6 +56,7 @@ result<boost::json::value> etcd_session::post(const char* path, std::string_view
   if (!response && response.error().code() == errc::limit && make_room_in_etcd(line_, options_) &&
       repeatable)
     response = line_.post(path, body, timeout);
+  if (response && is_open) options_.revision = std::max(options_.revision, revision_in(*response));
   if (response) return response;
   if (mentions(response.error(), "lease not found")) lease_until_ = {};
   if (is_open && response.error().code() == errc::unreachable)

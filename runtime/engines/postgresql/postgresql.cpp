@@ -13,6 +13,8 @@ namespace pg {
 namespace {
 
 constexpr std::size_t max_batch_bytes = std::size_t{16} << 20, max_batch_changes = 500;
+/// The server closes a connection that sends a message of 1 GiB.
+constexpr std::size_t max_change_bytes = std::size_t{512} << 20;
 /// Lower than for changes, because the size of the records is not known in advance.
 constexpr std::size_t max_batch_reads = 64;
 
@@ -36,7 +38,8 @@ class postgresql final : public database {
   result<record> read(const look& l) override;
   result<std::vector<record>> read_together(std::span<const look> all) override;
   result<std::uint64_t> take_number() override;
-  void sweep() override;
+  result<std::uint64_t> next_version() override;
+  void sweep(std::uint64_t below) override;
 
  private:
   result<rows> apply(std::span<const change> all);
@@ -126,6 +129,11 @@ result<rows> postgresql::apply(std::span<const change> all) {
 }
 
 result<std::vector<written>> postgresql::write(std::span<const change> all) {
+  for (const change& c : all)
+    if (c.bytes() > max_change_bytes)
+      return failure("a commit of " + std::to_string(c.bytes()) +
+                         " bytes is too large; the limit is " + std::to_string(max_change_bytes),
+                     errc::invalid);
   const auto done = apply(all);
   if (!done) return done.error();
   options_.timeout = connection::default_timeout;
@@ -173,11 +181,17 @@ result<std::uint64_t> postgresql::take_number() {
   return next->front().number(0, 0);
 }
 
-void postgresql::sweep() {
+result<std::uint64_t> postgresql::next_version() {
+  const auto now = server_.transact({{read_clock}});
+  if (!now) return now.error();
+  return now->front().number(0, 0);
+}
+
+void postgresql::sweep(std::uint64_t below) {
   const std::string prefix = cluster_.prefix + std::string{actor_record_prefix};
   // The next sweep makes up for a failure.
-  static_cast<void>(
-      server_.transact({{lock_for_write, {cluster_.lock}}, {drop_tombstones, {prefix}}}));
+  static_cast<void>(server_.transact(
+      {{lock_for_write, {cluster_.lock}}, {drop_tombstones, {prefix, int8(below)}}}));
 }
 
 }  // namespace

@@ -39,6 +39,11 @@ inline constexpr statement apply_settings{R"(
     set_config('plan_cache_mode', 'force_generic_plan', $1))"};
 inline constexpr std::string_view for_session{"\0", 1}, for_transaction{"\1", 1};
 
+/// The name of a WAL file begins with its timeline. Returns no row on a standby.
+inline constexpr statement read_timeline{R"(
+  SELECT ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int8
+  WHERE NOT pg_is_in_recovery())"};
+
 // ---- tables -------------------------------------------------------------------------------------
 
 inline constexpr statement find_relation{"SELECT WHERE to_regclass($1::text) IS NOT NULL"};
@@ -68,6 +73,12 @@ inline constexpr statement find_store{R"(
   SELECT format, id, number FROM coppice_stores
   WHERE cluster = convert_from($1::bytea, 'UTF8'))",
                                       "find_store"};
+
+/// Returns a row for five minutes after an operator has accepted a lower timeline.
+inline constexpr statement find_timeline_acceptance{R"(
+  SELECT FROM coppice_stores
+  WHERE cluster = convert_from($1::bytea, 'UTF8') || '/accept-timeline'
+    AND abs(extract(epoch FROM now()) - number) < 300)"};
 
 /// Returns no row unless the store's identity is $2. A counter that is ahead of the clock advances
 /// by a second, because a node's request ids use the range up to the next number.
@@ -161,14 +172,17 @@ inline constexpr statement read_rows{R"(
   WHERE bytes <= $5::int8 OR n = 1 ORDER BY key)",
                                      "read_rows"};
 
+inline constexpr statement read_clock{
+    "SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::int8"};
+
 /// Scans all of a small table, and about 200 random pages of a large one. $1 is the key prefix of
-/// this cluster's durable actors.
+/// this cluster's durable actors, and only versions below $2 are deleted.
 inline constexpr statement drop_tombstones{R"(
   DELETE FROM coppice_records r USING (
     SELECT key, version FROM coppice_records TABLESAMPLE SYSTEM
       (least(100, 200 * 8192 * 100.0 / greatest(pg_relation_size('coppice_records'), 1)))
     WHERE substr(key, 1, length($1::bytea)) = $1::bytea AND substr(value, 1, 1) = '\x03'
-      AND version < (extract(epoch FROM now()) * 1000000)::int8 - 86400000000) old
+      AND version < least($2::int8, (extract(epoch FROM now()) * 1000000)::int8 - 86400000000)) old
   WHERE r.key = old.key AND r.version = old.version)"};
 
 // ---- backup and restore -------------------------------------------------------------------------

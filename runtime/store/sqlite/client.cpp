@@ -2,10 +2,12 @@
 #include <coppice/runtime/store/sqlite/client_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/store/late_change_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 namespace coppice::store {
 
@@ -13,10 +15,6 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// The limits for one batch.
-constexpr std::size_t max_requests_per_batch = 4'096, max_bytes_per_batch = std::size_t{8} << 20;
-/// No further batch starts while this many bytes of changes are in flight.
-constexpr std::size_t max_pipelined_bytes = std::size_t{1} << 20;
 /// A batch without a reply after this time is considered lost.
 constexpr auto answer_time = 10s;
 constexpr auto between_tries = 10ms;
@@ -28,6 +26,7 @@ store_client::store_client(std::string socket, std::shared_ptr<health> state,
     : socket_(std::move(socket)),
       health_(std::move(state)),
       watch_(std::move(watch)),
+      rewinds_(detail::context_of(*cell_).node, random_process_id()),
       batch_complete_(cell_->home(),
                       [to = detail::cell_ptr{cell_}] {
                         auto* const signal = new detail::event_node<ask_now>({});
@@ -42,14 +41,17 @@ void store_client::started() {
 }
 
 void store_client::on(change c, reply_slot<written> slot) {
+  if (auto fits = requests_.check_size(c); !fits) return slot.answer(fits.error());
   commit_timer_.arrived(std::chrono::steady_clock::now());
-  changes_.emplace_back(std::move(c), std::move(slot));
+  c.seen = rewinds_.to_store(c.seen);
+  requests_.add(std::move(c), std::move(slot));
   batch_complete_.schedule();
 }
 
 void store_client::on(look l, reply_slot<record> slot) {
+  if (auto fits = requests_.check_size(l); !fits) return slot.answer(fits.error());
   read_timer_.arrived(std::chrono::steady_clock::now());
-  looks_.emplace_back(std::move(l), std::move(slot));
+  requests_.add(std::move(l), std::move(slot));
   batch_complete_.schedule();
 }
 
@@ -66,6 +68,7 @@ void store_client::report_unreachable() {
 void store_client::connect() {
   greeted_ = awaits_reading_ = awaits_writing_ = false;
   sent_ = 0;
+  rewinds_.request_check();
   line_ = framed_connection{dial(socket_)};
   if (!line_.is_open()) return report_unreachable();
   watch_->watch(line_.socket());
@@ -79,11 +82,11 @@ void store_client::send_pending() {
   if (std::uint64_t none = 0; admitted && first_number_ != 0)  // ids outlast a store restart
     detail::context_of(*cell_).last_request_id.compare_exchange_strong(
         none, std::exchange(first_number_, 0) << calls_per_number);
-  if (line_.is_open()) {
-    if (greeted_ && admitted && may_start_batch()) start_batch();
-    if (greeted_) send_batches();
-    line_.send();
+  if (line_.is_open() && !rewinds_.needs_check()) {
+    if (admitted) start_batch();
+    send_batches();
   }
+  line_.send();
   if (line_.is_open()) await();
   // Setting the timer again would postpone it for as long as requests keep arriving.
   if ((!line_.is_open() || !admitted) && !std::exchange(awaits_retry_, true))
@@ -96,44 +99,41 @@ void store_client::on(const try_again&) {
   send_pending();
 }
 
-bool store_client::may_start_batch() const {
-  if ((changes_.empty() && looks_.empty()) || asked_.size() >= max_in_flight_) return false;
-  std::size_t bytes = 0;
-  for (const question& q : asked_) bytes += q.bytes;
-  return bytes < max_pipelined_bytes;
+void store_client::start_batch() {
+  request_queue::entry* const next = requests_.start_batch(max_in_flight_);
+  if (!next) return;
+  if (requests_.in_flight().size() == 1) waiting_since_ = std::chrono::steady_clock::now();
+  if (!keeps_pieces_) refuse_pieces(*next);
+  else if (rewinds_.should_mark(next->what.changes))
+    next->what.changes.push_back(rewinds_.next_pipelined_marker());
+  health_->await();
 }
 
-void store_client::start_batch() {
-  const auto now = std::chrono::steady_clock::now();
-  if (asked_.empty()) waiting_since_ = now;
-  question& q = asked_.emplace_back();
-  while (!changes_.empty() && q.changes.size() < max_requests_per_batch &&
-         q.bytes < max_bytes_per_batch) {
-    auto& [what, slot] = changes_.front();
-    if (!what.pieces.empty() && !keeps_pieces_) {
-      commit_timer_.answered(1, now);
-      slot.answer(
-          error{errc::unreachable,
-                "the store process is an older build that does not support queues: stop it, "
-                "and `coppice up` starts it again"});
-      changes_.pop_front();
+void store_client::refuse_pieces(request_queue::entry& in) {
+  std::vector<change> all = std::exchange(in.what.changes, {});
+  std::vector<reply_slot<written>> slots = std::exchange(in.changes, {});
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (all[i].pieces.empty()) {
+      in.what.changes.push_back(std::move(all[i]));
+      in.changes.push_back(std::move(slots[i]));
       continue;
     }
-    q.bytes += what.bytes();
-    q.what.changes.push_back(std::move(what));
-    q.changes.push_back(std::move(slot));
-    changes_.pop_front();
+    commit_timer_.answered(1, std::chrono::steady_clock::now());
+    slots[i].answer(error{errc::unreachable,
+                          "the store process is an older build that does not support queues: stop "
+                          "it, and `coppice up` starts it again"});
   }
-  for (; !looks_.empty() && q.looks.size() < max_requests_per_batch; looks_.pop_front()) {
-    q.what.looks.push_back(std::move(looks_.front().first));
-    q.looks.push_back(std::move(looks_.front().second));
-  }
-  health_->await();
 }
 
 /// After a reconnect, the server may be an older build that accepts fewer batches at once.
 void store_client::send_batches() {
-  for (; sent_ < std::min(asked_.size(), max_in_flight_); ++sent_) line_.put(asked_[sent_].what);
+  for (; sent_ < std::min(requests_.in_flight().size(), max_in_flight_); ++sent_) {
+    request_queue::entry& next = requests_.in_flight(sent_);
+    const detail::tick now = cell_->home().clock.read();
+    for (std::size_t i = 0; i < next.changes.size(); ++i)
+      expire_if_late(next.what.changes[i], next.changes[i], now);
+    line_.put(next.what);
+  }
 }
 
 void store_client::await() {
@@ -163,58 +163,80 @@ void store_client::greet(const welcome& back) {
   greeted_ = true;
   keeps_pieces_ = back.protocol >= 2;
   max_in_flight_ = std::max<std::size_t>(back.batches_in_flight, 1);
-  if (asked_.empty()) health_->report(availability::available);
+  line_.put(batch{{}, {look{rewinds_.key()}}});
+  waiting_since_ = std::chrono::steady_clock::now();
+}
+
+void store_client::check_marker(const outcome& answer) {
+  if (answer.looks.empty()) {
+    health_->report(availability::unreachable, answer.why);
+    return line_.close();
+  }
+  if (requests_.in_flight().empty()) health_->report(availability::available);
+  if (const std::uint64_t lost = rewinds_.check(answer.looks.front())) {
+    requests_.for_each_change(&rewind_detector::invalidate);
+    health_->report_rewind(lost);
+  }
 }
 
 void store_client::read_replies() {
   line_.receive();
   if (welcome back; !greeted_ && line_.get(back)) greet(back);
+  if (outcome answer; greeted_ && rewinds_.needs_check() && line_.get(answer)) check_marker(answer);
   for (outcome answer; sent_ > 0 && line_.get(answer); answer = {}) take_answer(answer);
   send_pending();
 }
 
 void store_client::on(const look_after&) {
   const auto now = std::chrono::steady_clock::now();
-  if (!asked_.empty() && now - waiting_since_ > answer_time) {
+  const bool is_waiting = !requests_.in_flight().empty() || (greeted_ && rewinds_.needs_check());
+  if (is_waiting && now - waiting_since_ > answer_time) {
     waiting_since_ = now;
     line_.close();
   }
   if (!greeted_ && health_->current().state != availability::unreachable) report_unreachable();
-  if (!asked_.empty()) health_->await();
-  else if (changes_.empty() && looks_.empty()) send(self(), look{probe_key});
+  if (is_waiting) health_->await();
+  else if (!requests_.has_waiting()) send(self(), look{probe_key});
   read_replies();
 }
 
 void store_client::take_answer(outcome& answer) {
-  question q = std::move(asked_.front());
-  asked_.pop_front();
+  const batch& asked = requests_.in_flight().front().what;
+  const bool has_results =
+      answer.changes.size() == asked.changes.size() && answer.looks.size() <= asked.looks.size();
+  const bool has_failed = answer.code != 0 || !has_results;
+  if (!has_results) answer.looks.clear();
+  request_queue::entry done = requests_.finish_batch(
+      has_results ? answer.looks.size() + (has_failed ? 1 : 0) : asked.looks.size());
   --sent_;
   const auto now = waiting_since_ = std::chrono::steady_clock::now();
-  commit_timer_.answered(q.changes.size(), now);
-  if (answer.code == 0 && answer.changes.size() == q.changes.size() &&
-      answer.looks.size() <= q.looks.size()) {
-    read_timer_.answered(answer.looks.size(), now);
-    const auto refused = [](const written& w) { return w.full; };
-    if (std::none_of(answer.changes.begin(), answer.changes.end(), refused))
-      health_->report(availability::available);
-    else health_->report(availability::full, "its disk has no space left; free some");
-    for (std::size_t i = 0; i < q.changes.size(); ++i) {
-      if (answer.changes[i].full)
-        q.changes[i].answer(error{errc::limit, "the disk of the store is full: free some space"});
-      else q.changes[i].answer(answer.changes[i]);
-    }
-    // Send again the reads that did not fit into the reply.
-    for (std::size_t i = q.looks.size(); i-- > answer.looks.size();)
-      looks_.emplace_front(std::move(q.what.looks[i]), std::move(q.looks[i]));
-    for (std::size_t i = 0; i < answer.looks.size(); ++i)
-      q.looks[i].answer(std::move(answer.looks[i]));
-    return;
+  commit_timer_.answered(done.changes.size(), now);
+  read_timer_.answered(done.looks.size(), now);
+  if (has_results) answer_changes(done, answer);
+  for (std::size_t i = 0; i < answer.looks.size(); ++i) {
+    answer.looks[i].version = rewinds_.to_caller(answer.looks[i].version);
+    done.looks[i].answer(std::move(answer.looks[i]));
   }
-  read_timer_.answered(q.looks.size(), now);
+  if (!has_failed) return;
   const error why{answer.code ? static_cast<errc>(answer.code) : errc::failed, answer.why};
-  health_->report(availability::unreachable, answer.why);
-  for (auto& slot : q.changes) slot.answer(why);
-  for (auto& slot : q.looks) slot.answer(why);
+  if (why.code() != errc::invalid) health_->report(availability::unreachable, answer.why);
+  if (!has_results)
+    for (auto& slot : done.changes) slot.answer(why);
+  for (std::size_t i = answer.looks.size(); i < done.looks.size(); ++i) done.looks[i].answer(why);
+}
+
+void store_client::answer_changes(request_queue::entry& done, const outcome& answer) {
+  const auto refused = [](const written& w) { return w.full; };
+  if (std::any_of(answer.changes.begin(), answer.changes.end(), refused))
+    health_->report(availability::full, "its disk has no space left; free some");
+  else if (answer.code == 0) health_->report(availability::available);
+  if (done.what.changes.size() > done.changes.size())
+    rewinds_.on_written(done.what.changes.back(), answer.changes.back());
+  for (std::size_t i = 0; i < done.changes.size(); ++i) {
+    if (answer.changes[i].full)
+      done.changes[i].answer(error{errc::limit, "the disk of the store is full: free some space"});
+    else done.changes[i].answer(written{rewinds_.to_caller(answer.changes[i].version)});
+  }
 }
 
 }  // namespace coppice::store

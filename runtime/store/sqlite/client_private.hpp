@@ -2,18 +2,17 @@
 #pragma once
 
 #include <coppice/runtime/base/socket_watch_private.hpp>
+#include <coppice/runtime/store/batch_queue_private.hpp>
 #include <coppice/runtime/store/database_private.hpp>
 #include <coppice/runtime/store/health_private.hpp>
 #include <coppice/runtime/store/request_timer_private.hpp>
+#include <coppice/runtime/store/rewind_detector_private.hpp>
 #include <coppice/runtime/store/sqlite/deferred_signal_private.hpp>
 #include <coppice/runtime/store/sqlite/socket_private.hpp>
 
 #include <chrono>
-#include <deque>
 #include <memory>
 #include <string>
-#include <utility>
-#include <vector>
 
 namespace coppice::store {
 
@@ -25,14 +24,6 @@ struct line_ready {
 };
 struct look_after {};
 struct try_again {};
-
-/// A batch, and the reply slots of its requests.
-struct question {
-  batch what{};
-  std::vector<reply_slot<written>> changes{};
-  std::vector<reply_slot<record>> looks{};
-  std::size_t bytes = 0;  ///< of its changes
-};
 
 /// The client of a cluster's store process on this machine. A batch holds the requests of all
 /// actors that were ready to run together. Several batches may be in flight, so a request joins the
@@ -57,15 +48,19 @@ class store_client : public actor<change, look, ask_now, line_ready, look_after,
   void on(const try_again&);
 
  private:
+  using request_queue = batch_queue<reply_slot<written>, reply_slot<record>>;
+
   void send_pending();
   void read_replies();
   void connect();
   void greet(const welcome& back);
-  bool may_start_batch() const;
+  void check_marker(const outcome& answer);
   void start_batch();
+  void refuse_pieces(request_queue::entry& in);
   void send_batches();
   void await();
   void take_answer(outcome& answer);
+  void answer_changes(request_queue::entry& done, const outcome& answer);
   void report_unreachable();
 
   const std::string socket_;
@@ -76,10 +71,9 @@ class store_client : public actor<change, look, ask_now, line_ready, look_after,
   bool may_connect_ = true;  ///< limits reconnects: the server may close each connection at once
   bool keeps_pieces_ = false;  ///< the store process supports `change::pieces`
   bool greeted_ = false, awaits_reading_ = false, awaits_writing_ = false, awaits_retry_ = false;
-  std::deque<std::pair<change, reply_slot<written>>> changes_;
-  std::deque<std::pair<look, reply_slot<record>>> looks_;
-  std::deque<question> asked_;  ///< the unanswered batches, oldest first
-  std::size_t sent_ = 0;  ///< how many of them were sent on the current connection
+  request_queue requests_;
+  rewind_detector rewinds_;
+  std::size_t sent_ = 0;  ///< how many batches in flight were sent on the current connection
   std::size_t max_in_flight_ = 1;  ///< see `welcome::batches_in_flight`
   time_point waiting_since_{};  ///< for the reply to the oldest batch
   deferred_signal batch_complete_;

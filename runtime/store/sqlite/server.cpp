@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/store/sqlite/server_private.hpp>
 
+#include <coppice/runtime/store/batch_queue_private.hpp>
+#include <coppice/runtime/store/rewind_detector_private.hpp>
 #include <coppice/runtime/store/sqlite/copy_private.hpp>
 #include <coppice/runtime/store/sqlite/snapshot_private.hpp>
 
@@ -21,7 +23,6 @@ namespace {
 constexpr std::size_t max_connections = 1'000;
 /// For each client. Further batches stay in its connection's buffer.
 constexpr std::uint32_t max_batches_in_flight = 8;
-constexpr auto sweep_every = 1h;
 constexpr auto idle_poll = 1'000ms, copy_poll = 10ms;
 constexpr int missing_file_poll_ms = 100;
 /// About a second of work for a slow disk, and far below the maximum message size.
@@ -29,6 +30,18 @@ constexpr std::size_t max_reply_bytes = std::size_t{16} << 20;
 
 bool has_writes(std::span<const change> all) {
   return std::any_of(all.begin(), all.end(), [](const change& c) { return !c.confirms; });
+}
+
+/// `group_commit` counts callers, and a commit marker has none.
+std::size_t callers_of(std::span<const change> all) {
+  return static_cast<std::size_t>(std::count_if(
+      all.begin(), all.end(), [](const change& c) { return c.key != commit_marker_prefix; }));
+}
+
+std::size_t reply_bytes(const record& r) {
+  std::size_t bytes = r.value.size() + row_overhead_bytes;
+  for (const piece& p : r.rows) bytes += p.key.size() + p.value.size() + row_overhead_bytes;
+  return bytes;
 }
 
 void poll_for(std::vector<pollfd>& all, std::chrono::nanoseconds timeout) {
@@ -102,10 +115,7 @@ result<void> server::serve(int stop) {
                      static_cast<short>(POLLIN | (n->line.has_more_to_write() ? POLLOUT : 0)), 0});
     const bool has_work = file_->shrink() || copy_.valid();
     poll_for(all, time_until_transaction().value_or(has_work ? copy_poll : idle_poll));
-    if (const auto now = std::chrono::steady_clock::now(); now >= sweep_at_) {
-      file_->sweep();
-      sweep_at_ = now + sweep_every;
-    }
+    sweeper_.run(*file_, std::chrono::steady_clock::now());
     if (all[0].revents) return {};
     if (all[1].revents) accept_node();
     for (std::size_t i = 2; i < all.size(); ++i)
@@ -158,7 +168,7 @@ result<void> server::read_request(node& n) {
 std::size_t server::waiting_changes() const {
   std::size_t changes = 0;
   for (const auto& n : nodes_)
-    for (const batch& b : n->asked) changes += b.changes.size();
+    for (const batch& b : n->asked) changes += callers_of(b.changes);
   return changes;
 }
 
@@ -203,7 +213,8 @@ result<void> server::answer_all() {
     if (auto in_place = answer(*n, versions); !in_place) return in_place;
   if (!flushed) return {};
   if (auto status = read_requests(); !status) return status;
-  group_commit_.on_commit(all.size(), waiting_changes(), began, std::chrono::steady_clock::now());
+  group_commit_.on_commit(callers_of(all), waiting_changes(), began,
+                          std::chrono::steady_clock::now());
   return {};
 }
 
@@ -236,13 +247,19 @@ result<void> server::read(const batch& b, outcome& o, std::size_t& bytes) {
   for (const look& l : b.looks) {
     if (bytes > max_reply_bytes) break;
     auto found = file_->read(l);
+    const std::size_t size = found ? reply_bytes(*found) : 0;
+    // Only a single process can have written such a record.
+    if (size > framed_connection::max_payload_bytes)
+      found = error{errc::invalid, "a record of " + std::to_string(size) +
+                                       " bytes is too large for a reply of the store process"};
     if (!found) {
       if (found.error().code() == errc::unreachable) return found.error();
-      o = {static_cast<std::uint8_t>(found.error().code()), found.error().why()->what};
+      o.code = static_cast<std::uint8_t>(found.error().code());
+      o.why = found.error().why()->what;
       break;
     }
-    bytes += found->value.size();
-    for (const piece& p : found->rows) bytes += p.key.size() + p.value.size();
+    if (bytes > 0 && bytes + size > max_reply_bytes) break;
+    bytes += size;
     o.looks.push_back(std::move(*found));
   }
   return {};

@@ -4,6 +4,7 @@
 #include <coppice/runtime/store/group_commit_private.hpp>
 #include <coppice/runtime/store/sqlite/socket_private.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
+#include <coppice/runtime/store/tombstone_sweeper_private.hpp>
 
 #include <chrono>
 #include <cstddef>
@@ -64,7 +65,7 @@ class server {
   const int listening_;
   std::vector<std::unique_ptr<node>> nodes_;
   group_commit group_commit_;
-  std::chrono::steady_clock::time_point sweep_at_{};
+  tombstone_sweeper sweeper_;
   // For `batch::copy_to`.
   std::future<result<void>> copy_;
   std::jthread copy_thread_;

@@ -33,8 +33,11 @@ struct batch {
   /// A path to copy the store to. Used if either side has no `backup_listener`.
   std::string copy_to{};
 };
+/// The client sends the reads again that have no result in `looks`.
 struct outcome {
-  std::uint8_t code = 0;  ///< 0: success
+  /// 0: success. Otherwise the first read without a result has failed. An older build then sends no
+  /// results at all.
+  std::uint8_t code = 0;
   std::string why{};
   std::vector<written> changes{};
   std::vector<record> looks{};
@@ -50,8 +53,10 @@ int dial(const std::string& path) noexcept;
 /// Frames messages on a stream, each with a four-byte length prefix. Never blocks.
 class framed_connection {
  public:
-  /// Larger than any batch.
+  /// A larger message closes the connection.
   static constexpr std::size_t max_bytes = std::size_t{64} << 20;
+  /// The limit for one request or one result. The rest is for what else its message holds.
+  static constexpr std::size_t max_payload_bytes = std::size_t{60} << 20;
 
   framed_connection() noexcept = default;
   explicit framed_connection(int socket) noexcept : socket_(socket) {}

@@ -130,6 +130,7 @@ result<void> sqlite_file::prepare(std::chrono::milliseconds wait, bool may_make,
   page_bytes_ = select_number(db_, "PRAGMA page_size");
   reserved_ = select_number(db_, "SELECT version FROM store");
   first_ = last_ = std::max(reserved_, microseconds_now());
+  anchor_uptime();
   create_tombstone_index(db_);
   id_ = select_bytes(db_, "SELECT id FROM store");
   // This replaces automatic checkpoints, so the main file changes only in `checkpoint`.
@@ -218,8 +219,14 @@ bool sqlite_file::checkpoint(bool truncate_wal) {
 /// Nodes derive request ids from numbers and rely on their rising with time, also while the wall
 /// clock is behind the counter. At half speed, the wall clock eventually catches up.
 std::uint64_t sqlite_file::uptime_number() const {
-  const auto uptime = std::chrono::steady_clock::now() - opened_at_;
-  return first_ + static_cast<std::uint64_t>(uptime / std::chrono::microseconds{2});
+  const auto uptime = std::chrono::steady_clock::now() - anchored_at_;
+  return anchor_ + static_cast<std::uint64_t>(uptime / std::chrono::microseconds{2});
+}
+
+/// Numbers rise with time from here, even if the wall clock has run ahead and is then corrected.
+void sqlite_file::anchor_uptime() {
+  anchor_ = last_;
+  anchored_at_ = std::chrono::steady_clock::now();
 }
 
 std::uint64_t sqlite_file::write_one(const change& c, int& code) {
@@ -284,6 +291,8 @@ result<std::vector<written>> sqlite_file::commit(std::span<const change> all, bo
   last_ = before;
   const bool undone = sqlite3_get_autocommit(db_) || run("ROLLBACK") == SQLITE_OK;
   if (code == SQLITE_FULL && undone) return wrong(errc::limit, full_disk);
+  if (code == SQLITE_TOOBIG && undone)
+    return wrong(errc::invalid, "a record is too large for SQLite: " + why);
   return wrong(errc::failed, "could not be written: " + why);
 }
 
@@ -299,10 +308,17 @@ result<std::uint64_t> sqlite_file::take_number() {
     if (got != SQLITE_DONE && got != SQLITE_FULL)
       return wrong(errc::failed, "could not be written: " + std::string{sqlite3_errstr(got)});
   }
-  return last_ = next;
+  last_ = next;
+  anchor_uptime();
+  return next;
 }
 
-void sqlite_file::sweep() {
+result<std::uint64_t> sqlite_file::next_version() {
+  const std::lock_guard lock{mutex_};
+  return last_ + 1;
+}
+
+void sqlite_file::sweep(std::uint64_t below) {
   const std::lock_guard lock{mutex_};
   if (!verify_files()) return;
   constexpr std::uint64_t day = 86'400'000'000;
@@ -311,7 +327,7 @@ void sqlite_file::sweep() {
   const std::string sql =
       "DELETE FROM records WHERE substr(key, 1, 2) = CAST('s/' AS BLOB)"
       " AND substr(value, 1, 1) = x'03' AND version < " +
-      std::to_string(microseconds_now() - day);
+      std::to_string(std::min(below, std::max(microseconds_now(), day) - day));
   run(sql.c_str());  // the next sweep makes up for a failure
   static_cast<void>(finish_write());
 }

@@ -58,7 +58,8 @@ class sqlite_file : public database {
   result<record> read(const look& l) override;
   /// A version that no record will have.
   result<std::uint64_t> take_number() override;
-  void sweep() override;
+  result<std::uint64_t> next_version() override;
+  void sweep(std::uint64_t below = INT64_MAX) override;
   bool shrink() override;
   /// Fails like a request if the files are no longer in place.
   result<void> check();
@@ -91,11 +92,11 @@ class sqlite_file : public database {
   std::uint64_t free_bytes();
   bool release_pages(const shrink_policy::step& step);
   std::uint64_t uptime_number() const;
+  void anchor_uptime();
 
   std::mutex mutex_;  ///< shares the connection with the backup thread
   std::unique_ptr<sqlite_watch> watch_;
   std::unique_ptr<backup_listener> backups_;
-  const std::chrono::steady_clock::time_point opened_at_ = std::chrono::steady_clock::now();
   std::chrono::steady_clock::time_point verified_until_{};
   int wal_frames_ = 0;
   int running_copies_ = 0;
@@ -104,6 +105,8 @@ class sqlite_file : public database {
   sqlite3* db_ = nullptr;
   std::uint64_t last_ = 0;  ///< the last version issued
   std::uint64_t first_ = 0;  ///< before the first one of this process
+  std::uint64_t anchor_ = 0;  ///< the last value that may have come from the wall clock
+  std::chrono::steady_clock::time_point anchored_at_{};
   std::uint64_t reserved_ = 0;  ///< the counter in the file; no higher version has been issued
   std::uint64_t page_bytes_ = 0;
   shrink_policy shrinking_;
