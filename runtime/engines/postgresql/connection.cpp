@@ -25,7 +25,8 @@ std::string one_line(std::string text) {
   return text;
 }
 
-PGconn* connect_to(const server_options& to, const std::string& password) {
+PGconn* connect_to(const server_options& to, const std::string& password,
+                   const std::optional<detail::url_host>& only) {
   std::vector<const char*> names, values;
   const auto set = [&](const char* name, const char* value) {
     if (*value == '\0') return;
@@ -42,6 +43,14 @@ PGconn* connect_to(const server_options& to, const std::string& password) {
   set("keepalives_interval", connect_seconds);
   if (!to.ca.empty()) set("sslmode", "verify-full");
   set("dbname", to.url.c_str());
+  std::string port;
+  if (only) {
+    // A URL without ports gives libpq a list of empty ones, which does not suit a single host.
+    if (only->port != 0) port = std::to_string(only->port);
+    else if (to.url.find("://") != std::string::npos) port = "5432";
+    set("host", only->name.c_str());
+    set("port", port.c_str());
+  }
   set("password", password.c_str());
   set("sslrootcert", to.ca.c_str());
   set("sslcert", to.certificate.c_str());
@@ -71,7 +80,8 @@ error statement_error(const PGresult* failed) {
 
 }  // namespace
 
-result<void> connection::open(const server_options& to) {
+result<void> connection::open(const server_options& to,
+                              const std::optional<detail::url_host>& only) {
   // libpq would quote a malformed URL with its password. Any other text is a database name.
   if (to.url.find("://") != std::string::npos || to.url.find('=') != std::string::npos)
     if (const auto url = detail::parse_postgresql_url(to.url); !url)
@@ -82,7 +92,7 @@ result<void> connection::open(const server_options& to) {
     if (!known) return close(failure(known.error().why()->what));
     password = std::move(*known);
   }
-  handle_ = connect_to(to, password);
+  handle_ = connect_to(to, password, only);
   if (PQstatus(handle_) != CONNECTION_OK) return lost();
   PQsetNoticeReceiver(handle_, &connection::on_notice, this);
   if (PQsetnonblocking(handle_, 1) != 0 || !PQenterPipelineMode(handle_)) return lost();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/engines/postgresql/statements_private.hpp>
 #include <coppice/runtime/engines/postgresql/values_private.hpp>
 #include <coppice/runtime/store/servers_private.hpp>
@@ -45,7 +46,9 @@ class connection {
   connection(const connection&) = delete;
   connection& operator=(const connection&) = delete;
 
-  result<void> open(const server_options& to);
+  /// `only`: one of the URL's servers. Otherwise the first one that accepts writes is used.
+  result<void> open(const server_options& to, const std::optional<detail::url_host>& only = {});
+  bool is_open() const noexcept { return handle_ != nullptr; }
   /// Disconnects. Returns `why`, and so do all later requests.
   error close(error why);
 

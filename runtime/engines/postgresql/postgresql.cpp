@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/engines/postgresql/schema_private.hpp>
 #include <coppice/runtime/engines/postgresql/store_private.hpp>
+#include <coppice/runtime/engines/postgresql/timeline_private.hpp>
 
 #include <algorithm>
 #include <string_view>
@@ -55,7 +56,8 @@ class postgresql final : public database {
 
 result<void> postgresql::open() {
   options_.timeout = std::max(options_.timeout, connection::default_timeout);
-  if (auto connected = server_.open(options_); !connected) return connected;
+  const auto primary = options_.compares_servers ? newest_primary(options_) : std::nullopt;
+  if (auto connected = server_.open(options_, primary); !connected) return connected;
   if (auto ready = ensure_tables(server_); !ready) return ready;
   if (options_.id.empty()) {
     const auto added = server_.transact(
@@ -66,6 +68,7 @@ result<void> postgresql::open() {
   if (!found) return found.error();
   const store_mark mark = mark_in(found->front());
   if (const std::string wrong = check_mark(mark, options_); !wrong.empty()) return failure(wrong);
+  if (auto current = check_timeline(server_, options_); !current) return current;
   id_ = mark.id;
   if (auto readable = read({}); !readable) return readable.error();
   // A commit whose wait for the standby was cancelled is visible, but would be lost in a failover.
