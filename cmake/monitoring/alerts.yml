@@ -56,6 +56,15 @@ groups:
           summary: "Actors on {{ $labels.instance }} of {{ $labels.job }} keep crashing or are parked."
           runbook_url: docs/operating/alerts.md#coppicecrashloop
 
+      - alert: CoppiceClockSuspect
+        expr: coppice_clock_suspect == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The wall clock of {{ $labels.instance }} in {{ $labels.job }} has jumped or differs from its peers."
+          runbook_url: docs/operating/alerts.md#coppiceclocksuspect
+
       - alert: CoppiceCertificateExpiring
         expr: coppice_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         for: 10m

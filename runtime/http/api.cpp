@@ -282,8 +282,9 @@ response api::implementation::members() {
   json::array brokers;
   for (const dependency_row& broker : me.brokers) brokers.push_back(as_object(broker, "queue"));
   if (!brokers.empty()) body["brokers"] = std::move(brokers);
-  if (const auto warnings = node.queue_warnings(); !warnings.empty())
-    body["warnings"] = as_array(warnings);
+  std::vector<std::string> warnings = node.queue_warnings();
+  warnings.insert(warnings.end(), me.warnings.begin(), me.warnings.end());
+  if (!warnings.empty()) body["warnings"] = as_array(warnings);
   if (const auto modes = node.modes()) add_modes(*modes, body);
   return as_json(body);
 }

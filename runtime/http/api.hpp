@@ -86,6 +86,7 @@ struct node_status {
   std::string program{}, config_digest{};  ///< of the cluster file that it has read
   bool allows_faults = false;
   std::vector<std::string> cut_from{};  ///< the peers whose data it discards
+  std::vector<std::string> warnings{};  ///< about the clocks of the cluster
 };
 
 /// Another node as this one sees it.

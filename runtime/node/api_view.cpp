@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/node/process_metrics_private.hpp>
@@ -195,6 +196,7 @@ http::node_status api_view::status() {
       s.missing.push_back("THE QUEUE " + id + " IS PAUSED: run `coppice queue resume " + id +
                           "` to resume it");
   add_dependencies(s);
+  s.warnings = detail::clock_monitor::of(detail::core_of(*of_.home)).warnings();
   s.allows_faults = of_.options.config->cluster.allow_faults;
   s.cut_from = shell.cut_peers();
   if (const auto entry = node_named(*of_.options.config, s.name)) {

@@ -55,6 +55,9 @@ node_store::node_store(coppice::system& home, std::string file,
   if (!servers_) return;
   detail::durable_registry& registry = detail::durable_registry::of(detail::core_of(home_));
   registry.is_store_shared = true;
+  // A wrong URL is reported when the store is opened.
+  if (const auto found = store_engine(servers_->url, engines_); found && (*found)->max_value_bytes)
+    registry.max_value_bytes = (*found)->max_value_bytes;
 }
 
 std::string node_store::location() const {

@@ -137,6 +137,21 @@ tests:
               summary: "The store certificate on a:1 of shop has expired."
               runbook_url: docs/operating/alerts.md#coppicecertificateexpiring
 
+  - name: one clock stays wrong, and another is corrected within two minutes
+    interval: 1m
+    input_series:
+      - {series: 'coppice_clock_suspect{job="shop",instance="a:1"}', values: 0 1x6}
+      - {series: 'coppice_clock_suspect{job="shop",instance="b:1"}', values: 0 1 1 0x4}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: CoppiceClockSuspect, exp_alerts: []}
+      - eval_time: 3m
+        alertname: CoppiceClockSuspect
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, instance: "a:1"}
+            exp_annotations:
+              summary: "The wall clock of a:1 in shop has jumped or differs from its peers."
+              runbook_url: docs/operating/alerts.md#coppiceclocksuspect
+
   - name: the store is unreachable for one node and full for another
     interval: 1m
     input_series:
