@@ -8,6 +8,12 @@ void commit_state::on_loaded(std::uint64_t version) noexcept {
   version_ = version;
 }
 
+void commit_state::on_released() noexcept {
+  waiting_turns_ = 0;
+  replies_to_drain_ = 0;
+  congested_ = false;
+}
+
 void commit_state::begin(phase what) noexcept {
   phase_ = what;
   dirty_ = false;
@@ -20,6 +26,7 @@ commit_state::outcome commit_state::on_reply(std::uint64_t version) noexcept {
   if (is_writing()) version_ = phase_ == phase::deleting ? 0 : version;
   phase_ = phase::idle;
   congested_ = false;
+  if (replies_to_drain_ > 0) --replies_to_drain_;
   return result;
 }
 

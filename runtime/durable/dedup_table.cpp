@@ -144,8 +144,10 @@ void dedup_table::write(writer& to, std::string_view names) const {
     if (appended > 0) at = to.text(at, with_names);
     to.close(with_log ? put_nested(to, at, *e.log, 0) : at);
   };
-  to.array(all_.size() + !names.empty() + (outbox.counter != 0) + outbox.reminders.size());
+  to.array(all_.size() + commits.size() + !names.empty() + (outbox.counter != 0) +
+           outbox.reminders.size());
   for (const caller& c : all_) write_entry(c, {});
+  commits.for_each([&](const commit_id& x) { write_entry({"@", x.writer, 0, x.number}, {}); });
   if (outbox.counter != 0) write_entry({"#", outbox.counter}, {});
   for (const auto& [name, r] : outbox.reminders)
     write_entry(
@@ -159,9 +161,12 @@ bool dedup_table::read(reader& from, std::string& names) {
   all_.clear();
   bytes_ = 0;
   outbox = {};
+  commits = {};
   for (entry& e : stored) {
     if (e.node.empty()) {
       names = std::move(e.names);
+    } else if (e.node == "@") {
+      commits.add({e.last, e.commit});
     } else if (e.node == "#") {
       outbox.counter = e.last;
     } else if (e.node.starts_with('#') && e.node.find('/') == std::string::npos) {
@@ -174,12 +179,6 @@ bool dedup_table::read(reader& from, std::string& names) {
     }
   }
   return true;
-}
-
-std::uint64_t dedup_table::last_commit_of(std::string_view node) const {
-  for (const caller& c : all_)
-    if (c.node == node) return c.commit;
-  return 0;
 }
 
 void dedup_table::forget_answers() {

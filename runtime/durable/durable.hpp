@@ -8,6 +8,7 @@
 
 #include <chrono>
 #include <concepts>
+#include <memory>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -77,7 +78,21 @@ state_codec codec_for(State& state, bool allows_stale_reads) {
   return {&state,
           [](const void* x, writer& to) { detail::encode(to, *static_cast<const State*>(x)); },
           [](void* x, reader& from) { return detail::decode(from, *static_cast<State*>(x)); },
-          schema_of<State>(), allows_stale_reads};
+          [](reader& from) { return detail::decode(from, *std::make_unique<State>()); },
+          schema_of<State>(),
+          allows_stale_reads};
+}
+
+/// The schema of the reply to `event`. Null unless it is one of `Es`, and a request with a name.
+template <class... Es>
+const schema* reply_schema_among([[maybe_unused]] const event_type& event) {
+  const schema* found = nullptr;
+  [[maybe_unused]] const auto compare = [&]<class E>(std::type_identity<E>) {
+    if constexpr (request_event<E> && !wire_name<E>().empty())
+      if (&event == &event_type_of<E>) found = &schema_of<typename E::reply>();
+  };
+  (compare(std::type_identity<bare_t<Es>>{}), ...);
+  return found;
 }
 
 }  // namespace detail
@@ -96,7 +111,9 @@ class durable : public actor<Es...> {
  protected:
   using milliseconds = actor_base::milliseconds;
 
-  durable() : keeper_(*this->cell_, detail::codec_for(state_, (detail::may_be_old<Es>() || ...))) {}
+  durable()
+      : keeper_(*this->cell_, detail::codec_for(state_, (detail::may_be_old<Es>() || ...)),
+                &detail::reply_schema_among<Es...>) {}
 
   const State& state() const noexcept { return state_; }
   /// Returns the state for modification. The reference is valid until the turn ends, even after a

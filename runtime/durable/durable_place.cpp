@@ -40,16 +40,33 @@ void durable_place::replay(cell& here) noexcept {
   sent = take_events(sent);
   take_events(unsent);
   replayed_up_to = std::max(replayed_up_to, here.handled());
-  for (const node* x = events.first; x; x = x->next) ++replayed_up_to;
+  std::uint64_t count = 0;
+  for (const node* x = events.first; x; x = x->next) ++count;
+  replayed_up_to += count;
+  drain_at = count == 0 ? 0 : here.handled() + count;
   here.handle_again(events.first);
 }
 
 void durable_place::return_events(cell& here, bool final) noexcept {
   if (!context_of(here).rules.release_orphaned_requests) return;
   replay(here);
-  if (!final) return;
+  if (final) abandon_sent(here);
+}
+
+void durable_place::abandon_sent(cell& here) noexcept {
   while (deferred_output* const x = sent.pop()) {
-    x->abandon();
+    node* const event = x->take_back();
+    if (!event) {
+      x->abandon();
+    } else if (event->type->kind == node_kind::request) {
+      answer_failed(static_cast<request*>(event), errc::timeout,
+                    make_cause("the store did not acknowledge the commit, and the record no longer "
+                               "shows whether it was written; the request may have been executed",
+                               here.path()));
+    } else {
+      here.home().dead(dead_letter_reason::unconfirmed, *event, &here);
+      destroy(event);
+    }
     delete x;
   }
 }

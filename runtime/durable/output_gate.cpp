@@ -9,6 +9,21 @@
 
 namespace coppice::detail {
 
+namespace {
+
+/// The limit for the decoded size of a reply from the deduplication table.
+constexpr std::size_t max_stored_reply_bytes = std::size_t{64} << 20;
+
+/// Why this build would misread the reply at `from`; empty if it would not. Earlier releases stored
+/// no schema.
+std::string stored_reply_conflict(reader from, const schema* own) {
+  stored_schema stored;
+  const bool has_schema = from.skip() && from.text(stored.shape) && from.text(stored.names);
+  return has_schema && own ? schema_conflict(stored, *own) : std::string{};
+}
+
+}  // namespace
+
 deferred_event::~deferred_event() {
   if (!event_) return;
   if (event_->type->kind == node_kind::request) {
@@ -55,16 +70,21 @@ deferred_stored_reply::~deferred_stored_reply() {
 }
 void deferred_stored_reply::release() noexcept {
   request* const x = std::exchange(x_, nullptr);
-  reader from{bytes_, bytes_.size() * 64 + 65'536};
-  std::uint64_t code = 0;
-  std::string_view why = "the stored reply cannot be decoded";
-  if (from.unsigned_integer(code) && code == 0 && x->type->event->wire->decode_reply(x, from))
-    return answer(x);
-  std::uint64_t kind = 0;
-  if (code != 0 && from.text(why) && from.left() > 0) from.unsigned_integer(kind);
+  reader from{bytes_, max_stored_reply_bytes};
+  std::uint64_t code = 0, kind = 0;
+  std::string why = "the request was executed, but its reply was lost in a failover";
+  if (from.unsigned_integer(code) && code == 0) {
+    const std::string conflict = stored_reply_conflict(from, own_);
+    if (conflict.empty() && x->type->event->wire->decode_reply(x, from)) return answer(x);
+    why += ", and this build cannot read the stored one: ";
+    why += conflict.empty() ? from.failure() : conflict;
+  } else if (std::string_view text; from.text(text)) {
+    why = text;
+    if (from.left() > 0) from.unsigned_integer(kind);
+  }
   x->stage = request_stage::begun;
   answer_failed(x, code != 0 ? static_cast<errc>(code) : errc::unanswered,
-                cause_of_kind(static_cast<std::uint8_t>(kind), std::string{why}));
+                cause_of_kind(static_cast<std::uint8_t>(kind), std::move(why)));
 }
 
 }  // namespace coppice::detail

@@ -2,9 +2,11 @@
 // The commits of a durable actor: the shell around `commit_state`.
 #include <coppice/runtime/durable/detail/persister.hpp>
 
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
+#include <algorithm>
 #include <iterator>
 #include <memory>
 #include <utility>
@@ -20,10 +22,18 @@ constexpr std::int64_t longest_gathering_ms = 1;
 
 }  // namespace
 
-persister::persister(cell& here, state_codec state)
+void persister::turn_batch::add(const turn_batch& later) noexcept {
+  if (later.count == 0) return;
+  *this = {count + later.count, later.last, later.last_output, std::max(deadline, later.deadline),
+           row_bytes + later.row_bytes};
+}
+
+persister::persister(cell& here, state_codec state, reply_schemas replies)
     : here_(here),
       context_(context_of(here)),
+      registry_(durable_registry::of(here.home())),
       state_(state),
+      replies_(replies),
       place_(place_of_new::current()),
       shared_(context_.nodes > 1),
       commits_(shared_ && context_.rules.confirm_reads) {
@@ -40,10 +50,22 @@ persister::~persister() {
   drop_answer(commit_);
   if (!commits_.is_loaded()) return;  // what the previous incarnation left goes to the next one
   place_->sent = sent_.left_behind();
+  place_->log = std::move(dedup_.commits);
+  place_->sent_at = sent_at_;
   place_->sent_on = commits_.version();
-  place_->commit = commit_id_;
   place_->deleted = commits_.current() == commit_state::phase::deleting;
   place_->unsent = unsent_.left_behind();
+}
+
+/// Called for each turn, because a test may connect a second process to the store at any time.
+void persister::update_sharing() noexcept {
+  if (shared_ || !registry_.is_store_shared.load(std::memory_order_relaxed)) return;
+  shared_ = true;
+  if (context_.rules.confirm_reads) commits_.on_shared();
+}
+
+bool persister::identifies_commits() const noexcept {
+  return context_.nodes > 1 || context_.rules.identify_commits;
 }
 
 void persister::pause_input(bool on) noexcept {
@@ -72,7 +94,9 @@ void persister::advance() {
     case commit_state::action::write: return start_commit(true);
     case commit_state::action::release: break;
   }
+  const bool was_congested = commits_.is_congested();
   commits_.on_released();
+  if (was_congested) update_input();
   unsent_.release_all();
   if (idle_wait* const waiter = std::exchange(until_idle_, nullptr)) here_.complete(*waiter);
 }
@@ -86,22 +110,18 @@ void persister::gather_or_advance() {
 }
 
 void persister::start_commit(bool writes) {
-  commit_id_ = 0;
   store::change next{place_->record, commits_.version(), {}, !writes};
   auto phase = commit_state::phase::checking;
   if (writes) {
     if (hook_) hook_->before_commit();
     if (outbox_) add_outbox_to_commit();
-    if (shared_) dedup_.wrote(context_.node, commit_id_ = ++context_.last_request_id);
-    std::optional<std::string> value = encoded();
-    if (!value) {
-      place_->measures_turns = true;
-      return fail(exit_reason::kind::failed,
-                  error{errc::limit,
-                        "the actor's state is too large for a record; its uncommitted events are "
-                        "handled again, one at a time",
-                        here_.path()});
-    }
+    if (sent_turns_.count == 0) sent_at_ = here_.now();
+    sent_turns_.add(std::exchange(turns_, {}));
+    if (identifies_commits())
+      dedup_.commits.begin(
+          {registry_.writer_id, registry_.last_commit.fetch_add(1, std::memory_order_relaxed) + 1});
+    result<std::string> value = encoded();
+    if (!value) return refuse_commit(value.error());
     next.value = std::move(*value);
     phase = next.value.empty() ? commit_state::phase::deleting : commit_state::phase::writing;
     record_has_replies_ = dedup_.has_answers();
@@ -109,10 +129,15 @@ void persister::start_commit(bool writes) {
     if (!rows_.empty()) next.pieces = sent_rows_ = std::exchange(rows_, {});
   }
   commits_.begin(phase);
-  sent_ = std::move(unsent_);
-  // Without a deadline: the callers that wait for the deferred output have their own.
-  here_.ask(detail_ref::get(place_->at), new request_node<store::change>(std::move(next)), commit_,
-            std::chrono::milliseconds::max().count());
+  sent_.add(std::move(unsent_));
+  // The actor waits without a deadline, and keeps serving stale reads. The deadline in the request
+  // only keeps the store's client from sending it late.
+  cell* const store = detail_ref::get(place_->at);
+  request* const ready = here_.prepare_ask(store, new request_node<store::change>(std::move(next)),
+                                           commit_, std::chrono::milliseconds::max().count());
+  if (!ready) return;
+  if (sent_turns_.count > 0) ready->until = std::min(ready->until, sent_turns_.deadline);
+  store->ask(ready);
 }
 
 void persister::on_store_reply() {
@@ -133,16 +158,26 @@ void persister::on_store_reply() {
       static_cast<request_node<store::change>*>(std::exchange(commit_.answer, nullptr))};
   const auto got = x->outcome();
   if (!got && got.error().code() == errc::limit) return retry_later();
+  if (!got && got.error().code() == errc::invalid && sent_turns_.count > 0) {
+    sent_.add(std::move(unsent_));
+    unsent_ = std::move(sent_);
+    return refuse_commit(got.error());
+  }
   if (!got)
-    return fail(exit_reason::kind::failed,
+    return fail(got.error().code() == errc::expired ? exit_reason::kind::renewed
+                                                    : exit_reason::kind::failed,
                 error{got.error().code(), "the actor's state could not be written", here_.path(),
                       got.error().why()});
   const commit_state::outcome outcome = commits_.on_reply(got->version);
   if (outcome == commit_state::outcome::conflict)
     return fail(
         exit_reason::kind::renewed,
-        error{errc::moved, "the actor's record has been written by another node", here_.path()});
-  if (outcome == commit_state::outcome::written) std::swap(committed_, in_flight_value_);
+        error{errc::moved, "the actor's record has been written by another process", here_.path()});
+  if (outcome == commit_state::outcome::written) {
+    std::swap(committed_, in_flight_value_);
+    dedup_.commits.confirm();
+  }
+  sent_turns_ = {};
   sent_rows_.clear();
   update_input();
   output_list done = std::move(sent_);
@@ -150,22 +185,26 @@ void persister::on_store_reply() {
   advance();
 }
 
-/// The disk is full and nothing was written, so the next commit includes this one.
+/// The disk is full, so the next commit includes this one. The output of a write stays in `sent_`,
+/// because an earlier attempt of the store's client may have succeeded.
 void persister::retry_later() {
   sent_rows_.insert(sent_rows_.end(), std::make_move_iterator(rows_.begin()),
                     std::make_move_iterator(rows_.end()));
   rows_ = std::exchange(sent_rows_, {});
-  sent_.add(std::move(unsent_));
-  unsent_ = std::move(sent_);
+  if (commits_.current() == commit_state::phase::checking) {
+    sent_.add(std::move(unsent_));
+    unsent_ = std::move(sent_);
+  }
   commits_.on_disk_full();
   update_input();
   here_.expect(commit_, here_.deadline_in(full_disk_retry_ms));
 }
 
 task<> persister::flush() {
-  const bool deletable = erased_ && !dedup_.outlives_state();
-  if (is_idle() && commits_.version() != 0 && (deletable || record_has_replies_) &&
-      here_.now() - last_request_at_ > replies_are_kept_ms) {
+  const bool expects_retries = (context_.nodes > 1 || record_has_replies_) &&
+                               here_.now() - last_request_at_ <= replies_are_kept_ms;
+  if (is_idle() && commits_.version() != 0 && !expects_retries &&
+      ((erased_ && is_deletable()) || record_has_replies_)) {
     commits_.on_cleanup();
     dedup_.forget_answers();
     advance();

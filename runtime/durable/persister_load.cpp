@@ -3,8 +3,10 @@
 #include <coppice/runtime/durable/detail/persister.hpp>
 
 #include <coppice/actors/log.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
+#include <chrono>
 #include <utility>
 
 namespace coppice::detail {
@@ -16,37 +18,43 @@ constexpr tick read_again_ms = 1'000;
 
 }  // namespace
 
-result<void> persister::decode_record(std::string_view value) {
-  const auto record = parse_record(value, dedup_);
-  if (!record) return record.error();
-  erased_ = record->erased;
+result<void> persister::decode_record(const stored_record& record) {
+  erased_ = record.erased;
   if (erased_) return {};
-  auto preserved = decode_state(*record, state_);
+  auto preserved = decode_state(record, state_);
   if (!preserved) return preserved.error();
   preserved_ = std::move(*preserved);
   return {};
 }
 
+/// Releases or replays what the last incarnation has left.
+void persister::resolve_last_commit(const commit_log* log, std::uint64_t version) {
+  using enum commit_log::verdict;
+  auto verdict = place_->log.judge(log, std::chrono::milliseconds{here_.now() - place_->sent_at});
+  if (!identifies_commits())
+    verdict =
+        version != place_->sent_on && (version != 0 || place_->deleted) ? written : not_written;
+  if (verdict == written) place_->sent.release_all();
+  if (verdict == unknown) place_->abandon_sent(here_);
+  place_->replay(here_);
+  place_->sent = {};
+  place_->log = {};
+}
+
 bool persister::load(const store::record& found) {
   last_request_at_ = here_.now();
-  if (const auto decoded = decode_record(found.value); !decoded) {
+  const auto record = parse_record(found.value, dedup_);
+  resolve_last_commit(record ? &dedup_.commits : nullptr, found.version);
+  if (const result<void> decoded = record ? decode_record(*record) : record.error(); !decoded) {
     unreadable_ =
         make_cause("the record of '" + key() + "' cannot be read: " + decoded.error().why()->what,
                    here_.path());
     if (!std::exchange(place_->reported, true) && listens(here_, log_level::error))
       log(here_, log_level::error, unreadable_->what, {});
-    place_->replay(here_);
     return false;
   }
   if (state_.allows_stale_reads) committed_ = found.value;
   commits_.on_loaded(found.version);
-  // Without other nodes only this actor can have changed the record, unless a tombstone expired.
-  const bool written =
-      shared_ ? place_->commit != 0 && dedup_.last_commit_of(context_.node) == place_->commit
-              : found.version != place_->sent_on && (found.version != 0 || place_->deleted);
-  if (written) place_->sent.release_all();
-  place_->replay(here_);
-  place_->sent = {};
   record_has_replies_ = dedup_.has_answers();
   return true;
 }
@@ -75,13 +83,17 @@ dispatch_result persister::refuse_unreadable(node* x) {
   return dispatch_result::kept;
 }
 
-std::optional<std::string> persister::encoded() {
+bool persister::is_deletable() const noexcept {
+  return !dedup_.outlives_state() && dedup_.commits.has_only(registry_.writer_id);
+}
+
+result<std::string> persister::encoded() {
   const bool current = source_ == source::current;
   record_content content{.preserved = (current ? preserved_ : preserved_before_turn_).get(),
                          .encoded_state = current ? nullptr : &state_before_turn_};
   if (current ? erased_ : state_before_turn_.empty()) {
-    // A commit with rows leaves a version behind, which shows after a crash that it was written.
-    if (rows_.empty() && !dedup_.outlives_state() && (commits_.is_cleaning_up() || !shared_))
+    // The commit of an erase leaves a tombstone, which shows that it was written.
+    if (rows_.empty() && is_deletable() && (commits_.is_cleaning_up() || !identifies_commits()))
       return std::string{};
     // A tombstone expires after a day, and with it the knowledge of what has been applied.
     const bool may_expire = place_->scope == consumer_scope::one_key &&

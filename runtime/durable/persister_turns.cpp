@@ -2,16 +2,21 @@
 // The turns of a durable actor: deduplicating requests, and collecting what a handler does.
 #include <coppice/runtime/durable/detail/persister.hpp>
 
+#include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
-#include <iterator>
+#include <algorithm>
+#include <limits>
 #include <stdexcept>
 #include <utility>
 
 namespace coppice::detail {
 
 namespace {
+
+/// A commit may be sent for this long after its turn, even if the request's deadline has passed.
+constexpr tick commit_grace_ms = 5'000;
 
 /// Null: `x` did not come from an inbox.
 const stored_message* stored_in(const request& x) noexcept {
@@ -51,7 +56,7 @@ bool persister::return_to_sender(request* x, std::string why) {
 void persister::answer_from_record(request* x, std::vector<std::byte> outcome) {
   here_.detach_in_hand();
   begin(false);
-  end(new deferred_stored_reply{x, std::move(outcome)});
+  end(new deferred_stored_reply{x, std::move(outcome), replies_(*x->type->event)});
 }
 
 bool persister::intercept_delivery(request* x, const call_mark& which) {
@@ -95,7 +100,8 @@ bool persister::intercept_request(request* x, const call_mark& which) {
     case dedup_table::known::over: break;
   }
   return reject(errc::disconnected,
-                "the request is a late duplicate: it was executed, and its sender no longer waits");
+                "the request is a late duplicate, or a newer process runs as node " +
+                    std::string{which.from} + " and this one must be stopped or restarted");
 }
 
 // ---- in the handler -----------------------------------------------------------------------------
@@ -170,7 +176,8 @@ void persister::count_refused_send(const node& x, const error& why) noexcept {
 void persister::ask(cell* to, request* x, waiting& w, std::int64_t ms) {
   request* const ready = here_.prepare_ask(to, x, w, ms);
   if (!ready) return;
-  // In a cluster, a turn's first request waits for a version check.
+  // If other processes write the record, a turn's first request waits for a version check.
+  update_sharing();
   const bool checked = turn_.asks == turn_state::requests::deferred;
   if (is_idle() && (!shared_ || checked)) {
     if (!checked) turn_.asks = turn_state::requests::sent;
@@ -184,15 +191,15 @@ void persister::ask(cell* to, request* x, waiting& w, std::int64_t ms) {
 task<> persister::save() {
   if (!in_turn()) throw std::logic_error{"`save_so_far` can be called only in a handler"};
   if (refusal_) {
-    roll_back(here_.take_waiting_event(), *refusal_, exit_reason::kind::renewed);
+    roll_back(here_.take_waiting_event(), turn_, *refusal_);
     idle_wait never;  // the incarnation ends instead
     here_.expect(never, 0);
     co_await never;
   }
   detect_changes();
   watch_state();
+  stage_turn(nullptr);
   turn_.saved = true;
-  stage_turn();
   advance();
   auto committed = until_idle();
   co_await committed;
@@ -207,30 +214,32 @@ void persister::end(deferred_output* x) {
   mark_ = nullptr;
   if (commits_.has_failed()) return x ? unsent_.add(x) : void();
   std::unique_ptr<deferred_output> owned{x};
-  const auto event = [x] { return x ? x->take_back() : nullptr; };
   if (refusal_) [[unlikely]]
-    return roll_back(event(), *refusal_, exit_reason::kind::renewed);
+    return roll_back(x ? x->take_back() : nullptr, turn_, *refusal_);
   remember_outcome(x);
-  if (turn_.changed) source_ = source::current;
-  if (turn_.changed && place_->measures_turns && !encoded())
-    return roll_back(
-        event(),
-        error_access::declined(error{errc::limit,
-                                     "this event would make the actor's state too large for a "
-                                     "record (at most 1 MiB and 400 levels of nesting)",
-                                     here_.path()}),
-        exit_reason::kind::failed);
+  if (turn_.by == trigger::start) sent_at_start_ = !turn_output_.empty();
   const bool is_from_inbox = x && x->asked() && stored_in(*x->asked());
   if (x) turn_output_.add(owned.release());
-  stage_turn();
+  stage_turn(x);
   replays_read_ = false;
   commits_.on_turn_ended();
+  pace_replay();
   if (commits_.is_congested()) update_input();
   // A replay commits at once, or the failing turns behind it could roll it back forever.
   const bool may_be_replay = here_.handled() <= place_->replayed_up_to;
   if (always_gathers_ || (is_from_inbox && !may_be_replay && here_.depth() > 0))
     gather_or_advance();
   else advance();
+}
+
+/// The events of a replay are committed before any other is handled. Otherwise each refused turn in
+/// a burst would roll them back again.
+void persister::pace_replay() noexcept {
+  durable_place& place = *place_;
+  if (here_.handled() > place.replayed_up_to) place.isolates_turns = false;
+  const bool is_last = place.drain_at != 0 && here_.handled() >= place.drain_at;
+  if (is_last) place.drain_at = 0;
+  if (is_last || (place.isolates_turns && commits_.is_dirty())) commits_.drain();
 }
 
 /// Enters the turn's request into the deduplication table, which may itself need a commit.
@@ -249,27 +258,64 @@ void persister::remember_outcome(const deferred_output* reply) {
   turn_.changed = had_effects || which->repeated;
 }
 
-void persister::stage_turn() {
-  if (std::exchange(turn_.changed, false)) {
-    source_ = source::current;
+/// A change may be dropped only if its caller has given up, and no other actor has seen the turn.
+tick persister::commit_deadline(const deferred_output* x) const noexcept {
+  const request* const asked = x ? x->asked() : nullptr;
+  const bool is_delivery = asked && asked->mark() && !asked->mark()->lane.empty();
+  if (!asked || is_delivery || hook_ || turn_.saved || turn_.asks != turn_state::requests::none)
+    return std::numeric_limits<tick>::max();
+  return std::max(asked->until, here_.now() + commit_grace_ms);
+}
+
+void persister::stage_turn(deferred_output* x) {
+  update_sharing();
+  if (turn_.changed) source_ = source::current;
+  if (turn_.changed || turn_.adds_rows) {
+    turns_.add({1, turn_, x, commit_deadline(x)});
+    turn_.changed = turn_.adds_rows = false;
     commits_.on_changed();
   }
-  if (std::exchange(turn_.adds_rows, false)) commits_.on_changed();
   if (outbox_) stage_outbox();
   unsent_.add(std::move(turn_output_));
-  if (turn_rows_.empty()) return;
-  rows_.insert(rows_.end(), std::make_move_iterator(turn_rows_.begin()),
-               std::make_move_iterator(turn_rows_.end()));
+  for (store::piece& row : turn_rows_) {
+    turns_.row_bytes += row.key.size() + row.value.size();
+    rows_.push_back(std::move(row));
+  }
   turn_rows_.clear();
+  if (turns_.row_bytes > context_.limits.staged_outbox_bytes) commits_.on_commit_full();
+}
+
+/// Fails the event that has caused the commit. If there are several, the next incarnation finds it.
+void persister::refuse_commit(const error& why) {
+  const error refusal = error_access::declined(
+      error{errc::limit,
+            "the change cannot be committed to the actor's record: " +
+                (why.why() ? why.why()->what : std::string{"the store refuses it"}),
+            here_.path()});
+  const turn_batch& batch = sent_turns_;
+  if (batch.count > 1 && !std::exchange(place_->isolates_turns, true))
+    return fail(exit_reason::kind::renewed, refusal);
+  node* event = nullptr;
+  if (batch.count == 1 && batch.last.by == trigger::event) {
+    if (batch.last_output) event = batch.last_output->take_back();
+    else if (batch.last.now != turn_state::phase::closed) event = here_.take_waiting_event();
+  }
+  if (!event) return fail(exit_reason::kind::failed, refusal);
+  if (event->type->kind != node_kind::request) {
+    if (listens(here_, log_level::warning)) log(here_, log_level::warning, refusal.why()->what, {});
+    // The next incarnation may send itself the same event, so its start needs the backoff.
+    if (sent_at_start_) fail(exit_reason::kind::failed, refusal);
+  }
+  roll_back(event, batch.last, refusal);
 }
 
 /// The turn is rejected, and the uncommitted ones before it are handled again.
-void persister::roll_back(node* event, const error& why, exit_reason::kind how) {
+void persister::roll_back(node* event, const turn_state& turn, const error& why) {
   if (event && event->type->kind == node_kind::request) {
     auto* const asked = static_cast<request*>(event);
     errc code = why.code();
     // What the turn has saved or asked of others stays.
-    if (!turn_.saved && turn_.asks == turn_state::requests::none) asked->note_error(why);
+    if (!turn.saved && turn.asks == turn_state::requests::none) asked->note_error(why);
     else if (error_access::of(why) == execution::refused && attempt_of(*asked))
       code = errc::later;  // uses no attempt
     answer_failed(asked, code, why.why());
@@ -279,7 +325,7 @@ void persister::roll_back(node* event, const error& why, exit_reason::kind how) 
                       &here_);
     destroy(event);
   }
-  fail(how, why);
+  if (!commits_.has_failed()) fail(exit_reason::kind::renewed, why);
 }
 
 }  // namespace coppice::detail

@@ -12,8 +12,11 @@ namespace {
 
 /// The limit for one record. Larger state must be split across records.
 constexpr std::size_t most_record_bytes = std::size_t{1} << 20;
-/// The limit for a record's decoded state in memory.
-constexpr std::size_t most_state_bytes = std::size_t{64} << 20;
+/// The limit for the decoded size of a state that is written.
+constexpr std::size_t max_written_state_bytes = std::size_t{64} << 20;
+/// The limit when it is read is higher: a later build may have larger elements, and earlier
+/// releases wrote any state whose encoding fitted.
+constexpr std::size_t most_state_bytes = std::size_t{1} << 30;
 /// The first value of a record. In `shared_format`, a `dedup_table` precedes the state.
 constexpr std::uint64_t lone_format = 1, shared_format = 2;
 
@@ -67,9 +70,8 @@ bool encode_state(const state_codec& from, std::vector<std::byte>& into) {
   return to.ok();
 }
 
-std::optional<std::string> encode_record(const dedup_table& table, const state_codec& state,
-                                         const record_content& content,
-                                         std::vector<std::byte>& buffer) {
+result<std::string> encode_record(const dedup_table& table, const state_codec& state,
+                                  const record_content& content, std::vector<std::byte>& buffer) {
   const unknown_fields* const preserved = content.preserved;
   const bool has_state = content.what == record_content::kind::state;
   const stored_schema as = !has_state  ? stored_schema{}
@@ -83,13 +85,22 @@ std::optional<std::string> encode_record(const dedup_table& table, const state_c
   const std::size_t header_bytes = buffer.size();
   if (has_state) {
     to.text(as.shape);
+    const std::size_t state_at = buffer.size();
     const std::vector<std::byte>* const given = content.encoded_state;
     std::vector<std::byte> known;
-    if (!given && !encode_state(state, preserved ? known : buffer)) return std::nullopt;
+    if (!given && !encode_state(state, preserved ? known : buffer))
+      return error{errc::limit, "it has more than 400 levels of nesting"};
     if (preserved) preserved->merge(given ? *given : known, to);
     else if (given) to.raw(*given);
+    if (const std::size_t size = buffer.size() - header_bytes; size > most_record_bytes)
+      return error{errc::limit, "it is too large: " + std::to_string(size) +
+                                    " bytes, and a record holds at most 1 MiB"};
+    // Only the reader finds duplicate keys and hash collisions, so its limits are not repeated
+// here.
+    reader from{std::span{buffer}.subspan(state_at), max_written_state_bytes};
+    if (!state.try_decode(from))
+      return error{errc::limit, std::string{"it could not be read again: "} + from.failure()};
   }
-  if (buffer.size() - header_bytes > most_record_bytes) return std::nullopt;
   return std::string{reinterpret_cast<const char*>(buffer.data()), buffer.size()};
 }
 

@@ -68,6 +68,21 @@ TEST_CASE("input is blocked when too many turns wait for the next commit") {
   CHECK(commits.is_congested());
 }
 
+TEST_CASE("draining blocks input until the turns that have ended are committed") {
+  commit_state commits = loaded(false);
+  commits.begin(phase::writing);
+  commits.on_changed();
+  commits.drain();
+  commits.on_reply(8);
+  CHECK(commits.is_congested());
+  SUBCASE("by the next commit") {
+    commits.begin(phase::writing);
+    commits.on_reply(9);
+  }
+  SUBCASE("or released without one") { commits.on_released(); }
+  CHECK_FALSE(commits.is_congested());
+}
+
 TEST_CASE("a rejected version is a conflict, except in the cleanup of a stopping actor") {
   commit_state commits = loaded(true);
   bool cleanup = false;

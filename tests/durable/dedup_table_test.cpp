@@ -34,7 +34,6 @@ TEST_CASE("an ask that was executed is known, also from the record's bytes") {
   here.executed(mark("beta", 8, 7), std::vector<std::byte>(1'000), false);
   here.executed(mark("beta", 9, 7), outcome(3), true);
   here.executed(mark("beta", 10, 7), std::vector<std::byte>(1'000), false);
-  here.wrote("alpha", 99);
   std::vector<std::byte> bytes;
   writer to{bytes};
   here.write(to, "ab");
@@ -44,8 +43,6 @@ TEST_CASE("an ask that was executed is known, also from the record's bytes") {
   REQUIRE(there.read(from, names));
   CHECK(names == "ab");
   CHECK(from.at_end());
-  CHECK(there.last_commit_of("alpha") == 99);
-  CHECK(there.last_commit_of("beta") == 0);
   REQUIRE(there.look_up(mark("beta", 7, 7)) == dedup_table::known::answered);
   CHECK(there.answer() == outcome(1));
   CHECK(there.look_up(mark("beta", 8, 7)) == dedup_table::known::answered);

@@ -93,17 +93,20 @@ TEST_CASE("a state may grow by fields at its end, and an older build still serve
   CHECK(ask<grown>(all, 0)->total == 9);
 }
 
-TEST_CASE("a record is its key, and a format, field names, a shape and a state") {
+TEST_CASE("a record is its key, and a format, its last commit, field names, a shape and a state") {
   coppice::store::table all;
   REQUIRE(ask<first>(all, 7));
   REQUIRE(all.all().size() == 1);
   CHECK(all.all().begin()->first == "s/accounts/a");
   using namespace std::string_literals;
-  CHECK(all.all().begin()->second.value ==
-        "\x02\x91\x96\xa0\0\0\0\x90\xa2\xb0\x84\xa3{i}\x91\x07"s);
+  std::string value = all.all().begin()->second.value;
+  value.replace(6, 8, "a writer");  // whose id is random
+  CHECK(value ==
+        "\x02\x92\x95\xa1@\xcf"
+        "a writer\0\x01\x90\x96\xa0\0\0\0\x90\xa2\xb0\x84\xa3{i}\x91\x07"s);
 }
 
-TEST_CASE("what is erased is as new, and takes no room") {
+TEST_CASE("what is erased is as new, and takes no room once its actor is passivated") {
   stage s;
   s.store.holds = false;
   using types = of<first>;
@@ -112,6 +115,8 @@ TEST_CASE("what is erased is as new, and takes no room") {
   CHECK(s.run.ask(accounts, types::add{"a", 3})->total == 3);
   s.run.send(accounts, types::drop{"a"});
   CHECK(s.run.ask(accounts, types::add{"a", 0})->total == 0);
+  CHECK(s.store.all.all().at("s/accounts/a").value[0] == coppice::store::tombstone_format);
+  s.run.advance(11min);
   CHECK(s.store.all.all().empty());
   CHECK(s.run.ask(accounts, types::add{"a", 4})->total == 4);
   CHECK(s.run.ask(accounts, types::add{"a", 4})->total == 8);

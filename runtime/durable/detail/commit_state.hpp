@@ -35,16 +35,18 @@ class commit_state {
   enum class outcome : std::uint8_t {
     checked,
     written,
-    conflict  ///< another node has written the record
+    conflict  ///< another process has written the record
   };
   /// Turns that may wait for the next commit: as many as a mailbox holds by default.
   static constexpr std::uint32_t max_waiting_turns = 10'000;
 
-  /// `checks_reads`: another node may write the record, so read-only output needs a version check.
+  /// `checks_reads`: see `on_shared`.
   explicit commit_state(bool checks_reads) noexcept : checks_reads_(checks_reads) {}
 
   // Events.
   void on_loaded(std::uint64_t version) noexcept;
+  /// Another process may write the record, so read-only output needs a version check.
+  void on_shared() noexcept { checks_reads_ = true; }
   /// The state differs from the record, and from the commit in flight.
   void on_changed() noexcept { dirty_ = true; }
   /// The record is to be rewritten without its cached replies. The actor is stopping, so a conflict
@@ -56,7 +58,9 @@ class commit_state {
   /// The next commit is as large as it should get.
   void on_commit_full() noexcept { congested_ = true; }
   /// The action `release` has been carried out.
-  void on_released() noexcept { waiting_turns_ = 0; }
+  void on_released() noexcept;
+  /// No further message is to be handled until the turns that have ended are committed.
+  void drain() noexcept { replies_to_drain_ = phase_ == phase::checking || is_writing() ? 2 : 1; }
   /// A request has been sent. `what`: `checking`, `writing` or `deleting`.
   void begin(phase what) noexcept;
   /// `version` 0: the store has rejected the expected version.
@@ -66,7 +70,7 @@ class commit_state {
   void on_backoff_over() noexcept { phase_ = phase::idle; }
   /// More turns are ready to run. True: the write that is due waits for them.
   bool try_gathering() noexcept {
-    const bool waits = next(false) == action::write && !congested_;
+    const bool waits = next(false) == action::write && !is_congested();
     if (waits) phase_ = phase::gathering;
     return waits;
   }
@@ -91,15 +95,16 @@ class commit_state {
   bool has_failed() const noexcept { return failed_; }
   bool is_cleaning_up() const noexcept { return cleaning_up_; }
   /// Whether further messages must stay in the mailbox until a commit succeeds.
-  bool is_congested() const noexcept { return congested_; }
+  bool is_congested() const noexcept { return congested_ || replies_to_drain_ > 0; }
   /// The record's version as this incarnation knows it; 0: there is no record.
   std::uint64_t version() const noexcept { return version_; }
 
  private:
   bool is_writing() const noexcept { return phase_ == phase::writing || phase_ == phase::deleting; }
 
-  const bool checks_reads_;
+  bool checks_reads_;
   phase phase_ = phase::idle;
+  std::uint8_t replies_to_drain_ = 0;
   // Each of these can hold in any phase.
   bool loaded_ = false, failed_ = false, dirty_ = false, cleaning_up_ = false, congested_ = false;
   std::uint32_t waiting_turns_ = 0;

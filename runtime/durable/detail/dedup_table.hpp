@@ -3,6 +3,7 @@
 
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/actors/detail/envelope.hpp>
+#include <coppice/runtime/durable/detail/commit_log.hpp>
 #include <coppice/runtime/durable/detail/delivery_log.hpp>
 #include <coppice/runtime/durable/detail/outbox_ledger.hpp>
 
@@ -16,8 +17,8 @@
 namespace coppice::detail {
 
 /// The deduplication table of a record that several nodes use. For each node it holds the last
-/// executed request, the replies that may have been lost in flight, and the last commit. It is
-/// committed with the state, so a reader of the record can tell which requests the state includes.
+/// executed request and the replies that may have been lost in flight. It is committed with the
+/// state, so a reader of the record can tell which requests the state includes.
 class dedup_table {
  public:
   enum class known : std::uint8_t {
@@ -50,9 +51,6 @@ class dedup_table {
   /// Whether an applied message may be a dead letter, which can be retried days later.
   bool has_unacknowledged() const noexcept;
 
-  void wrote(std::string_view node, std::uint64_t commit) { of(node).commit = commit; }
-  std::uint64_t last_commit_of(std::string_view node) const;
-
   bool has_answers() const noexcept { return bytes_ > 0; }
   void forget_answers();
 
@@ -66,6 +64,8 @@ class dedup_table {
 
   /// Stored as entries whose names begin with `#`, which older releases preserve.
   outbox_ledger outbox;
+  /// Stored as entries named `@`, which older releases preserve.
+  commit_log commits;
 
  private:
   // These are stored in records: fields may only be appended.
@@ -77,7 +77,7 @@ class dedup_table {
     std::string node;  ///< or a queue's partition, whose name has a slash
     std::uint64_t last = 0;  ///< the id of the last executed request
     std::uint64_t oldest = 0;  ///< the id of the oldest request that the node still waits for
-    std::uint64_t commit = 0;
+    std::uint64_t commit = 0;  ///< of a node: its last commit, if it runs an older release
     std::vector<outcome> answers{};
     std::string names{};
     std::optional<delivery_log>

@@ -4,6 +4,7 @@
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/actors/detail/trace_span.hpp>
+#include <coppice/runtime/durable/detail/schema.hpp>
 
 #include <cstddef>
 #include <utility>
@@ -26,7 +27,8 @@ class deferred_output {
   virtual void release() noexcept = 0;
   /// Called if the state was not committed. Returns the event to handle again, or null.
   virtual node* take_back() noexcept { return nullptr; }
-  /// For a reply: its request, and its encoding for the deduplication table.
+  /// For a reply: its request, and its encoding for the deduplication table. A value is encoded as
+  /// 0, the value, and the shape and names of its schema.
   virtual const request* asked() const noexcept { return nullptr; }
   virtual std::vector<std::byte> outcome() const { return {}; }
   virtual bool succeeded() const noexcept { return false; }  ///< the reply is not an error
@@ -162,6 +164,9 @@ class deferred_reply final : public deferred_output {
       to.unsigned_integer(0);
       encode(to, *outcome_);
       if (!to.ok()) return failed_outcome(error{errc::unanswered, to.failure()});
+      const schema& own = schema_of<typename E::reply>();
+      to.text(own.shape);
+      to.text(own.names);
       return bytes;
     }
   }
@@ -174,8 +179,9 @@ class deferred_reply final : public deferred_output {
 /// The reply to a duplicate request, as stored in the record.
 class deferred_stored_reply final : public deferred_output {
  public:
-  deferred_stored_reply(request* x, std::vector<std::byte> bytes) noexcept
-      : x_(x), bytes_(std::move(bytes)) {}
+  /// `own`: the schema of the reply in this build; null: the reply is `done`.
+  deferred_stored_reply(request* x, std::vector<std::byte> bytes, const schema* own) noexcept
+      : x_(x), bytes_(std::move(bytes)), own_(own) {}
   ~deferred_stored_reply() override;
   void release() noexcept override;
   node* take_back() noexcept override { return std::exchange(x_, nullptr); }
@@ -183,6 +189,7 @@ class deferred_stored_reply final : public deferred_output {
  private:
   request* x_;
   const std::vector<std::byte> bytes_;
+  const schema* const own_;
 };
 
 }  // namespace coppice::detail

@@ -17,6 +17,7 @@
 
 namespace coppice::detail {
 
+class durable_registry;
 class node_context;
 class outbox_buffer;
 struct receiver;
@@ -28,6 +29,8 @@ struct durable_place {
   void replay(cell& here) noexcept;
   /// See `factory_type::return_events`.
   void return_events(cell& here, bool final) noexcept;
+  /// Drops `sent`, whose commit may have been written. Its requests fail with `timeout`.
+  void abandon_sent(cell& here) noexcept;
 
   std::string key;
   std::string record;  ///< its key in the store
@@ -36,13 +39,19 @@ struct durable_place {
 
   // Left by the previous incarnation, if it crashed.
   output_list sent;  ///< waited for a commit in flight; the record shows whether that succeeded
-  std::uint64_t sent_on = 0;  ///< the version that this commit expected
-  std::uint64_t commit = 0;  ///< its id, in a record that several nodes write
-  bool deleted = false;  ///< that commit deletes the record
+  commit_log log;  ///< that commit is its pending one
+  tick sent_at = 0;
+  /// The version that it expected, and whether it deletes the record. Only for a test that turns
+  /// `identify_commits` off.
+  std::uint64_t sent_on = 0;
+  bool deleted = false;
   output_list unsent;
-  bool measures_turns = false;  ///< a record was too large, so each turn is checked by itself
+  /// A commit of several turns was refused, so each replayed event gets a commit of its own.
+  bool isolates_turns = false;
   bool reported = false;  ///< the log says that the record is unreadable
-  std::uint64_t replayed_up_to = 0;  ///< in `cell::handled`: earlier events may be replays
+  // In `cell::handled`:
+  std::uint64_t replayed_up_to = 0;  ///< earlier events may be replays
+  std::uint64_t drain_at = 0;  ///< the last event of the latest replay; 0: it has been handled
 };
 
 /// Commits a durable actor's state, and holds its replies and sends until the state that they
@@ -50,7 +59,7 @@ struct durable_place {
 /// whole or not at all.
 ///
 /// After a crash, the events of uncommitted turns are handled again. A commit that fails, or that
-/// finds the record written by another node, therefore just ends the incarnation.
+/// finds the record written by another process, therefore just ends the incarnation.
 class persister {
  public:
   /// Adds rows to commits.
@@ -63,8 +72,11 @@ class persister {
     ~commit_hook() = default;
   };
 
+  /// Returns the schema of a request's reply, or null if that is never stored.
+  using reply_schemas = const schema* (*)(const event_type& request);
+
   /// Throws `bad_result` if the actor is not in a keyed group.
-  persister(cell& here, state_codec state);
+  persister(cell& here, state_codec state, reply_schemas replies);
   ~persister();
   persister(const persister&) = delete;
   persister& operator=(const persister&) = delete;
@@ -198,6 +210,16 @@ class persister {
     bool adds_rows = false;  ///< since the turn began or was last saved
     bool saved = false;  ///< the handler has called `save_so_far`
   };
+  /// The turns whose changes one commit writes.
+  struct turn_batch {
+    void add(const turn_batch& later) noexcept;
+
+    std::uint32_t count = 0;
+    turn_state last{};
+    deferred_output* last_output = nullptr;  ///< its reply or event; null: none, or it is suspended
+    tick deadline = 0;  ///< after which the commit is not to be sent
+    std::size_t row_bytes = 0;
+  };
   /// Which state a commit writes. Half a turn is never written.
   enum class source : std::uint8_t { current, before_turn };
   struct commit_wait : waiting {
@@ -217,9 +239,13 @@ class persister {
   };
 
   // persister_load.cpp
-  result<void> decode_record(std::string_view value);
-  /// Empty text: the record is to be deleted. Nothing: it would be too large.
-  std::optional<std::string> encoded();
+  result<void> decode_record(const stored_record& record);
+  /// `log`: of the record; null if it cannot be parsed.
+  void resolve_last_commit(const commit_log* log, std::uint64_t version);
+  /// Whether the record is no longer needed.
+  bool is_deletable() const noexcept;
+  /// Empty text: the record is to be deleted. Fails if the state exceeds a limit.
+  result<std::string> encoded();
 
   // persister_turns.cpp
   bool intercept_delivery(request* x, const call_mark& which);
@@ -228,11 +254,15 @@ class persister {
   void answer_from_record(request* x, std::vector<std::byte> outcome);
   void remember_outcome(const deferred_output* reply);
   void detect_changes();
-  /// Hands the turn's changes, output and rows to the next commit.
-  void stage_turn();
+  /// Hands the turn's changes, output and rows to the next commit. `x`: as for `end`.
+  void stage_turn(deferred_output* x);
+  tick commit_deadline(const deferred_output* x) const noexcept;
+  void pace_replay() noexcept;
   void check_may_write() const;
-  /// `event`: the turn's event, or null.
-  void roll_back(node* event, const error& why, exit_reason::kind how);
+  /// `event`: the event of `turn`, or null.
+  void roll_back(node* event, const turn_state& turn, const error& why);
+  /// The commit of `sent_turns_` can never be written.
+  void refuse_commit(const error& why);
 
   // persister_outbox.cpp
   void answer_stored(request_node<stored_message>* x, result<done> outcome);
@@ -247,6 +277,8 @@ class persister {
   void start_commit(bool writes);
   void on_store_reply();
   void retry_later();
+  void update_sharing() noexcept;
+  bool identifies_commits() const noexcept;
   void update_input() noexcept;
   void fail(exit_reason::kind how, const error& why);
   bool is_idle() const noexcept { return commits_.is_idle(!unsent_.empty()); }
@@ -254,12 +286,15 @@ class persister {
 
   cell& here_;
   node_context& context_;
+  durable_registry& registry_;
   const state_codec state_;
+  const reply_schemas replies_;
   const std::shared_ptr<durable_place> place_;
-  const bool shared_;  ///< other nodes may write the record
+  bool shared_;  ///< other processes may write the record
   commit_state commits_;
   cause_ptr unreadable_;  ///< why the record is unreadable; null if it is readable
   bool input_paused_ = false, hinted_ = false, always_gathers_ = false;
+  bool sent_at_start_ = false;  ///< `started` has sent a message
 
   // The record.
   dedup_table dedup_;
@@ -289,7 +324,8 @@ class persister {
   commit_hook* hook_ = nullptr;
   output_list unsent_, sent_;
   std::vector<store::piece> rows_, sent_rows_;
-  std::uint64_t commit_id_ = 0;  ///< 0: it writes nothing, or no other node writes
+  turn_batch turns_, sent_turns_;
+  tick sent_at_ = 0;  ///< of the first attempt
   commit_wait commit_;
   idle_wait* until_idle_ = nullptr;
 };

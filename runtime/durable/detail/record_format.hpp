@@ -8,7 +8,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -24,6 +23,8 @@ struct state_codec {
   void* state;
   void (*encode)(const void* state, writer& to);
   bool (*decode)(void* state, reader& from);
+  /// Decodes into a temporary state.
+  bool (*try_decode)(reader& from);
   const schema& own;
   bool allows_stale_reads;  ///< a request may ask for the committed state
 };
@@ -60,10 +61,10 @@ struct record_content {
   const unknown_fields* preserved = nullptr;
   const std::vector<std::byte>* encoded_state = nullptr;  ///< null: encode the current state
 };
-/// Empty if the state is too large or nested too deeply. `buffer` is scratch space.
-std::optional<std::string> encode_record(const dedup_table& table, const state_codec& state,
-                                         const record_content& content,
-                                         std::vector<std::byte>& buffer);
+/// Fails with `limit` if the state is too large, or if this build could not decode it again.
+/// `buffer` is scratch space.
+result<std::string> encode_record(const dedup_table& table, const state_codec& state,
+                                  const record_content& content, std::vector<std::byte>& buffer);
 
 /// The state in a record as JSON, with the field names of `own`; see docs/operating/state.md. Text
 /// is copied as it is, so the result may not be UTF-8. `not_found`: the record holds no state.

@@ -44,6 +44,8 @@ class durable_registry {
   /// Identifies this process in the records that it commits. Random, because neither node names nor
   /// seeds are unique.
   const std::uint64_t writer_id;
+  /// The number of this process's last commit.
+  std::atomic<std::uint64_t> last_commit{0};
 
   // These are thread-safe.
   /// Fails if a group at another path has this id. `state`: null if operators cannot inspect it.
