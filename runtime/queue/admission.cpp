@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/queue/admission_private.hpp>
 
+#include <coppice/actors/detail/event_codec.hpp>
+#include <coppice/actors/detail/trace_span.hpp>
+
+#include <span>
 #include <string>
 
 namespace coppice::detail {
@@ -15,6 +19,24 @@ result<void> check_size(std::size_t bytes, const char* encoding_failure) {
       errc::limit, "the event has " + std::to_string(bytes) +
                        " bytes, but the limit for a queue is " + std::to_string(max_event_bytes) +
                        ": store large data elsewhere and send a reference to it"});
+}
+
+result<void> check_storable(const event_type& event, const schema& own, std::string_view fields,
+                            const char* encoding_failure) {
+  if (auto fits = check_size(fields.size(), encoding_failure); !fits) return fits;
+  // Only containers can take much more memory than their encoding, or have colliding keys.
+  if (own.shape.find_first_of("[(<") == std::string::npos) return {};
+  reader from{std::as_bytes(std::span{fields}), fields.size() * 64 + 65'536};
+  const trace_scope never_sent{nullptr};
+  if (node* const copy = event.wire->decode_event(from)) {
+    destroy(copy);
+    return {};
+  }
+  return error_access::declined(
+      error{errc::limit, "the event '" + std::string{event.wire_name} +
+                             "' could not be read again after it is stored: " +
+                             (from.failure() ? from.failure() : "it is damaged") +
+                             "; if it has a mostly empty container, use a map instead"});
 }
 
 std::string_view names_of(const original_message& message) noexcept {

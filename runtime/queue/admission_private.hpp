@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/result.hpp>
+#include <coppice/runtime/durable/detail/schema.hpp>
 
 #include <cstddef>
 #include <string_view>
@@ -12,6 +13,10 @@ namespace coppice::detail {
 
 /// Fails if the message is too large. `encoding_failure`: why it could not be encoded, or null.
 result<void> check_size(std::size_t bytes, const char* encoding_failure);
+
+/// The same, and also fails with `limit` if a consumer could not read `fields` again.
+result<void> check_storable(const event_type& event, const schema& own, std::string_view fields,
+                            const char* encoding_failure);
 
 /// The names under which a message from a newer node is stored. Never empty, so that it is
 /// delivered although it has unknown fields.

@@ -32,6 +32,8 @@ void block_log::open(std::uint64_t first, const std::string& index,
 // ---- enqueue, take, acknowledge -----------------------------------------------------------------
 
 void block_log::enqueue(const event_row& e) {
+  // A large event gets a row of its own, because an engine limits the size of a row.
+  if (e.body.size() > limits_.block_bytes) end_block();
   if (next_first_ == 0) next_first_ = e.number;
   if (next_.count() == 0) block_first_ = e.number;
   block_last_ = e.number;

@@ -28,6 +28,13 @@ const original_message* original_in(const reply_slot<done>& slot) {
   return mark ? mark->original.get() : nullptr;
 }
 
+/// What follows the shape in a message's body.
+std::string_view fields_in(std::string_view body) {
+  reader from{std::as_bytes(std::span{body}), 0};
+  from.skip();
+  return body.substr(body.size() - from.left());
+}
+
 }  // namespace
 
 broker_bridge::broker_bridge(const actor_base& owner, const broker_codec& codec,
@@ -111,8 +118,10 @@ void broker_bridge::enqueue(std::string body, std::optional<std::string> key,
     return context_->store_undecoded(std::move(newer), enqueue_timeout_ms,
                                      relay_to(std::move(slot)));
   }
-  if (const auto fits = check_size(body.size(), encoding_failure); !fits)
-    return refuse(slot, fits.error());
+  result<void> fits = check_size(body.size(), encoding_failure);
+  if (fits && !context_->codec.bare)
+    fits = check_storable(queue_.event, queue_.event_schema, fields_in(body), nullptr);
+  if (!fits) return refuse(slot, fits.error());
   const std::size_t bytes = ordered_ ? ordered_->bytes() : unordered_ ? unordered_->bytes() : 0;
   if (unconfirmed() >= queue_.spec.most || bytes > max_unpublished_bytes)
     return refuse(slot,

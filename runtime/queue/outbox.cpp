@@ -50,7 +50,8 @@ outgoing_message wrap_for_inbox(const receiver& to, const std::string& sender,
 }
 
 result<void> check_event(const receiver& to, const encoded_event& event) {
-  if (auto fits = check_size(event.fields.size(), event.failure); !fits) return fits;
+  if (auto fits = check_storable(event.type, event.own, event.text(), event.failure); !fits)
+    return fits;
   const std::size_t size = event.key ? event.key->size() : 0;
   if (to.what != receiver::kind::keyed || (event.key && is_receiver_key(*event.key))) return {};
   return error_access::declined(

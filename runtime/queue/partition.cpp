@@ -119,7 +119,7 @@ void partition::close() {
 }
 
 bool partition::is_busy() const noexcept {
-  return !in_flight_.empty() && !here_.home().attempts.has_expired();
+  return (!in_flight_.empty() || !postponed_.empty()) && !here_.home().attempts.has_expired();
 }
 
 bool partition::is_gate_closed() const noexcept {
@@ -166,7 +166,7 @@ void partition::dispatch() {
 
 void partition::start(std::uint64_t number, bool probe) {
   auto p = std::make_unique<pending_delivery>(*this, number, probe);
-  if (schedule_.find(number)->due == 0 && engine_.take(number, p->what))
+  if (schedule_.find(number)->due == 0 && !is_commit_full() && engine_.take(number, p->what))
     return deliver(std::move(p));
   wanted_.emplace(number, std::move(p));
 }
@@ -264,7 +264,7 @@ std::unique_ptr<partition::pending_delivery> partition::remove_in_flight(
 
 void partition::answered(pending_delivery& p) {
   if (context_of(here_).rules.waiting_is_no_attempt && p.timer.extend(p)) return;
-  const std::unique_ptr<pending_delivery> owned = remove_in_flight(p);
+  std::unique_ptr<pending_delivery> owned = remove_in_flight(p);
   errc code = errc::timeout;
   bool begun = true;
   cause_ptr why;
@@ -282,7 +282,7 @@ void partition::answered(pending_delivery& p) {
   if (code != errc{} && !has_position(p.number)) ledger_.report_again(p.timer.get()->progress);
   in_turn([&] {
     if (is_gate_closed()) hold(new deferred_outcome{here_.home().attempts, limiter_->gate_slot});
-    settle(p, code, begun, why);
+    settle_or_postpone(std::move(owned), code, begun, std::move(why));
     dispatch();
   });
 }
@@ -374,6 +374,7 @@ void partition::wake_at(tick then) {
 
 void partition::on_alarm() {
   in_turn([this] {
+    settle_postponed();
     expire_letters();
     dispatch();
   });

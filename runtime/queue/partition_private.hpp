@@ -51,8 +51,7 @@ void partition::in_turn(F f) {
 
 template <class T>
 void partition::write(std::string key, const T& what) {
-  early_.on_other_change();
-  record_.add_row({std::move(key), row_value(what)});
+  change_row({std::move(key), row_value(what)});
 }
 
 }  // namespace coppice::detail

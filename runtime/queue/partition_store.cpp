@@ -5,8 +5,10 @@
 #include <coppice/actors/codec/shape.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/admission_private.hpp>
 #include <coppice/runtime/queue/partition_loader_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 #include <limits>
@@ -114,12 +116,17 @@ void partition::open() {
     const bool needed = schedule_.find(number) || letters_.contains(number);
     if (letter_origin origin; needed && read_value(row.value, origin))
       ledger_.track(number, origin);
-    else erase(row.key);
+    else if (!is_commit_full()) erase(row.key);  // otherwise when it next opens
   }
   load_streams(found.notes);
   expire_letters();
   update_gauges();
   here_.push(new event_node<resume_partition>({}));  // delivers once this turn is committed
+}
+
+/// In a cluster, the group asks for a version check when nodes come and go.
+bool partition::needs_version_checks() const {
+  return context_of(here_).nodes <= 1 && durable_registry::has_other_writers(here_.home());
 }
 
 // ---- enqueueing ---------------------------------------------------------------------------------
@@ -132,14 +139,15 @@ result<done> partition::enqueue(std::uint32_t key, const char* wrong) {
     other = stored_schema{mark->original->shape, names_of(*mark->original),
                           limiter_->event_schema.event};
   }
-  if (const auto fits = check_size(body.size(), wrong); !fits) return refuse(fits.error());
+  if (const auto fits = check_storable(limiter_->event, limiter_->event_schema, body, wrong); !fits)
+    return refuse(fits.error());
   return admit(key, other, body);
 }
 
 /// When the message is due, it is delivered if it only has additional fields. Otherwise it becomes
 /// a dead letter, which a build that can decode it may retry.
 result<done> partition::enqueue(const queue_stray& e) {
-  if (e.fields.size() > max_uncommitted_bytes)
+  if (e.fields.size() > std::min(max_uncommitted_bytes, max_foreign_bytes()))
     return refuse(error{errc::invalid, "the message is too large: it has " +
                                            std::to_string(e.fields.size()) + " bytes"});
   return admit(partition_schedule::no_key, stored_schema{e.shape, e.names, e.event}, e.fields);
@@ -250,7 +258,7 @@ void partition::have_read(const store::record& found) {
     block_log::pieces rewritten;
     engine_.has_read(found.value, rewritten);
     add(std::move(rewritten));
-    for (auto at = wanted_.begin(); at != wanted_.end();) {
+    for (auto at = wanted_.begin(); at != wanted_.end() && !is_commit_full();) {
       const auto next = std::next(at);
       if (schedule_.find(at->first)->due == 0 && engine_.take(at->first, at->second->what)) {
         std::unique_ptr<pending_delivery> p = std::move(at->second);
@@ -259,7 +267,8 @@ void partition::have_read(const store::record& found) {
       }
       at = next;
     }
-  } else if (const auto wanted = wanted_.find(reads_event_); wanted != wanted_.end()) {
+  } else if (const auto wanted = wanted_.find(reads_event_);
+             wanted != wanted_.end() && !is_commit_full()) {
     std::unique_ptr<pending_delivery> p = std::move(wanted->second);
     wanted_.erase(wanted);
     read_value(found.value, p->past);

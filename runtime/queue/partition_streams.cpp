@@ -3,6 +3,7 @@
 // consumers recognise them whether they come from the store or from the broker.
 #include <coppice/runtime/queue/partition_private.hpp>
 
+#include <coppice/actors/log.hpp>
 #include <coppice/runtime/queue/stream_ledger_private.hpp>
 
 namespace coppice::detail {
@@ -17,8 +18,7 @@ stream_state partition::sync(const stream_sync& request) {
   for (const moved_record& r : request.records) {
     if (!ledger.has(r.offset)) {
       if (is_congested() || !take_room()) break;
-      const std::uint64_t number =
-          append(r.key, shape_number({r.shape, r.names, r.event}), r.fields, r.trace);
+      const std::uint64_t number = append_record(request.stream, r);
       ledger.open(r.offset, r.key);
       streams_->positions[number] = {stream, r.offset, r.key};
       write(key_of('p', number), position_row{request.stream, r.offset, r.key});
@@ -29,6 +29,19 @@ stream_state partition::sync(const stream_sync& request) {
   stream_state state = ledger.state(state_.last - schedule_.size());
   state.accepted = accepted;
   return state;
+}
+
+std::uint64_t partition::append_record(const std::string& stream, const moved_record& r) {
+  constexpr std::size_t excerpt_bytes = 1'000;
+  if (r.fields.size() <= max_foreign_bytes())
+    return append(r.key, shape_number({r.shape, r.names, r.event}), r.fields, r.trace);
+  log(actor_, log_level::error,
+      "a record is too large for the store, and becomes a dead letter with only its first bytes",
+      {{"queue", limiter_->spec.id},
+       {"stream", stream},
+       {"offset", r.offset},
+       {"bytes", r.fields.size()}});
+  return append(r.key, shape_number({}), row_value(r.fields.substr(0, excerpt_bytes)), r.trace);
 }
 
 void partition::write_streams() {
@@ -47,7 +60,7 @@ void partition::load_streams(std::vector<store::piece>& rows) {
     position_row stored;
     // An older release leaves the row behind when it removes the message.
     if (!ledger_.is_open(number) || !read_value(row.value, stored)) {
-      erase(std::move(row.key));
+      if (!is_commit_full()) erase(std::move(row.key));  // otherwise when it next opens
       continue;
     }
     const stream_table::stream stream = streams_->ledgers.try_emplace(stored.stream).first;

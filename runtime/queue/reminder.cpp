@@ -30,7 +30,8 @@ result<void> check_reminder(const outbox_buffer& outbox, const reminder_time& wh
     return refuse(errc::limit,
                   "an actor can have at most 1000 reminders: keep the times in its state, and set "
                   "one reminder for the earliest");
-  if (auto fits = check_size(event.fields.size(), event.failure); !fits) return fits;
+  if (auto fits = check_storable(event.type, event.own, event.text(), event.failure); !fits)
+    return fits;
   return check_turn_size(outbox, event.fields.size());
 }
 

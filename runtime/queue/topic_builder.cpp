@@ -52,7 +52,8 @@ class subscription_writer final : public actor<store_subscription, subscription_
 
   /// `age`: of the record, in milliseconds.
   void wait_for_caches(std::int64_t age) {
-    if (context_of(*cell_).nodes <= 1 || age > subscription_cache_ms) return ready(*this);
+    if (!durable_registry::has_other_writers(cell_->home()) || age > subscription_cache_ms)
+      return ready(*this);
     send_after(milliseconds{subscription_cache_ms + 1 - age}, subscription_known{});
   }
 

@@ -53,7 +53,7 @@ result<done> topic_publisher::publish(const encoded_event& event) {
     fields = mark->original->fields;
   }
   outbox_buffer& outbox = record_.outbox();
-  result<void> fits = check_size(fields.size(), event.failure);
+  result<void> fits = check_storable(event.type, event.own, fields, event.failure);
   if (fits) fits = check_turn_size(outbox, fields.size() * subscribers_.size());
   if (!fits) return fits.error();
   for (const subscriber& s : subscribers_)

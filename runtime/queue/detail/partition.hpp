@@ -19,6 +19,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -79,6 +80,8 @@ class partition final : private persister::commit_hook {
   result<done> enqueue(const queue_stray& e);
   stream_state sync(const stream_sync& request);
   void dispatch();
+  /// Whether another process may write the record without this node's group learning of it.
+  bool needs_version_checks() const;
   /// A sender may have committed outbox rows for this partition.
   partition_backlog look_for_rows();
 
@@ -101,6 +104,13 @@ class partition final : private persister::commit_hook {
     std::string event{};
   };
   struct pending_delivery;
+  class commit_end;
+  struct postponed_failure {
+    std::unique_ptr<pending_delivery> delivery;
+    errc code;
+    bool begun;
+    cause_ptr why;
+  };
   struct wait : waiting {
     partition* owner = nullptr;
   };
@@ -146,12 +156,24 @@ class partition final : private persister::commit_hook {
 
   // Records of a partitioned broker: partition_streams.cpp.
   void load_streams(std::vector<store::piece>& rows);
+  std::uint64_t append_record(const std::string& stream, const moved_record& r);
   void write_streams();
   bool has_position(std::uint64_t number) const;
   /// Replaces the identity of a delivery with its stream and offset, if it has those.
   void mark_position(call_mark& mark, delivery_progress& told);
   void settle_position(std::uint64_t number);
   void rekey_position(std::uint64_t number, std::uint32_t key);
+
+  // The size of a commit: partition_commit_size.cpp.
+  void change_row(store::piece row);
+  /// Whether further retry records and dead letters have to wait for the next commit.
+  bool is_commit_full() const noexcept;
+  /// As `settle`, but a failure may wait until the commit has room.
+  void settle_or_postpone(std::unique_ptr<pending_delivery> p, errc code, bool begun,
+                          cause_ptr why);
+  void settle_postponed();
+  /// The limit for a broker's message, which a foreign producer may make larger than an event.
+  std::size_t max_foreign_bytes() const;
 
   // The queue's size limit: partition_limit.cpp.
   bool take_room();
@@ -176,10 +198,7 @@ class partition final : private persister::commit_hook {
   std::string letter_key(std::uint64_t number, std::uint32_t died) const;
   template <class T>
   void write(std::string key, const T& what);
-  void erase(std::string key) {
-    early_.on_other_change();
-    record_.add_row({std::move(key), {}});
-  }
+  void erase(std::string key) { change_row({std::move(key), {}}); }
   void touch() {
     if (record_.in_turn()) record_.will_change();
   }
@@ -237,6 +256,8 @@ class partition final : private persister::commit_hook {
   std::vector<std::byte> blank_;
   std::map<std::uint64_t, std::unique_ptr<pending_delivery>>
       wanted_;  ///< in flight, waiting to be read
+  std::size_t changed_row_bytes_ = 0;  ///< since the last commit that was full
+  std::deque<postponed_failure> postponed_;  ///< they keep their permits
   letter_map letters_;  ///< with the time of dead-lettering, in seconds
   std::uint32_t shape_ = 0;  ///< the schema index of this build's events
   std::vector<shape_verdict> verdicts_;  ///< by shape

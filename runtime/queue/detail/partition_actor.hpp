@@ -56,6 +56,7 @@ class basic_partition_actor : public durable<partition_state, Es..., queue_call,
       partition_.take_rows(rows.value());
     }
     partition_.open();
+    if (partition_.needs_version_checks()) this->send_every(check_interval, check_partition{});
   }
   task<> stopping(const exit_reason&) {
     partition_.close();
@@ -73,7 +74,7 @@ class basic_partition_actor : public durable<partition_state, Es..., queue_call,
   partition partition_;
 
  private:
-  static constexpr std::chrono::milliseconds reading_time{5'000};
+  static constexpr std::chrono::milliseconds reading_time{5'000}, check_interval{10'000};
 
   persister& record() noexcept { return durable_turns::persister_of(*this); }
 };
