@@ -4,10 +4,15 @@
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/runtime/durable/detail/receiver.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/fingerprint_private.hpp>
+#include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
+#include <iterator>
 
 namespace coppice::detail {
 
@@ -18,6 +23,9 @@ namespace {
 constexpr std::string_view key_root = "i/", expiry_root = "x/";
 constexpr std::size_t max_idempotency_key_bytes = 256,
                       max_kept_reply_bytes = std::size_t{512} << 10;
+constexpr std::ptrdiff_t max_deferrals = 1'000;
+/// A key has a further row each time that it has expired and was used again since the last sweep.
+constexpr std::uint32_t max_rows_of_key = 1'000;
 
 std::string_view as_text(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
@@ -29,68 +37,170 @@ bool is_final(errc code) {
          code == errc::denied;
 }
 
+std::string_view name_of_event(const event_type& event) {
+  return event.wire ? event.wire_name : event.type_name;
+}
+
+deferral deferral_for(const idempotent_event& event, std::span<const std::uint64_t> canonical) {
+  std::string content;
+  for (const std::uint64_t hash : canonical) append_hex(content, hash, 16);
+  return {{},
+          route_hash(std::string{name_of_event(event.type)} + '/' + event.key),
+          route_hash(event.own.shape + event.own.names),
+          route_hash(content)};
+}
+
 }  // namespace
 
-void idempotent_turn::begin(const event_type& event, std::span<const std::byte> fields,
-                            const char* failure) {
+// ---- before the handler -------------------------------------------------------------------------
+
+idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, const schema& reply,
+                                 bool is_asked)
+    : persister_(of), event_schema_(event.own), reply_schema_(reply), is_asked_(is_asked) {
   // Each period of a reminder is a new request.
-  if (const stored_message* const stored = persister_.stored_in_turn();
-      stored && stored->period > 0)
-    return key_.clear();
-  if (failure)
-    return refuse({errc::invalid,
-                   std::string{"a request with an idempotency key cannot be encoded: "} + failure});
-  if (key_.size() > max_idempotency_key_bytes)
-    return refuse(invalid_request("an idempotency key must have at most 256 bytes; this one has " +
-                                  std::to_string(key_.size())));
-  fingerprint_.push_back(route_hash(event.wire ? event.wire_name : event.type_name));
-  reader from{fields, 0};
-  std::size_t count = 0;
-  for (from.array(count); count > 0; --count) {
-    const std::span<const std::byte> rest = from.rest();
-    from.skip();
-    fingerprint_.push_back(route_hash(as_text(rest.first(rest.size() - from.left()))));
+  const stored_message* const stored = persister_.stored_in_turn();
+  if (event.idempotency_key.empty() || (stored && stored->period > 0)) return;
+  key_ = event.idempotency_key;
+  if (event.failure) {
+    refuse({errc::invalid,
+            std::string{"a request with an idempotency key cannot be encoded: "} + event.failure});
+    return;
   }
+  if (key_.size() > max_idempotency_key_bytes) {
+    refuse(invalid_request("an idempotency key must have at most 256 bytes; this one has " +
+                           std::to_string(key_.size())));
+    return;
+  }
+  fingerprint_ = encoded_fingerprint(name_of_event(event.type), event.fields);
+  canonical_ = canonical_fingerprint(name_of_event(event.type), event.fields, event.own.shape);
+  as_deferral_ = deferral_for(event, canonical_);
   prefix_ = std::string{key_root} + persister_.record().substr(2) + '/' + key_segment(key_) + '/';
   from_ = key_at_time(prefix_, persister_.wall_now() + 1);
   to_ = end_of_prefix(prefix_);
+  if (context_of(*persister_.own_group()->address).is_clock_suspect) {
+    from_ = prefix_;
+    rows_to_read_ = max_rows_of_key;
+  }
   if (const store::piece* const row = persister_.uncommitted_row(from_, to_)) take_row(*row);
+  persister_.outbox().keyed_turn = this;
+}
+
+idempotent_turn::~idempotent_turn() {
+  if (!prefix_.empty()) persister_.outbox().keyed_turn = nullptr;
 }
 
 std::optional<store::look> idempotent_turn::question() const {
   if (key_.empty() || stored_) return std::nullopt;
-  return store::look{{}, 1, from_, to_};
+  return store::look{{}, rows_to_read_, from_, to_};
 }
 
 void idempotent_turn::take(const store::record& found) {
-  if (!found.rows.empty()) take_row(found.rows.front());
+  if (!found.rows.empty()) take_row(found.rows.back());
 }
 
 void idempotent_turn::take_row(const store::piece& row) {
   if (!read_value(row.value, stored_.emplace()))
     return refuse({errc::invalid, "the stored reply for the idempotency key '" + clipped(key_, 64) +
                                       "' is damaged"});
-  const std::vector<std::uint64_t>& first = stored_->fingerprint;
-  const auto [mine, theirs] =
-      std::mismatch(fingerprint_.begin(), fingerprint_.end(), first.begin(), first.end());
-  if (mine != fingerprint_.end() && theirs != first.end())
-    refuse(invalid_request(
-        "the idempotency key '" + clipped(key_, 64) +
-        "' was used for a request with other content; use a new key for each request"));
+  stored_expiry_ = time_in_key(row.key, prefix_);
+  const stored_message* const message = persister_.stored_in_turn();
+  is_deferred_ =
+      context_of(*persister_.own_group()->address).rules.separate_deferred_events &&
+      ((message && !message->reminder.empty()) || (is_from_itself() && !stored_->is_from_itself) ||
+       std::any_of(stored_->deferrals.begin(), stored_->deferrals.end(),
+                   [this](const deferral& sent) { return has_returned(sent); }));
+  if (!is_deferred_) check_content();
+}
+
+bool idempotent_turn::is_from_itself() const {
+  const stored_message* const message = persister_.stored_in_turn();
+  return message && message->reminder.empty() && message->from == persister_.record().substr(2);
+}
+
+/// An equal event from another sender may arrive first by the same way. It then takes the place of
+/// the deferred one, which is the repeat, so the handler runs equally often.
+bool idempotent_turn::has_returned(const deferral& sent) const {
+  if (sent.identity != as_deferral_.identity ||
+      (sent.shape == as_deferral_.shape && sent.content != as_deferral_.content))
+    return false;
+  const receiver_ptr group = persister_.own_group();
+  if (sent.receiver == group->backlog->id) return is_from_itself() || !is_asked_;
+  const call_mark* const mark = persister_.mark();
+  if (!mark || persister_.stored_in_turn()) return false;
+  // A broker without partitions does not name the queue of a delivery.
+  if (mark->lane.empty()) return sent.is_on_broker && mark->delivery;
+  const std::string queue{mark->lane.substr(0, mark->lane.find('/'))};
+  if (sent.receiver == queue) return true;
+  const receiver_ptr source = durable_registry::of(group->address->home()).receiver_named(queue);
+  const receiver_backlog* const topic = source ? source->backlog->topic.load() : nullptr;
+  return topic && sent.receiver == topic->id;
+}
+
+void idempotent_turn::check_content() {
+  const idempotency_record& first = *stored_;
+  if (first.fingerprint.empty()) return;
+  if (first.fingerprint.front() == fingerprint_.front()) {
+    const std::string conflict =
+        first.event_shape.empty()
+            ? std::string{}
+            : schema_conflict({first.event_shape, first.event_names}, event_schema_);
+    if (!conflict.empty())
+      return refuse({errc::unanswered,
+                     "a request with the idempotency key '" + clipped(key_, 64) +
+                         "' was executed, but this build cannot compare its fields: " + conflict});
+    if (have_equal_fields(
+            {fingerprint_, canonical_, event_schema_.shape},
+            {first.fingerprint, first.canonical.empty() ? first.fingerprint : first.canonical,
+             first.event_shape}))
+      return;
+  }
+  refuse(invalid_request(
+      "the idempotency key '" + clipped(key_, 64) +
+      "' was used for a request with other content; use a new key for each request"));
 }
 
 void idempotent_turn::refuse(const error& why) {
   stored_ = {{}, static_cast<std::uint8_t>(why.code()), why.why()->what, why.why()->kind};
 }
 
-error idempotent_turn::stored_error() const {
-  return error{static_cast<errc>(stored_->code), cause_of_kind(stored_->kind, stored_->reply)};
+std::optional<error> idempotent_turn::stored_error() const {
+  if (stored_->code != 0)
+    return error{static_cast<errc>(stored_->code), cause_of_kind(stored_->kind, stored_->reply)};
+  if (stored_->reply_shape.empty()) return std::nullopt;
+  const std::string conflict =
+      schema_conflict({stored_->reply_shape, stored_->reply_names}, reply_schema_);
+  if (conflict.empty()) return std::nullopt;
+  return unreadable_reply(conflict);
+}
+
+error idempotent_turn::unreadable_reply(const std::string& why) {
+  return {errc::unanswered,
+          "the request was executed, but this build cannot read its reply: " + why};
+}
+
+// ---- in and after the handler -------------------------------------------------------------------
+
+void idempotent_turn::note_sent(persister& from, const cell* to, const idempotent_event& event) {
+  if (event.idempotency_key.empty() || event.failure) return;
+  idempotent_turn* const turn = from.outbox().keyed_turn;
+  if (!turn || turn->key_ != event.idempotency_key) return;
+  const receiver_ptr group = from.own_group();
+  const bool is_itself = !to || (to->parent() == group->address.get() && to->id() == from.key());
+  const receiver_ptr target = is_itself ? group : durable_registry::of(to->home()).receiver_at(*to);
+  const auto may_return = [&group](const receiver& x) {
+    return &x == group.get() || x.what == receiver::kind::queue || x.what == receiver::kind::topic;
+  };
+  if (!target || !may_return(*target)) return;
+  deferral& sent = turn->sent_.emplace_back(deferral_for(
+      event, canonical_fingerprint(name_of_event(event.type), event.fields, event.own.shape)));
+  sent.receiver = target->backlog->id;
+  sent.is_on_broker = target->build_broker_inbox != nullptr;
 }
 
 void idempotent_turn::remember_reply(std::span<const std::byte> bytes, bool is_encoded) {
   if (is_encoded && bytes.size() <= max_kept_reply_bytes)
-    return write({}, std::string{as_text(bytes)});
-  write(errc::unanswered, "the request was executed, but its reply was too large to be kept");
+    return write_new({}, std::string{as_text(bytes)});
+  write_new(errc::unanswered, "the request was executed, but its reply was too large to be kept");
 }
 
 /// A queue retries a failed delivery, and a caller retries a transient error.
@@ -99,21 +209,43 @@ void idempotent_turn::remember_error(const error& why) {
   const call_mark* const mark = persister_.mark();
   if (why.code() == errc::later || (mark && mark->delivery)) return;
   if (!is_final(why.code()) && !persister_.has_written()) return;
-  if (!why.why()) return write(why.code(), {});
-  write(why.code(), clipped(why.why()->what, max_error_bytes), why.why()->kind);
+  if (!why.why()) return write_new(why.code(), {});
+  write_new(why.code(), clipped(why.why()->what, max_error_bytes), why.why()->kind);
 }
 
-void idempotent_turn::write(errc code, std::string reply, std::uint8_t kind) {
-  const std::int64_t expiry =
-      persister_.wall_now() + persister_.own_group()->idempotency_ttl.count();
+/// The row keeps the first request's reply and expiry. A delivery that has failed comes again.
+void idempotent_turn::remember_deferrals(bool has_succeeded) {
+  if (!stored_) return;
+  std::vector<deferral>& all = stored_->deferrals;
+  const auto own = std::find_if(all.begin(), all.end(),
+                                [this](const deferral& sent) { return has_returned(sent); });
+  const bool is_settled = own != all.end() && (has_succeeded || !is_asked_);
+  if (is_settled) all.erase(own);
+  if (is_settled || !sent_.empty()) write(*stored_, stored_expiry_);
+}
+
+void idempotent_turn::write_new(errc code, std::string reply, std::uint8_t kind) {
+  if (canonical_ == fingerprint_) canonical_.clear();
+  idempotency_record record{std::move(fingerprint_), static_cast<std::uint8_t>(code),
+                            std::move(reply),        kind,
+                            std::move(canonical_),   event_schema_.shape,
+                            event_schema_.names,     reply_schema_.shape,
+                            reply_schema_.names,     is_from_itself()};
+  write(record, persister_.wall_now() + persister_.own_group()->idempotency_ttl.count());
+}
+
+void idempotent_turn::write(idempotency_record& record, std::int64_t expiry) {
+  std::vector<deferral>& all = record.deferrals;
+  all.insert(all.end(), sent_.begin(), sent_.end());
+  // Events for other consumers never come back, so the oldest entries are the ones to drop.
+  if (std::ssize(all) > max_deferrals) all.erase(all.begin(), all.end() - max_deferrals);
   persister_.will_add_rows();
-  persister_.add_row(
-      {key_at_time(prefix_, expiry),
-       row_value(idempotency_record{std::move(fingerprint_), static_cast<std::uint8_t>(code),
-                                    std::move(reply), kind})});
+  persister_.add_row({key_at_time(prefix_, expiry), row_value(record)});
   persister_.add_row(
       {key_at_time(std::string{expiry_root}, expiry) + prefix_.substr(1), row_value(done{})});
 }
+
+// ---- expiry -------------------------------------------------------------------------------------
 
 store::look expired_keys_question(std::int64_t now) {
   constexpr std::uint32_t keys_per_scan = 1'000;

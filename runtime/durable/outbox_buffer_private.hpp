@@ -18,6 +18,8 @@
 
 namespace coppice::detail {
 
+class idempotent_turn;
+
 /// An inbox has this many partitions. It is part of the stored keys, so it must never change.
 inline constexpr std::uint32_t inbox_partitions = 8;
 /// The partition of an inbox that takes reminders, and no messages.
@@ -85,6 +87,9 @@ class outbox_buffer {
   std::size_t staged_bytes() const noexcept { return staged_bytes_; }
   /// The rows of all staged turns. Updates the ledger, so it precedes the encoding of the record.
   commit take(std::uint64_t now);
+
+  /// The current turn, if its request has an idempotency key; it records the events that it defers.
+  idempotent_turn* keyed_turn = nullptr;
 
  private:
   struct new_reminder {

@@ -2,6 +2,7 @@
 #include <coppice/runtime/durable/detail/receiver.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
@@ -29,6 +30,11 @@ void receiver_backlog::show_waiting(std::uint64_t messages) {
            "Outbox messages in the store that the receiver's queue has not taken yet.",
            {{"receiver", id}})
       .value = static_cast<double>(messages);
+}
+
+void declare_subscription(core& home, const std::string& queue, const std::string& topic) {
+  durable_registry& registry = durable_registry::of(home);
+  registry.backlog_of(home, queue)->topic = registry.backlog_of(home, topic).get();
 }
 
 std::string derived_id(const std::string& id, std::string_view suffix) {

@@ -37,9 +37,11 @@ void deliver(durable<State, Es...>& from, const ref<Rs...>& to, const E& event) 
   static_assert(has_name || !replies_done,
                 "coppice: a delivered event outlives this program: give it a `static constexpr "
                 "std::string_view name`");
-  if constexpr (replies_done && has_name)
-    detail::deliver_encoded(detail::durable_turns::persister_of(from), detail_ref::get(to),
-                            detail::encoded_event::of(event));
+  if constexpr (replies_done && has_name) {
+    detail::persister& sender = detail::durable_turns::persister_of(from);
+    detail::deliver_encoded(sender, detail_ref::get(to), detail::encoded_event::of(event));
+    detail::note_sent_event(sender, detail_ref::get(to), event);
+  }
 }
 
 /// The ref of the durable group, singleton, queue or topic with this id on the actor's node. Groups

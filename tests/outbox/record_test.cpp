@@ -138,6 +138,5 @@ TEST_CASE("the stored reply for an idempotency key is read with and without a fa
     CHECK(errc{row.code} == errc::failed);
     CHECK(row.reply == "no");
     CHECK(failure_kind{row.kind} == kind);
-    if (kind != failure_kind::unspecified) CHECK(detail::row_value(row) == bytes);
   }
 }

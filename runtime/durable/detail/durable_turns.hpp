@@ -99,7 +99,7 @@ struct durable_turns {
         requires { object.on(event); },
         "coppice: a durable actor needs a public `on(const E&)` for each event, which replies with "
         "its return value, because the event may be handled again");
-    using returned = decltype(run(object, event));
+    using returned = decltype(run(object, event, true));
     persister& k = object.keeper_;
     if (!k.is_readable()) [[unlikely]]
       return k.refuse_unreadable(x);
@@ -118,7 +118,7 @@ struct durable_turns {
     if (asked_for && k.intercept(static_cast<request*>(x))) return dispatch_result::kept;
     k.begin(is_task<returned>, persister::trigger::event);
     if constexpr (is_task<returned>) {
-      auto t = run(object, event);
+      auto t = run(object, event, asked_for);
       return here.begin_turn(t.release(), x, &finish<T, E, typename task_value<returned>::type>);
     } else if constexpr (std::is_void_v<returned>) {
       object.on(event);
@@ -144,23 +144,23 @@ struct durable_turns {
 
   /// Calls the handler. Queues and topics leave idempotency keys to their consumers.
   template <class T, class E>
-  static auto run(T& object, const E& event) {
+  static auto run(T& object, const E& event, [[maybe_unused]] bool is_asked) {
     if constexpr (has_idempotency_key<E> && !may_be_old<E>() && !is_queue_partition<T> &&
                   !is_topic_partition<T>) {
       static_assert(request_event<E>,
                     "coppice: an event with an idempotency key must be a request: give it a `using "
                     "reply = coppice::done;`");
-      return itself().run_once(object, event);
+      return itself().run_once(object, event, is_asked);
     } else {
       return object.on(event);
     }
   }
 
   template <class T, class E>
-  task<result<typename E::reply>> run_once(T& object, const E& event) const {
+  task<result<typename E::reply>> run_once(T& object, const E& event, bool is_asked) const {
     using reply = typename E::reply;
     persister& k = object.keeper_;
-    idempotent_turn once{k, event};
+    idempotent_turn once{k, event, is_asked};
     if (auto question = once.question()) {
       auto asked = object.actor_base::ask(k.store_address(), std::move(*question), longest_wait);
       const auto found = co_await asked;
@@ -218,7 +218,7 @@ struct durable_turns {
 
   template <class T, class E>
   static void run_stored(T& object, const E& event, stored_request* x, cell& here) {
-    using returned = decltype(run(object, event));
+    using returned = decltype(run(object, event, true));
     persister& k = object.keeper_;
     k.begin(is_task<returned>, persister::trigger::event);
     if constexpr (is_task<returned>) {
@@ -241,7 +241,7 @@ struct durable_turns {
   task<result<done>> await_stored(T& object, const E& event) const {
     result<done> outcome = done{};
     try {
-      auto own = run(object, event);
+      auto own = run(object, event, true);
       if constexpr (request_event<E>) {
         auto returned = co_await own;
         outcome = std::move(returned);

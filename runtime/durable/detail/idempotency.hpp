@@ -2,6 +2,8 @@
 #pragma once
 
 #include <coppice/runtime/durable/detail/persister.hpp>
+#include <coppice/runtime/durable/detail/schema.hpp>
+#include <coppice/supervision/groups/detail/keyed.hpp>
 
 #include <concepts>
 #include <cstddef>
@@ -25,55 +27,101 @@ using type_of_idempotency_key =
 template <class E>
 concept has_idempotency_key = requires { typename type_of_idempotency_key<E>; };
 
+/// Empty: the request has no key.
+template <class Key>
+std::string idempotency_key_text(const Key& key) {
+  if constexpr (kind_of<Key>() == wire_kind::optional) {
+    return key ? idempotency_key_text(*key) : std::string{};
+  } else if constexpr (std::integral<Key>) {
+    return std::to_string(key);
+  } else {
+    static_assert(std::is_same_v<Key, std::string>,
+                  "coppice: an idempotency key must be a std::string or an integer, or a "
+                  "std::optional of one");
+    return key;
+  }
+}
+
+/// An event with an idempotency key, with its type erased.
+struct idempotent_event {
+  template <has_idempotency_key E>
+  explicit idempotent_event(const E& event)
+      : type(event_type_of<E>),
+        own(schema_of<E>()),
+        idempotency_key(idempotency_key_text(event.*E::idempotency_key)) {
+    if (idempotency_key.empty()) return;
+    if constexpr (keyed_event<E>) key = key_of(event);
+    writer to{fields};
+    encode(to, event);
+    failure = to.failure();
+  }
+
+  const event_type& type;
+  const schema& own;
+  std::string idempotency_key;  ///< empty: it has none, and the members below are not filled
+  std::string key;
+  std::vector<std::byte> fields;
+  const char* failure = nullptr;  ///< why it cannot be encoded, or null
+};
+
+/// An event that a handler has sent with the idempotency key of its own request. If it comes back
+/// from that receiver, the handler has deferred it, so it is not a repeat. Stored: fields are
+/// appended.
+struct deferral {
+  std::string receiver{};  ///< the id of a queue, a topic or the actor's own group
+  /// Hashes of the event's name and `key`, of its shape, and of its fields.
+  std::uint64_t identity = 0, shape = 0, content = 0;
+  bool is_on_broker = false;
+};
+
 /// A request with its reply. Stored: fields are appended.
 struct idempotency_record {
-  /// Hashes of the event's name and of each field, so that a build may append fields.
-  std::vector<std::uint64_t> fingerprint{};
+  std::vector<std::uint64_t> fingerprint{};  ///< see `encoded_fingerprint`
   std::uint8_t code = 0;  ///< an `errc`; 0: success
   std::string reply{};  ///< encoded, or the error's text
   std::uint8_t kind = 0;  ///< the error's `failure_kind`
+  std::vector<std::uint64_t> canonical{};  ///< see `canonical_fingerprint`; empty: `fingerprint`
+  /// The schemas of the event and of the reply; empty: the writer recorded none.
+  std::string event_shape{}, event_names{}, reply_shape{}, reply_names{};
+  bool is_from_itself = false;  ///< the actor has delivered the request to itself
+  std::vector<deferral> deferrals{};  ///< those that have not come back, oldest first
 };
 
 /// One turn of a request with an idempotency key.
 class idempotent_turn {
  public:
+  /// `is_asked`: the sender waits for a reply.
   template <has_idempotency_key E>
-  idempotent_turn(persister& of, const E& event) : persister_(of) {
-    using key_type = type_of_idempotency_key<E>;
-    static_assert(std::is_same_v<key_type, std::string> || std::integral<key_type>,
-                  "coppice: an idempotency key must be a std::string or an integer");
+  idempotent_turn(persister& of, const E& event, bool is_asked)
+      : idempotent_turn(of, idempotent_event{event}, schema_of<typename E::reply>(), is_asked) {
     static_assert(encodable<E> && encodable<typename E::reply>,
                   "coppice: a request with an idempotency key is stored with its reply, but a "
                   "field cannot be: see docs/internals/codec.md for what can");
-    if constexpr (std::integral<key_type>) key_ = std::to_string(event.*E::idempotency_key);
-    else key_ = event.*E::idempotency_key;
-    if (key_.empty()) return;
-    std::vector<std::byte> fields;
-    writer to{fields};
-    encode(to, event);
-    begin(event_type_of<E>, fields, to.failure());
   }
+  ~idempotent_turn();
+  idempotent_turn(const idempotent_turn&) = delete;
+  idempotent_turn& operator=(const idempotent_turn&) = delete;
 
   /// The read that has to precede the handler, if any. Its result goes to `take`.
   std::optional<store::look> question() const;
   void take(const store::record& found);
 
   /// Whether the handler is to run. Otherwise the reply is `stored_reply`.
-  bool is_new() const noexcept { return !stored_; }
+  bool is_new() const noexcept { return !stored_ || is_deferred_; }
   template <class R>
   result<R> stored_reply() const {
-    if (stored_->code != 0) return stored_error();
+    if (std::optional<error> why = stored_error()) return std::move(*why);
     R reply{};
-    reader from{std::as_bytes(std::span{stored_->reply}), stored_->reply.size() * 64 + 65'536};
+    reader from{std::as_bytes(std::span{stored_->reply}), max_reply_memory};
     if (decode(from, reply)) return reply;
-    return error{errc::unanswered,
-                 "the request was executed, but this build cannot read its reply"};
+    return unreadable_reply(from.failure());
   }
 
   /// Adds the handler's outcome to the turn.
   template <class R>
   void remember(const result<R>& outcome) {
     if (key_.empty()) return;
+    if (is_deferred_) return remember_deferrals(static_cast<bool>(outcome));
     if (!outcome) return remember_error(outcome.error());
     std::vector<std::byte> bytes;
     writer to{bytes};
@@ -81,22 +129,49 @@ class idempotent_turn {
     remember_reply(bytes, to.ok());
   }
 
+  /// See `note_sent_event`.
+  static void note_sent(persister& from, const cell* to, const idempotent_event& event);
+
  private:
-  /// `failure`: why the event could not be encoded, or null.
-  void begin(const event_type& event, std::span<const std::byte> fields, const char* failure);
+  /// A handler has built the reply before, so this only bounds the effect of a damaged row.
+  static constexpr std::size_t max_reply_memory = std::size_t{1} << 30;
+
+  idempotent_turn(persister& of, const idempotent_event& event, const schema& reply, bool is_asked);
   void take_row(const store::piece& row);
+  bool is_from_itself() const;
+  bool has_returned(const deferral& sent) const;
+  void check_content();
   void refuse(const error& why);
-  error stored_error() const;
+  std::optional<error> stored_error() const;
+  static error unreadable_reply(const std::string& why);
   void remember_reply(std::span<const std::byte> bytes, bool is_encoded);
   void remember_error(const error& why);
-  void write(errc code, std::string reply, std::uint8_t kind = 0);
+  void remember_deferrals(bool has_succeeded);
+  void write_new(errc code, std::string reply, std::uint8_t kind = 0);
+  void write(idempotency_record& record, std::int64_t expiry);
 
   persister& persister_;
+  const schema &event_schema_, &reply_schema_;
+  const bool is_asked_;
   std::string key_;  ///< empty: the request has none
   std::string prefix_, from_, to_;  ///< of the key's rows; the range of those that have not expired
-  std::vector<std::uint64_t> fingerprint_;
+  std::uint32_t rows_to_read_ = 1;
+  std::vector<std::uint64_t> fingerprint_, canonical_;
+  deferral as_deferral_;  ///< this turn's event, without a receiver
   std::optional<idempotency_record> stored_;
+  std::int64_t stored_expiry_ = 0;
+  bool is_deferred_ = false;  ///< the key has a row, but this event is not a repeat
+  std::vector<deferral> sent_;  ///< by this turn
 };
+
+/// To be called for each event that a durable actor sends, so that it is not taken for a repeat if
+/// it comes back. A null `to` is the actor itself.
+template <class E>
+void note_sent_event([[maybe_unused]] persister& from, [[maybe_unused]] const cell* to,
+                     [[maybe_unused]] const E& event) {
+  if constexpr (has_idempotency_key<E>)
+    if constexpr (encodable<E>) idempotent_turn::note_sent(from, to, idempotent_event{event});
+}
 
 /// The scan for expired keys, and the changes that delete what it has found. Any node may apply
 /// them at any time.

@@ -36,6 +36,7 @@ class receiver_backlog {
   std::atomic<std::uint64_t> unreported{0};  ///< written on this node, and not in `reported` yet
   std::atomic<std::uint64_t> reported{0};  ///< by the receiver's partitions and by scans
   std::atomic<std::uint64_t> limit{0};  ///< 0: it is unknown
+  std::atomic<const receiver_backlog*> topic{nullptr};  ///< that the receiver subscribes to here
 
   // The metrics appear when they are first used.
   void count_sent(std::uint64_t messages);
@@ -63,6 +64,9 @@ struct receiver {
   bool has_inbox() const noexcept { return what != kind::queue || build_broker_inbox != nullptr; }
 };
 using receiver_ptr = std::shared_ptr<const receiver>;
+
+/// Records that the queue with this id subscribes to the topic with that id.
+void declare_subscription(core& home, const std::string& queue, const std::string& topic);
 
 /// The id of a child that belongs to the child `id`: the two joined, and shortened if necessary.
 std::string derived_id(const std::string& id, std::string_view suffix);

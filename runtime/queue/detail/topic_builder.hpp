@@ -92,6 +92,7 @@ struct topic_builder {
                         const ref<E>& consumer) {
     const auto topic = topic_at(*detail_ref::get(to.self()), detail_ref::get(address), spec.id);
     to.queue<E>(spec, consumer);
+    declare_subscription(detail_ref::get(to.self())->home(), spec.id, topic->id);
     add_subscription(to, *topic, spec);
   }
 

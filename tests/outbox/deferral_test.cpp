@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// A handler may postpone its own request, although the request's idempotency key is then in use.
+#include "bank.hpp"
+
+#include <coppice/supervision/groups/detail/node_context.hpp>
+
+using namespace bank;
+using namespace coppice;
+
+namespace {
+
+struct takings {
+  int payments = 0;
+};
+struct payment {
+  static constexpr std::string_view name = "test.payment";
+  std::string till{}, request{};
+  int attempt = 0;
+  static constexpr auto key = &payment::till;
+  static constexpr auto idempotency_key = &payment::request;
+  using reply = done;
+};
+struct resume_payment {
+  payment what{};
+  std::string till = what.till;
+  static constexpr auto key = &resume_payment::till;
+  using reply = done;
+};
+struct count_payments {
+  std::string till{};
+  static constexpr auto key = &count_payments::till;
+  using reply = takings;
+};
+
+enum class detour { reminder, own_group, queue, topic };
+constexpr detour all_detours[] = {detour::reminder, detour::own_group, detour::queue,
+                                  detour::topic};
+
+struct till_script {
+  detour by = detour::reminder;
+  int deferrals = 0;  ///< the first runs defer the event
+  int failures = 0;  ///< the runs after those fail
+  bool counts_attempts = false, is_audited = false;
+  int runs = 0;
+  ref<payment> queue{}, topic{}, audit_queue{}, audit_topic{};
+};
+
+class till : public durable<takings, payment, resume_payment, count_payments> {
+ public:
+  explicit till(till_script* script) : script_(*script) {}
+
+  result<done> on(const payment& p) {
+    if (++script_.runs <= script_.deferrals) {
+      defer({p.till, p.request, p.attempt + (script_.counts_attempts ? 1 : 0)});
+      return done{};
+    }
+    if (script_.runs <= script_.deferrals + script_.failures) return fail("the bank is down");
+    if (script_.is_audited) {
+      deliver(*this, script_.audit_queue, p);
+      deliver(*this, script_.audit_topic, p);
+      deliver(*this, script_.queue, payment{"other", p.request});
+      script_.is_audited = false;
+    }
+    ++change().payments;
+    return done{};
+  }
+  done on(const resume_payment& r) {
+    deliver(*this, own_group<payment>(*this), r.what);
+    return {};
+  }
+  takings on(const count_payments&) const { return state(); }
+
+ private:
+  void defer(const payment& p) {
+    switch (script_.by) {
+      case detour::reminder: return remind_after(*this, "payment", 1s, p);
+      case detour::own_group: return deliver(*this, own_group<payment>(*this), p);
+      case detour::queue: return deliver(*this, script_.queue, p);
+      case detour::topic: return deliver(*this, script_.topic, p);
+    }
+  }
+
+  till_script& script_;
+};
+
+class payment_auditor : public actor<payment> {
+ public:
+  done on(const payment&) { return {}; }
+};
+
+struct till_site : site {
+  explicit till_site(till_script with) : script(std::move(with)) {
+    more = [this](children& top) {
+      tills = top.keyed<till>("tills", &script);
+      const auto auditor = top.add<payment_auditor>("auditor");
+      script.queue = top.queue<payment>("postponed", tills);
+      script.topic = top.topic<payment>("payments");
+      script.audit_queue = top.queue<payment>("audit", auditor);
+      script.audit_topic = top.topic<payment>("audits");
+      top.subscribe("first", script.topic, tills);
+      top.subscribe("second", script.topic, tills);
+      top.subscribe("audited", script.audit_topic, auditor);
+    };
+    start();
+  }
+  int payments() {
+    run.advance(20s);
+    return run.ask(tills, count_payments{"a"}).value().payments;
+  }
+  /// Sends the request again in every way that there is.
+  void repeat(const payment& p) {
+    for (const ref<payment>& to : {ref<payment>{tills}, script.queue, script.topic})
+      CHECK(run.ask(to, p));
+    run.send(tills, p);
+    CHECK(in_turn("ann", [this, p](account& a) { deliver(a, tills, p); }));
+  }
+
+  till_script script;
+  keyed_ref<till> tills;
+};
+
+}  // namespace
+
+TEST_CASE("a deferred request runs its handler once more, and repeats get the stored reply") {
+  for (const detour by : all_detours)
+    for (const int deferrals : {1, 3})
+      for (const bool counts_attempts : {false, true}) {
+        INFO(static_cast<int>(by), ' ', deferrals, ' ', counts_attempts);
+        till_site s{{.by = by, .deferrals = deferrals, .counts_attempts = counts_attempts}};
+        REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
+        CHECK(s.run.ask(s.tills, payment{"a", "r"}));
+        CHECK(s.payments() == 1);
+        s.repeat({"a", "r"});
+        CHECK(s.payments() == 1);
+        CHECK(s.script.runs == deferrals + 1);
+      }
+}
+
+TEST_CASE("a deferred request survives a crash, and failures of its handler") {
+  for (const detour by : all_detours) {
+    INFO(static_cast<int>(by));
+    till_site s{{.by = by, .deferrals = 1, .failures = 2}};
+    REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
+    s.crash_and_start();
+    CHECK(s.payments() == 1);
+  }
+}
+
+TEST_CASE("a request from a queue can be deferred, while its duplicates are still dropped") {
+  for (const detour by : all_detours) {
+    INFO(static_cast<int>(by));
+    till_site s{{.by = by, .deferrals = 2}};
+    for (int i = 0; i < 3; ++i) REQUIRE(s.run.ask(s.script.queue, payment{"a", "r"}));
+    CHECK(s.payments() == 1);
+    CHECK(s.script.runs == 3);
+  }
+}
+
+TEST_CASE("passing a request on to other consumers lets no duplicate through") {
+  till_site s{{.is_audited = true}};
+  REQUIRE(s.run.ask(s.script.queue, payment{"a", "r"}));
+  CHECK(s.payments() == 1);
+  s.repeat({"a", "r"});
+  CHECK(s.payments() == 1);
+}
+
+TEST_CASE("what an actor delivers to itself repeats only its own earlier deliveries") {
+  till_site s{{}};
+  REQUIRE(s.run.ask(s.tills, payment{"a", "from a caller"}));
+  REQUIRE(s.run.ask(s.tills, resume_payment{{"a", "from a caller"}}));
+  CHECK(s.payments() == 2);
+  for (int i = 0; i < 2; ++i) REQUIRE(s.run.ask(s.tills, resume_payment{{"a", "its own"}}));
+  CHECK(s.payments() == 3);
+  s.repeat({"a", "its own"});
+  CHECK(s.payments() == 3);
+}
+
+TEST_CASE("without the rule for deferred events, the stored reply answers them") {
+  for (const detour by : all_detours) {
+    till_site s{{.by = by, .deferrals = 1}};
+    detail::context_of(*detail_ref::get(s.tills)).rules.separate_deferred_events = false;
+    REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
+    CHECK(s.payments() == 0);
+  }
+}
