@@ -19,20 +19,41 @@ struct placeholder {
   std::uint32_t base;
 };
 
+std::string_view without_blanks(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
+  return text.substr(0, text.find_last_not_of(" \t") + 1);
+}
+
 std::optional<std::uint32_t> base_of(std::string_view formula) {
-  if (formula == "n") return 0;
-  if (formula.ends_with("+n")) formula.remove_suffix(2);
-  else if (formula.starts_with("n+")) formula.remove_prefix(2);
-  else return std::nullopt;
+  const std::size_t plus = formula.find('+');
+  const std::string_view left = without_blanks(formula.substr(0, plus));
+  if (plus == std::string_view::npos) return left == "n" ? std::optional{0U} : std::nullopt;
+  const std::string_view right = without_blanks(formula.substr(plus + 1));
+  if (left != "n" && right != "n") return std::nullopt;
+  const std::string_view number = left == "n" ? right : left;
   std::uint32_t base = 0;
-  const char* const end = formula.data() + formula.size();
-  const auto read = std::from_chars(formula.data(), end, base);
+  const char* const end = number.data() + number.size();
+  const auto read = std::from_chars(number.data(), end, base);
   return read.ec == std::errc{} && read.ptr == end ? std::optional{base} : std::nullopt;
+}
+
+/// The first arithmetic on `n` in braces that is not a placeholder, such as `{2*n}`; or empty.
+/// `${N}` is left to the shell.
+std::string_view unknown_formula_in(std::string_view text) {
+  for (std::size_t at = text.find('{'); at != std::string_view::npos; at = text.find('{', at + 1)) {
+    const std::size_t end = text.find_first_not_of("nN0123456789+-*/%()_. \t", at + 1);
+    if (end == std::string_view::npos || text[end] != '}' || text.substr(0, at).ends_with('$'))
+      continue;
+    const std::string_view formula = text.substr(at + 1, end - at - 1);
+    if (formula.find_first_of("nN") != std::string_view::npos && !base_of(formula))
+      return text.substr(at, end - at + 1);
+  }
+  return {};
 }
 
 /// Other text in braces is left alone: an argument may be JSON.
 std::optional<placeholder> find_placeholder(std::string_view text, std::size_t from = 0) {
-  constexpr std::size_t longest = 16;
+  constexpr std::size_t longest = 64;
   for (std::size_t at = text.find('{', from); at != std::string_view::npos;
        at = text.find('{', at + 1)) {
     const std::size_t length = text.substr(at, longest).find('}');
@@ -89,6 +110,20 @@ std::string text_named(const item& table, std::string_view name) {
   return text ? *text : std::string{};
 }
 
+/// A formula that is not expanded would give all nodes of the range the same text.
+void check_formulas(const std::string& key, const item& value, problems& wrong) {
+  if (const auto* const list = std::get_if<std::vector<item>>(&value.is))
+    for (const item& each : *list) check_formulas(key, each, wrong);
+  if (const auto* const table = std::get_if<std::vector<entry>>(&value.is))
+    for (const entry& each : *table) check_formulas(key + '.' + each.name, each.value, wrong);
+  const auto* const text = std::get_if<std::string>(&value.is);
+  const std::string_view formula = text ? unknown_formula_in(*text) : std::string_view{};
+  if (formula.empty()) return;
+  wrong.report_once(value.at);
+  wrong.add(value.at, key + " contains " + shortened(formula) +
+                          ", which is not a placeholder; expected {n} or a sum such as {7200+n}");
+}
+
 /// Reports the mistakes that would otherwise appear as invalid or duplicate values.
 void check_placeholders(const item& node, std::uint32_t nodes, problems& wrong) {
   for (const char* const key : {"name", "address"}) {
@@ -132,6 +167,7 @@ expanded_nodes expand_node_ranges(const std::vector<item>& entries, problems& wr
     }
     // An invalid count is reported when the entry is read.
     std::uint32_t nodes = node_count_in(*given).value_or(node_count{1, 1}).max;
+    check_formulas("node", node, wrong);
     check_placeholders(node, nodes, wrong);
     if (const std::size_t total = all.entries.size() + nodes; total > max_nodes && nodes > 1) {
       wrong.add(given->at, "node.count makes " + std::to_string(total) +

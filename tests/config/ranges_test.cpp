@@ -92,3 +92,20 @@ TEST_CASE("the names of optional nodes are not looked up for warnings") {
   });
   CHECK(asked == std::vector<std::string>{"w0.shop", "w1.shop"});
 }
+
+TEST_CASE("a placeholder may contain spaces, and other arithmetic on n is reported in any key") {
+  const auto read = tools::parse(tools::small_file(
+      range_entry("2", "worker-{ n }", "127.0.0.1:{7200 + n}") +
+      "arguments = [\"{8080 + n}\", \"{ n\\t+ 1 }\", \"${N}\", \"{name}\", \"{1 + 2}\"]\n"));
+  REQUIRE_MESSAGE(read, tools::said(read));
+  CHECK(read->nodes.back().range == "worker");
+  CHECK(read->nodes.back().address == "127.0.0.1:7201");
+  CHECK(read->nodes.back().arguments ==
+        std::vector<std::string>{"8081", "2", "${N}", "{name}", "{1 + 2}"});
+  for (const std::string formula :
+       {"{N}", "{8080-n}", "{8080+2*n}", "{80 80+n}", "{8_080+n}", "{99999999999+n}"})
+    check_one_mistake(range_entry("2") + "arguments = [\"--port=" + formula + "\"]\n",
+                      "node.arguments contains \"" + formula + "\", which is not a placeholder");
+  check_one_mistake(range_entry("2") + "program = \"shop-{n%2}\"\n", "node.program contains");
+  check_one_mistake(range_entry("2", "worker-{n}", "127.0.0.1:{7200+2*n}"), "not a placeholder");
+}
