@@ -34,6 +34,13 @@ void event_streams::publish(const subject& of, const std::function<std::string()
   }
 }
 
+void event_streams::end(std::size_t route) {
+  const std::lock_guard lock{mutex_};
+  for (auto next = open_.lower_bound({route, {}});
+       next != open_.end() && next->first.first == route; next = open_.erase(next))
+    if (const std::shared_ptr<stream> client = next->second.lock()) client->end();
+}
+
 void event_streams::end_all() {
   const std::lock_guard lock{mutex_};
   for (const auto& [of, each] : std::exchange(open_, {}))

@@ -28,6 +28,8 @@ class event_streams {
   std::shared_ptr<stream> open(subject of);
   /// Calls `json` only if the subject has a client. Ends each stream that has no room.
   void publish(const subject& of, const std::function<std::string()>& json);
+  /// Ends the streams of one route, or of all.
+  void end(std::size_t route);
   void end_all();
 
  private:

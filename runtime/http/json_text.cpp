@@ -28,7 +28,7 @@ bool is_digit(char c) noexcept { return c >= '0' && c <= '9'; }
 /// Whether `text` has the form of `shape`, in which 0 stands for any digit.
 bool has_shape(std::string_view text, std::string_view shape) {
   return std::equal(text.begin(), text.end(), shape.begin(), shape.end(), [](char c, char wanted) {
-    return wanted == '0' ? is_digit(c) : c == wanted || (wanted == 'T' && c == 't');
+    return wanted == '0' ? is_digit(c) : c == wanted || (wanted == 'T' && (c == 't' || c == ' '));
   });
 }
 
@@ -40,7 +40,9 @@ int digits_at(std::string_view text, std::size_t at, std::size_t count) {
 
 std::optional<std::chrono::minutes> utc_offset_in(std::string_view text) {
   if (text == "Z" || text == "z") return std::chrono::minutes{0};
-  if (!has_shape(text, "+00:00") && !has_shape(text, "-00:00")) return std::nullopt;
+  // In a query, a plus sign that is not escaped arrives as a space.
+  if (!has_shape(text, "+00:00") && !has_shape(text, "-00:00") && !has_shape(text, " 00:00"))
+    return std::nullopt;
   const int hours = digits_at(text, 1, 2), minutes = digits_at(text, 4, 2);
   if (hours > 23 || minutes > 59) return std::nullopt;
   return std::chrono::minutes{(text.front() == '-' ? -1 : 1) * (60 * hours + minutes)};
@@ -57,9 +59,14 @@ void append_json_text(std::string& to, std::string_view text) {
 void append_json_real(std::string& to, double x) { append_shortest(to, x); }
 void append_json_real(std::string& to, float x) { append_shortest(to, x); }
 
+bool has_rfc3339_year(json_time time) {
+  using namespace std::chrono;
+  return time.seconds >= sys_days{year{0} / 1 / 1} && time.seconds < sys_days{year{10'000} / 1 / 1};
+}
+
 void append_json_time(std::string& to, json_time time) {
   using namespace std::chrono;
-  if (time.seconds < sys_days{year{0} / 1 / 1} || time.seconds >= sys_days{year{10'000} / 1 / 1}) {
+  if (!has_rfc3339_year(time)) {
     to += "null";
     return;
   }

@@ -2,10 +2,12 @@
 #include <coppice/runtime/http/detail/json_value.hpp>
 
 #include <coppice/actors/detail/clipped.hpp>
+#include <coppice/runtime/http/json_document_private.hpp>
 
 #include <algorithm>
 #include <charconv>
 #include <cmath>
+#include <limits>
 
 #include <boost/json.hpp>
 
@@ -17,27 +19,89 @@ const boost::json::value& parsed(const void* value) noexcept {
   return *static_cast<const boost::json::value*>(value);
 }
 
-template <class Number>
-std::optional<Number> number_in_text(const boost::json::value& value) {
-  const boost::json::string* const text = value.if_string();
-  if (!text) return std::nullopt;
-  Number n{};
-  const auto read = std::from_chars(text->begin(), text->end(), n);
-  return read.ec == std::errc{} && read.ptr == text->end() ? std::optional{n} : std::nullopt;
+/// A number's exact value: its sign, and `digits` times ten to the power of `exponent`.
+struct decimal_number {
+  bool is_negative = false;
+  std::string digits;  ///< without leading or trailing zeros; empty: the number is zero
+  std::int64_t exponent = 0;
+
+  /// How many digits precede the decimal point; 0 or less: the number is less than 1.
+  std::int64_t whole_digits() const { return std::ssize(digits) + exponent; }
+};
+
+/// JSON's grammar for a number, except that leading zeros are allowed.
+std::optional<decimal_number> parse_decimal(std::string_view text) {
+  const auto take = [&text](std::string_view any_of) {
+    const bool found = !text.empty() && any_of.find(text.front()) != std::string_view::npos;
+    text.remove_prefix(found ? 1 : 0);
+    return found;
+  };
+  bool is_complete = true;
+  const auto take_digits = [&text, &is_complete] {
+    const std::string_view digits = text.substr(0, text.find_first_not_of("0123456789"));
+    text.remove_prefix(digits.size());
+    is_complete = is_complete && !digits.empty();
+    return digits;
+  };
+  decimal_number x{take("-"), std::string{take_digits()}};
+  if (take(".")) {
+    const std::string_view fraction = take_digits();
+    x.digits += fraction;
+    x.exponent = -std::ssize(fraction);
+  }
+  if (take("eE")) {
+    constexpr std::int64_t beyond_any_text = std::int64_t{1} << 40;
+    const bool is_negative = !take("+") && take("-");
+    std::int64_t power = 0;
+    for (const char c : take_digits()) power = std::min(10 * power + (c - '0'), beyond_any_text);
+    x.exponent += is_negative ? -power : power;
+  }
+  if (!is_complete || !text.empty()) return std::nullopt;
+  x.digits.erase(0, x.digits.find_first_not_of('0'));
+  for (; x.digits.ends_with('0'); ++x.exponent) x.digits.pop_back();
+  return x;
 }
 
-/// A number with a fraction or an exponent was parsed as a double, and may have been rounded.
 template <class Integer>
-Integer integer_in(const json_value& place, const boost::json::value& value, Integer min,
-                   Integer max) {
-  std::optional<Integer> n = number_in_text<Integer>(value);
-  if (value.is_int64() || value.is_uint64()) {
-    boost::json::error_code out_of_range;
-    if (const auto exact = value.to_number<Integer>(out_of_range); !out_of_range) n = exact;
-  }
+std::optional<Integer> plain_integer_in(std::string_view text) {
+  Integer n{};
+  const char* const end = text.data() + text.size();
+  const auto read = std::from_chars(text.data(), end, n);
+  return read.ec == std::errc{} && read.ptr == end ? std::optional{n} : std::nullopt;
+}
+
+template <class Integer>
+std::optional<Integer> whole_number_in(std::string_view text) {
+  constexpr std::int64_t max_digits = 20;
+  if (const auto plain = plain_integer_in<Integer>(text)) return plain;
+  std::optional<decimal_number> x = parse_decimal(text);
+  if (x && x->digits.empty()) return Integer{0};
+  if (!x || x->exponent < 0 || x->whole_digits() > max_digits) return std::nullopt;
+  x->digits.append(static_cast<std::size_t>(x->exponent), '0');
+  return plain_integer_in<Integer>((x->is_negative ? "-" : "") + x->digits);
+}
+
+template <class Integer>
+Integer integer_in(const json_value& place, std::string_view text, Integer min, Integer max) {
+  const std::optional<Integer> n = whole_number_in<Integer>(text);
   if (!n || *n < min || *n > max)
     place.reject("must be an integer from " + std::to_string(min) + " to " + std::to_string(max));
   return *n;
+}
+
+template <class Real>
+Real real_in(const json_value& place, std::string_view text) {
+  Real x{};
+  const char* const end = text.data() + text.size();
+  const auto read = std::from_chars(text.data(), end, x);
+  if (read.ec == std::errc{} && read.ptr == end && std::isfinite(x)) return x;
+  const std::optional<decimal_number> exact = parse_decimal(text);
+  if (!exact) place.reject("must be a finite number");
+  // `from_chars` also refuses a number whose nearest value is zero.
+  if (exact->whole_digits() <= 0) return exact->is_negative ? -Real{0} : Real{0};
+  std::string range = "must be a finite number, of a magnitude up to ";
+  append_json_real(range, std::numeric_limits<Real>::max());
+  place.reject(std::move(range));
 }
 
 const boost::json::object& object_in(const json_value& place, const boost::json::value& value) {
@@ -59,19 +123,19 @@ bool json_value::boolean() const {
 }
 
 std::int64_t json_value::integer(std::int64_t min, std::int64_t max) const {
-  return integer_in(*this, parsed(value_), min, max);
+  return integer_in(*this, spelling(), min, max);
 }
 
 std::uint64_t json_value::natural(std::uint64_t max) const {
-  return integer_in<std::uint64_t>(*this, parsed(value_), 0, max);
+  return integer_in<std::uint64_t>(*this, spelling(), 0, max);
 }
 
-double json_value::real(double max) const {
-  const boost::json::value& value = parsed(value_);
-  const std::optional<double> x =
-      value.is_number() ? value.to_number<double>() : number_in_text<double>(value);
-  if (!x || !(std::abs(*x) <= max)) reject("must be a finite number");
-  return *x;
+void json_value::read_real(float& into) const { into = real_in<float>(*this, spelling()); }
+void json_value::read_real(double& into) const { into = real_in<double>(*this, spelling()); }
+
+std::string_view json_value::spelling() const {
+  if (parsed(value_).is_number()) return document_->number(parsed(value_));
+  return is_text() ? text() : std::string_view{};
 }
 
 std::string_view json_value::text() const {
@@ -83,6 +147,7 @@ std::string_view json_value::text() const {
 json_time json_value::time() const {
   const auto time = parsed(value_).is_string() ? parse_rfc3339(text()) : std::nullopt;
   if (!time) reject("must be an RFC 3339 time, such as \"2030-01-31T12:00:00Z\"");
+  if (!has_rfc3339_year(*time)) reject("must be a time in the years 0 to 9999, also in UTC");
   return *time;
 }
 
@@ -96,7 +161,7 @@ void json_value::require_size(std::size_t elements) const {
 }
 
 json_value json_value::element(std::size_t index) const {
-  json_value child{&parsed(value_).at(index)};
+  json_value child{*document_, &parsed(value_).at(index)};
   child.parent_ = this;
   child.index_ = index;
   return child;
@@ -112,7 +177,7 @@ std::vector<std::string_view> json_value::names() const {
 std::optional<json_value> json_value::member(std::string_view name) const {
   const boost::json::value* const found = object_in(*this, parsed(value_)).if_contains(name);
   if (!found) return std::nullopt;
-  json_value child{found};
+  json_value child{*document_, found};
   child.parent_ = this;
   child.name_ = name;
   return child;
@@ -138,7 +203,7 @@ std::string json_value::path() const {
 void json_value::reject(std::string what) const { throw json_mistake{path(), std::move(what)}; }
 
 void json_value::reject_member(std::string_view name, std::string what) const {
-  json_value child{nullptr};
+  json_value child{*document_, nullptr};
   child.parent_ = this;
   child.name_ = name;
   child.reject(std::move(what));

@@ -5,11 +5,12 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/http/error_status_private.hpp>
 #include <coppice/runtime/http/event_streams_private.hpp>
+#include <coppice/runtime/http/json_document_private.hpp>
 #include <coppice/runtime/http/route_table_private.hpp>
 #include <coppice/runtime/queue/detail/topic_builder.hpp>
 
 #include <algorithm>
-#include <array>
+#include <map>
 
 #include <boost/beast/http/status.hpp>
 #include <boost/json.hpp>
@@ -58,25 +59,65 @@ std::string why_invalid(const detail::route& route, const std::vector<std::strin
   return {};
 }
 
+response wrong_field(const detail::json_mistake& wrong) {
+  return problem({400, "field '" + wrong.field + "' " + wrong.what}, wrong.field);
+}
+
+/// A bare value, or a quoted string as in RFC 8941, 3.3.3.
+std::string unquoted_key(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
+  text = text.substr(0, text.find_last_not_of(" \t") + 1);
+  if (text.size() < 2 || text.front() != '"' || text.back() != '"') return std::string{text};
+  std::string key;
+  for (text = text.substr(1, text.size() - 2); !text.empty(); text.remove_prefix(1)) {
+    if (text.starts_with(R"(\")") || text.starts_with(R"(\\)")) text.remove_prefix(1);
+    key += text.front();
+  }
+  return key;
+}
+
+/// A header that is repeated arrives as a list, and counts once if all its values are equal.
+std::string key_in_header(std::string_view value) {
+  std::string first = unquoted_key(value.substr(0, value.find(',')));
+  for (std::size_t at = value.find(','); at != std::string_view::npos;) {
+    const std::string_view rest = value.substr(at + 1);
+    if (!rest.starts_with(' ') || unquoted_key(rest.substr(0, rest.find(','))) != first)
+      return unquoted_key(value);
+    at = value.find(',', at + 1);
+  }
+  return first;
+}
+
 /// Adds the values that take precedence over the body, the strongest last.
 void add_url_and_headers(const detail::route& route, const request& asked,
                          const route_table::match& found, boost::json::object& fields) {
   for (const auto& [name, value] : asked.query)
     if (std::find(route.fields.begin(), route.fields.end(), name) != route.fields.end())
       fields[name] = value;
-  if (!route.idempotency_key.empty())
-    if (const auto header = asked.headers.find("idempotency-key"); header != asked.headers.end()) {
-      std::string_view key = header->second;
-      if (key.size() > 1 && key.front() == '"' && key.back() == '"')
-        key = key.substr(1, key.size() - 2);
-      // An unset variable in a client must not turn deduplication off.
-      if (key.empty() || key.size() > max_key_bytes)
-        throw detail::json_mistake{
-            std::string{route.idempotency_key},
-            "comes from the header Idempotency-Key, which must have 1 to 256 bytes"};
-      fields[route.idempotency_key] = key;
-    }
+  const auto header = asked.headers.find("idempotency-key");
+  // Clients add the header to any request, so it must not replace the key of the actor.
+  if (header != asked.headers.end() && !route.idempotency_key.empty() &&
+      !(route.idempotency_key == route.key && fields.contains(route.key))) {
+    const std::string key = key_in_header(header->second);
+    // An unset variable in a client must not turn deduplication off.
+    if (key.empty() || key.size() > max_key_bytes)
+      throw detail::json_mistake{
+          std::string{route.idempotency_key},
+          "comes from the header Idempotency-Key, which must have 1 to 256 bytes"};
+    fields[route.idempotency_key] = key;
+  }
   for (const auto& [name, value] : found.parameters) fields[name] = value;
+}
+
+/// The key whose messages an event stream gets; empty: it gets all. Throws `json_mistake`.
+std::string key_of_stream(const detail::route& route, const route_table::match& found) {
+  if (found.parameters.empty()) return {};
+  detail::json_document input;
+  input.tree().get_object()[route.key] = found.parameters.front().second;
+  const detail::json_value fields = input.root();
+  detail::check_key_sizes(route, fields);
+  const std::optional<detail::json_value> given = fields.member(route.key);
+  return given ? route.selected_key(*given) : std::string{};
 }
 
 }  // namespace
@@ -85,14 +126,17 @@ struct router::implementation {
   implementation(const routes& api, detail::cell& owner)
       : options(api.options_), all(api.all_), here(owner) {}
   ~implementation() {
-    for (const auto& [name, topic] : observed) topic->set_observer(name, {});
+    for (const auto& [number, topic] : observed) topic->set_observer(observer_name(number), {});
     streams->end_all();
   }
   implementation(const implementation&) = delete;
   implementation& operator=(const implementation&) = delete;
 
+  std::string observer_name(std::size_t number) const {
+    return here.path() + ' ' + all[number].pattern;
+  }
   void add(std::size_t number);
-  response open_stream(route_table::match found) const;
+  response open_stream(const route_table::match& found) const;
   void forward(const request& asked, const route_table::match& found,
                detail::route_call& call) const;
 
@@ -104,7 +148,7 @@ struct router::implementation {
       options.streams, here.home().metrics.own(
                            detail::metric_kind::counter, "coppice_http_slow_streams_total",
                            "Event streams that were closed because their client fell behind.", {}));
-  std::vector<std::pair<std::string, std::shared_ptr<detail::topic_context>>> observed;
+  std::map<std::size_t, std::shared_ptr<detail::topic_context>> observed;  ///< by route
 };
 
 void router::implementation::add(std::size_t number) {
@@ -119,22 +163,26 @@ void router::implementation::add(std::size_t number) {
   if (!route.json_text) return;
   const auto topic = detail::find_topic(here.home(), detail_ref::get(route.target));
   if (!topic) refuse("an event stream needs the ref that `children::topic` has returned");
-  observed.emplace_back(here.path() + ' ' + route.pattern, topic);
+  observed.emplace(number, topic);
   const auto key_text = parameters->empty() ? nullptr : route.key_text;
-  topic->set_observer(observed.back().first, [to = streams, number, key_text,
+  topic->set_observer(observer_name(number), [to = streams, number, key_text,
                                               json_text = route.json_text](const void* event) {
+    if (!event) return to->end(number);
     to->publish({number, key_text ? key_text(event) : ""}, [&] { return json_text(event); });
   });
 }
 
-response router::implementation::open_stream(route_table::match found) const {
-  std::string key = found.parameters.empty() ? "" : std::move(found.parameters.front().second);
-  if (key.size() > max_key_bytes) {
-    const std::string field{found.parameters.front().first};
-    return problem({400, "field '" + field + "' must have 1 to 256 bytes"}, field);
+response router::implementation::open_stream(const route_table::match& found) const {
+  const std::size_t number = found.route.value_or(0);
+  std::shared_ptr<stream> records;
+  try {
+    records = streams->open({number, key_of_stream(all[number], found)});
+  } catch (const detail::json_mistake& wrong) {
+    return wrong_field(wrong);
   }
-  auto records = streams->open({found.route.value_or(0), std::move(key)});
   if (!records) return problem({503, "too many event streams are open", "try again later"});
+  // A browser reconnects after the end of a stream, but not after an error.
+  if (observed.at(number)->is_feed_interrupted) records->end();
   return {.content_type = "text/event-stream",
           .headers = {{"X-Accel-Buffering", "no"}},  // or nginx holds the events back
           .records = std::move(records)};
@@ -142,27 +190,23 @@ response router::implementation::open_stream(route_table::match found) const {
 
 void router::implementation::forward(const request& asked, const route_table::match& found,
                                      detail::route_call& call) const {
-  std::array<unsigned char, 2'048> buffer;  // NOLINT(*-member-init): an arena
-  boost::json::monotonic_resource arena{buffer.data(), buffer.size()};
-  boost::json::value input(boost::json::object_kind, &arena);
-  if (!asked.body.empty()) {
-    boost::json::parse_options limits;
-    limits.max_depth = options.depth;
-    boost::json::error_code failure;
-    input = boost::json::parse(asked.body, failure, &arena, limits);
-    if (failure == boost::json::error::too_deep)
-      return call.slot.answer(problem(
-          {400, "the body has more than " + std::to_string(options.depth) + " levels of nesting"}));
-    if (failure || !input.is_object())
-      return call.slot.answer(
-          problem({400, "the body must be a JSON object", failure ? failure.message() : ""}));
+  detail::json_document input;
+  const result<void> parsed = input.parse(asked.body, options.depth);
+  if (!parsed || !input.tree().is_object()) {
+    const bool is_too_deep = !parsed && parsed.error().code() == errc::limit;
+    return call.slot.answer(problem(
+        {400,
+         is_too_deep
+             ? "the body has more than " + std::to_string(options.depth) + " levels of nesting"
+             : "the body must be a JSON object",
+         parsed ? "it does not begin with '{'" : parsed.error().why()->what}));
   }
   const detail::route& route = all[found.route.value_or(0)];
   try {
-    add_url_and_headers(route, asked, found, input.get_object());
-    route.forward(route, here, detail::json_value{&input}, call);
+    add_url_and_headers(route, asked, found, input.tree().get_object());
+    route.forward(route, here, input.root(), call);
   } catch (const detail::json_mistake& wrong) {
-    call.slot.answer(problem({400, "field '" + wrong.field + "' " + wrong.what}, wrong.field));
+    call.slot.answer(wrong_field(wrong));
   }
 }
 
@@ -181,7 +225,7 @@ void router::on(request asked, reply_slot<response> slot) {
     return slot.answer(problem(
         {413, "the body is too large", "send at most " + std::to_string(limit) + " bytes"}));
   const detail::route& route = impl_->all[*found.route];
-  if (route.json_text) return slot.answer(impl_->open_stream(std::move(found)));
+  if (route.json_text) return slot.answer(impl_->open_stream(found));
   detail::route_call call{this, std::move(slot), route.status};
   if (route.forward) return impl_->forward(asked, found, call);
   for (auto& [name, value] : found.parameters) asked.query[std::string{name}] = std::move(value);

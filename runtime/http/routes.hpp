@@ -75,8 +75,8 @@ class routes {
   }
 
   /// Streams a topic's messages as server-sent events: those of one key if the pattern has the
-  /// event's key as its parameter, or else all. Nothing is stored, so a client misses messages
-  /// while it is disconnected and during failures. One that falls 1 MiB behind is dropped.
+  /// event's key as its parameter, or else all. Nothing is stored. A stream that may have missed a
+  /// message ends, so that its client reconnects and reads the current state.
   template <class E>
   void events(std::string_view pattern, const ref<E>& topic) {
     detail::route& made = all_.emplace_back(detail::route{"GET", std::string{pattern}});
@@ -84,6 +84,7 @@ class routes {
     detail::describe_event<E>(made);
     made.key_text = &detail::key_text_of<E>;
     made.json_text = &detail::json_text_of<E>;
+    made.selected_key = &detail::selected_key_of<E>;
   }
 
  private:

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/detail/json.hpp>
+#include <coppice/runtime/http/json_document_private.hpp>
 
 #include <doctest/doctest.h>
 #include <boost/json.hpp>
 
+#include <bit>
 #include <cmath>
 #include <map>
 #include <optional>
@@ -42,9 +44,10 @@ struct everything {
 /// The value written back, or the mistake.
 template <class T>
 std::string round_trip(std::string_view text) try {
-  const boost::json::value parsed = boost::json::parse(text);
+  json_document parsed;
+  if (const auto valid = parsed.parse(text, 32); !valid) return valid.error().why()->what;
   T value{};
-  read_json(json_value{&parsed}, value);
+  read_json(parsed.root(), value);
   std::string written;
   write_json(written, value);
   return written;
@@ -68,13 +71,72 @@ TEST_CASE("every kind of field survives a round trip, and 64-bit integers stay e
 }
 
 TEST_CASE("a number that its field cannot hold exactly is refused") {
-  for (const char* text : {"1.0", "1e3", "9223372036854775808", "\"\"", "\"1 \"", "null", "true"})
+  for (const char* text :
+       {"1.5", "1e-3", "1.0000000000000000000001", "1e19", "1e999999999", "\"1.\"", "\"1e\"",
+        "9223372036854775808", "\"\"", "\"1 \"", "null", "true"})
     CHECK_MESSAGE(round_trip<std::int64_t>(text).starts_with(" must be an integer from -9"), text);
   CHECK(round_trip<std::uint8_t>("256") == " must be an integer from 0 to 255");
   CHECK(round_trip<std::uint64_t>("-1").starts_with(" must be an integer from 0"));
   CHECK(round_trip<std::uint64_t>("18446744073709551616").starts_with(" must be an integer"));
   for (const char* text : {"1e39", "\"nan\"", "\"inf\""})
-    CHECK(round_trip<float>(text) == " must be a finite number");
+    CHECK(round_trip<float>(text).starts_with(" must be a finite number"));
+  CHECK(round_trip<double>("-1e309") ==
+        " must be a finite number, of a magnitude up to 1.7976931348623157e+308");
+  CHECK(round_trip<std::chrono::seconds>("1.5").starts_with(" must be an integer"));
+}
+
+TEST_CASE("a whole number is read exactly, however it is spelled") {
+  CHECK(round_trip<std::vector<std::int64_t>>(
+            R"([5.0, 1e3, 1.25E+2, 1200e-2, -0.0, 0e99, "5.0", "007", 9007199254740993.0,)"
+            R"( -9.223372036854775808e18])") ==
+        "[5,1000,125,12,0,0,5,7,9007199254740993,-9223372036854775808]");
+  CHECK(round_trip<std::vector<std::uint64_t>>("[-0,18446744073709551615.00]") ==
+        "[0,18446744073709551615]");
+}
+
+TEST_CASE("a real number gets the nearest value of its field's type") {
+  CHECK(round_trip<std::vector<double>>(
+            "[94.95886283158103,-0,5e-324,1e-400,-1e-400,100000000000000000000000]") ==
+        "[94.95886283158103,-0,5e-324,0,-0,1e+23]");
+  // By way of a double, the second one would be rounded twice and become 1.
+  CHECK(round_trip<std::vector<float>>("[3.4028235e38,1.00000005960464477539062501,1e-60]") ==
+        "[3.4028235e+38,1.0000001,0]");
+  std::mt19937_64 random{1};
+  int changed = 0;
+  const auto check = [&changed](auto x) {
+    std::string text;
+    write_json(text, x);
+    changed += std::isfinite(x) && round_trip<decltype(x)>(text) != text ? 1 : 0;
+  };
+  for (int n = 0; n < 5'000; ++n) {
+    check(std::bit_cast<double>(random()));
+    check(std::bit_cast<float>(static_cast<std::uint32_t>(random())));
+    check(std::uniform_real_distribution{-180.0, 180.0}(random));
+  }
+  CHECK(changed == 0);
+}
+
+TEST_CASE("a byte order mark is skipped, and invalid JSON is reported with cause and position") {
+  using numbers = std::vector<int>;
+  CHECK(round_trip<numbers>("\xef\xbb\xbf[1]\r\n") == "[1]");
+  CHECK(round_trip<numbers>("[1,\n \"é\",]") == "syntax error at line 2, column 6, before ']'");
+  CHECK(round_trip<numbers>("[NaN]") == "syntax error at line 1, column 2, before 'NaN]'");
+  CHECK(round_trip<numbers>("[1] x") == "extra data at line 1, column 5, before 'x'");
+  CHECK(round_trip<numbers>("[1,") == "incomplete JSON at line 1, column 4");
+  CHECK(round_trip<numbers>("[\"caf\xe9 au lait\"]").starts_with("it is not valid UTF-8; syntax"));
+  CHECK(round_trip<numbers>({"\xff\xfe[\0]\0", 6}).starts_with("it is encoded as UTF-16"));
+}
+
+TEST_CASE("a time is accepted only if it can be written again") {
+  using date = std::chrono::sys_time<std::chrono::milliseconds>;
+  for (const char* text : {R"("9999-12-31T23:59:59.9999999-05:00")", R"("9999-12-31T23:59:60Z")",
+                           R"("0000-01-01T00:00:00+01:00")"})
+    CHECK(round_trip<date>(text) == " must be a time in the years 0 to 9999, also in UTC");
+  CHECK(round_trip<date>(R"("9999-12-31T23:59:59.9999999Z")") == R"("9999-12-31T23:59:59.999Z")");
+  CHECK(round_trip<date>(R"("0001-01-01T00:00:00+01:00")") == R"("0000-12-31T23:00:00Z")");
+  CHECK(round_trip<date>(R"("2030-01-01 01:00:00 01:00")") == R"("2030-01-01T00:00:00Z")");
+  CHECK(round_trip<std::chrono::sys_time<std::chrono::duration<std::uint32_t>>>(
+            R"("1969-01-01T00:00:00Z")") == " is too far from 1970 for this field");
 }
 
 TEST_CASE("a mistake names the field by its path") {

@@ -122,8 +122,9 @@ template <class Duration>
 void read_json_time(const json_value& from, std::chrono::sys_time<Duration>& into) {
   using real_seconds = std::chrono::duration<double>;
   const json_time given = from.time();
-  if (std::chrono::abs(real_seconds{given.seconds.time_since_epoch()}) + real_seconds{1} >=
-      real_seconds{Duration::max()})
+  const real_seconds since{given.seconds.time_since_epoch()};
+  if (since < real_seconds{Duration::min()} ||
+      since + real_seconds{1} >= real_seconds{Duration::max()})
     from.reject("is too far from 1970 for this field");
   into = std::chrono::floor<Duration>(given.seconds) + std::chrono::floor<Duration>(given.fraction);
 }
@@ -163,7 +164,7 @@ void read_json(const json_value& from, T& into) {
     read_json(from, number);
     into = T{number};
   } else if constexpr (kind == real) {
-    into = static_cast<T>(from.real(std::numeric_limits<T>::max()));
+    from.read_real(into);
   } else if constexpr (kind == text) {
     into = from.text();
   } else if constexpr (kind == duration) {

@@ -14,6 +14,8 @@
 /// the programs that use routes.
 namespace coppice::detail {
 
+class json_document;
+
 /// Thrown for a value that does not fit its field.
 struct json_mistake {
   std::string field;  ///< such as `items[2].count`
@@ -30,15 +32,18 @@ struct json_time {
 /// throw `json_mistake`. Numbers and booleans may also be written as strings, as in a query.
 class json_value {
  public:
-  /// `root` points to a `boost::json::value`.
-  explicit json_value(const void* root) noexcept : value_(root) {}
+  /// `value` points to a `boost::json::value` in the document.
+  json_value(const json_document& in, const void* value) noexcept : document_(&in), value_(value) {}
 
   bool is_null() const noexcept;
   bool is_text() const noexcept;
   bool boolean() const;
+  /// Any spelling of a whole number is read exactly, such as 5.0 or 1e3.
   std::int64_t integer(std::int64_t min, std::int64_t max) const;
   std::uint64_t natural(std::uint64_t max) const;
-  double real(double max) const;
+  /// The nearest value.
+  void read_real(float& into) const;
+  void read_real(double& into) const;
   std::string_view text() const;
   json_time time() const;
 
@@ -57,7 +62,10 @@ class json_value {
 
  private:
   std::string path() const;
+  /// Of a number or a string; otherwise empty.
+  std::string_view spelling() const;
 
+  const json_document* document_;
   const void* value_;
   const json_value* parent_ = nullptr;
   std::string_view name_{};
@@ -69,6 +77,8 @@ void append_json_text(std::string& to, std::string_view text);
 /// NaN and the infinities become `null`.
 void append_json_real(std::string& to, double x);
 void append_json_real(std::string& to, float x);
+/// Whether the time lies in the years 0 to 9999 in UTC, which RFC 3339 can express.
+bool has_rfc3339_year(json_time time);
 /// RFC 3339 in UTC. A time outside the years 0 to 9999 becomes `null`.
 void append_json_time(std::string& to, json_time time);
 std::optional<json_time> parse_rfc3339(std::string_view text);

@@ -43,6 +43,8 @@ struct route {
   /// Of an event stream: an event's key and its JSON.
   std::string (*key_text)(const void* event) = nullptr;
   std::string (*json_text)(const void* event) = nullptr;
+  /// Of an event stream: the `key_text` that a parameter selects. Throws `json_mistake`.
+  std::string (*selected_key)(const json_value& parameter) = nullptr;
 
   bool has_body() const noexcept { return method != "GET" && method != "DELETE"; }
 };
@@ -61,22 +63,37 @@ std::string_view name_of_member(Field E::*member) {
 }
 
 template <class E>
+concept names_idempotency_key =
+    requires { typename member<std::remove_cv_t<decltype(E::idempotency_key)>>::type; };
+
+template <class E>
 void describe_event(route& into) {
   into.fields = json_names<E>;
   if constexpr (keyed_event<E>) into.key = name_of_member(E::key);
-  if constexpr (requires { typename member<std::remove_cv_t<decltype(E::idempotency_key)>>::type; })
-    into.idempotency_key = name_of_member(E::idempotency_key);
+  if constexpr (names_idempotency_key<E>) into.idempotency_key = name_of_member(E::idempotency_key);
 }
 
 /// Rejects a key or an idempotency key that the receiver would refuse, to name its field.
 void check_key_sizes(const route& of, const json_value& input);
 
+/// All requests without an idempotency key would share the field's initial value, unless its
+/// initialiser generates a new one each time.
+template <class E>
+void clear_missing_key(const route& of, const json_value& input, E& event) {
+  auto& key = event.*E::idempotency_key;
+  if (input.member(of.idempotency_key) || key != E{}.*E::idempotency_key) return;
+  if constexpr (std::is_integral_v<std::remove_reference_t<decltype(key)>>)
+    input.reject_member(of.idempotency_key, "is missing; send the header Idempotency-Key");
+  else key = std::remove_reference_t<decltype(key)>{};
+}
+
 template <class E>
 void forward_as_event(const route& self, cell& asker, const json_value& input, route_call& call) {
   E event{};
   read_json_fields(input, event, [&self](std::string_view name) {
-    return name == self.idempotency_key || (!self.has_body() && name != self.key);
+    return name != self.key && (name == self.idempotency_key || !self.has_body());
   });
+  if constexpr (names_idempotency_key<E>) clear_missing_key(self, input, event);
   check_key_sizes(self, input);
   detail_asked::make<E>(asker, detail_ref::get(self.target), std::move(event),
                         self.deadline.count())
@@ -96,6 +113,13 @@ template <class E>
 std::string key_text_of(const void* event) {
   if constexpr (keyed_event<E>) return key_of(*static_cast<const E*>(event));
   else return {};
+}
+
+template <class E>
+std::string selected_key_of([[maybe_unused]] const json_value& parameter) {
+  E event{};
+  if constexpr (keyed_event<E>) read_json(parameter, event.*E::key);
+  return key_text_of<E>(&event);
 }
 
 template <class E>

@@ -3,6 +3,7 @@
 
 #include <coppice/supervision/groups/detail/replicas.hpp>
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -31,9 +32,9 @@ class topic_context {
   /// Also tells the feed.
   void add_listener(const std::string& name, cell_ptr listener);
   std::vector<cell_ptr> listeners() const;
-  /// A listener that is not an actor. The feed calls it with the address of each event, so it must
-  /// not block or throw. An empty function removes it, although the feed may call it a little
-  /// longer.
+  /// A listener that is not an actor. The feed calls it with the address of each event, and with
+  /// null when it may have missed some. It must not block or throw. An empty function removes it,
+  /// although the feed may call it a little longer.
   using observer = std::function<void(const void* event)>;
   void set_observer(const std::string& name, observer call);
   std::vector<observer> observers() const;
@@ -44,6 +45,8 @@ class topic_context {
   void release_addresses();
 
   const std::string id;
+  /// The feed does not run, or its node is drained. Set before the observers are told.
+  std::atomic<bool> is_feed_interrupted{false};
 
  private:
   mutable std::mutex mutex_;

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/http/json_document_private.hpp>
+
+#include <coppice/runtime/http/text_private.hpp>
+
+#include <algorithm>
+#include <string>
+
+#include <boost/json/basic_parser_impl.hpp>
+
+namespace coppice::detail {
+
+namespace {
+
+/// A handler for `boost::json::basic_parser`, which must get its whole input at once.
+class json_tree_builder {
+ public:
+  using text = boost::json::string_view;
+  using failure = boost::json::error_code;
+  static constexpr std::size_t max_object_size = boost::json::object::max_size(),
+                               max_array_size = boost::json::array::max_size(),
+                               max_key_size = boost::json::string::max_size(),
+                               max_string_size = boost::json::string::max_size();
+
+  json_tree_builder(const boost::json::storage_ptr& arena, std::vector<std::string_view>& numbers)
+      : values_(arena), numbers_(numbers) {
+    values_.reset(arena);
+  }
+  boost::json::value release() noexcept { return values_.release(); }
+
+  static bool on_document_begin(failure&) { return true; }
+  static bool on_document_end(failure&) { return true; }
+  static bool on_object_begin(failure&) { return true; }
+  static bool on_array_begin(failure&) { return true; }
+  static bool on_number_part(text, failure&) { return true; }
+  static bool on_comment_part(text, failure&) { return true; }
+  static bool on_comment(text, failure&) { return true; }
+  bool on_object_end(std::size_t size, failure&) { return values_.push_object(size), true; }
+  bool on_array_end(std::size_t size, failure&) { return values_.push_array(size), true; }
+  bool on_key_part(text s, std::size_t, failure&) { return values_.push_chars(s), true; }
+  bool on_key(text s, std::size_t, failure&) { return values_.push_key(s), true; }
+  bool on_string_part(text s, std::size_t, failure&) { return values_.push_chars(s), true; }
+  bool on_string(text s, std::size_t, failure&) { return values_.push_string(s), true; }
+  bool on_bool(bool x, failure&) { return values_.push_bool(x), true; }
+  bool on_null(failure&) { return values_.push_null(), true; }
+  bool on_int64(std::int64_t, text s, failure&) { return on_number(s); }
+  bool on_uint64(std::uint64_t, text s, failure&) { return on_number(s); }
+  bool on_double(double, text s, failure&) { return on_number(s); }
+
+ private:
+  bool on_number(text s) {
+    values_.push_uint64(numbers_.size());
+    numbers_.emplace_back(s.data(), s.size());
+    return true;
+  }
+
+  boost::json::value_stack values_;
+  std::vector<std::string_view>& numbers_;
+};
+
+/// Columns count characters, as editors do.
+std::string position_in_json(std::string_view text, std::size_t at) {
+  constexpr std::size_t shown_bytes = 16;
+  const std::string_view before = text.substr(0, at), line = before.substr(before.rfind('\n') + 1);
+  const auto begins_character = [](char c) { return (static_cast<unsigned char>(c) >> 6) != 2; };
+  return "at line " + std::to_string(std::count(before.begin(), before.end(), '\n') + 1) +
+         ", column " +
+         std::to_string(std::count_if(line.begin(), line.end(), begins_character) + 1) +
+         (at < text.size() ? ", before '" + std::string{text.substr(at, shown_bytes)} + "'" : "");
+}
+
+}  // namespace
+
+result<void> json_document::parse(std::string_view text, std::uint32_t max_depth) {
+  if (constexpr std::string_view mark = "\xef\xbb\xbf"; text.starts_with(mark))
+    text.remove_prefix(mark.size());
+  if (text.find_first_not_of(" \t\r\n") == std::string_view::npos) return {};
+  boost::json::parse_options limits;
+  limits.max_depth = max_depth;
+  boost::json::basic_parser<json_tree_builder> parser{limits, &arena_, numbers_};
+  boost::json::error_code failure;
+  const std::size_t end = parser.write_some(false, text.data(), text.size(), failure);
+  if (!failure && end < text.size()) failure = boost::json::error::extra_data;
+  if (!failure) {
+    tree_ = parser.handler().release();
+    return {};
+  }
+  if (failure == boost::json::error::too_deep)
+    return error{errc::limit, position_in_json(text, end)};
+  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff") ||
+      text.substr(0, 2).find('\0') != std::string_view::npos)
+    return error{errc::invalid, "it is encoded as UTF-16 or UTF-32; send UTF-8"};
+  return error{errc::invalid, (http::is_utf8(text) ? "" : "it is not valid UTF-8; ") +
+                                  failure.message() + ' ' + position_in_json(text, end)};
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/result.hpp>
+#include <coppice/runtime/http/detail/json_value.hpp>
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include <boost/json.hpp>
+
+namespace coppice::detail {
+
+/// Parsed JSON that keeps each number as it was written. Boost.JSON rounds numbers inexactly, and
+/// before the type of their field is known.
+class json_document {
+ public:
+  /// An empty object.
+  json_document() = default;
+  json_document(const json_document&) = delete;
+  json_document& operator=(const json_document&) = delete;
+
+  /// `text` must outlive the document, and may begin with a UTF-8 byte order mark. A blank text
+  /// leaves the document as it is. Fails with `limit` beyond `max_depth`, and otherwise with
+  /// `invalid`, the cause and the position.
+  result<void> parse(std::string_view text, std::uint32_t max_depth);
+
+  /// Its numbers are arguments for `number`.
+  boost::json::value& tree() noexcept { return tree_; }
+  std::string_view number(const boost::json::value& in_tree) const {
+    return numbers_.at(in_tree.as_uint64());
+  }
+  json_value root() const noexcept { return {*this, &tree_}; }
+
+ private:
+  std::array<unsigned char, 2'048> buffer_{};
+  boost::json::monotonic_resource arena_{buffer_.data(), buffer_.size()};
+  boost::json::value tree_ = boost::json::value(boost::json::object_kind, &arena_);
+  std::vector<std::string_view> numbers_;
+};
+
+}  // namespace coppice::detail
