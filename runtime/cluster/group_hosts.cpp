@@ -5,6 +5,8 @@
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/cluster/start_failures_private.hpp>
+#include <coppice/runtime/wire/counterpart_private.hpp>
+#include <coppice/supervision/groups/detail/messages_missed.hpp>
 
 #include <algorithm>
 #include <atomic>
@@ -47,6 +49,14 @@ struct group_hosts::others {
     if (!actors) return {};
     const auto x = actors->address(place);
     return x ? detail_ref::make<ref<>>(x->get()) : ref<>{};
+  }
+  /// Rises with each session.
+  std::uint32_t session_with(const std::string& name) {
+    std::lock_guard lock{guard};
+    const wire::counterpart* const there = actors ? actors->peer(name) : nullptr;
+    if (!there) return 0;
+    std::lock_guard peer_lock{there->guard};
+    return there->actor_sessions;
   }
   bool is_ready() {
     std::lock_guard lock{guard};
@@ -92,6 +102,7 @@ class group_hosts::teller final
     groups_[g.who.path()] = {g.who, g.copies, g.durable, g.singleton, g.queue, g.max_copies};
     publish_served();
     watch(g.who);
+    if (tracks_missed_messages(g.who)) ++registration_;
     if (groups_.size() == 1) send_every("again", readiness_poll_interval, poll_due{});
     tell_others();
     tell(groups_[g.who.path()]);
@@ -130,11 +141,14 @@ class group_hosts::teller final
   void on(const member_changed& m) {
     peer* const p = find(m.node);
     if (!p) return;
+    const bool was_reachable = p->opinion == opinion::up || p->opinion == opinion::suspect;
     p->opinion = m.to;
     if (m.to == opinion::up) {
       if (!groups_.empty()) tell_node(*p);
     } else if (m.to != opinion::suspect) {  // its next incarnation announces its groups again
       p->said = {};
+      p->confirmed.reset();
+      if (was_reachable) report_missed_messages();
       agreement_.lose(index_of(*p));
       apply_agreement();
       publish_served();
@@ -158,6 +172,7 @@ class group_hosts::teller final
     if (!p) return;
     agreement_.hear(index_of(*p), std::exchange(h.store, {}));
     last->heard.store = agreement_.announcement();
+    last->heard.was_unknown = p->said.what.node.empty();
     const bool news = p->said.what != h;
     p->said = {std::move(h)};
     apply_agreement();
@@ -177,7 +192,7 @@ class group_hosts::teller final
 
   // ---- the node itself --------------------------------------------------------------------------
   void on(const leave_all& l, reply_slot<done> slot) {
-    others_->leaving = l.leaving;
+    if (others_->leaving.exchange(l.leaving) != l.leaving) ++registration_;
     others_->left = false;
     for (auto& [path, g] : groups_) g.empty = false;
     for (peer& p : peers_) p.knows = false;
@@ -227,12 +242,20 @@ class group_hosts::teller final
       return found == what.groups.end() ? hosted_group{} : *found;
     }
   };
+  /// While this stays the same, a peer has sent to this node's groups without interruption.
+  struct confirmation {
+    std::uint64_t registration;
+    std::uint32_t session;
+
+    bool operator==(const confirmation&) const = default;
+  };
   struct peer {
     std::string name;
     bool near = false;
     coppice::opinion opinion = opinion::unknown;
     told said{};
     bool knows = false;  ///< that this node leaves
+    std::optional<confirmation> confirmed{};  ///< by its reply to the last announcement
   };
 
   peer* find(const std::string& node) {
@@ -313,6 +336,21 @@ class group_hosts::teller final
     return all;
   }
 
+  static bool tracks_missed_messages(const detail::group_ref& group) {
+    return detail_ref::get(group)->accepts(detail::event_type_of<detail::messages_missed>);
+  }
+  void report_missed_messages() const {
+    for (const auto& [path, g] : groups_)
+      if (tracks_missed_messages(g.who))
+        detail_ref::get(g.who)->send(new detail::event_node<detail::messages_missed>({}));
+  }
+  /// A peer replies to an announcement once its groups have been updated.
+  void confirm(peer& p, std::uint64_t registration, const result<hosting_heard>& heard) {
+    if (!heard) return p.confirmed.reset();
+    const confirmation now{registration, others_->session_with(p.name)};
+    if (std::exchange(p.confirmed, now) != now || heard->was_unknown) report_missed_messages();
+  }
+
   hosting own() const {
     hosting all{others_->self, {}, others_->leaving, ready_, agreement_.announcement()};
     for (const auto& [path, g] : groups_)
@@ -327,8 +365,10 @@ class group_hosts::teller final
     const bool leaving = all.leaving;
     ask(detail_ref::make<ref<hosting>>(detail_ref::get(there)), std::move(all),
         proposes ? proposal_timeout : period)
-        .then([this, name, leaving, proposes](const result<hosting_heard>& heard) {
+        .then([this, name, leaving, proposes,
+               registration = registration_](const result<hosting_heard>& heard) {
           peer* const p = find(name);
+          if (p) confirm(*p, registration, heard);
           if (p && heard) agreement_.hear(index_of(*p), heard->store);
           if (p && proposes) agreement_.settle(index_of(*p));
           apply_agreement();
@@ -406,6 +446,8 @@ class group_hosts::teller final
   std::map<std::string, hosted> groups_;  ///< of this node, by path
   bool ready_ = false;  ///< at the last check
   std::uint32_t polls_ = 0;
+  /// Rises when peers have to learn again of a group that tracks missed messages.
+  std::uint64_t registration_ = 0;
   std::vector<reply_slot<done>> left_;  ///< of the callers that wait until this node has left
 };
 

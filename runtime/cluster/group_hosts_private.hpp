@@ -31,6 +31,7 @@ struct hosted_group {
 };
 struct hosting_heard {
   store_announcement store{};
+  bool was_unknown = false;  ///< the receiver had no announcement, so it has sent nothing there
 };
 /// A node's announcement of all groups that it runs. Fields may be appended.
 struct hosting {

@@ -2,6 +2,7 @@
 """Server-sent events over real sockets: on each of three nodes, and to a client that does not read."""
 import contextlib
 import http.client
+import itertools
 import json
 import sys
 import time
@@ -38,16 +39,24 @@ def feeds() -> None:
             rows = [line for line in cluster.coppice("groups").splitlines() if "bids.feed" in line]
             require(len(rows) == 3 and all(row.count("node-") == 3 for row in rows), str(rows))
         eventually(check_feeds_are_known)
-        streams = [follow(cluster.door + n, "/auctions/a/feed") for n in range(3)]
-        for auction in ("b", "a"):
-            body = json.dumps({"id": auction, "title": "", "ends": "2999-01-01T00:00:00Z"})
-            require(request(cluster.door, "POST", "/auctions", body)[0] == 201, "no auction")
-            bid = json.dumps({"bidder": "x\n\ndata: y", "cents": 5})
-            require(request(cluster.door, "POST", f"/auctions/{auction}/bids", bid)[0] == 201, "no bid")
-        for stream in streams:
-            event = next_event(stream)
-            require(event == {"id": "a", "bidder": "x\n\ndata: y", "cents": 5, "number": 1},
-                    f"the stream has {event}")
+        streams: list[http.client.HTTPResponse] = []
+        rounds = itertools.count()
+
+        def check_streams() -> None:
+            """A stream ends when a peer learns of its node, or is slow to confirm that it has."""
+            number = next(rounds)
+            other, followed = f"b{number}", f"a{number}"
+            streams[:] = [follow(cluster.door + n, f"/auctions/{followed}/feed") for n in range(3)]
+            for auction in (other, followed):
+                body = json.dumps({"id": auction, "title": "", "ends": "2999-01-01T00:00:00Z"})
+                require(request(cluster.door, "POST", "/auctions", body)[0] == 201, "no auction")
+                bid = json.dumps({"bidder": "x\n\ndata: y", "cents": 5})
+                require(request(cluster.door, "POST", f"/auctions/{auction}/bids", bid)[0] == 201, "no bid")
+            for stream in streams:
+                event = next_event(stream)
+                require(event == {"id": followed, "bidder": "x\n\ndata: y", "cents": 5, "number": 1},
+                        f"the stream has {event}")
+        eventually(check_streams)
         cluster.coppice("restart")
         for stream in streams:
             try:

@@ -62,6 +62,45 @@ class baskets : public durable<basket, add_items, get_basket> {
   }
 };
 
+struct tally {
+  std::string id;
+  int count = 0;
+};
+template <class Key>
+struct bump {
+  std::string id;
+  Key request{};
+  static constexpr auto key = &bump::id;
+  static constexpr auto idempotency_key = &bump::request;
+  using reply = tally;
+};
+struct bump_with_default {
+  std::string id, request = "none";
+  static constexpr auto key = &bump_with_default::id;
+  static constexpr auto idempotency_key = &bump_with_default::request;
+  using reply = tally;
+};
+struct bump_once {
+  std::string id;
+  static constexpr auto key = &bump_once::id;
+  static constexpr auto idempotency_key = &bump_once::id;
+  using reply = tally;
+};
+class tallies
+    : public durable<tally, bump<int>, bump<std::optional<int>>, bump_with_default, bump_once> {
+ public:
+  template <class E>
+  tally on(const E&) {
+    return change() = {key(), state().count + 1};
+  }
+};
+struct said {
+  static constexpr std::string_view name = "test.said";
+  int room = 0;
+  static constexpr auto key = &said::room;
+  using reply = done;
+};
+
 class downloads : public actor<http::request> {
  public:
   http::response on(const http::request& r) {
@@ -106,6 +145,14 @@ struct site {
       api.post<added>("/news", news, {.status = 202});
       api.post<added>("/queue", top.queue("queue", news), {.status = 202});
       api.events("/baskets/{id}/feed", news);
+      const auto counts = top.keyed<tallies>("tallies");
+      api.post<bump<int>>("/integer/{id}", counts);
+      api.post<bump<std::optional<int>>>("/optional/{id}", counts);
+      api.post<bump_with_default>("/default/{id}", counts);
+      api.post<bump_once>("/once", counts);
+      const auto rooms = top.topic<said>("rooms");
+      api.post<said>("/rooms/{room}", rooms);
+      api.events("/rooms/{room}/feed", rooms);
       if (extra) extra(*this, api);
       router = top.add<http::router>("api", api);
       front = top.add<authenticator>("front", router);
@@ -193,6 +240,11 @@ TEST_CASE("Idempotency-Key makes a repeat get the first response, also if that w
   };
   CHECK(post("k", "2") == R"(201 {"owner":"a@b","items":2})");
   CHECK(post("\"k\"", "2") == R"(201 {"owner":"a@b","items":2})");
+  for (const char* same : {" k\t", "k, k", R"("k", k, "k")"})
+    CHECK_MESSAGE(post(same, "2") == R"(201 {"owner":"a@b","items":2})", same);
+  CHECK(s.post(R"({"owner":"a","items":2,"request":"k"})") == R"(201 {"owner":"a@b","items":2})");
+  for (const char* same : {R"(k,"k\)", R"("k,\"k\\")"})
+    CHECK_MESSAGE(post(same, "2") == R"(201 {"owner":"a@b","items":4})", same);
   CHECK(post("k", "3").find("was used for a request with other content") != std::string::npos);
   CHECK(post("k", "3").starts_with("400 "));
   CHECK(post("", "3") ==
@@ -200,6 +252,45 @@ TEST_CASE("Idempotency-Key makes a repeat get the first response, also if that w
                   "comes from the header Idempotency-Key, which must have 1 to 256 bytes"));
   for (int repeat = 0; repeat < 2; ++repeat)
     CHECK(post("n", "-1") == R"(409 {"title":"Conflict","status":409,"detail":"too few"})");
+}
+
+TEST_CASE("a request without an idempotency key is applied or refused, but is never a repeat") {
+  site s;
+  const auto post = [&s](const char* path, const char* key = nullptr) {
+    http::request r{.method = "POST", .path = path};
+    if (key) r.headers["idempotency-key"] = key;
+    return s.text(r);
+  };
+  CHECK(post("/integer/i") == bad_field("request", "is missing; send the header Idempotency-Key"));
+  for (const char* key : {"0", "\"00\""})
+    CHECK(post("/integer/i", key) == R"(200 {"id":"i","count":1})");
+  for (const char* path : {"/optional/o", "/default/d"}) {
+    CHECK(post(path).ends_with(":1}"));
+    CHECK(post(path).ends_with(":2}"));
+    for (int repeat = 0; repeat < 2; ++repeat) CHECK(post(path, "7").ends_with(":3}"));
+  }
+  CHECK(post("/once") == bad_field("id", "is missing"));
+}
+
+TEST_CASE("Idempotency-Key never selects another actor than the body or the query does") {
+  site s;
+  http::request r{.method = "POST", .path = "/once", .headers = {{"idempotency-key", "5f0c"}}};
+  CHECK(s.text(r) == R"(200 {"id":"5f0c","count":1})");
+  r.body = R"({"id":"ann"})";
+  CHECK(s.text(r) == R"(200 {"id":"ann","count":1})");
+  r.query["id"] = "bo";
+  CHECK(s.text(r) == R"(200 {"id":"bo","count":1})");
+}
+
+TEST_CASE("the parameter of an event stream is read as in other routes") {
+  site s;
+  CHECK(s.text({.method = "GET", .path = "/rooms/seven/feed"}) ==
+        s.text({.method = "POST", .path = "/rooms/seven"}));
+  CHECK(s.call({.method = "GET", .path = "/rooms/seven/feed"}).status == 400);
+  const http::response feed = s.call({.method = "GET", .path = "/rooms/007/feed"});
+  CHECK(s.text({.method = "POST", .path = "/rooms/7"}) == "200 {}");
+  s.run.run_until_idle();
+  CHECK_FALSE(feed.records->caught_up());
 }
 
 TEST_CASE("errors become statuses, and internal causes stay in the log") {
@@ -290,6 +381,31 @@ TEST_CASE("an event stream gets its key's messages, and ends if it is slow or th
   REQUIRE(s.run.ask(s.news, added{"c", 2}));
   s.run.run_until_idle();
   CHECK(too_slow() == 1);
+}
+
+TEST_CASE("an event stream ends if its topic's feed stops or falls far behind") {
+  site s;
+  const auto follow = [&s] { return s.call({.method = "GET", .path = "/baskets/b/feed"}).records; };
+  const auto before = follow();
+  REQUIRE(s.run.ask(s.tree->root(), terminate_child{"news.feed"}));
+  CHECK(before->closed());
+  CHECK(follow()->closed());
+  REQUIRE(s.run.ask(s.tree->root(), restart_child{"news.feed"}));
+
+  const auto feed = detail_ref::make<ref<added>>(
+      detail::find_topic(detail_ref::get(s.news)->home(), detail_ref::get(s.news))
+          ->feeds()
+          .back()
+          .get());
+  const auto is_ended_by = [&](std::uint32_t messages, std::size_t bytes) {
+    const auto stream = follow();
+    for (; messages > 0; --messages) s.run.send(feed, added{std::string(bytes, 'c')});
+    s.run.run_until_idle();
+    return stream->closed();
+  };
+  CHECK_FALSE(is_ended_by(1'000, 1));
+  CHECK(is_ended_by(detail::lane::max_capacity + 1, 1));
+  CHECK(is_ended_by(200, system_options{}.mailbox_bytes / 16 / 190));
 }
 
 TEST_CASE("a router with an invalid route does not start, and says why") {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/queue/detail/builder.hpp>
+#include <coppice/runtime/queue/detail/topic_feed.hpp>
 #include <coppice/runtime/queue/detail/topic_partition.hpp>
 
 #include <concepts>
@@ -9,7 +10,6 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 namespace coppice::detail {
 
@@ -23,45 +23,6 @@ std::shared_ptr<topic_context> topic_at(const cell& parent, const cell* address,
                                         std::string_view subscription);
 /// Adds the actor that stores a subscription.
 void add_subscription(children& to, topic_context& topic, const queue_spec& spec);
-/// Tells the other nodes whether this feed has listeners, or that it is ready for a drain.
-void announce_feed(cell& feed, bool has_listeners);
-void release_feed(cell& feed);
-
-/// Sends a topic's messages to the volatile subscriptions of its node. The nodes know each other's
-/// feeds as they know the replicas of a group.
-template <request_event E>
-class topic_feed final : public actor<E, listener_added, group_peers, get_group_state> {
- public:
-  explicit topic_feed(std::shared_ptr<topic_context> topic) : topic_(std::move(topic)) {}
-
-  void started() { on(listener_added{}); }
-  void on(const listener_added&) {
-    listeners_ = topic_->listeners();
-    observers_ = topic_->observers();
-    announce_feed(*this->cell_, is_needed());
-  }
-  done on(const E& event) {
-    for (const cell_ptr& listener : listeners_) listener->send(new event_node<E>(E(event)));
-    for (const topic_context::observer& call : observers_) call(&event);
-    return {};
-  }
-  done on(const group_peers& elsewhere) {
-    topic_->set_remote_feeds(elsewhere.all);
-    if (elsewhere.leaving) release_feed(*this->cell_);
-    return {};
-  }
-  group_state on(const get_group_state&) const {
-    const std::uint32_t count = is_needed() ? 1 : 0;
-    return {count, count};
-  }
-
- private:
-  bool is_needed() const noexcept { return !listeners_.empty() || !observers_.empty(); }
-
-  const std::shared_ptr<topic_context> topic_;
-  std::vector<cell_ptr> listeners_;
-  std::vector<topic_context::observer> observers_;
-};
 
 /// The bodies of `children::topic` and `children::subscribe`.
 template <class E>
