@@ -7,6 +7,7 @@
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
+#include <coppice/runtime/node/node_settings_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/relay_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
@@ -41,24 +42,10 @@ void finish_attempts(detail::core& home, milliseconds stop_deadline) {
   home.attempts.finish();
 }
 
-/// A file's section `[actors]` says what the program has left as it was.
-void settle(node_options& options) {
-  if (!options.config) return;
-  const system_options unchanged;
-  const auto settle_one = [](auto& own, auto before, auto of_file) {
-    if (own == before) own = of_file;
-  };
-  const actors_config& file = options.config->actors;
-  settle_one(options.own_threads, unchanged.own_threads, file.own_threads);
-  settle_one(options.pending_asks, unchanged.pending_asks, file.pending_asks);
-  settle_one(options.mailbox_bytes, unchanged.mailbox_bytes, file.mailbox_bytes);
-}
-
 }  // namespace
 
 node::implementation::implementation(node_options given, children::builder to_build)
-    : options(std::move(given)), build(std::move(to_build)), log(options) {
-  settle(options);
+    : options(with_file_settings(std::move(given))), build(std::move(to_build)), log(options) {
   system_options actors;
   actors.workers = options.workers;
   actors.spare_workers = options.spare_workers;
