@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <algorithm>
 #include <atomic>
+#include <optional>
 
 #include "client_tools.hpp"
 
@@ -11,7 +13,7 @@ TEST_CASE("a record keeps its key, value, headers and timestamp, and empty is no
   const std::int64_t now = std::chrono::system_clock::now().time_since_epoch() / 1ms - 5'000;
   const std::string names{"\0\xff", 2};
   c.broker->attach_names(names);
-  c.publish("first", {.traceparent = "00-ab-cd-01", .enqueued_ms = now, .key = "k"});
+  c.publish("first", {.traceparent = "00-ab-cd-01", .enqueued_ms = now, .key = "k", .event = "e"});
   c.publish("", {.key = ""});
   c.publish("no key");
   REQUIRE(c.flush().empty());
@@ -20,6 +22,7 @@ TEST_CASE("a record keeps its key, value, headers and timestamp, and empty is no
   CHECK(c.records[0].value == "first");
   CHECK(c.records[0].names == names);
   CHECK(c.records[0].with.key == "k");
+  CHECK(c.records[0].with.event == "e");
   CHECK(c.records[0].with.traceparent == "00-ab-cd-01");
   CHECK(c.records[0].with.enqueued_ms == now);
   CHECK(c.records[1].value == "");
@@ -150,6 +153,44 @@ TEST_CASE("a missing permission names the topic") {
     CHECK(failed[0].why.code() == errc::unreachable);
   }
   CHECK(c.reports(("no permission for the Kafka topic '" + kafka.topic).c_str()));
+}
+
+TEST_CASE("a record with headers that librdkafka refuses fails, and the producer recovers") {
+  if (lacks_mock()) return;
+  cluster kafka{1};
+  // By default, librdkafka waits 30 s before it believes that a topic is missing.
+  const coppice::queue_config impatient{.properties = {"topic.metadata.propagation.max.ms=100",
+                                                       "topic.metadata.refresh.interval.ms=200"}};
+  std::optional<client> c;
+  SUBCASE("a produce request was denied") {
+    c.emplace(kafka).fill(1);
+    kafka.fail(produce, RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED, 1'000);
+  }
+  SUBCASE("the topic is created late") {
+    kafka.set_topic_error(RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART);
+    c.emplace(kafka, impatient);
+  }
+  SUBCASE("the metadata reports an existing topic as missing") {
+    c.emplace(kafka, impatient).fill(1);
+    kafka.set_topic_error(RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART);
+  }
+  c->broker->attach_names("names");
+  std::uint64_t number = 100;
+  const auto publish = [&] {
+    return c->broker->publish(++number, "x", {.traceparent = "00-ab-cd-01"});
+  };
+  REQUIRE(eventually([&] { return c->broker->poll() && !publish(); }));
+  const auto refused = publish();
+  REQUIRE(!refused);
+  CHECK(refused.error().code() == errc::unreachable);
+
+  kafka.clear(produce);
+  kafka.set_topic_error(RD_KAFKA_RESP_ERR_NO_ERROR);
+  REQUIRE(eventually([&] { return c->broker->poll() && publish(); }));
+  CHECK(eventually([&] {
+    const auto kept = c->broker->poll().value().kept;
+    return std::count(kept.begin(), kept.end(), number) == 1;
+  }));
 }
 
 TEST_CASE("a record that the broker may have stored fails with a timeout") {

@@ -19,6 +19,7 @@ struct deleter {
   void operator()(rd_kafka_topic_t* p) const noexcept { rd_kafka_topic_destroy(p); }
   void operator()(rd_kafka_event_t* p) const noexcept { rd_kafka_event_destroy(p); }
   void operator()(rd_kafka_error_t* p) const noexcept { rd_kafka_error_destroy(p); }
+  void operator()(rd_kafka_headers_t* p) const noexcept { rd_kafka_headers_destroy(p); }
   void operator()(const rd_kafka_metadata_t* p) const noexcept { rd_kafka_metadata_destroy(p); }
   void operator()(rd_kafka_topic_partition_t* p) const noexcept {
     rd_kafka_topic_partition_destroy(p);
@@ -85,6 +86,7 @@ class notifier {
 
 /// The header with the hashes of a message's field names.
 inline constexpr const char* names_header = "coppice-fields";
+inline constexpr const char* event_header = "coppice-event";
 inline constexpr const char* trace_header = "traceparent";
 
 }  // namespace coppice::detail::kafka

@@ -24,16 +24,23 @@ class record_fields {
     add(type).mem = {const_cast<char*>(bytes.data()), bytes.size()};  // librdkafka copies them
   }
   void add_header(const char* name, const std::string& value) {
-    if (!value.empty())
-      add(RD_KAFKA_VTYPE_HEADER).header = {name, value.data(), static_cast<ssize_t>(value.size())};
+    if (value.empty()) return;
+    if (!headers_) headers_.reset(add(RD_KAFKA_VTYPE_HEADERS).headers = rd_kafka_headers_new(3));
+    rd_kafka_header_add(headers_.get(), name, -1, value.data(), static_cast<ssize_t>(value.size()));
   }
-  owned<rd_kafka_error_t> produce(rd_kafka_t* client) const {
-    return owned<rd_kafka_error_t>{rd_kafka_produceva(client, fields_.data(), size_)};
+  /// librdkafka takes over the headers only if it accepts the record.
+  owned<rd_kafka_error_t> produce(rd_kafka_t* client) {
+    owned<rd_kafka_error_t> refusal{rd_kafka_produceva(client, fields_.data(), size_)};
+    if (!refusal) static_cast<void>(headers_.release());
+    return refusal;
   }
 
  private:
   std::array<rd_kafka_vu_t, 8> fields_;
   std::size_t size_ = 0;
+  /// Not `RD_KAFKA_VTYPE_HEADER`: before 2.12, librdkafka frees those twice if it refuses the
+/// record.
+  owned<rd_kafka_headers_t> headers_;
 };
 
 }  // namespace
@@ -79,6 +86,7 @@ result<void> producer::publish(std::uint64_t number, const std::string& body,
   record.add_bytes(RD_KAFKA_VTYPE_VALUE, body);
   if (with.key) record.add_bytes(RD_KAFKA_VTYPE_KEY, *with.key);
   record.add_header(names_header, names);
+  record.add_header(event_header, with.event);
   record.add_header(trace_header, with.traceparent);
   if (const auto refused = record.produce(client_.get()))
     return failure(rd_kafka_error_code(refused.get()), false);
