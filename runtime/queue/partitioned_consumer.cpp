@@ -77,6 +77,7 @@ class partitioned_consumer final : public broker_consumer {
   void end(delivery_iterator d, void (offset_tracker::*how)(offset_tracker::handle));
 
   void sync(const stream_ptr& s);
+  void rewind(const stream& s, std::int64_t offset);
   moved_record as_moved(stream& s, const offset_tracker::entry& e) const;
 
   void maintain();
@@ -103,7 +104,7 @@ namespace {
 
 broker_message message_in(const partitioned_broker::record& r) {
   return {r.value ? *r.value : std::string_view{}, r.names,
-          r.with.key ? *r.with.key : std::string_view{}};
+          r.with.key ? *r.with.key : std::string_view{}, r.with.event};
 }
 
 }  // namespace
@@ -303,11 +304,20 @@ void partitioned_consumer::sync(const stream_ptr& s) {
         }
         if (offered > 0 && known->accepted == 0)
           report_trouble(waits, "the queue is full: it has reached its `most`");
-        s->state.synced(std::move(*known), offered, now());
+        const auto back_to = s->state.synced(std::move(*known), offered, now());
+        if (back_to && s->is_owned) rewind(*s, *back_to);
         mark_runnable(s);
         sync(s);
         bridge_.request_poll();
       });
+}
+
+void partitioned_consumer::rewind(const stream& s, std::int64_t offset) {
+  log(bridge_.owner, log_level::info,
+      "the group's offset is beyond the store's, as after a crash or a restore, so records are "
+      "read again",
+      {{"queue", queue_.spec.id}, {"partition", s.partition}, {"from", offset}});
+  broker_.seek({s.partition, offset});
 }
 
 moved_record partitioned_consumer::as_moved(stream& s, const offset_tracker::entry& e) const {
@@ -325,8 +335,8 @@ moved_record partitioned_consumer::as_moved(stream& s, const offset_tracker::ent
            {"bytes", m.body.size()}});
     stored.fields = row_value(std::string{m.body.substr(0, excerpt_bytes)});
   } else if (auto fields = bridge_.codec.bare ? bridge_.codec.stored_fields(m) : std::nullopt) {
-    stored = {std::string{queue_.event_schema.shape}, std::move(*fields),
-              queue_.event_schema.names};
+    stored = {std::string{queue_.event_schema.shape}, std::move(*fields), queue_.event_schema.names,
+              std::string{queue_.event_schema.event}};
   } else {
     stored = stray_in(m);
   }
@@ -336,7 +346,8 @@ moved_record partitioned_consumer::as_moved(stream& s, const offset_tracker::ent
           std::move(stored.shape),
           std::move(stored.names),
           std::move(stored.fields),
-          std::string{current_packed_context()}};
+          std::string{current_packed_context()},
+          std::move(stored.event)};
 }
 
 // ---- maintenance and revocation -----------------------------------------------------------------

@@ -14,6 +14,7 @@ void stream_ledger::update(const stream_sync& request) {
   if (request.what != claim) advance(request.finished);
   row_.newest_ms = std::max(row_.newest_ms, request.newest_ms);
   if (request.what == claim) {
+    if (row_.start < 0 || request.finished < row_.start) row_.start = request.finished;
     // One crash has many causes. After a second one among the same records, the store's search for
     // poison messages takes over.
     if (const std::uint64_t before = std::exchange(row_.owner, request.owner);
@@ -108,7 +109,8 @@ stream_state stream_ledger::state(std::uint64_t departures) {
                    .via_store_until = row_.via_store_until,
                    .oldest_open = open_.empty() ? -1 : *open_.begin(),
                    .epoch = told.epoch,
-                   .settled = std::move(told.settled)};
+                   .settled = std::move(told.settled),
+                   .start = row_.start};
   for (const auto& [bucket, count] : open_by_bucket_) now.blocked.add_bucket(bucket);
   return now;
 }

@@ -20,6 +20,7 @@ struct stream_row {
   std::uint64_t owner = 0;  ///< the process that consumes it; 0: the last one has released it
   std::int64_t suspect_until = 0;  ///< a lower offset may have killed an owner
   std::int64_t via_store_until = 0;
+  std::int64_t start = -1;  ///< see `stream_state`
 };
 
 /// The row that tells where a message in the store has come from. Stored: fields are appended.

@@ -30,17 +30,26 @@ std::optional<stream_sync> stream_owner::begin_sync(tick now) {
                      .newest_ms = records.newest_ms()};
 }
 
-void stream_owner::synced(stream_state known, std::size_t offered, tick now) {
+std::optional<std::int64_t> stream_owner::synced(stream_state known, std::size_t offered,
+                                                 tick now) {
   // Open records pin what durable consumers remember, and block keys that may be free by now.
-  constexpr tick with_open_records = 200, otherwise = 5'000, when_full = 250;
+  // Otherwise the interval bounds what is delivered again after a crash.
+  constexpr tick with_open_records = 200, otherwise = 1'000, when_full = 250;
   const auto step = std::exchange(syncing_, std::nullopt);
   if (offered > 0 && known.accepted == 0) next_try_ = now + when_full;
+  std::optional<std::int64_t> back_to;
+  if (const std::int64_t stored = known.finished > 0 ? known.finished : known.start;
+      step == stream_sync::step::claim && stored >= 0 && stored < start_) {
+    back_to = start_ = syncing_position_ = stored;
+    records = offset_tracker{stored};
+  }
   records.learn(std::move(known));
   synced_ = syncing_position_;
   released_ = step == stream_sync::step::release;
   // The first progress is stored at once, so that a recreated topic is recognised.
   if (step != stream_sync::step::claim)
     next_update_ = now + (records.has_open_records() ? with_open_records : otherwise);
+  return back_to;
 }
 
 void stream_owner::sync_failed(tick now) {

@@ -27,8 +27,9 @@ class stream_owner {
   /// The request to send now, if any, without its addresses and records. `synced` or `sync_failed`
   /// must follow it.
   std::optional<stream_sync> begin_sync(tick now);
-  /// `offered`: the number of records in the request.
-  void synced(stream_state known, std::size_t offered, tick now);
+  /// `offered`: the number of records in the request. Returns the offset to which the broker must
+  /// go back if it has started beyond the store's progress, as it does after a restore.
+  std::optional<std::int64_t> synced(stream_state known, std::size_t offered, tick now);
   void sync_failed(tick now);
 
   /// The offset to commit, if it has changed.
@@ -46,7 +47,7 @@ class stream_owner {
  private:
   std::optional<stream_sync::step> due_step(tick now) const;
 
-  const std::int64_t start_;
+  std::int64_t start_;
   std::int64_t committed_, synced_;  ///< the positions that the broker and the store were told
   const tick assigned_at_;
   tick next_update_ = 0, next_try_ = 0;

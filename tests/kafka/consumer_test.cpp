@@ -42,6 +42,45 @@ TEST_CASE("a member continues at the committed offset, unless the generation has
   }
 }
 
+TEST_CASE("a seek goes back before the committed offset, even if a pause follows it") {
+  cluster kafka{1};
+  {
+    client first{kafka};
+    first.fill(20);
+    first.join(1);
+    first.broker->commit({{0, 15}});
+  }
+  client c{kafka};
+  c.join(1);
+  REQUIRE(c.owned[0] == 15);
+  for (const bool pauses : {false, true}) {
+    c.records.clear();
+    c.broker->seek({0, 0});
+    if (pauses) c.broker->pause(0, true);
+    c.broker->pause(0, false);
+    c.read(20);
+    check_consecutive(c.records);
+  }
+  CHECK(c.losses.empty());
+}
+
+TEST_CASE("a seek to records that retention has deleted reports their loss") {
+  if (lacks_mock()) return;
+  cluster kafka{1};
+  client c{kafka};
+  overflow_partition(c);
+  c.join(1);
+  c.read(1);
+  const std::int64_t oldest = c.records[0].offset;
+  c.records.clear();
+  c.broker->seek({0, 1});
+  c.read(1);
+  CHECK(c.records[0].offset == oldest);
+  REQUIRE(c.losses.size() == 1);
+  CHECK(c.losses[0].from == 1);
+  CHECK(c.losses[0].to == oldest);
+}
+
 TEST_CASE("a client that does not consume knows the lag of all partitions") {
   cluster kafka{4};
   client observer{kafka}, member{kafka}, next_generation{kafka, {.generation = 1}};

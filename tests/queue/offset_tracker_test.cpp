@@ -181,9 +181,13 @@ TEST_CASE("a keyed consumer applies a dead letter once, although later offsets c
 }
 
 TEST_CASE("a stream request and its reply keep their bytes") {
-  const stream_sync request{1, "s", step::release, 2, 3, 4, {{5, red, "{s}", "n", "f", "t"}}};
+  const stream_sync request{1, "s", step::release, 2, 3, 4, {{5, red, "{s}", "n", "f", "t", "e"}}};
   CHECK(row_value(request) ==
-        "\x97\x01\xa1s\x03\x02\x03\x04\x91\x96\x05\x03\xa3{s}\xa1n\xa1\x66\xa1t");
-  const stream_state reply{1, 2, 3, 4, {"b"}, -1, 5, {{6, 7}}};
-  CHECK(row_value(reply) == "\x98\x01\x02\x03\x04\x91\xa1\x62\xff\x05\x91\x92\x06\x07");
+        "\x97\x01\xa1s\x03\x02\x03\x04\x91\x97\x05\x03\xa3{s}\xa1n\xa1\x66\xa1t\xa1\x65");
+  const stream_state reply{1, 2, 3, 4, {"b"}, -1, 5, {{6, 7}}, 8};
+  CHECK(row_value(reply) == "\x99\x01\x02\x03\x04\x91\xa1\x62\xff\x05\x91\x92\x06\x07\x08");
+  stream_state earlier;
+  REQUIRE(read_value("\x98\x01\x02\x03\x04\x91\xa1\x62\xff\x05\x91\x92\x06\x07", earlier));
+  CHECK(earlier.finished == 2);
+  CHECK(earlier.start == -1);
 }

@@ -128,6 +128,16 @@ texts numbered(int count, std::size_t padding = 0) {
   return all;
 }
 
+void load_golden(topic_stage& s, const std::string& path) {
+  std::ifstream in{path};
+  for (std::string key, hex; in >> key >> hex;) {
+    std::string value;
+    for (std::size_t i = 0; i < hex.size(); i += 2)
+      value += static_cast<char>(coppice::detail::hex_in<unsigned>(hex.substr(i, 2)));
+    s.store.all.write({key, 0, value});
+  }
+}
+
 }  // namespace
 
 TEST_CASE("a bare event's key is the record key, and null keys and values arrive as empty text") {
@@ -284,6 +294,47 @@ TEST_CASE("records that are read again are skipped and counted, as are those los
     CHECK(s.metric("lost_total") == 3);
   }
   CHECK(s.committed() == 5);
+}
+
+TEST_CASE("after a restore, the records that were waiting at the backup are delivered") {
+  topic_stage s;
+  s.produce({"a0"});
+  texts before_backup{"a1"};
+  SUBCASE("the partition has made progress") { s.topic.partitions[0].committed = 1; }
+  SUBCASE("it has made none since an operator chose its offset") {
+    s.topic.partitions[0].committed = 1;
+    before_backup.clear();
+  }
+  SUBCASE("it has made none, and the group has no offset") {
+    s.topic.partitions[0] = {};
+    before_backup.clear();
+  }
+  s.produce(before_backup);
+  s.start_durable({}, true);
+  s.stop();
+  REQUIRE(s.plan.handled == before_backup);
+  s.produce({"a2", "a3", "a4"});
+  const coppice::store::table backup = s.store.all;
+  s.start_durable({}, true);
+  s.stop();
+  REQUIRE(s.committed() == s.topic.partitions[0].end());
+
+  s.store.all = backup;
+  s.plan.handled.clear();
+  s.produce({"a5"});
+  s.start_durable({}, true);
+  CHECK(s.plan.handled == texts{"a2", "a3", "a4", "a5"});
+  CHECK(s.committed() == s.topic.partitions[0].end());
+  CHECK(s.metric("lost_total") == 0);
+}
+
+TEST_CASE("a stored row that has only a stream's first offset makes the next owner begin there") {
+  topic_stage s;
+  load_golden(s, COPPICE_SOURCE_DIR "/tests/store/golden/stream-start-row.txt");
+  s.produce({"a0", "a1", "a2"});
+  s.topic.partitions[0].committed = 3;
+  s.start();
+  CHECK(s.plan.handled == texts{"a1", "a2"});
 }
 
 TEST_CASE("while the broker is down, a keyed put waits and fails by its deadline, unsent") {
@@ -443,13 +494,7 @@ TEST_CASE("the stored rows of a stream keep their format and their meaning") {
     }
     return;
   }
-  std::ifstream in{golden};
-  for (std::string key, hex; in >> key >> hex;) {
-    std::string value;
-    for (std::size_t i = 0; i < hex.size(); i += 2)
-      value += static_cast<char>(coppice::detail::hex_in<unsigned>(hex.substr(i, 2)));
-    s.store.all.write({key, 0, value});
-  }
+  load_golden(s, golden);
   s.produce({"a1", "b1"});
   s.start();
   CHECK(s.metric("skipped_total") == 2);

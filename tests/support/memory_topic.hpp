@@ -130,6 +130,7 @@ class memory_topic::client final : public broker {
   std::optional<std::uint64_t> lag() const override { return topic_.lag(); }
   void subscribe(bool joins) override { joins_ = joins; }
   void pause(std::int32_t partition, bool paused) override { owned_.at(partition).paused = paused; }
+  void seek(const position& to) override { owned_.at(to.partition).next = to.offset; }
   void commit(const std::vector<position>& offsets) override {
     for (const position& at : offsets) owned_.at(at.partition).uncommitted = at.offset;
     send_commits();

@@ -106,6 +106,7 @@ void consumer::read_record(const rd_kafka_message_t& message, fetched& into) {
   const auto at = partitions_.find(message.partition);
   if (at == partitions_.end()) return;
   cursor& offsets = at->second.offsets;
+  if (repeats_seek(message.partition, offsets, message.offset)) return;
   check_for_loss(message.partition, offsets, message.offset, into);
   const std::int64_t timestamp = rd_kafka_message_timestamp(&message, nullptr);
   if (!offsets.accept(message.offset, timestamp)) return;
@@ -118,6 +119,7 @@ void consumer::read_record(const rd_kafka_message_t& message, fetched& into) {
   record.with.enqueued_ms = std::max<std::int64_t>(timestamp, 0);
   if (rd_kafka_headers_t* headers = nullptr; !rd_kafka_message_headers(&message, &headers)) {
     record.names = header_value(headers, names_header);
+    record.with.event = header_value(headers, event_header);
     record.with.traceparent = header_value(headers, trace_header);
   }
 }
@@ -143,7 +145,8 @@ void consumer::read_error(rd_kafka_event_t* event, fetched& into) {
   // If retention has emptied the partition, no record reveals the loss.
   const owned<rd_kafka_topic_partition_t> end{rd_kafka_event_topic_partition(event)};
   const auto at = end ? partitions_.find(end->partition) : partitions_.end();
-  if (at == partitions_.end()) return;
+  if (at == partitions_.end() || repeats_seek(end->partition, at->second.offsets, end->offset))
+    return;
   check_for_loss(end->partition, at->second.offsets, end->offset, into);
   at->second.offsets.reached_end(end->offset);
   into.ends.push_back({end->partition, end->offset});
@@ -160,6 +163,27 @@ void consumer::pause(std::int32_t partition, bool paused) {
                : rd_kafka_resume_partitions(client_, list.get()));
   // Pausing discards the partition's prefetched records, which makes room for the others.
   monitor_.wake_fetchers();
+}
+
+void consumer::seek(const partitioned_broker::position& to) {
+  const auto at = partitions_.find(to.partition);
+  if (at == partitions_.end()) return;
+  at->second.offsets.seek(to.offset);
+  send_seek(to.partition, to.offset);
+}
+
+/// Does not wait. librdkafka discards the partition's prefetched records at once.
+void consumer::send_seek(std::int32_t partition, std::int64_t offset) {
+  partition_list list{config_.topic};
+  list.add(partition, offset);
+  check(rd_kafka_seek_partitions(client_, list.get(), 0));
+  monitor_.wake_fetchers();
+}
+
+bool consumer::repeats_seek(std::int32_t partition, cursor& at, std::int64_t offset) {
+  const auto target = at.repeat_seek(offset);
+  if (target) send_seek(partition, *target);
+  return target.has_value();
 }
 
 void consumer::commit(const std::vector<partitioned_broker::position>& offsets) {

@@ -28,6 +28,7 @@ class consumer {
   void subscribe(bool joins);
   fetched fetch(std::size_t most);
   void pause(std::int32_t partition, bool paused);
+  void seek(const partitioned_broker::position& to);
   void commit(const std::vector<partitioned_broker::position>& offsets);
   void finish_revocation();
   /// Commits and leaves the group, as far as `deadline` allows. Nothing may be called afterwards.
@@ -42,6 +43,9 @@ class consumer {
   void read_record(const rd_kafka_message_t& message, fetched& into);
   void read_error(rd_kafka_event_t* event, fetched& into);
   void read_rebalance(rd_kafka_event_t* event, fetched& into);
+  void send_seek(std::int32_t partition, std::int64_t offset);
+  /// Whether `offset` must be ignored, because the last seek may not have taken effect.
+  bool repeats_seek(std::int32_t partition, cursor& at, std::int64_t offset);
   void check_for_loss(std::int32_t partition, const cursor& at, std::int64_t offset, fetched& into);
   void finish_assignment(fetched& into);
   void assign(const partition_list& partitions);

@@ -95,6 +95,9 @@ class broker final : public partitioned_broker {
   void pause(std::int32_t partition, bool paused) override {
     if (session_) session_->consuming().pause(partition, paused);
   }
+  void seek(const position& to) override {
+    if (session_) session_->consuming().seek(to);
+  }
   void commit(const std::vector<position>& offsets) override {
     if (session_) session_->consuming().commit(offsets);
   }

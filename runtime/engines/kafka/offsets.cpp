@@ -2,6 +2,7 @@
 #include <coppice/runtime/engines/kafka/offsets_private.hpp>
 
 #include <algorithm>
+#include <utility>
 
 namespace coppice::detail::kafka {
 
@@ -35,6 +36,18 @@ bool cursor::accept(std::int64_t offset, std::int64_t timestamp) noexcept {
   last_timestamp_ = timestamp;
   expected_ = offset + 1;
   return true;
+}
+
+void cursor::seek(std::int64_t offset) noexcept {
+  *this = cursor{offset};
+  after_seek_ = offset;
+}
+
+std::optional<std::int64_t> cursor::repeat_seek(std::int64_t offset) noexcept {
+  if (after_seek_ && gap_before(offset) && std::exchange(after_seek_, offset) != offset)
+    return expected_;
+  after_seek_.reset();
+  return std::nullopt;
 }
 
 }  // namespace coppice::detail::kafka

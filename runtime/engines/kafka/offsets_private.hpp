@@ -37,8 +37,16 @@ class cursor {
   /// The consumer has read everything before `offset`, including transaction markers.
   void reached_end(std::int64_t offset) noexcept { expected_ = offset; }
 
+  /// The consumer has asked librdkafka to continue at `offset`.
+  void seek(std::int64_t offset) noexcept;
+  /// Where to seek again instead of accepting a record or an end at `offset`, if anywhere. A seek
+  /// is lost if the fetcher has not started, or if a pause follows it. So a gap after a seek counts
+  /// only once a second seek has led to the same offset.
+  std::optional<std::int64_t> repeat_seek(std::int64_t offset) noexcept;
+
  private:
   std::optional<std::int64_t> expected_;
+  std::optional<std::int64_t> after_seek_;  ///< the offset that confirms the seek; none: no seek
   std::int64_t last_offset_ = -1, last_timestamp_ = 0;
 };
 

@@ -71,6 +71,8 @@ class partitioned_broker : public event_broker {
   virtual fetched fetch(std::size_t most) = 0;
   /// A resumed partition continues after the last record that `fetch` has returned.
   virtual void pause(std::int32_t partition, bool paused) = 0;
+  /// The partition's next record is the first one from this offset on.
+  virtual void seek(const position& to) = 0;
   /// Does not wait for the outcome. A commit that fails is repeated while the partition is owned.
   virtual void commit(const std::vector<position>& offsets) = 0;
   /// Gives up the revoked partitions, after a short wait for their commits.

@@ -55,6 +55,7 @@ struct stream_state {
   // For durable consumers; see `delivery_progress`.
   std::uint64_t epoch = 0;
   std::vector<std::pair<std::uint64_t, std::uint64_t>> settled{};
+  std::int64_t start = -1;  ///< the offset at which the first owner began; -1: not known
 };
 
 /// Reports a stream's progress, and moves records to the store. Repeating it does no harm.
