@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // When a node may expire stored data by its wall clock.
 #include <coppice/runtime/base/clock_rules_private.hpp>
+#include <coppice/runtime/cluster/cluster_private.hpp>
+#include <coppice/runtime/durable/row_codec_private.hpp>
 
 #include <doctest/doctest.h>
 
@@ -142,4 +144,17 @@ TEST_CASE("an answer with impossible times overflows nothing") {
   CHECK(own.rules.trust() == clock_trust::unverified);
   own.rules.compare(0, {own.now, limits::min()});
   CHECK(own.is_suspect());
+}
+
+TEST_CASE("clock gossip keeps its bytes, and the gossip of earlier releases has none") {
+  using coppice::detail::clock_answer;
+  using coppice::detail::clock_question;
+  using namespace std::string_literals;
+  const coppice::gossip both{.clock_question = clock_question{1},
+                             .clock_answer = clock_answer{2, 3, true}};
+  CHECK(coppice::detail::row_value(both) == "\x97\xc0\xc0\xa0\0\xc0\x91\x01\x93\x02\x03\xc3"s);
+  coppice::gossip earlier;
+  REQUIRE(coppice::detail::read_value("\x95\xc0\xc0\xa0\0\xc0"s, earlier));
+  CHECK_FALSE(earlier.clock_question);
+  CHECK_FALSE(earlier.clock_answer);
 }

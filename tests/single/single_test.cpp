@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // One actor in the whole cluster: here alone, and as several nodes see it.
 #include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/single/lease_format_private.hpp>
 #include <coppice/runtime/single/single.hpp>
 
 #include "durable_stage.hpp"
+#include "scratch.hpp"
 
 #include <coppice/actors/time.hpp>
 
@@ -49,6 +51,15 @@ class nightly : public coppice::single_actor<tick> {
 
  private:
   coppice::ref<charge_all> bills_;
+};
+
+struct get_term {
+  static constexpr std::string_view name = "single.get_term";
+  using reply = books;
+};
+class fenced : public coppice::single_actor<get_term> {
+ public:
+  books on(const get_term&) { return {term()}; }
 };
 
 struct progress {
@@ -99,6 +110,30 @@ TEST_CASE("a durable single starts unasked, and goes on with its state") {
     CHECK(far->starts == 1);
     CHECK(far->asked == i);
   }
+}
+
+TEST_CASE("a node without peers creates no store for its terms, and uses one that exists") {
+  const tools::scratch folder;
+  const coppice::node_options options{.name = "site", .data = folder.path / "site.db"};
+  const auto next_term = [&options] {
+    coppice::ref<get_term> job;
+    coppice::node here{options,
+                       [&job](coppice::children& top) { job = top.single<fenced>("job"); }};
+    REQUIRE(here.start());
+    return here.outside().ask(job, get_term{}, 60s).value().term;
+  };
+  const std::uint64_t ahead = 2 * next_term();
+  CHECK_FALSE(std::filesystem::exists(options.data));
+  {
+    coppice::node here{options, [](coppice::children& top) { top.single<bills>("bills"); }};
+    REQUIRE(here.start());
+    const auto store =
+        coppice::detail::durable_registry::of(coppice::detail::core_of(here.system())).open_store();
+    const coppice::store::change lease{"c/site/old", 0, coppice::detail::encode_lease({{}, ahead})};
+    REQUIRE(here.outside().ask(store, lease, 60s));
+  }
+  CHECK(next_term() == ahead + 1);
+  CHECK(next_term() == ahead + 2);
 }
 
 TEST_CASE("nodes on several machines need a store that all of them reach") {
