@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <atomic>
 #include <chrono>
+#include <memory>
 #include <stdexcept>
 #include <stop_token>
 #include <string>
@@ -737,35 +738,51 @@ TEST_CASE("the next incarnation's stop token is a fresh one") {
 // ---- everything at once -----------------------------------------------------------------------
 
 TEST_CASE("nothing leaks when a program ends with everything in flight") {
-  struct flood : actor<note, work> {
+  // Every message, timer, continuation and coroutine frame holds a copy of the token.
+  using token = std::shared_ptr<int>;
+  struct held_note {
+    token held;
+  };
+  struct held_work {
+    token held;
+    using reply = done;
+  };
+  struct flood : actor<held_note, held_work> {
     explicit flood(ref<never> to) : who(std::move(to)) {}
-    task<> on(const note& n) {
-      for (int i = 0; i < 10; ++i) send_after(1h, note{long_text()});
-      send_every(1h, note{n.text});
-      ask(who, never{}, 1h).then([text = n.text](auto) {});
+    task<> on(const held_note& n) {
+      for (int i = 0; i < 10; ++i) send_after(1h, held_note{n.held});
+      send_every(1h, held_note{n.held});
+      ask(who, never{}, 1h).then([held = n.held](auto) {});
       auto one = ask(who, never{}, 1h);
       auto two = ask(who, never{}, 1h);
-      auto inner = nested(long_text());
+      auto inner = nested(n.held);
       co_await inner;
       auto answer = co_await one;
     }
-    task<done> on(const work&) { co_return done{}; }
-    task<> nested(std::string text) {
+    task<done> on(const held_work&) { co_return done{}; }
+    task<> nested(token held) {
+      ++*held;
       auto nap = pause(1h);
       co_await nap;
-      send(self(), note{text});
+      send(self(), held_note{held});
     }
     ref<never> who;
   };
   for (const auto seed : seeds) {
-    testing::executor run{seed};
-    const auto who = run.system().spawn<silent>({.id = "silent"});
-    std::vector<testing::executor::question<work>> asked;
-    for (int i = 0; i < 5; ++i) {
-      const auto one = run.system().spawn<flood>({.id = "flood", .capacity = 50}, who);
-      for (int k = 0; k < 60; ++k) run.send(one, note{long_text()});
-      asked.push_back(run.begin_ask(one, work{long_text()}));
-      for (int k = 0; k < 5; ++k) run.step();
+    const auto waiting_handlers = std::make_shared<int>(0);
+    {
+      testing::executor run{seed};
+      const auto who = run.system().spawn<silent>({.id = "silent"});
+      std::vector<testing::executor::question<held_work>> asked;
+      for (int i = 0; i < 5; ++i) {
+        const auto one = run.system().spawn<flood>({.id = "flood", .capacity = 50}, who);
+        for (int k = 0; k < 60; ++k) run.send(one, held_note{waiting_handlers});
+        asked.push_back(run.begin_ask(one, held_work{waiting_handlers}));
+        for (int k = 0; k < 5; ++k) run.step();
+      }
+      REQUIRE(*waiting_handlers > 0);
+      REQUIRE(waiting_handlers.use_count() > 200);
     }
+    CHECK(waiting_handlers.use_count() == 1);
   }
 }

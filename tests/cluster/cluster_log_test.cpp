@@ -69,7 +69,10 @@ TEST_CASE("what was left out is told within a second when nothing follows, and o
 
 TEST_CASE("a log that nobody reads is no error") {
   cluster_log log{"alpha", {}};
-  log.say(log_weight::warning, "nobody listens");
-  log.say(log.limit("node beta", 0), log_weight::info, "knock", {});
-  log.time(cluster_log::time_point{1h});
+  cluster_log::subject& beta = log.limit("node beta", 1);
+  // Each of these has a line for the empty sink, which would throw if it were called.
+  CHECK_NOTHROW(log.say(log_weight::warning, "nobody listens"));
+  CHECK_NOTHROW(log.say(beta, log_weight::info, "admitted", {}));
+  log.say(beta, log_weight::info, "left out", {});
+  CHECK_NOTHROW(log.time(cluster_log::time_point{1h}));
 }

@@ -290,7 +290,10 @@ TEST_CASE("a server stops with connections open, and does not start again") {
   s->stop();
 }
 
-TEST_CASE("a server that was never started stops too") {
+TEST_CASE("stopping a server that was never started has no effect") {
   http::server s{{}, echo};
   s.stop();
+  CHECK(s.address().empty());
+  REQUIRE(s.start());
+  CHECK(ask(s, "/later") == "200 GET /later");
 }

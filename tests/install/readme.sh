@@ -22,5 +22,6 @@ block 1 >"$folder/program.cpp"
 "$folder/program" 2>"$folder/log" >"$folder/printed"
 diff <(block 2) "$folder/printed"
 # How much was handled at that moment may differ.
-"$folder/program" --tree 2>>"$folder/log" | sed -E 's/[0-9]+/N/g' >"$folder/printed"
-diff <({ block 2 && block 3; } | sed -E 's/[0-9]+/N/g') "$folder/printed"
+mask() { sed -E 's/\b(waiting|handled) [0-9]+/\1 N/g'; }
+"$folder/program" --tree 2>>"$folder/log" | mask >"$folder/printed"
+diff <({ block 2 && block 3; } | mask) "$folder/printed"

@@ -16,7 +16,7 @@
 #   <!-- checked: installed -->           install.prefix does it; here it is only configured
 #   <!-- from FILE -->                    layout.snippets compares it
 #   ```diff                               applied
-# Numbers, times, ids and the width of columns may differ; `...` is anything.
+# Times, ids, counts of handled messages and the width of columns may differ; `...` is anything.
 set -uo pipefail
 export LC_ALL=C
 
@@ -72,8 +72,8 @@ done
 # alike: without what may differ.
 alike() {
   sed -E -e 's/[0-9-]{10}T[0-9:.]+[+-][0-9:]+/TIME/; s/\b([0-9a-f]{32}|[0-9a-f]{8})\b/ID/g' \
-    -e 's/[0-9]+ (min|h|d) [0-9]+ (s|min|h)\b/N s/g; s/[0-9]+(\.[0-9]+)?/N/g' \
-    -e 's/ +/ /g; s/ $//' "$@"
+    -e 's/[0-9]+ (min|h|d) [0-9]+ (s|min|h)\b/N s/g; s/[0-9]+\.[0-9]+ s\b/N s/g' \
+    -e 's/\b(process|handled) [0-9]+/\1 N/g; s/ +/ /g; s/ $//' "$@"
 }
 # pattern LINE: what matches it.
 pattern() {
