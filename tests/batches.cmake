@@ -58,6 +58,6 @@ batch(command load load_hosts load_request load_schedule load_statistics)
 batch(runtime cluster_setup metrics mode_file node program service_manager signal_rules stuck_handlers
       two_files)
 
-batch(outbox backlog deliver idempotency record reminder topic)
+batch(outbox backlog deliver fairness idempotency record reminder topic)
 
 batch(trace context export node stored turn wire)

@@ -63,10 +63,12 @@ bool outbox_buffer::has_reminder(std::string_view name) const {
                                           : ledger_.reminders.contains(name);
 }
 
-bool outbox_buffer::has_same_reminder(const stored_message& x) const {
+std::optional<std::int64_t> outbox_buffer::due_of_same_reminder(const stored_message& x) const {
   const auto found = ledger_.reminders.find(x.reminder);
-  return !turn_reminders_.contains(x.reminder) && found != ledger_.reminders.end() &&
-         found->second.fingerprint == fingerprint_of(x);
+  if (turn_reminders_.contains(x.reminder) || found == ledger_.reminders.end() ||
+      found->second.fingerprint != fingerprint_of(x))
+    return std::nullopt;
+  return found->second.due;
 }
 
 void outbox_buffer::set_reminder(stored_message x, std::int64_t due) {

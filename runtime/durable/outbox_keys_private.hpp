@@ -4,6 +4,7 @@
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -73,6 +74,10 @@ inline std::int64_t time_in_key(std::string_view key, std::string_view prefix) {
 
 inline std::string reminder_prefix(std::string_view group) {
   return "w/" + key_segment(group) + '/';
+}
+inline std::uint64_t nonce_in_key(std::string_view key, std::string_view prefix) {
+  return hex_in<std::uint64_t>(
+      key.substr(std::min(prefix.size() + time_digits + 1, key.size()), 16));
 }
 inline std::string reminder_key(std::string_view group, std::int64_t due, std::uint64_t nonce,
                                 std::string_view sender) {

@@ -5,6 +5,7 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/early_reminder_private.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -123,8 +124,18 @@ bool persister::intercept_stored(request_node<stored_message>* x) {
     answer_stored(x, done{});
     return true;
   }
-  if (found->second.due <= wall_now() || !context_.rules.check_reminder_time) return false;
-  answer_stored(x, not_now("the reminder is not due yet by the clock of node " + context_.node));
+  const std::int64_t now = wall_now(), early_by = found->second.due - now;
+  if (early_by <= 0 || !context_.rules.check_reminder_time) return false;
+  if (message.period <= 0 || early_by <= message.period) {
+    answer_stored(x, not_now(early_reminder_text(early_by, context_.node)));
+    return true;
+  }
+  // A clock that was ahead has scheduled it. It keeps its phase.
+  here_.detach_in_hand();
+  begin(false);
+  outbox().set_reminder(message, now + (early_by - 1) % message.period + 1);
+  turn_.adds_rows = true;
+  end(new deferred_reply<stored_message>{x, done{}});
   return true;
 }
 

@@ -16,32 +16,42 @@ constexpr std::size_t deletions_per_commit = 10'000;
 }  // namespace
 
 void partition::make_dead_letter(pending_delivery& p, errc code, bool begun, std::string why) {
+  store_letter(p.number, p, code, begun, std::move(why));
+  finish(p);
+  limit_letters();
+}
+
+/// A partition that is within its share keeps its letters, however many the others have.
+void partition::limit_letters() {
+  if (limiter_->dead_letters > limiter_->spec.most &&
+      letters_.size() > limiter_->spec.most / queue_lanes)
+    delete_letter(letters_.begin(), "there are more dead letters than the queue's `most`");
+}
+
+void partition::store_letter(std::uint64_t number, const pending_delivery& p, errc code, bool begun,
+                             std::string why) {
   const std::int64_t now = wall_now();
-  add_cause(p.past, {now, 1, static_cast<std::uint8_t>(code), begun, std::move(why)});
+  retry_record past{.causes = p.past.causes};
+  add_cause(past, {now, 1, static_cast<std::uint8_t>(code), begun, std::move(why)});
   block_writer own;
   own.add(p.what.event);
   const std::uint32_t tries = p.past.tries + (begun || code == errc::failed);
-  dead_event l{{p.number, ms_of(p.what.event.born), now, tries, std::move(p.past.causes)},
-               own.take()};
+  dead_event l{{number, ms_of(p.what.event.born), now, tries, std::move(past.causes)}, own.take()};
   const trace_scope for_the_log{p.what.event.trace.empty() ? owned_span{}
                                                            : trace_origin(p.what.event)};
   log(actor_, log_level::warning, "an event is no longer retried: it is a dead letter",
       {{"queue", limiter_->spec.id},
-       {"number", letter_number(p.number, lane_)},
+       {"number", letter_number(number, lane_)},
        {"why", l.what.causes.back().why}});
   touch();
-  write(letter_key(p.number, seconds_of(now)), l);
-  letters_.emplace(p.number, seconds_of(now));
-  if (!ledger_.origin_of(p.number)) {
-    const letter_origin origin{p.number, p.what.event.key};
-    ledger_.track(p.number, origin);
-    write(key_of('o', p.number), origin);
+  write(letter_key(number, seconds_of(now)), l);
+  letters_.emplace(number, seconds_of(now));
+  if (!ledger_.origin_of(number)) {
+    const letter_origin origin{number, p.what.event.key};
+    ledger_.track(number, origin);
+    write(key_of('o', number), origin);
   }
-  finish(p);
-  // A partition that is within its share keeps its letters, however many the others have.
-  if (++limiter_->dead_letters > limiter_->spec.most &&
-      letters_.size() > limiter_->spec.most / queue_lanes)
-    delete_letter(letters_.begin(), "there are more dead letters than the queue's `most`");
+  ++limiter_->dead_letters;
 }
 
 /// The message will not be delivered under this number again.

@@ -160,6 +160,34 @@ void delivery_limiter::give_back() {
   wake_partition(next);
 }
 
+// Dynamic thresholds, as for the buffers of a switch (Choudhury and Hahne, 1998): the share is half
+// of what is free, so one actor gets a quarter and each further one less. The last quarter is for
+// actors that have nothing in flight.
+std::uint32_t delivery_limiter::receiver_share() {
+  const std::uint32_t shared = spec.in_hand - spec.in_hand / 4;
+  std::lock_guard lock{mutex_};
+  return used_ < shared ? (shared - used_ + 1) / 2 : 1;
+}
+
+bool delivery_limiter::release_stalled() {
+  constexpr std::uint32_t max_stalled = 4'096;  // each keeps its message in memory
+  cell_ptr next;
+  {
+    std::lock_guard lock{mutex_};
+    if (waiters_.empty() || stalled_ == max_stalled) return false;
+    ++stalled_;
+    next = release_permit();
+  }
+  wake_partition(next);
+  return true;
+}
+
+void delivery_limiter::reclaim_stalled() {
+  std::lock_guard lock{mutex_};
+  --stalled_;
+  ++used_;
+}
+
 tick delivery_limiter::next_probe() {
   std::lock_guard lock{mutex_};
   return breaker_->next_probe();

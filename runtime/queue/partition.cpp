@@ -6,7 +6,9 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/actors/time.hpp>
+#include <coppice/runtime/durable/early_reminder_private.hpp>
 #include <coppice/runtime/queue/partition_loader_private.hpp>
+#include <coppice/runtime/queue/reminder_sweep_private.hpp>
 #include <coppice/runtime/queue/stream_ledger_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -16,8 +18,6 @@ namespace coppice::detail {
 
 namespace {
 
-/// An event becomes a dead letter after this many processes have died with only it in flight.
-constexpr std::size_t max_deaths = 3;
 /// A delivery that has not started by then gives up its permit for a moment.
 constexpr tick longest_start_wait = 600'000;
 /// A partition that waits for a permit polls at this interval, in case the notification is lost.
@@ -64,11 +64,12 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
       base_('q' + record.record().substr(1) + '/'),
       lane_(static_cast<std::uint32_t>(std::stoul(record.key()))),
       waiter_{cell_ptr{&here_}},
+      schedule_(context_of(here_).rules.share_permits),
       engine_(base_, state.gone, context_of(here_).limits),
       loader_(std::make_unique<partition_loader>(base_, limiter_->spec, engine_,
-                                                 context_of(here_).limits.rows_per_load)),
+                                                 context_of(here_).limits.rows_per_load,
+                                                 limiter_->source.is_inbox)),
       streams_(std::make_unique<stream_table>()),
-      receivers_(std::max<std::size_t>(limiter_->spec.in_hand / 4, 1)),
       random_(here_.home().clock.rouse
                   ? std::random_device{}()
                   : static_cast<std::minstd_rand::result_type>(here_.home().seed ^ here_.number())),
@@ -97,6 +98,7 @@ partition::~partition() {
   limiter_->dead.take_out(gauges_[3]);
   limiter_->paused.take_out(gauges_[4]);
   limiter_->forget(waiter_);
+  for (; stalled_ > 0; --stalled_) limiter_->reclaim_stalled();
   for (std::size_t left = schedule_.in_flight(); left > 0; --left) limiter_->give_back();
 }
 
@@ -128,7 +130,7 @@ bool partition::is_gate_closed() const noexcept {
 
 void partition::give_back(const pending_delivery& p) {
   schedule_.give_back(p.number);
-  leave_receiver(p);
+  end_search(p.number, false);
   limiter_->give_back();
 }
 
@@ -138,30 +140,36 @@ void partition::dispatch() {
   watch_quota();
   watch_predecessor();
   scan_outbox();
+  sweep_reminders();
   const bool gate_closed = is_gate_closed();
   if (gate_closed && schedule_.size() > 0) wake_at(now + gate_poll_ms);
   if (closed_ || state_.paused || !limiter_->consumer || gate_closed) {
     limiter_->forget(waiter_);
     return update_gauges();
   }
-  while (schedule_.has_ready(now)) {
-    const std::uint64_t next = engine_.first_uncommitted();
-    if (next != 0 && schedule_.first_ready() >= next) break;  // delivered with the next commit
-    if (serial_deliveries_ > 0 && schedule_.in_flight() > 0) break;
-    const auto how = limiter_->enter(waiter_, now);
-    if (how == delivery_limiter::entry::wait) {
-      wake_at(now + permit_poll_ms);
-      break;
-    }
-    if (how == delivery_limiter::entry::breaker_open) {
-      wake_at(std::max(limiter_->next_probe(), now + 1));
-      break;
-    }
-    start(*schedule_.take(now), how == delivery_limiter::entry::probe);
-  }
+  start_deliveries(now);
   if (const tick due = schedule_.next_due()) wake_at(std::max(due, now + 1));
   read_next();
   update_gauges();
+}
+
+void partition::start_deliveries(tick now) {
+  for (auto next = next_message(now); next && !search_.is_full(); next = next_message(now)) {
+    const std::uint64_t uncommitted = engine_.first_uncommitted();
+    if (uncommitted != 0 && *next >= uncommitted) return;  // delivered with the next commit
+    if (!search_.admit(*next, schedule_.find(*next)->receiver)) {
+      schedule_.suspend(*schedule_.take(now));
+      continue;
+    }
+    const auto how = limiter_->enter(waiter_, now);
+    awaits_permit_ = how == delivery_limiter::entry::wait;
+    if (awaits_permit_) return wake_at(now + permit_poll_ms);
+    if (how == delivery_limiter::entry::breaker_open)
+      return wake_at(std::max(limiter_->next_probe(), now + 1));
+    start(*schedule_.take(now), how == delivery_limiter::entry::probe);
+  }
+  // A permit that was granted meanwhile would otherwise stay unused.
+  if (std::exchange(awaits_permit_, false)) limiter_->forget(waiter_);
 }
 
 void partition::start(std::uint64_t number, bool probe) {
@@ -181,11 +189,11 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
   if (ms_of(e.born) + limiter_->spec.life.count() < now)
     return make_dead_letter(p, errc::expired, false,
                             "the event is older than the queue's time to live (`life`)");
-  for (const queue_suspect& s : state_.suspects)
-    if (s.number == p.number && s.deaths.size() >= max_deaths)
-      return make_dead_letter(
-          p, errc::crashed, true,
-          std::to_string(s.deaths.size()) + " processes have died with the event in flight");
+  if (search_.is_poison(p.number))
+    return give_up(
+        p, errc::crashed, true,
+        std::to_string(poison_search::max_deaths) + " processes have died with the event in flight",
+        true);
   if (e.shape >= verdicts_.size() || e.body.empty())
     return make_dead_letter(p, errc::invalid, false, "the stored event is damaged");
   const shape_verdict& verdict = verdicts_[e.shape];
@@ -204,10 +212,11 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
     destroy(what);
     return make_dead_letter(p, errc::invalid, false, why);
   }
-  if (limiter_->source.is_inbox && !enter_receiver(p, *what)) return destroy(what);
-  if (serial_deliveries_ > 0) {
+  if (limiter_->source.is_inbox)
+    p.receiver = route_hash(static_cast<request_node<stored_message>*>(what)->value.to) | 1;
+  if (search_.is_active()) {
     touch();
-    state_.alone = p.number;
+    search_.on_started(p.number);
   }
   if (known.due == 0) limiter_->observe_delay(now - ms_of(e.born) - e.born_ms);
   send(std::move(owned), what);
@@ -256,6 +265,10 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
 /// The delivery is no longer in flight.
 std::unique_ptr<partition::pending_delivery> partition::remove_in_flight(
     pending_delivery& p) noexcept {
+  if (p.is_stalled) {
+    --stalled_;
+    limiter_->reclaim_stalled();
+  }
   in_flight_[p.slot] = in_flight_.back();
   in_flight_[p.slot]->slot = p.slot;
   in_flight_.pop_back();
@@ -263,7 +276,10 @@ std::unique_ptr<partition::pending_delivery> partition::remove_in_flight(
 }
 
 void partition::answered(pending_delivery& p) {
-  if (context_of(here_).rules.waiting_is_no_attempt && p.timer.extend(p)) return;
+  if (context_of(here_).rules.waiting_is_no_attempt && p.timer.extend(p)) {
+    if (!p.timer.get()->has_started()) on_stalled(p);
+    return;
+  }
   std::unique_ptr<pending_delivery> owned = remove_in_flight(p);
   errc code = errc::timeout;
   bool begun = true;
@@ -288,12 +304,6 @@ void partition::answered(pending_delivery& p) {
 }
 
 void partition::settle(pending_delivery& p, errc code, bool begun, const cause_ptr& why) {
-  if (state_.alone == p.number) {
-    touch();
-    state_.alone = 0;
-    early_.on_other_change();
-  }
-  if (serial_deliveries_ > 0) --serial_deliveries_;
   if (code == errc{}) {
     ++handled_;
     limiter_->handled.add(1);
@@ -304,17 +314,18 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
   // The receiver is on a node of an earlier release.
   if (code == errc::unknown_event && !begun && limiter_->source.is_inbox) code = errc::later;
   if (code == errc::later && !begun && is_gate_closed()) return give_back(p);
-  const retry_decision next =
-      decide_retry(limiter_->spec, p.past,
-                   {.code = code,
-                    .executed = begun,
-                    .started = p.timer.get()->has_started(),
-                    .killed_nodes = code == errc::crashed && p.answer &&
-                                    p.answer->stage == request_stage::lost});
+  const bool killed_nodes =
+      code == errc::crashed && p.answer && p.answer->stage == request_stage::lost;
+  const retry_decision next = decide_retry(limiter_->spec, p.past,
+                                           {.code = code,
+                                            .executed = begun,
+                                            .started = p.timer.get()->has_started(),
+                                            .killed_nodes = killed_nodes});
   using kind = retry_decision::kind;
   if (next.what == kind::retry || next.what == kind::dead_letter) limiter_->failures.add(1);
   std::string text = why ? to_string(why) : std::string{};
-  if (next.what == kind::dead_letter) return make_dead_letter(p, next.code, begun, std::move(text));
+  if (next.what == kind::dead_letter)
+    return give_up(p, next.code, begun, std::move(text), killed_nodes);
   retry_later(p, next, begun && next.what == kind::retry, std::move(text));
 }
 
@@ -329,10 +340,9 @@ void partition::finish(const pending_delivery& p) {
   touch();
   if (schedule_.find(p.number)->due != 0) erase(key_of('t', p.number));
   else acknowledge(p.number);
-  std::erase_if(state_.suspects, [&p](const queue_suspect& s) { return s.number == p.number; });
   early_.on_outcome(schedule_.find(p.number)->key);
   schedule_.end(p.number);
-  leave_receiver(p);
+  end_search(p.number, true);
   --limiter_->messages;
   if (quota_) quota_->shrink(schedule_.size());
   limiter_->leave(here_.now(), delivery_limiter::outcome::answered, p.probe, random_());
@@ -341,26 +351,21 @@ void partition::finish(const pending_delivery& p) {
 void partition::retry_later(pending_delivery& p, retry_decision how, bool begun, std::string why) {
   retry_record& t = p.past;
   const bool was_refused = how.code == errc::limit && !begun;
+  const reminder_timing reminder{period_of(p), takes_reminders() ? time_until_reminder(why) : 0};
   const std::int64_t pause = schedule_retry(
       was_refused ? for_full_consumer(limiter_->spec, schedule_.awaiting_retry()) : limiter_->spec,
-      t, how.what, {wall_now(), 1, static_cast<std::uint8_t>(how.code), begun, std::move(why)},
-      ms_of(p.what.event.born), random_());
+      t, how, {wall_now(), 1, static_cast<std::uint8_t>(how.code), begun, std::move(why)},
+      ms_of(p.what.event.born) + p.what.event.born_ms, random_(), reminder);
   block_writer own;
   own.add(p.what.event);
   t.event = own.take();
   touch();
   if (schedule_.find(p.number)->due == 0) acknowledge(p.number);
   write(key_of('t', p.number), t);
+  if (how.code == errc::overloaded) schedule_.on_shed(p.number, here_.now());
   schedule_.retry_at(p.number, here_.now() + pause);
-  leave_receiver(p);
-  using outcome = delivery_limiter::outcome;
-  // These concern one actor, and must not open the breaker for its whole group.
-  const bool is_local =
-      limiter_->source.is_inbox &&
-      (how.code == errc::parked || how.code == errc::limit || how.code == errc::restarting);
-  const bool has_answered = how.what != retry_decision::kind::consumer_unavailable || is_local;
-  const auto refusal = how.code == errc::overloaded ? outcome::shed : outcome::unavailable;
-  limiter_->leave(here_.now(), has_answered ? outcome::answered : refusal, p.probe, random_());
+  end_search(p.number, false);
+  limiter_->leave(here_.now(), outcome_for_limiter(how), p.probe, random_());
 }
 
 // ---- time ---------------------------------------------------------------------------------------
@@ -389,9 +394,9 @@ void partition::count(bool open) {
 void partition::update_health() {
   constexpr tick unhealthy_wait = 60'000, update_interval = 1'000;
   const tick now = here_.now();
-  const bool has_ready = schedule_.has_ready(0);  // leaves the retries where they are
+  const auto ready = schedule_.peek(0);  // leaves the retries where they are
   const tick retry_due = schedule_.next_due();
-  if (!has_ready && in_flight_.empty())
+  if (!ready && in_flight_.empty())
     return retry_due != 0 ? backlog_.raise(retry_due + unhealthy_wait) : backlog_.clear();
   if (now >= next_health_update_) {
     next_health_update_ = now + update_interval;
@@ -401,7 +406,7 @@ void partition::update_health() {
       const partition_schedule::event& e = *schedule_.find(number);
       oldest = std::min(oldest, e.due != 0 ? e.due : now - (wall - ms_of(e.born)));
     };
-    if (has_ready) consider(schedule_.first_ready());
+    if (ready) consider(*ready);
     for (const pending_delivery* const p : in_flight_)
       if (!p->timer.get()->has_started()) consider(p->number);
     backlog_.raise(oldest + unhealthy_wait);

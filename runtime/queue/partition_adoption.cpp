@@ -7,7 +7,6 @@
 #include <coppice/runtime/queue/detail/placement.hpp>
 #include <coppice/runtime/queue/outbox_polling_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
-#include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
 
@@ -23,9 +22,10 @@ bool partition::takes_reminders() const noexcept {
   return limiter_->source.is_inbox && lane_ == reminder_partition;
 }
 
-/// An inbox takes all messages, because their senders are refused instead.
+/// An inbox takes all messages, because their senders are refused instead. A small `most` must not
+/// let a few failing reminders keep all others out.
 bool partition::has_room_for_rows() const noexcept {
-  if (takes_reminders()) return schedule_.size() < limiter_->spec.most;
+  if (takes_reminders()) return schedule_.size() < std::max(limiter_->spec.most, inbox_spec{}.most);
   if (limiter_->source.is_inbox) return true;
   return quota_ ? quota_->admits(schedule_.size()) : limiter_->messages < limiter_->spec.most;
 }
@@ -121,19 +121,6 @@ void partition::adopt_row(const store::piece& row) {
     else
       append(message.order, is_for_inbox ? shape_number({}) : shape, message.body, message.trace);
   }
-}
-
-bool partition::enter_receiver(pending_delivery& p, const request& message) {
-  p.receiver = route_hash(static_cast<const request_node<stored_message>&>(message).value.to) | 1;
-  if (p.probe || receivers_.enter(p.number, p.receiver)) return true;
-  schedule_.suspend();
-  limiter_->give_back();
-  return false;
-}
-
-void partition::leave_receiver(const pending_delivery& p) {
-  if (!limiter_->source.is_inbox) return;
-  if (const auto next = receivers_.leave(p.number)) schedule_.resume(*next);
 }
 
 }  // namespace coppice::detail

@@ -44,7 +44,7 @@ void partition::watch_commit() {
 
 /// If `p` may be sent at once, reduces `progress` to what is committed and returns true.
 bool partition::make_early(const pending_delivery& p, delivery_progress& progress) const {
-  if (serial_deliveries_ > 0 || p.probe || has_position(p.number) ||
+  if (search_.is_listed(p.number) || p.probe || has_position(p.number) ||
       !early_.allows(p.number, p.what.event.key, schedule_.in_flight(), here_.now()))
     return false;
   progress = {

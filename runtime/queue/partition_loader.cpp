@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/queue/partition_loader_private.hpp>
 
-#include <coppice/actors/backoff.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/queue/detail/retry_policy.hpp>
+#include <coppice/runtime/queue/inbox_message_private.hpp>
 
 #include <algorithm>
 #include <memory>
@@ -13,7 +13,8 @@ namespace coppice::detail {
 
 std::optional<store::look> partition_loader::next_request() const {
   if (is_complete()) return std::nullopt;
-  constexpr std::string_view first = "tido", last = "tidr";  // kinds of rows, by stage
+  // The kinds of rows, by stage.
+  const std::string_view first = is_inbox_ ? "tedo" : "tido", last = is_inbox_ ? "tedr" : "tidr";
   const auto at = static_cast<std::size_t>(stage_);
   return store::look{{},
                      rows_per_page_,
@@ -29,9 +30,7 @@ void partition_loader::take(const store::record& page, tick now, std::int64_t wa
     if (stage_ == stage::retries) {
       take_retry(number, row.value, now, wall_now);
     } else if (stage_ == stage::blocks) {
-      blocks_.open(number, row.value, [this](const event_row& one) {
-        found_.messages[one.number] = {one.key, one.born};
-      });
+      blocks_.open(number, row.value, [this](const event_row& one) { add(one, 0); });
     } else if (stage_ == stage::dead_letters) {
       found_.dead_letters.emplace(number, hex_in<std::uint32_t>(key.substr(17, 8)));
     } else {
@@ -42,16 +41,21 @@ void partition_loader::take(const store::record& page, tick now, std::int64_t wa
   if (page.rows.empty()) stage_ = static_cast<stage>(static_cast<int>(stage_) + 1);
 }
 
+void partition_loader::add(const event_row& e, tick due) {
+  found_.messages[e.number] = {
+      e.key, e.born, due,
+      is_inbox_ ? receiver_of_message(e.body) : partition_schedule::no_receiver};
+}
+
 void partition_loader::take_retry(std::uint64_t number, const std::string& value, tick now,
                                   std::int64_t wall_now) {
   retry_record record;
   read_value(value, record);
   block_reader block{std::make_shared<const std::string>(std::move(record.event))};
-  // The wall clock may have been set back since the due time was stored.
-  const tick delay = std::min<tick>(record.due - wall_now,
-                                    longest_pause_after(spec_.retry, record.failures).count());
-  if (event_row e; block.next(e))
-    found_.messages[number] = {e.key, e.born, std::max<tick>(now + delay, 1)};
+  if (event_row e; block.next(e)) {
+    e.number = number;
+    add(e, std::max<tick>(now + remaining_delay(spec_, record, wall_now), 1));
+  }
 }
 
 }  // namespace coppice::detail

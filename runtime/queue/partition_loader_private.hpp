@@ -27,8 +27,12 @@ class partition_loader {
 
   /// `prefix` begins the keys of all rows. `spec` and `blocks` must outlive the loader.
   partition_loader(std::string prefix, const queue_spec& spec, block_log& blocks,
-                   std::uint32_t rows_per_page)
-      : prefix_(std::move(prefix)), spec_(spec), blocks_(blocks), rows_per_page_(rows_per_page) {}
+                   std::uint32_t rows_per_page, bool is_inbox)
+      : prefix_(std::move(prefix)),
+        spec_(spec),
+        blocks_(blocks),
+        rows_per_page_(rows_per_page),
+        is_inbox_(is_inbox) {}
 
   bool is_complete() const noexcept { return stage_ == stage::complete; }
   /// Empty when it is complete.
@@ -41,12 +45,15 @@ class partition_loader {
  private:
   enum class stage : std::uint8_t { retries, blocks, dead_letters, notes, complete };
 
+  void add(const event_row& e, tick due);
   void take_retry(std::uint64_t number, const std::string& value, tick now, std::int64_t wall_now);
 
   const std::string prefix_;
   const queue_spec& spec_;
   block_log& blocks_;
   const std::uint32_t rows_per_page_;
+  const bool
+      is_inbox_;  ///< its blocks are read whole, because an index does not name the receivers
   stage stage_ = stage::retries;
   std::string next_key_;  ///< empty: the first of this stage
   contents found_;

@@ -38,6 +38,7 @@ struct partition::pending_delivery : waiting {
   attempt_timer timer;
   std::uint64_t receiver = 0;  ///< in an inbox: the hash of its key, never 0
   std::uint64_t key = 0;  ///< see `delivery_progress`
+  bool is_stalled = false;  ///< it has given up its permit
   std::size_t slot = 0;  ///< in `in_flight_`
 };
 

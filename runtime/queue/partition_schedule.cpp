@@ -2,31 +2,55 @@
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
 
 #include <algorithm>
+#include <iterator>
 
 namespace coppice::detail {
 
-/// The event is now the first of its key.
-void partition_schedule::make_eligible(std::uint64_t number, event& e) {
-  e.waits = false;
-  if (e.due != 0) later_.emplace(e.due, number);
-  else if (fresh_ == all_.end() || number < fresh_->first) ready_.insert(number);
-}
+// ---- becoming deliverable -----------------------------------------------------------------------
 
-void partition_schedule::add(std::uint64_t number, std::uint32_t key, tick due,
-                             std::uint32_t born) {
-  const auto added = all_.emplace_hint(all_.end(), number, event{key, born, due});
-  if (fresh_ == all_.end()) fresh_ = added;
+void partition_schedule::add(std::uint64_t number, std::uint32_t key, tick due, std::uint32_t born,
+                             std::uint32_t receiver) {
+  const auto added = all_.emplace_hint(all_.end(), number, event{key, born, due, receiver});
   if (key != no_key) {
     const auto [last, is_first] = last_.try_emplace(key, number);
     if (!is_first) {
       all_.find(last->second)->second.next = number;
       last->second = number;
-      added->second.waits = true;
       return;
     }
   }
-  if (due != 0) make_eligible(number, added->second);
+  if (due != 0 || receiver != no_receiver) return make_eligible(number, added->second);
+  added->second.is_fresh = true;
+  if (fresh_ == all_.end()) fresh_ = added;
 }
+
+/// The event is now the first of its key.
+void partition_schedule::make_eligible(std::uint64_t number, const event& e) {
+  if (e.due != 0) later_.emplace(e.due, number);
+  else make_deliverable(number, e);
+}
+
+void partition_schedule::make_deliverable(std::uint64_t number, const event& e) {
+  if (e.receiver == no_receiver) return make_ready(number);
+  receiver_state& of = receivers_[e.receiver];
+  of.waiting.insert(number);
+  offer(of);
+}
+
+void partition_schedule::offer(receiver_state& of) {
+  if (of.waiting.empty() || std::exchange(of.is_offered, true)) return;
+  make_ready(of.waiting.extract(of.waiting.begin()).value());
+}
+
+void partition_schedule::make_ready(std::uint64_t number) {
+  ready_.emplace(number, turns_.insert(turns_.end(), {number, all_.rbegin()->first}));
+}
+
+void partition_schedule::remove_ready(std::uint64_t number) {
+  turns_.erase(ready_.extract(number).mapped());
+}
+
+// ---- queries ------------------------------------------------------------------------------------
 
 const partition_schedule::event* partition_schedule::find(std::uint64_t number) const noexcept {
   const auto found = all_.find(number);
@@ -43,48 +67,86 @@ std::optional<std::uint64_t> partition_schedule::from(std::uint64_t number) cons
   return number <= all_.begin()->first ? all_.begin()->first : all_.lower_bound(number)->first;
 }
 
-bool partition_schedule::has_ready(tick now) {
-  while (!later_.empty() && later_.begin()->first <= now) {
-    ready_.insert(later_.begin()->second);
-    later_.erase(later_.begin());
-  }
-  while (fresh_ != all_.end() && (fresh_->second.waits || fresh_->second.due != 0)) ++fresh_;
-  return !ready_.empty() || fresh_ != all_.end();
-}
+// ---- delivering ---------------------------------------------------------------------------------
 
-std::uint64_t partition_schedule::first_ready() const noexcept {
-  if (fresh_ == all_.end()) return *ready_.begin();
-  return ready_.empty() ? fresh_->first : std::min(*ready_.begin(), fresh_->first);
+std::optional<std::uint64_t> partition_schedule::peek(tick now) {
+  while (!later_.empty() && later_.begin()->first <= now) {
+    const std::uint64_t number = later_.extract(later_.begin()).value().second;
+    make_deliverable(number, *find(number));
+  }
+  while (!ready_.empty()) {
+    const std::uint64_t oldest = ready_.begin()->first;
+    const turn first = is_turn_due(now) ? turns_.front() : turn{oldest, oldest};
+    if (fresh_ != all_.end() && fresh_->first <= first.after) break;
+    if (receivers_.empty() || find(first.number)->receiver == no_receiver) return first.number;
+    receiver_state& of = receivers_.at(find(first.number)->receiver);
+    of.window.advance(now);
+    if (of.in_flight < std::min(share_, of.window.size())) return first.number;
+    // It is offered again when one of the receiver's deliveries ends.
+    remove_ready(first.number);
+    of.waiting.insert(first.number);
+    of.is_offered = false;
+  }
+  return fresh_ == all_.end() ? std::nullopt : std::optional{fresh_->first};
 }
 
 std::optional<std::uint64_t> partition_schedule::take(tick now) {
-  if (!has_ready(now)) return std::nullopt;
-  const std::uint64_t number = first_ready();
-  if (fresh_ != all_.end() && fresh_->first == number) ++fresh_;
-  else ready_.erase(ready_.begin());
+  const auto number = peek(now);
+  if (!number) return std::nullopt;
+  if (is_turn_due(now)) next_turn_ = now + turn_interval;
   ++in_flight_;
+  if (fresh_ != all_.end() && fresh_->first == *number) {
+    fresh_->second.is_fresh = false;
+    while (fresh_ != all_.end() && !fresh_->second.is_fresh) ++fresh_;
+    return number;
+  }
+  remove_ready(*number);
+  if (const std::uint32_t receiver = find(*number)->receiver; receiver != no_receiver) {
+    receiver_state& of = receivers_.at(receiver);
+    ++of.in_flight;
+    of.is_offered = false;
+    offer(of);
+  }
   return number;
 }
 
-void partition_schedule::end(std::uint64_t number) {
+// ---- outcomes -----------------------------------------------------------------------------------
+
+void partition_schedule::leave_flight(const event& e) {
   --in_flight_;
-  const auto at = all_.find(number);
-  const event e = at->second;
-  all_.erase(at);
-  if (e.next != 0) make_eligible(e.next, all_.find(e.next)->second);
-  else if (e.key != no_key) last_.erase(e.key);
+  if (e.receiver == no_receiver) return;
+  receiver_state& of = receivers_.at(e.receiver);
+  offer(of);
+  if (--of.in_flight == 0 && !of.is_offered) receivers_.erase(e.receiver);
 }
 
-void partition_schedule::give_back(std::uint64_t number) {
-  --in_flight_;
-  ready_.insert(number);
+void partition_schedule::end(std::uint64_t number) {
+  const event e = all_.extract(number).mapped();
+  if (e.next != 0) make_eligible(e.next, *find(e.next));
+  else if (e.key != no_key) last_.erase(e.key);
+  if (e.receiver != no_receiver) receivers_.at(e.receiver).window.on_answered();
+  leave_flight(e);
 }
 
 void partition_schedule::retry_at(std::uint64_t number, tick due) {
-  --in_flight_;
   event& e = all_.find(number)->second;
   e.due = due;
   make_eligible(number, e);
+  leave_flight(e);
 }
+
+void partition_schedule::on_shed(std::uint64_t number, tick now) {
+  const auto of = receivers_.find(find(number)->receiver);
+  if (of != receivers_.end()) of->second.window.on_shed(now, of->second.in_flight - 1);
+}
+
+void partition_schedule::give_back(std::uint64_t number) {
+  resume(number);
+  suspend(number);
+}
+
+void partition_schedule::suspend(std::uint64_t number) { leave_flight(*find(number)); }
+
+void partition_schedule::resume(std::uint64_t number) { make_deliverable(number, *find(number)); }
 
 }  // namespace coppice::detail

@@ -100,7 +100,8 @@ std::uint32_t partition::shape_number(stored_schema of) {
 
 void partition::open() {
   partition_loader::contents found = std::exchange(loader_, nullptr)->release();
-  for (const auto& [number, e] : found.messages) schedule_.add(number, e.key, e.due, e.born);
+  for (const auto& [number, e] : found.messages)
+    schedule_.add(number, e.key, e.due, e.born, e.receiver);
   letters_ = std::move(found.dead_letters);
   limiter_->dead_letters += letters_.size();
   limiter_->messages += schedule_.size();
@@ -184,7 +185,7 @@ std::uint64_t partition::append(std::uint32_t key, std::uint32_t shape, std::str
   const std::int64_t now = wall_now();
   const auto milliseconds = static_cast<std::uint32_t>(now % 1'000);
   const event_row e{++state_.last, key, seconds_of(now), shape, body, milliseconds, trace};
-  schedule_.add(e.number, key, 0, e.born);
+  schedule_.add(e.number, key, 0, e.born, receiver_of(body));
   engine_.enqueue(e);
   limiter_->enqueued.add(1);
   return e.number;
@@ -214,7 +215,10 @@ void partition::read_next() {
   std::string key;
   reads_event_ = 0;
   if (!wanted_.empty()) {
-    const std::uint64_t first = wanted_.begin()->first;
+    // In turns, because a stream of retries has lower numbers than all other events.
+    const auto next = wanted_.upper_bound(last_read_);
+    const std::uint64_t first = last_read_ =
+        (next == wanted_.end() ? wanted_.begin() : next)->first;
     if (schedule_.find(first)->due != 0) reads_event_ = first;
     key = reads_event_ ? key_of('t', first) : engine_.where(first);
   } else {

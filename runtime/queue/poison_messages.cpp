@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// Whether a partition's last owner has died, and which message may have killed it.
+// Whether a partition's last owner has died: the shell around `poison_search`.
 //
 // A new owner often opens the partition before the old one has shut down, and then the old one can
 // no longer write the record. It writes a release note beside the record instead.
@@ -22,40 +22,36 @@ void partition::take_over() {
   owns_ = true;
   opened_at_ = here_.now();
   const std::uint64_t before = std::exchange(state_.owner, limiter_->incarnation);
-  const std::uint64_t alone = std::exchange(state_.alone, 0);
+  std::erase_if(state_.suspects,
+                [this](const queue_suspect& s) { return !schedule_.find(s.number); });
   if (before == 0 || before == limiter_->incarnation ||
-      !context_of(here_).rules.suspect_after_death)
+      !context_of(here_).rules.suspect_after_death) {
+    state_.alone = 0;
     return;
+  }
   predecessor_ = before;
-  // An inbox has many messages in flight. If the poison is not among these, it will be next time.
-  const std::uint32_t suspected = limiter_->source.is_inbox
-                                      ? std::min(limiter_->spec.in_hand, queue_spec{}.in_hand)
-                                      : limiter_->spec.in_hand;
-  serial_deliveries_ =
-      static_cast<std::uint32_t>(std::min<std::size_t>(suspected, schedule_.size()));
-  if (alone == 0) return;
-  auto at = std::find_if(state_.suspects.begin(), state_.suspects.end(),
-                         [alone](const queue_suspect& s) { return s.number == alone; });
-  if (at == state_.suspects.end()) at = state_.suspects.insert(at, queue_suspect{alone});
-  if (std::find(at->deaths.begin(), at->deaths.end(), before) == at->deaths.end())
-    at->deaths.push_back(before);
+  search_.on_crash(before, state_.last,
+                   std::min<std::size_t>(limiter_->spec.in_hand, schedule_.size()));
+}
+
+void partition::end_search(std::uint64_t number, bool is_finished) {
+  if (!search_.is_listed(number)) return;
+  touch();
+  early_.on_other_change();
+  if (const auto next = search_.on_ended(number, is_finished)) schedule_.resume(*next);
 }
 
 /// The process `life` has left a release note, so it did not die of a message.
 void partition::clear_suspicion(std::uint64_t life) {
   touch();
   erase(key_of('r', life));
-  for (queue_suspect& s : state_.suspects) std::erase(s.deaths, life);
-  std::erase_if(state_.suspects, [](const queue_suspect& s) { return s.deaths.empty(); });
-  if (life != predecessor_) return;
-  predecessor_ = 0;
-  if (!state_.suspects.empty()) return;
-  serial_deliveries_ = 0;
-  state_.alone = 0;
+  for (const std::uint64_t number : search_.on_released(life, life == predecessor_))
+    schedule_.resume(number);
+  if (life == predecessor_) predecessor_ = 0;
 }
 
 void partition::watch_predecessor() {
-  if (predecessor_ == 0 || serial_deliveries_ == 0 || closed_) return;
+  if (predecessor_ == 0 || !search_.is_active() || closed_) return;
   const tick now = here_.now();
   if (now > opened_at_ + note_wait_ms) return;
   if (now >= check_predecessor_at_) {
@@ -80,7 +76,7 @@ void partition::mark_clean_shutdown() {
   record_.will_change();
   erase(key_of('r', limiter_->incarnation));
   state_.owner = 0;
-  state_.alone = 0;
+  search_.on_clean_shutdown();
 }
 
 }  // namespace coppice::detail

@@ -50,7 +50,8 @@ class outbox_relay final
   void on(const rows_written& event) {
     route& r = route_of(event.to);
     if (event.due != 0) watch_clock();
-    if (event.due > wall_now() + reminder_horizon(nodes())) return;
+    // A distant reminder needs the inbox too, which checks that no wrong clock has scheduled it.
+    if (r.adopter && event.due > wall_now() + reminder_horizon(nodes())) return;
     r.estimate.on_rows(event.partition, event.messages);
     notify(r);
   }
@@ -297,11 +298,12 @@ class outbox_relay final
 
   void check_reminders(route& r) {
     const std::string all = reminder_prefix(r.backlog->id);
-    scan_for_any(r, {{}, 1, all, key_at_time(all, wall_now() + reminder_horizon(nodes())), true},
-                 [this, &r] {
-                   r.estimate.on_rows(reminder_partition, 0);
-                   notify(r);
-                 });
+    const std::string end =
+        r.adopter ? key_at_time(all, wall_now() + reminder_horizon(nodes())) : end_of_prefix(all);
+    scan_for_any(r, {{}, 1, all, end, true}, [this, &r] {
+      r.estimate.on_rows(reminder_partition, 0);
+      notify(r);
+    });
   }
 
   template <class F>

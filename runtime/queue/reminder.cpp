@@ -35,6 +35,14 @@ result<void> check_reminder(const outbox_buffer& outbox, const reminder_time& wh
   return check_turn_size(outbox, event.fields.size());
 }
 
+/// Whether a call in `started()` repeats the one that has set the reminder for `due`. Replacing a
+/// reminder that is due would cancel the delivery that has activated or restarted the actor, and
+/// would reset its attempts.
+bool is_unchanged(const reminder_time& when, std::int64_t due, std::int64_t now) {
+  if (when.is_periodic || when.due == due) return true;
+  return due <= now && (when.is_relative || when.due <= now + 1);  // times are rounded up
+}
+
 }  // namespace
 
 std::int64_t reminder_due_in(const actor_base& here, std::chrono::milliseconds delay) {
@@ -54,9 +62,10 @@ void set_reminder(persister& of, const reminder_time& when, const encoded_event&
                          std::string{when.name},
                          0,
                          when.period};
-  if (when.is_periodic && of.turn_trigger() == persister::trigger::start &&
-      outbox.has_same_reminder(message))
-    return;
+  if (of.turn_trigger() == persister::trigger::start)
+    if (const auto due = outbox.due_of_same_reminder(message);
+        due && is_unchanged(when, *due, of.wall_now()))
+      return;
   of.will_add_rows();
   if (const auto valid = check_reminder(outbox, when, event); !valid)
     return of.refuse_turn(valid.error());

@@ -37,17 +37,19 @@ void remind(durable<State, Es...>& actor, const reminder_time& when, const E& ev
 
 }  // namespace detail
 
-/// Delivers `event` to this actor at the wall time `when`, or at once if that has passed.
+/// Delivers `event` to this actor at the wall time `when`, or at once if that has passed. In
+/// `started()`, the same time and event as before leave the reminder and its attempts alone.
 template <class E, class Duration, class State, class... Es>
 void remind_at(durable<State, Es...>& actor, std::string_view name,
                std::chrono::sys_time<Duration> when, const E& event) {
   detail::remind(actor, {name, detail::reminder_ms(when.time_since_epoch()), 0, false}, event);
 }
 
+/// In `started()`, it postpones a reminder with the same event only if that is not due yet.
 template <class E, class State, class... Es>
 void remind_after(durable<State, Es...>& actor, std::string_view name,
                   std::chrono::milliseconds delay, const E& event) {
-  detail::remind(actor, {name, detail::reminder_due_in(actor, delay), 0, false}, event);
+  detail::remind(actor, {name, detail::reminder_due_in(actor, delay), 0, false, true}, event);
 }
 
 /// First fires after one period, which is 10 ms or more. After several missed periods it fires

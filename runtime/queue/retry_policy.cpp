@@ -9,6 +9,18 @@
 
 namespace coppice::detail {
 
+namespace {
+
+/// A periodic reminder is tried at least once in each period. After its last attempt it is tried
+/// only that often. `age`: the time since it was first due.
+std::int64_t delay_of_periodic(std::int64_t period, std::int64_t age, std::int64_t backoff,
+                               bool has_attempts) {
+  const std::int64_t until_next_period = period - std::max<std::int64_t>(age, 0) % period;
+  return has_attempts ? std::min(backoff, until_next_period) : until_next_period;
+}
+
+}  // namespace
+
 bool is_consumer_unavailable(errc code) {
   switch (code) {
     case errc::overloaded:
@@ -54,24 +66,39 @@ void add_cause(retry_record& to, queue_cause cause) {
   to.causes.push_back(std::move(cause));
 }
 
-std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_decision::kind how,
-                            queue_cause cause, std::int64_t enqueued_at, std::uint64_t random) {
+std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_decision how,
+                            queue_cause cause, std::int64_t enqueued_at, std::uint64_t random,
+                            reminder_timing reminder) {
   constexpr std::int64_t busy_consumer_delay = 1'000, past_expiry = 1'000;
+  constexpr std::int64_t longest_clock_wait = 60'000, poison_delay = 3'600'000;
   const std::int64_t now = cause.at;
   const auto code = static_cast<errc>(cause.code);
   const bool only_waited = (code == errc::expired || code == errc::overloaded) && !cause.begun;
-  record.failures += !only_waited;
-  record.tries += how == retry_decision::kind::retry;
+  record.failures += !only_waited && reminder.early_by <= 0;
+  record.tries += how.what == retry_decision::kind::retry;
   add_cause(record, std::move(cause));
-  const std::int64_t backoff =
+  std::int64_t backoff =
       only_waited ? std::min<std::int64_t>(busy_consumer_delay, spec.retry.most.count())
-                  : pause_after(spec.retry, record.failures, random).count();
+                  : pause_after(spec.retry, std::max(record.failures, 1u), random).count();
+  if (reminder.early_by > 0) backoff = std::min(reminder.early_by, longest_clock_wait);
+  else if (how.kills_process) backoff = std::max(reminder.period, poison_delay);
+  else if (reminder.period > 0)
+    backoff = delay_of_periodic(reminder.period, now - enqueued_at, backoff,
+                                record.tries < spec.retry.tries);
   // The retry after its time to live makes it a dead letter.
   const std::int64_t time_left = enqueued_at + spec.life.count() + past_expiry - now;
   const std::int64_t delay =
       std::clamp<std::int64_t>(backoff, 1, std::max<std::int64_t>(time_left, 1));
   record.due = now + delay;
   return delay;
+}
+
+std::int64_t remaining_delay(const queue_spec& spec, const retry_record& record, std::int64_t now) {
+  const std::int64_t failed_at = record.causes.empty() ? now : record.causes.back().at;
+  const std::int64_t left = record.due - std::max(now, failed_at);
+  // Only a periodic reminder outlasts its attempts, and its period then replaces the backoff.
+  if (record.tries > spec.retry.tries) return left;
+  return std::min<std::int64_t>(left, longest_pause_after(spec.retry, record.failures).count());
 }
 
 }  // namespace coppice::detail

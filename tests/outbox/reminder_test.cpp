@@ -230,3 +230,136 @@ TEST_CASE("a reminder beyond the limits fails its turn") {
   s.run.advance(1h);
   CHECK(s.seen_by("ann") == texts{"past"});
 }
+
+TEST_CASE("a reminder that is set again in `started` keeps its attempts and its retry delay") {
+  site s;
+  s.spec.idle = 1s;  // the retries also find the actor passivated
+  s.spec.inbox.retry = {5s, 5s, 3};
+  const auto when = s.run.wall_time() + 100ms;
+  SUBCASE("at the same time") {
+    s.how.at_start = [when](account& a) { remind_at(a, "r", when, ring{"r"}); };
+  }
+  SUBCASE("at once") {
+    s.how.at_start = [](account& a) { remind_at(a, "r", wall_time(a), ring{"r"}); };
+  }
+  SUBCASE("after a delay") {
+    s.how.at_start = [](account& a) { remind_after(a, "r", 100ms, ring{"r"}); };
+  }
+  SUBCASE("periodically") {
+    s.how.at_start = [](account& a) { remind_every(a, "r", 1h, ring{"r"}); };
+  }
+  int runs = 0;
+  s.how.before = [&runs](account&, const std::string&) { return ++runs, fail("no"); };
+  s.start();
+  s.seen_by("ann");
+  REQUIRE(s.until([&] { return runs > 0; }, 2h));
+  s.run.advance(1s);
+  CHECK(runs == 1);
+  s.crash_and_start();
+  s.run.advance(10min);
+  CHECK(runs == 3);
+  CHECK(s.queue("accounts.inbox").dead == 1);
+}
+
+TEST_CASE("`started` still moves a reminder to another time") {
+  alarm_site s;
+  auto when = s.run.wall_time() + 1min;
+  s.how.at_start = [&when](account& a) { remind_at(a, "r", when, ring{"r"}); };
+  s.start();
+  s.seen_by("ann");
+  when += 1min;
+  s.run.advance(10s);
+  s.seen_by("ann");
+  REQUIRE(s.until([&] { return !s.runs["r"].empty(); }, 5min));
+  CHECK(s.runs["r"][0] >= when);
+}
+
+TEST_CASE("a periodic reminder fires in each period of an outage, and leaves one dead letter") {
+  site s;
+  SUBCASE("with default options") {}
+  SUBCASE("with one attempt") { s.spec.inbox.retry.tries = 1; }
+  bool is_down = true;
+  int failures = 0;
+  s.how.before = [&](account&, const std::string&) {
+    return is_down ? (++failures, result<done>{fail("the bank is down")}) : done{};
+  };
+  s.start();
+  REQUIRE(s.in_turn("ann", [](account& a) { remind_every(a, "fee", 1min, ring{"fee"}); }));
+  s.run.advance(30min + 30s);
+  s.crash_and_start();
+  failures = 0;
+  s.run.advance(30min);
+  CHECK(failures == 30);
+  REQUIRE(s.queue("accounts.inbox").dead == 1);
+  // The letter is a copy: retrying it during the outage must not double the reminder.
+  s.queue("accounts.inbox", site::verb::retry);
+  s.run.advance(24h);
+  CHECK(s.queue("accounts.inbox").waiting == 1);
+  CHECK(s.queue("accounts.inbox").dead == 1);
+  is_down = false;
+  s.run.advance(10min);
+  CHECK(s.seen_by("ann").size() == 10);
+  s.queue("accounts.inbox", site::verb::retry);
+  s.run.advance(1s);
+  CHECK(s.seen_by("ann").size() == 10);
+}
+
+TEST_CASE("a periodic reminder that is blamed for crashes pauses for an hour, and then goes on") {
+  site s;
+  s.start();
+  REQUIRE(s.in_turn("ann", [](account& a) {
+    remind_every(a, "r", 1min, slow_note{"ann", "r", 10'000});
+  }));
+  s.run.advance(61s);
+  for (int crash = 0; crash < 5; ++crash) {
+    s.crash_and_start();
+    s.run.advance(1s);
+  }
+  CHECK(s.queue("accounts.inbox").dead == 1);
+  s.run.advance(55min);
+  CHECK(s.seen_by("ann").empty());
+  s.run.advance(15min);
+  CHECK(s.seen_by("ann").size() >= 9);
+}
+
+TEST_CASE("a periodic reminder resumes after a clock that was far ahead is corrected") {
+  for (const std::chrono::milliseconds period : {1min, 1'440min}) {
+    for (const bool restarts : {false, true}) {
+      CAPTURE(period.count());
+      CAPTURE(restarts);
+      alarm_site s;
+      s.start();
+      s.run.wall_time(s.run.wall_time() + 24h * 30);
+      const auto later = s.run.wall_time() + 1h;
+      REQUIRE(s.in_turn("ann", [period, later](account& a) {
+        remind_every(a, "tick", period, ring{"tick"});
+        remind_at(a, "once", later, ring{"once"});
+      }));
+      s.run.advance(2min + 1s);
+      s.run.wall_time(s.run.wall_time() - 24h * 30);
+      if (restarts) s.crash_and_start();
+      s.run.advance(10min);
+      s.runs.clear();
+      s.run.advance(3 * period);
+      CHECK(s.runs["tick"].size() == 3);
+      CHECK(s.runs["once"].empty());
+      CHECK(s.logged("wall clock that was ahead") == 1);
+    }
+  }
+}
+
+TEST_CASE("a reminder that is early by its actor's clock is late by no more than the difference") {
+  alarm_site s;
+  s.start();
+  const auto when = s.run.wall_time() + 1s;
+  REQUIRE(s.in_turn("ann", [when](account& a) { remind_at(a, "end", when, ring{"end"}); }));
+  s.run.advance(100ms);
+  s.queue("accounts.inbox", site::verb::pause);
+  s.run.advance(2s);
+  s.run.wall_time(when - 50ms);
+  s.queue("accounts.inbox", site::verb::resume);
+  s.run.advance(2s);
+  REQUIRE(s.runs["end"].size() == 1);
+  CHECK(s.runs["end"][0] >= when);
+  CHECK(s.runs["end"][0] < when + 50ms);
+}

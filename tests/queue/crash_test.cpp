@@ -187,3 +187,27 @@ TEST_CASE("an account's events keep their order over failures and deaths") {
     REQUIRE(end.numbers("ann") == put);
   }
 }
+
+TEST_CASE("of many events that are in flight at each crash, only the poison is a dead letter") {
+  std::set<int> all;
+  for (int i = 0; i < 20; ++i) all.insert(i);
+  office first{{}, all};
+  for (const int i : all) REQUIRE(first.run.ask(first.jobs, job{i}, 5s));
+  office second{first.store.all, all};
+  second.run.advance(1s);
+  CHECK(second.seen == all);  // one crash does not make them wait for each other
+  store::table left = second.store.all;
+  for (int death = 0; death < 3; ++death) {
+    office next{left, {7}};
+    next.run.advance(1s);
+    CHECK(next.seen.contains(7));
+    CHECK_FALSE(next.seen.contains(8));
+    left = next.store.all;
+  }
+  office last{left, {7}};
+  last.run.advance(1s);
+  CHECK_FALSE(last.seen.contains(7));
+  CHECK(last.seen.contains(19));
+  CHECK(records_of(last.store.all, "/d/") == 1);
+  CHECK(records_of(last.store.all, "/e/") == 0);
+}

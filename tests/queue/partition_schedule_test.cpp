@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 #include <random>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -55,7 +56,8 @@ TEST_CASE("one that has failed waits, and the next of its key behind it") {
 TEST_CASE("a lane hands out each event in the order of its key until it is over") {
   std::mt19937_64 random{5};
   for (int run = 0; run < 300; ++run) {
-    partition_schedule book;
+    const bool takes_turns = run % 2 == 1;
+    partition_schedule book{takes_turns};
     std::map<std::uint64_t, std::uint32_t> open;  // and their keys
     std::vector<std::uint64_t> in_flight;
     std::map<std::uint64_t, tick> due;
@@ -68,20 +70,17 @@ TEST_CASE("a lane hands out each event in the order of its key until it is over"
         open[next++] = key;
       }
       if (random() % 2) {
-        // The first that may go, by looking at all.
-        std::uint64_t expected = 0;
+        std::set<std::uint64_t> deliverable;
         for (const auto& [n, key] : open) {
           const bool is_out = std::find(in_flight.begin(), in_flight.end(), n) != in_flight.end();
           bool waits = is_out || due[n] > now;
           for (const auto& [before, of] : open)
             waits = waits || (key != partition_schedule::no_key && before < n && of == key);
-          if (!waits) {
-            expected = n;
-            break;
-          }
+          if (!waits) deliverable.insert(n);
         }
         const auto got = book.take(now);
-        REQUIRE(got.value_or(0) == expected);
+        REQUIRE(got.has_value() == !deliverable.empty());
+        if (got) REQUIRE((takes_turns ? deliverable.contains(*got) : *got == *deliverable.begin()));
         if (got) in_flight.push_back(*got);
       }
       if (!in_flight.empty() && random() % 3) {
@@ -99,4 +98,33 @@ TEST_CASE("a lane hands out each event in the order of its key until it is over"
       REQUIRE(book.in_flight() == in_flight.size());
     }
   }
+}
+
+TEST_CASE("keys take turns while permits are rare, and the oldest event goes first while not") {
+  for (const tick handling : {tick{0}, partition_schedule::turn_interval}) {
+    partition_schedule book;
+    for (std::uint32_t n = 1; n <= 9; ++n) book.add(n, (n + 2) / 3);
+    std::string order;
+    for (tick now = 1; const auto n = book.take(now); now += handling) {
+      order += std::to_string(*n);
+      book.end(*n);
+    }
+    CHECK(order == (handling == 0 ? "123456789" : "147258369"));
+  }
+}
+
+TEST_CASE("a receiver gets its share, and only as many as it has accepted after it sheds") {
+  constexpr std::uint32_t busy = 1, other = 2;
+  partition_schedule book;
+  for (std::uint64_t n = 1; n <= 6; ++n) book.add(n, partition_schedule::no_key, 0, 0, busy);
+  book.add(7, partition_schedule::no_key, 0, 0, other);
+  book.limit_receivers(3);
+  CHECK(taken(book) == "1 2 3 7");
+  for (const std::uint64_t shed : {2, 3}) {
+    book.on_shed(shed, 0);
+    book.retry_at(shed, 5'000);
+  }
+  CHECK(taken(book).empty());
+  book.end(1);
+  CHECK(taken(book) == "4");
 }

@@ -39,19 +39,19 @@ TEST_CASE("only a failure of the message itself uses an attempt") {
 
 TEST_CASE("waiting for a busy consumer does not lengthen the backoff") {
   retry_record record;
-  CHECK(schedule_retry(three_attempts(), record, kind::postpone, cause_at(5, errc::expired, false),
-                       0, 0) == 1'000);
+  CHECK(schedule_retry(three_attempts(), record, {kind::postpone},
+                       cause_at(5, errc::expired, false), 0, 0) == 1'000);
   CHECK(record.due == 1'005);
   CHECK(record.failures == 0);
-  CHECK(schedule_retry(three_attempts(), record, kind::retry, cause_at(5, errc::failed, true), 0,
+  CHECK(schedule_retry(three_attempts(), record, {kind::retry}, cause_at(5, errc::failed, true), 0,
                        0) >= 5'000);
   CHECK(record.tries == 1);
 }
 
 TEST_CASE("no retry is scheduled long after the time to live") {
   retry_record record;
-  schedule_retry(three_attempts(), record, kind::retry, cause_at(3'599'000, errc::failed, true), 0,
-                 0);
+  schedule_retry(three_attempts(), record, {kind::retry}, cause_at(3'599'000, errc::failed, true),
+                 0, 0);
   CHECK(record.due == 3'601'000);
 }
 

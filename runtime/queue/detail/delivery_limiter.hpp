@@ -76,6 +76,12 @@ class delivery_limiter {
   void leave(tick now, outcome how, bool probe, std::uint64_t random);
   /// Returns an unused permit.
   void give_back();
+  /// How many deliveries one actor of an inbox may have in flight now, at least 1.
+  std::uint32_t receiver_share();
+  /// Takes the permit of a delivery that waits in its actor's mailbox, if a partition needs one.
+  /// After true, `reclaim_stalled` must precede the delivery's `leave` or `give_back`.
+  bool release_stalled();
+  void reclaim_stalled();
   tick next_probe();
   void forget(waiter& s);
   /// A message is delivered for the first time, `ms` after it was enqueued.
@@ -102,7 +108,7 @@ class delivery_limiter {
   std::mutex mutex_;
   const std::unique_ptr<guard_rules> breaker_;
   delivery_window window_{spec.in_hand};
-  std::uint32_t used_ = 0;
+  std::uint32_t used_ = 0, stalled_ = 0;
   std::deque<waiter*> waiters_;
   std::vector<waiter*> suspended_waiters_;
 };

@@ -48,6 +48,7 @@ struct reminder_time {
   std::int64_t due;  ///< in milliseconds since 1970
   std::int64_t period;
   bool is_periodic;
+  bool is_relative = false;  ///< `due` is a delay from now
 };
 
 /// The latest time that fits into a reminder's key, in the year 10889.

@@ -8,8 +8,8 @@
 #include <coppice/runtime/queue/detail/delivery_limiter.hpp>
 #include <coppice/runtime/queue/detail/early_delivery.hpp>
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
+#include <coppice/runtime/queue/detail/poison_search.hpp>
 #include <coppice/runtime/queue/detail/quota.hpp>
-#include <coppice/runtime/queue/detail/receiver_slots.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
 #include <coppice/runtime/queue/detail/retry_policy.hpp>
 #include <coppice/runtime/queue/detail/stream_sync.hpp>
@@ -33,13 +33,8 @@
 namespace coppice::detail {
 
 class partition_loader;
+class reminder_sweep;
 struct stream_table;
-
-/// A suspected poison message: it was the only event in flight when its process died.
-struct queue_suspect {
-  std::uint64_t number = 0;
-  std::vector<std::uint64_t> deaths{};  ///< the incarnation ids of those processes
-};
 
 /// The partition's record; its events are in separate rows. Release 6398330 refuses a record with
 /// more fields, so new data goes into rows of its own.
@@ -50,7 +45,7 @@ struct partition_state {
   /// The schemas of the events, which refer to them by index. Each is a shape, which may be
   /// followed by `#` with its field names, and by `@` with its event's name.
   std::vector<std::string> shapes{};
-  std::uint64_t alone = 0;  ///< the event that is in flight alone
+  std::uint64_t alone = 0;  ///< with `suspects`: see `poison_search`
   std::vector<queue_suspect> suspects{};
   number_set gone{};  ///< events that are finished or await a retry, and whose block still exists
 };
@@ -144,9 +139,21 @@ class partition final : private persister::commit_hook {
   void scan_outbox();
   void adopt(const store::record& found);
   void adopt_row(const store::piece& row);
-  /// False: the receiver has enough in flight, and `p` has given up its permit.
-  bool enter_receiver(pending_delivery& p, const request& message);
-  void leave_receiver(const pending_delivery& p);
+
+  // Periodic reminders: partition_reminders.cpp.
+  /// 0: `p` is not a periodic reminder.
+  std::int64_t period_of(const pending_delivery& p) const;
+  /// After the last attempt: makes a dead letter, and keeps a periodic reminder going.
+  void give_up(pending_delivery& p, errc code, bool begun, std::string why, bool kills_process);
+  void sweep_reminders();
+  void adopt_swept(const store::record& page);
+
+  // Receivers that must not delay each other: partition_fairness.cpp.
+  std::uint32_t receiver_of(std::string_view body) const;
+  bool has_many_receivers() const noexcept;
+  std::optional<std::uint64_t> next_message(tick now);
+  delivery_limiter::outcome outcome_for_limiter(retry_decision how) const noexcept;
+  void on_stalled(pending_delivery& p);
 
   // Messages that another build has stored under another key: partition_keys.cpp.
   /// Why `message` must not be delivered in the order of its stored key; null: it may.
@@ -191,6 +198,8 @@ class partition final : private persister::commit_hook {
   void take_over();
   void clear_suspicion(std::uint64_t life);
   void watch_predecessor();
+  /// The delivery of `number` has ended. `is_finished`: it is no longer a suspect.
+  void end_search(std::uint64_t number, bool is_finished);
   void release() noexcept;
 
   std::int64_t wall_now() const;
@@ -208,6 +217,8 @@ class partition final : private persister::commit_hook {
   void have_read(const store::record& found);
   void hold(deferred_output* x);
 
+  /// Starts as many deliveries as the limiter permits.
+  void start_deliveries(tick now);
   /// Delivers an event to the consumer, after reading it if necessary.
   void start(std::uint64_t number, bool probe);
   void deliver(std::unique_ptr<pending_delivery> p);
@@ -224,6 +235,9 @@ class partition final : private persister::commit_hook {
   void retry_later(pending_delivery& p, retry_decision how, bool begun, std::string why);
   /// Turns the event into a dead letter.
   void make_dead_letter(pending_delivery& p, errc code, bool begun, std::string why);
+  void store_letter(std::uint64_t number, const pending_delivery& p, errc code, bool begun,
+                    std::string why);
+  void limit_letters();
   void acknowledge(std::uint64_t number);
   void finish(const pending_delivery& p);
   /// Deletes and counts the dead letters that have exceeded their time to live.
@@ -272,13 +286,14 @@ class partition final : private persister::commit_hook {
   outbox_scan scan_ = outbox_scan::wanted;
   std::uint32_t rows_per_scan_ = 0;  ///< beyond the minimum
   tick next_reminder_ = 0;  ///< 0: none is known
-  receiver_slots receivers_;
+  std::unique_ptr<reminder_sweep> sweep_;
+  std::size_t stalled_ = 0;  ///< deliveries in flight that have given up their permits
+  bool awaits_permit_ = false;
 
   std::uint64_t predecessor_ = 0;  ///< the last owner, while it is presumed dead
   tick check_predecessor_at_ = 0, opened_at_ = 0;
   bool owns_ = false;  ///< the record names this process, and there is no release note
-  std::uint32_t serial_deliveries_ =
-      0;  ///< the number of deliveries still to be made one at a time
+  poison_search search_{state_.alone, state_.suspects};
   std::uint64_t handled_ = 0, handled_before_ = 0;  ///< when the last ten seconds began
   std::uint64_t lately_ = 0;
   tick lately_since_ = 0;
@@ -287,6 +302,7 @@ class partition final : private persister::commit_hook {
   std::minstd_rand random_;
   wait alarm_;
   bool reading_ = false;
+  std::uint64_t last_read_ = 0;  ///< the event for which the last read was made
   std::uint64_t reads_event_ = 0;  ///< the event whose retry record is being read; 0: a block is
   health_signal backlog_;
   tick next_health_update_ = 0;

@@ -38,6 +38,13 @@ struct retry_decision {
   };
   kind what = kind::retry;
   errc code = errc::failed;  ///< to be recorded
+  bool kills_process = false;  ///< a periodic reminder that would otherwise be a poison message
+};
+
+/// What the retry of a reminder depends on, in milliseconds.
+struct reminder_timing {
+  std::int64_t period = 0;  ///< 0: it is not periodic
+  std::int64_t early_by = 0;  ///< by the clock of its actor; 0: it was due
 };
 
 /// Whether the error says that no consumer took the message, so that the message is not to blame.
@@ -51,7 +58,11 @@ void add_cause(retry_record& to, queue_cause cause);
 
 /// Records a failure that is to be retried, sets `due`, and returns the delay in milliseconds.
 /// `enqueued_at` is in milliseconds since 1970.
-std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_decision::kind how,
-                            queue_cause cause, std::int64_t enqueued_at, std::uint64_t random);
+std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_decision how,
+                            queue_cause cause, std::int64_t enqueued_at, std::uint64_t random,
+                            reminder_timing reminder = {});
+
+/// The delay that is left of a stored retry, even if the wall clock has been set back.
+std::int64_t remaining_delay(const queue_spec& spec, const retry_record& record, std::int64_t now);
 
 }  // namespace coppice::detail

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+namespace coppice::detail {
+
+/// A message that may kill its process. Stored in the partition's record.
+struct queue_suspect {
+  std::uint64_t number = 0;
+  /// The incarnation ids of the processes that died while it was the only suspect in flight.
+  std::vector<std::uint64_t> deaths{};
+};
+
+/// Finds the message of a partition that kills its process, without delaying the others. Pure.
+///
+/// The record does not say which messages were in flight at a crash. So the first deliveries after
+/// a crash are *watched*: they run concurrently, but are listed in the record beforehand. Those
+/// that are listed at the next crash are *suspects*. One suspect is in flight at a time, beside the
+/// other messages, and is blamed if the process dies.
+class poison_search {
+ public:
+  /// A suspect becomes a dead letter after this many deaths.
+  static constexpr std::size_t max_deaths = 3;
+
+  /// Both are part of the partition's record, and must outlive the search. `alone`: the message to
+  /// blame for a crash; 0: none.
+  poison_search(std::uint64_t& alone, std::vector<queue_suspect>& listed) noexcept
+      : alone_(alone), listed_(listed) {}
+
+  /// The process `dead` has crashed. Watches the next `deliveries` of numbers up to `last`.
+  void on_crash(std::uint64_t dead, std::uint64_t last, std::size_t deliveries);
+  /// The process `incarnation` did not die of a message. `is_last`: it was the previous owner.
+  /// Returns the messages that need not wait any longer.
+  std::vector<std::uint64_t> on_released(std::uint64_t incarnation, bool is_last);
+  /// Nothing is in flight, and the process has survived it.
+  void on_clean_shutdown();
+
+  bool is_active() const noexcept { return left_to_watch_ > 0 || !listed_.empty(); }
+  /// Whether so many watched messages are in flight that no further message may start.
+  bool is_full() const noexcept { return watched_.size() >= max_watched; }
+  /// Whether the message's delivery must wait for the commit of the record.
+  bool is_listed(std::uint64_t number) const noexcept;
+  bool is_poison(std::uint64_t number) const noexcept;
+
+  /// False: it is a suspect, and waits until `on_ended` returns it. `receiver`: suspects of
+  /// different receivers take turns.
+  bool admit(std::uint64_t number, std::uint32_t receiver);
+  /// The delivery of an admitted message begins.
+  void on_started(std::uint64_t number);
+  /// The delivery has ended. `is_finished`: the message has left the partition. Returns the suspect
+  /// that is next.
+  std::optional<std::uint64_t> on_ended(std::uint64_t number, bool is_finished);
+
+ private:
+  /// These keep the record small.
+  static constexpr std::size_t max_watched = 1'024, max_listed = 8'192;
+
+  const queue_suspect* find(std::uint64_t number) const noexcept;
+  void update_alone() noexcept;
+
+  std::uint64_t& alone_;
+  std::vector<queue_suspect>& listed_;  ///< the suspects, and the watched messages
+  std::set<std::uint64_t> watched_;  ///< in flight
+  std::uint64_t last_ = 0;
+  std::size_t left_to_watch_ = 0;
+  std::uint64_t chosen_ = 0;  ///< the suspect that may be in flight; 0: any
+  bool is_chosen_in_flight_ = false;
+  std::uint32_t chosen_receiver_ = 0;
+  std::set<std::pair<std::uint32_t, std::uint64_t>> waiting_;  ///< suspects, by receiver
+};
+
+}  // namespace coppice::detail

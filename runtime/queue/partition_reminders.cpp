@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// What keeps a periodic reminder going: after its last attempt, and after a clock was corrected.
+#include <coppice/runtime/queue/partition_private.hpp>
+
+#include <coppice/actors/log.hpp>
+#include <coppice/runtime/durable/outbox_keys_private.hpp>
+#include <coppice/runtime/queue/inbox_message_private.hpp>
+#include <coppice/runtime/queue/reminder_sweep_private.hpp>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+namespace coppice::detail {
+
+/// A retried dead letter is only a copy, and would otherwise double the reminder.
+std::int64_t partition::period_of(const pending_delivery& p) const {
+  return takes_reminders() && !ledger_.origin_of(p.number) ? period_of_message(p.what.event.body)
+                                                           : 0;
+}
+
+/// The actor writes a reminder's next row only when its handler succeeds. Until then this message
+/// serves all later periods, and a copy of it shows the failure.
+void partition::give_up(pending_delivery& p, errc code, bool begun, std::string why,
+                        bool kills_process) {
+  if (period_of(p) == 0) return make_dead_letter(p, code, begun, std::move(why));
+  if (p.past.tries < limiter_->spec.retry.tries) {
+    touch();
+    store_letter(++state_.last, p, code, begun, why);
+    limit_letters();
+    p.past.tries = limiter_->spec.retry.tries;
+  }
+  if (kills_process) end_search(p.number, true);
+  retry_later(p, {retry_decision::kind::retry, code, kills_process}, begun, std::move(why));
+}
+
+void partition::sweep_reminders() {
+  if (!takes_reminders() || closed_) return;
+  if (!sweep_)
+    sweep_ = std::make_unique<reminder_sweep>(reminder_prefix(limiter_->source.receiver));
+  if (auto question = sweep_->question(here_.now(), wall_now()))
+    look(std::move(*question), [this](const store::record& page) { adopt_swept(page); });
+  if (const tick next = sweep_->next_read()) wake_at(next);
+}
+
+/// The actor sets a reminder that it finds too far ahead for its next period.
+void partition::adopt_swept(const store::record& page) {
+  if (record_.may_suspend() || closed_) return sweep_->discard();  // as in `adopt`
+  const std::vector<store::piece> ahead = sweep_->take(page, here_.now(), wall_now());
+  for (const store::piece& row : ahead) adopt_row(row);
+  if (!ahead.empty())
+    log(actor_, log_level::warning,
+        "periodic reminders were scheduled by a wall clock that was ahead, and are resumed",
+        {{"queue", limiter_->spec.id}, {"reminders", ahead.size()}});
+}
+
+}  // namespace coppice::detail

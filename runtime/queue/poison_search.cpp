@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/queue/detail/poison_search.hpp>
+
+#include <algorithm>
+#include <limits>
+
+namespace coppice::detail {
+
+const queue_suspect* poison_search::find(std::uint64_t number) const noexcept {
+  const auto at = std::find_if(listed_.begin(), listed_.end(),
+                               [number](const queue_suspect& s) { return s.number == number; });
+  return at == listed_.end() ? nullptr : &*at;
+}
+
+bool poison_search::is_listed(std::uint64_t number) const noexcept { return find(number); }
+
+bool poison_search::is_poison(std::uint64_t number) const noexcept {
+  const queue_suspect* const suspect = find(number);
+  return suspect && suspect->deaths.size() >= max_deaths;
+}
+
+// ---- processes ----------------------------------------------------------------------------------
+
+void poison_search::on_crash(std::uint64_t dead, std::uint64_t last, std::size_t deliveries) {
+  last_ = last;
+  left_to_watch_ = deliveries;
+  const std::uint64_t blamed = std::exchange(alone_, 0);
+  if (blamed == 0) return;
+  if (!is_listed(blamed)) listed_.push_back({blamed});  // earlier releases list it only now
+  for (queue_suspect& s : listed_)
+    if (s.number == blamed && std::find(s.deaths.begin(), s.deaths.end(), dead) == s.deaths.end())
+      s.deaths.push_back(dead);
+}
+
+std::vector<std::uint64_t> poison_search::on_released(std::uint64_t incarnation, bool is_last) {
+  for (queue_suspect& s : listed_) std::erase(s.deaths, incarnation);
+  if (!is_last) return {};
+  watched_.clear();
+  std::erase_if(listed_, [](const queue_suspect& s) { return s.deaths.empty(); });
+  if (listed_.empty()) left_to_watch_ = 0;
+  if (!is_listed(chosen_)) {
+    chosen_ = 0;
+    is_chosen_in_flight_ = false;
+  }
+  update_alone();
+  std::vector<std::uint64_t> resumed;
+  for (const auto& [receiver, number] : std::exchange(waiting_, {})) resumed.push_back(number);
+  return resumed;
+}
+
+void poison_search::on_clean_shutdown() {
+  alone_ = 0;
+  std::erase_if(listed_, [](const queue_suspect& s) { return s.deaths.empty(); });
+}
+
+// ---- deliveries ---------------------------------------------------------------------------------
+
+bool poison_search::admit(std::uint64_t number, std::uint32_t receiver) {
+  if (!is_listed(number)) return true;
+  if (chosen_ != 0 && chosen_ != number) {
+    waiting_.emplace(receiver, number);
+    return false;
+  }
+  chosen_ = number;
+  chosen_receiver_ = receiver;
+  return true;
+}
+
+void poison_search::on_started(std::uint64_t number) {
+  if (number == chosen_) {
+    is_chosen_in_flight_ = true;
+  } else if (left_to_watch_ > 0 && number <= last_ && listed_.size() < max_listed) {
+    --left_to_watch_;
+    watched_.insert(number);
+    listed_.push_back({number});
+  }
+  update_alone();
+}
+
+std::optional<std::uint64_t> poison_search::on_ended(std::uint64_t number, bool is_finished) {
+  if (watched_.erase(number) > 0 || is_finished)
+    std::erase_if(listed_, [number](const queue_suspect& s) { return s.number == number; });
+  std::optional<std::uint64_t> next;
+  if (number == chosen_) {
+    auto at = waiting_.upper_bound({chosen_receiver_, std::numeric_limits<std::uint64_t>::max()});
+    if (at == waiting_.end()) at = waiting_.begin();
+    if (at != waiting_.end()) next = waiting_.extract(at).value().second;
+    chosen_ = next.value_or(0);
+    is_chosen_in_flight_ = false;
+  }
+  update_alone();
+  return next;
+}
+
+void poison_search::update_alone() noexcept {
+  alone_ = is_chosen_in_flight_ ? chosen_ : watched_.size() == 1 ? *watched_.begin() : 0;
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// One receiver's trouble delays only that receiver.
+#include "bank.hpp"
+
+using namespace bank;
+using namespace coppice;
+
+namespace {
+
+constexpr int slow_ms = 5'000, forever_ms = 2'000'000'000;
+
+struct crowded_site : site {
+  crowded_site() {
+    how.before = [this](account&, const std::string& text) {
+      quick += text == "quick";
+      return done{};
+    };
+  }
+  /// Each message has a sender of its own, so that none waits for another.
+  void add_backlogs(int actors, int each, int takes_ms) {
+    for (int i = 0; i < actors * each; ++i)
+      REQUIRE(in_turn("sender" + std::to_string(i), [=, this](account& a) {
+        deliver(a, accounts, slow_note{"slow" + std::to_string(i / each), "slow", takes_ms});
+      }));
+  }
+  /// How long three messages for each of 20 other actors take.
+  std::chrono::milliseconds time_for_others() {
+    const auto begin = run.now();
+    for (const std::string& other : numbered(20, "other"))
+      REQUIRE(tell("zoe", other, texts(3, "quick")));
+    REQUIRE(until([this] { return quick == 60; }, 10min));
+    return run.now() - begin;
+  }
+
+  int quick = 0;
+};
+
+}  // namespace
+
+TEST_CASE("slow or hanging actors with long backlogs do not delay the others of their inbox") {
+  crowded_site s;
+  int actors = 4, takes_ms = slow_ms;
+  bool crashes = false;
+  SUBCASE("default options") {}
+  SUBCASE("after a crash") { crashes = true; }
+  SUBCASE("with max_wait") { s.spec.max_wait = 100ms; }
+  SUBCASE("with small mailboxes") { s.spec.child.capacity = 2; }
+  SUBCASE("handlers that never return") {
+    actors = 25;
+    takes_ms = forever_ms;
+  }
+  s.start();
+  s.add_backlogs(actors, 150, takes_ms);
+  s.run.advance(10s);
+  if (crashes) s.crash_and_start();
+  CHECK(s.time_for_others() < 2s);
+}
+
+TEST_CASE("when slow actors outnumber the permits, all receivers take turns") {
+  crowded_site s;
+  s.spec.inbox = {.each = 6s, .in_hand = 8};
+  int takes_ms = slow_ms;
+  SUBCASE("slow") {}
+  SUBCASE("hanging") { takes_ms = forever_ms; }
+  s.start();
+  s.add_backlogs(16, 50, takes_ms);
+  CHECK(s.time_for_others() < 90s);  // the backlogs take 500 s, or for ever
+}
+
+TEST_CASE("an actor that sheds deliveries gets them all, at its own pace") {
+  crowded_site s;
+  s.spec.max_wait = 100ms;
+  s.start();
+  s.add_backlogs(1, 100, 500);
+  s.run.advance(60s);
+  CHECK(s.seen_by("slow0").size() == 100);
+}
+
+TEST_CASE("slow and parked keys do not starve the other keys of a queue") {
+  crowded_site s;
+  ref<slow_note> queue;
+  s.more = [&](children& top) {
+    queue = top.queue<slow_note>({.id = "notes", .in_hand = 8}, s.accounts);
+  };
+  SUBCASE("slow") {}
+  SUBCASE("parked") {
+    s.spec.child.backoff = {1ms, 10ms, 1};
+    s.how.at_start = [](account& a) {
+      if (a.key().starts_with("slow")) throw std::runtime_error{"damaged"};
+    };
+  }
+  s.start();
+  for (int i = 0; i < 2'000; ++i)
+    REQUIRE(s.run.ask(queue, slow_note{"slow" + std::to_string(i % 40), "slow", slow_ms}));
+  s.run.advance(10s);
+  for (const std::string& other : numbered(20, "other"))
+    REQUIRE(s.run.ask(queue, slow_note{other, "quick", 0}));
+  CHECK(s.until([&] { return s.quick == 20; }, 90s));  // the backlogs take 1,250 s
+}
+
+TEST_CASE("the search for a poison message does not delay other reminders") {
+  crowded_site s;
+  s.start();
+  for (const std::string& who : numbered(20, "slow"))
+    REQUIRE(s.in_turn(who, [who](account& a) {
+      remind_after(a, "r", 1s, slow_note{who, "slow", 30'000});
+    }));
+  REQUIRE(s.in_turn("ann", [](account& a) { remind_after(a, "r", 8s, ring{"quick"}); }));
+  int crashes = 1;
+  SUBCASE("after one crash") {}
+  SUBCASE("when the slow ones are suspects") { crashes = 2; }
+  for (int i = 0; i < crashes; ++i) {
+    s.run.advance(2s);
+    s.crash_and_start();
+  }
+  CHECK(s.until([&] { return s.quick == 1; }, 7s));
+  s.run.advance(11min);
+  for (const std::string& who : numbered(20, "slow")) CHECK(s.seen_by(who).size() == 1);
+  CHECK(s.queue("accounts.inbox").dead == 0);
+}
+
+TEST_CASE("failing reminders do not keep others out of an inbox with a small backlog limit") {
+  site s;
+  s.spec.inbox.most = 32;
+  s.how.before = [](account&, const std::string& text) {
+    return text == "fails" ? fail("no") : result<done>{done{}};
+  };
+  s.start();
+  REQUIRE(s.in_turn("bob", [](account& a) {
+    for (const std::string& name : numbered(40)) remind_after(a, name, 1s, note{"bob", "fails"});
+  }));
+  REQUIRE(s.in_turn("ann", [](account& a) { remind_after(a, "r", 5s, ring{"r"}); }));
+  s.run.advance(6s);
+  CHECK(s.seen_by("ann") == texts{"r"});
+}
