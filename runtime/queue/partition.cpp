@@ -6,6 +6,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/actors/time.hpp>
+#include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/durable/early_reminder_private.hpp>
 #include <coppice/runtime/queue/partition_loader_private.hpp>
 #include <coppice/runtime/queue/reminder_sweep_private.hpp>
@@ -186,9 +187,15 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
   e.key = known.key;  // restores it for a damaged event
   e.born = known.born;
   const std::int64_t now = wall_now();
-  if (ms_of(e.born) + limiter_->spec.life.count() < now)
-    return make_dead_letter(p, errc::expired, false,
-                            "the event is older than the queue's time to live (`life`)");
+  if (ms_of(e.born) + limiter_->spec.life.count() < now) {
+    const clock_trust clock = check_clock(here_.home());
+    if (clock == clock_trust::trusted)
+      return make_dead_letter(p, errc::expired, false,
+                              "the event is older than the queue's time to live (`life`)");
+    if (clock == clock_trust::unverified)
+      return retry_later(p, {retry_decision::kind::postpone, errc::expired}, false,
+                         "the node has not yet compared its clock with those of its peers");
+  }
   if (search_.is_poison(p.number))
     return give_up(
         p, errc::crashed, true,

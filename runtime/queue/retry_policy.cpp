@@ -85,10 +85,10 @@ std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_
   else if (reminder.period > 0)
     backoff = delay_of_periodic(reminder.period, now - enqueued_at, backoff,
                                 record.tries < spec.retry.tries);
-  // The retry after its time to live makes it a dead letter.
+  // The retry after its time to live makes it a dead letter, unless the clock is suspect.
   const std::int64_t time_left = enqueued_at + spec.life.count() + past_expiry - now;
   const std::int64_t delay =
-      std::clamp<std::int64_t>(backoff, 1, std::max<std::int64_t>(time_left, 1));
+      std::max<std::int64_t>(time_left > 0 ? std::min(backoff, time_left) : backoff, 1);
   record.due = now + delay;
   return delay;
 }

@@ -303,6 +303,25 @@ TEST_CASE("a message is adopted once while an operator lists dead letters and th
   }
 }
 
+TEST_CASE("a clock that jumps ahead neither expires a queued message nor hastens its retries") {
+  site s;
+  ref<note> queue;
+  s.more = [&](children& top) {
+    queue = top.queue<note>({.id = "notes", .retry = {10s, 10s, 20}}, s.accounts);
+  };
+  int runs = 0;
+  s.how.before = [&runs](account&, const std::string&) {
+    return ++runs < 4 ? fail("no") : result<done>{done{}};
+  };
+  s.start();
+  REQUIRE(s.run.ask(queue, note{"ann", "1"}));
+  s.run.wall_time(s.run.wall_time() + 24h * 30);
+  s.run.advance(12s);
+  CHECK(runs < 4);
+  s.run.advance(30s);
+  CHECK(s.seen_by("ann") == texts{"1"});
+}
+
 TEST_CASE("a queue refuses a partition that it does not have") {
   site s;
   ref<note> queue;
