@@ -78,11 +78,15 @@ coppice_instrument(tickets)
 set_target_properties(tickets PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/tickets)
 
-# tests/upgrade/run.sh compiles this service itself. The target gives clang-tidy a compile command.
+# tests/upgrade/run.sh compiles these services itself. The targets give clang-tidy compile commands.
 add_executable(upgrade_service EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/tests/upgrade/service.cpp)
 target_compile_definitions(upgrade_service PRIVATE APPENDED_FIELD)
 target_link_libraries(upgrade_service PRIVATE coppice_runtime)
 coppice_instrument(upgrade_service)
+add_executable(upgrade_outbox_service EXCLUDE_FROM_ALL
+               ${PROJECT_SOURCE_DIR}/tests/upgrade/outbox_service.cpp)
+target_link_libraries(upgrade_outbox_service PRIVATE coppice_runtime)
+coppice_instrument(upgrade_outbox_service)
 
 # The variant of the bank that tests/examples/transfers.sh runs.
 add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/transfers

@@ -414,14 +414,17 @@ def roll_back_appended_field(current: Version, appended: Version) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    for name in ("services", "old_coppice", "current_coppice"):
-        parser.add_argument(name, type=Path)
+    parser.add_argument("work", type=Path, help="has the installations and the services")
+    parser.add_argument("release", help="the commit of the earlier release")
     parser.add_argument("scenario", nargs="?")
     options = parser.parse_args()
-    old = Version("6398330", options.old_coppice, options.services / "service-old", is_old=True)
-    current = Version("current", options.current_coppice, options.services / "service-current")
-    appended = Version("appended field", options.current_coppice,
-                       options.services / "service-appended", has_bonus=True)
+    work, release = options.work, options.release
+    old = Version(release, work / release / "bin/coppice", work / f"service-{release}",
+                  is_old=release == "6398330")
+    current = Version("current", work / "current/bin/coppice", work / "service-current")
+    appended = Version("appended field", current.coppice, work / "service-appended", has_bonus=True)
+    # Release 6398330 rejects a state with unknown fields.
+    without_field = current if old.is_old else old
     return run_scenarios({
         "standalone-upgrade": lambda: open_standalone_store(old, current),
         "standalone-rollback": lambda: open_standalone_store(current, old),
@@ -431,7 +434,7 @@ def main() -> int:
         "backup-of-old-store": lambda: move_by_backup(old, current, command=current),
         "backup-rollback": lambda: move_by_backup(current, old, command=current),
         "rolling": lambda: upgrade_and_roll_back(old, current),
-        "appended-field": lambda: roll_back_appended_field(current, appended),
+        "appended-field": lambda: roll_back_appended_field(without_field, appended),
     }, options.scenario)
 
 
