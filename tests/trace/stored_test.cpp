@@ -176,5 +176,6 @@ TEST_CASE("every later build reads the stored form of a trace context") {
   detail::outbox_row stored;
   REQUIRE(detail::read_value(bytes_of(outbox), stored));
   CHECK(header_in(stored.messages.at(0).trace) == traced::sampled_header);
-  CHECK(detail::row_value(stored) == bytes_of(outbox));
+  // The row is written with a fourth field, the event's name.
+  CHECK(detail::row_value(stored) == '\x94' + bytes_of(outbox).substr(1) + '\xa0');
 }
