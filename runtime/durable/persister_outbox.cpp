@@ -118,6 +118,15 @@ bool persister::intercept_stored(request_node<stored_message>* x) {
   if (intercept(x)) return true;
   const stored_message& message = x->value;
   if (message.reminder.empty()) return false;
+  // A singleton has replaced a keyed group, and would take the reminder for a cancelled one.
+  if (message.to != key()) {
+    answer_stored(x, error{errc::invalid,
+                           "the reminder belongs to the key '" + message.to +
+                               "', but the group is a singleton in this build; retry it with a "
+                               "build that has the keyed group",
+                           here_.path()});
+    return true;
+  }
   const auto found = dedup_.outbox.reminders.find(message.reminder);
   if (found == dedup_.outbox.reminders.end() || found->second.nonce != message.nonce) {
     if (!context_.rules.check_reminder_nonce) return false;

@@ -4,6 +4,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
+#include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/single/single.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -97,6 +98,23 @@ class clerk : public durable<total, send_refunds> {
 
  private:
   ref<E> to_;
+};
+
+/// Handles an event a minute after it has arrived.
+class delayed_book : public durable<total, by_owner, purchase> {
+ public:
+  explicit delayed_book(books* all) : all_(*all) {}
+  done on(const purchase& p) {
+    remind_after(*this, "refund", 1min, by_owner{p.order, "someone else"});
+    return {};
+  }
+  done on(const by_owner& event) {
+    all_.applied[key()].insert(event.order);
+    return {};
+  }
+
+ private:
+  books& all_;
 };
 
 constexpr int backlog = 100;
@@ -291,6 +309,24 @@ TEST_CASE("a delivered message whose key has changed reaches its new actor when 
   CHECK(s.letters_say("books.inbox", "its `key` is 'ann' in this build"));
   s.retry("books.inbox");
   CHECK(s.applied == all_under("ann", 5));
+}
+
+TEST_CASE("a keyed actor's reminder is kept while a singleton has its group's id") {
+  const group_spec spec{.id = "books", .inbox = {.retry = quick}};
+  upgrade s;
+  const auto keyed = [&](children& top) {
+    s.entry<purchase>() = top.keyed<delayed_book>(spec, s.all());
+  };
+  s.deploy(keyed);
+  REQUIRE(s.run.ask(s.entry<purchase>(), purchase{order(0), "ann"}));
+  s.deploy([&](children& top) {
+    top.single<delayed_book>({.id = "books", .inbox = spec.inbox}, s.all());
+  });
+  s.run.advance(2min);
+  CHECK(s.letters_say("books.inbox", "belongs to the key 'ann'"));
+  s.deploy(keyed);
+  s.retry("books.inbox");
+  CHECK(s.applied == all_under("ann", 1));
 }
 
 TEST_CASE("messages wait while the queue's node and the consumer's node disagree about the key") {
