@@ -10,6 +10,7 @@
 #include <concepts>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -146,6 +147,7 @@ class durable : public actor<Es...> {
     detail::cell* const x = detail_ref::get(to);
     if (!x) return actor_base::send(to, std::move(event));
     if (x->type().durable) keeper_.hint_at_deliver(*x);
+    detail::note_sent_event(keeper_, x, event);
     keeper_.defer(new detail::deferred_send{detail::cell_ptr{x},
                                             new detail::event_node<E>(std::move(event))});
   }
@@ -159,7 +161,18 @@ class durable : public actor<Es...> {
   template <class E, class... Rs>
   durable_ask<E> ask(const ref<Rs...>& to, E event, milliseconds deadline) {
     detail::check_accepts<ref<Rs...>, E>();
+    if (to) detail::note_sent_event(keeper_, detail_ref::get(to), event);
     return durable_ask<E>{keeper_, detail_ref::get(to), std::move(event), deadline.count()};
+  }
+  /// See `actor::send_after`. A request that its handler postpones in this way is not a repeat.
+  template <class E>
+  detail::timer_key send_after(milliseconds delay, E event) {
+    return send_after({}, delay, std::move(event));
+  }
+  template <class E>
+  detail::timer_key send_after(std::string_view name, milliseconds delay, E event) {
+    detail::note_sent_event(keeper_, nullptr, event);
+    return actor<Es...>::send_after(name, delay, std::move(event));
   }
 
  private:

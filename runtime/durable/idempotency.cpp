@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/failure_kind.hpp>
+#include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/durable/detail/receiver.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/fingerprint_private.hpp>
@@ -77,7 +78,7 @@ idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, c
   prefix_ = std::string{key_root} + persister_.record().substr(2) + '/' + key_segment(key_) + '/';
   from_ = key_at_time(prefix_, persister_.wall_now() + 1);
   to_ = end_of_prefix(prefix_);
-  if (context_of(*persister_.own_group()->address).is_clock_suspect) {
+  if (!may_expire(persister_.own_group()->address->home())) {
     from_ = prefix_;
     rows_to_read_ = max_rows_of_key;
   }
@@ -181,7 +182,7 @@ error idempotent_turn::unreadable_reply(const std::string& why) {
 // ---- in and after the handler -------------------------------------------------------------------
 
 void idempotent_turn::note_sent(persister& from, const cell* to, const idempotent_event& event) {
-  if (event.idempotency_key.empty() || event.failure) return;
+  if (event.idempotency_key.empty() || event.failure || !from.in_turn()) return;
   idempotent_turn* const turn = from.outbox().keyed_turn;
   if (!turn || turn->key_ != event.idempotency_key) return;
   const receiver_ptr group = from.own_group();
@@ -231,7 +232,9 @@ void idempotent_turn::write_new(errc code, std::string reply, std::uint8_t kind)
                             std::move(canonical_),   event_schema_.shape,
                             event_schema_.names,     reply_schema_.shape,
                             reply_schema_.names,     is_from_itself()};
-  write(record, persister_.wall_now() + persister_.own_group()->idempotency_ttl.count());
+  const receiver_ptr group = persister_.own_group();
+  write(record, persister_.wall_now() + clock_lag_ms(group->address->home()) +
+                    group->idempotency_ttl.count());
 }
 
 void idempotent_turn::write(idempotency_record& record, std::int64_t expiry) {

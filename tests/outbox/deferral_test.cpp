@@ -32,9 +32,12 @@ struct count_payments {
   using reply = takings;
 };
 
-enum class detour { reminder, own_group, queue, topic };
+enum class detour { reminder, own_group, queue, topic, timer, send_to_self, ask_queue };
+constexpr detour stored_detours[] = {detour::reminder, detour::own_group, detour::queue,
+                                     detour::topic};
 constexpr detour all_detours[] = {detour::reminder, detour::own_group, detour::queue,
-                                  detour::topic};
+                                  detour::topic,    detour::timer,     detour::send_to_self,
+                                  detour::ask_queue};
 
 struct till_script {
   detour by = detour::reminder;
@@ -77,6 +80,9 @@ class till : public durable<takings, payment, resume_payment, count_payments> {
       case detour::own_group: return deliver(*this, own_group<payment>(*this), p);
       case detour::queue: return deliver(*this, script_.queue, p);
       case detour::topic: return deliver(*this, script_.topic, p);
+      case detour::timer: return void(send_after(1s, p));
+      case detour::send_to_self: return send(self(), p);
+      case detour::ask_queue: return ask(script_.queue, p, 1min).then([](const result<done>&) {});
     }
   }
 
@@ -125,7 +131,7 @@ TEST_CASE("a deferred request runs its handler once more, and repeats get the st
   for (const detour by : all_detours)
     for (const int deferrals : {1, 3})
       for (const bool counts_attempts : {false, true}) {
-        INFO(static_cast<int>(by), ' ', deferrals, ' ', counts_attempts);
+        INFO(static_cast<int>(by), " ", deferrals, " ", counts_attempts);
         till_site s{{.by = by, .deferrals = deferrals, .counts_attempts = counts_attempts}};
         REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
         CHECK(s.run.ask(s.tills, payment{"a", "r"}));
@@ -137,7 +143,7 @@ TEST_CASE("a deferred request runs its handler once more, and repeats get the st
 }
 
 TEST_CASE("a deferred request survives a crash, and failures of its handler") {
-  for (const detour by : all_detours) {
+  for (const detour by : stored_detours) {
     INFO(static_cast<int>(by));
     till_site s{{.by = by, .deferrals = 1, .failures = 2}};
     REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));

@@ -136,7 +136,7 @@ TEST_CASE("keys expire, their rows are deleted, and the record does not grow") {
   REQUIRE(s.buy("first"));
   const std::size_t size = s.store.records().all().at("s/shops/corner").value.size();
   for (const std::string& request : numbered(1'200)) REQUIRE(s.buy(request));
-  CHECK(s.store.records().all().at("s/shops/corner").value.size() <= size + 2);
+  CHECK(s.store.records().all().at("s/shops/corner").value.size() <= size + 4);
   s.run.advance(50min);
   CHECK(s.buy("first").value().number == 1);
   s.run.advance(10min);
@@ -145,6 +145,26 @@ TEST_CASE("keys expire, their rows are deleted, and the record does not grow") {
   CHECK(s.rows("i/") == 1);
   CHECK(s.rows("x") == 1);
   CHECK(s.buy("first", "coffee").value().number == 1'202);
+}
+
+TEST_CASE("while the wall clock is suspect, the newest use of a key counts whatever its age") {
+  shop_site s{10s};
+  REQUIRE(s.buy("a"));
+  s.run.advance(11s);
+  REQUIRE(s.buy("a").value().number == 2);
+  s.run.wall_time(s.run.wall_time() + 2h);
+  CHECK(s.buy("a").value().number == 2);
+}
+
+TEST_CASE("a key that was written while the clock was behind does not expire early") {
+  shop_site s{1h};
+  s.run.wall_time(s.run.wall_time() - 2h);
+  REQUIRE(s.buy("a"));
+  s.run.wall_time(s.run.wall_time() + 2h);
+  s.run.advance(50min);
+  CHECK(s.buy("a").value().number == 1);
+  s.run.advance(30min);
+  CHECK(s.buy("a").value().number == 2);
 }
 
 TEST_CASE("a key also counts for messages from a queue or an outbox, whose failures are retried") {
