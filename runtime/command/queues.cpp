@@ -5,6 +5,7 @@
 #include <coppice/runtime/command/queues.hpp>
 #include <coppice/runtime/command/status.hpp>
 #include <coppice/runtime/http/client.hpp>
+#include <coppice/runtime/http/json_document_private.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -194,7 +195,7 @@ result<std::string> queues_table(std::string_view text) {
 
 result<std::string> letters_text(std::string_view text, bool whole) {
   try {
-    const json::value body = json::parse(text);
+    const json::value body = detail::parse_json_exactly(text);
     const json::array& all = body.at("letters").as_array();
     if (all.empty()) return std::string{"no dead letters\n"};
     std::string out;

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/codec/reader.hpp>
 
+#include <cmath>
 #include <cstddef>
 #include <span>
 #include <utility>
@@ -53,7 +54,8 @@ json::value next_value(std::span<const std::byte> all, reader& from, unsigned le
     case kind::real: {
       double x = 0;
       from.real(x);
-      return x;
+      if (std::isfinite(x)) return x;
+      return json::string{std::isnan(x) ? "nan" : x > 0 ? "inf" : "-inf"};
     }
     case kind::text: {
       std::string_view x;

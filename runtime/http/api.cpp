@@ -2,6 +2,7 @@
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/http/api_authorisation_private.hpp>
 #include <coppice/runtime/http/followers_private.hpp>
+#include <coppice/runtime/http/json_document_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
@@ -383,8 +384,7 @@ response api::implementation::letters(const request& asked) {
                      {"died_ms", l.died_ms},
                      {"tries", l.tries},
                      {"causes", std::move(causes)}};
-    json::error_code failed;
-    if (!l.event.empty()) row["event"] = json::parse(to_utf8(l.event), failed);
+    if (!l.event.empty()) row["event"] = detail::parse_json_exactly(to_utf8(l.event));
     all.push_back(std::move(row));
   }
   return as_json({{"queue", to_utf8(queue)}, {"letters", std::move(all)}});

@@ -4,6 +4,7 @@
 #include <coppice/runtime/http/text_private.hpp>
 
 #include <algorithm>
+#include <charconv>
 #include <string>
 
 #include <boost/json/basic_parser_impl.hpp>
@@ -69,7 +70,39 @@ std::string position_in_json(std::string_view text, std::size_t at) {
          (at < text.size() ? ", before '" + std::string{text.substr(at, shown_bytes)} + "'" : "");
 }
 
+template <class Number>
+bool assign_number(std::string_view text, boost::json::value& to) {
+  Number n{};
+  const char* const end = text.data() + text.size();
+  const auto read = std::from_chars(text.data(), end, n);
+  if (read.ec != std::errc{} || read.ptr != end) return false;
+  to = n;
+  return true;
+}
+
+void convert_numbers(const json_document& from, boost::json::value& x) {
+  if (boost::json::array* const array = x.if_array()) {
+    for (boost::json::value& element : *array) convert_numbers(from, element);
+  } else if (boost::json::object* const object = x.if_object()) {
+    for (auto& member : *object) convert_numbers(from, member.value());
+  } else if (x.is_number()) {
+    const std::string_view text = from.number(x);
+    if (!assign_number<std::int64_t>(text, x) && !assign_number<std::uint64_t>(text, x) &&
+        !assign_number<double>(text, x))
+      x = text;
+  }
+}
+
 }  // namespace
+
+boost::json::value parse_json_exactly(std::string_view text) {
+  constexpr std::uint32_t max_depth = 100;
+  json_document parsed;
+  if (!parsed.parse(text, max_depth)) return nullptr;
+  boost::json::value copy(parsed.tree(), boost::json::storage_ptr{});
+  convert_numbers(parsed, copy);
+  return copy;
+}
 
 result<void> json_document::parse(std::string_view text, std::uint32_t max_depth) {
   if (constexpr std::string_view mark = "\xef\xbb\xbf"; text.starts_with(mark))

@@ -42,4 +42,8 @@ class json_document {
   std::vector<std::string_view> numbers_;
 };
 
+/// As `boost::json::parse`, but each real number gets the nearest `double`. Null if `text` is
+/// invalid, or has more than 100 levels.
+boost::json::value parse_json_exactly(std::string_view text);
+
 }  // namespace coppice::detail

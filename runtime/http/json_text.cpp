@@ -41,9 +41,10 @@ int digits_at(std::string_view text, std::size_t at, std::size_t count) {
 std::optional<std::chrono::minutes> utc_offset_in(std::string_view text) {
   if (text == "Z" || text == "z") return std::chrono::minutes{0};
   // In a query, a plus sign that is not escaped arrives as a space.
-  if (!has_shape(text, "+00:00") && !has_shape(text, "-00:00") && !has_shape(text, " 00:00"))
+  if (text.find_first_of("+- ") != 0) return std::nullopt;
+  if (!has_shape(text.substr(1), "00:00") && !has_shape(text.substr(1), "0000"))  // as `%z` writes
     return std::nullopt;
-  const int hours = digits_at(text, 1, 2), minutes = digits_at(text, 4, 2);
+  const int hours = digits_at(text, 1, 2), minutes = digits_at(text, text.size() - 2, 2);
   if (hours > 23 || minutes > 59) return std::nullopt;
   return std::chrono::minutes{(text.front() == '-' ? -1 : 1) * (60 * hours + minutes)};
 }

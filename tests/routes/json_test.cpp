@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/durable/row_codec_private.hpp>
+#include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/http/detail/json.hpp>
 #include <coppice/runtime/http/json_document_private.hpp>
 
@@ -116,6 +118,14 @@ TEST_CASE("a real number gets the nearest value of its field's type") {
   CHECK(changed == 0);
 }
 
+TEST_CASE("the numbers of a dead letter reach the operator exactly") {
+  const std::string stored =
+      row_value(std::tuple{94.95886283158103, std::nan(""), UINT64_MAX, INT64_MIN});
+  CHECK(boost::json::serialize(parse_json_exactly(as_json(stored))) ==
+        R"([9.495886283158103E1,"nan",18446744073709551615,-9223372036854775808])");
+  CHECK(parse_json_exactly("[1,").is_null());
+}
+
 TEST_CASE("a byte order mark is skipped, and invalid JSON is reported with cause and position") {
   using numbers = std::vector<int>;
   CHECK(round_trip<numbers>("\xef\xbb\xbf[1]\r\n") == "[1]");
@@ -134,6 +144,7 @@ TEST_CASE("a time is accepted only if it can be written again") {
     CHECK(round_trip<date>(text) == " must be a time in the years 0 to 9999, also in UTC");
   CHECK(round_trip<date>(R"("9999-12-31T23:59:59.9999999Z")") == R"("9999-12-31T23:59:59.999Z")");
   CHECK(round_trip<date>(R"("0001-01-01T00:00:00+01:00")") == R"("0000-12-31T23:00:00Z")");
+  CHECK(round_trip<date>(R"("2030-01-01T00:00:00-0130")") == R"("2030-01-01T01:30:00Z")");
   CHECK(round_trip<date>(R"("2030-01-01 01:00:00 01:00")") == R"("2030-01-01T00:00:00Z")");
   CHECK(round_trip<std::chrono::sys_time<std::chrono::duration<std::uint32_t>>>(
             R"("1969-01-01T00:00:00Z")") == " is too far from 1970 for this field");
