@@ -80,7 +80,6 @@ clock_monitor& clock_monitor::start(coppice::system& home) {
 void clock_monitor::join(std::string node, const std::vector<std::string>& peers) {
   const std::lock_guard lock{mutex_};
   rules_.join(std::move(node), peers);
-  if (home_ && !peers.empty()) context_of(*home_).is_clock_suspect = true;
 }
 
 clock_question clock_monitor::question() {
@@ -129,7 +128,6 @@ void clock_monitor::observe() {
 
 void clock_monitor::publish() {
   constexpr auto relaxed = std::memory_order_relaxed;
-  context_of(*home_).is_clock_suspect.store(rules_.trust() != clock_trust::trusted, relaxed);
   suspect_->value.store(rules_.trust() == clock_trust::suspect ? 1 : 0, relaxed);
   difference_->value.store(static_cast<double>(rules_.largest_difference()) / 1'000, relaxed);
   jumps_->value.store(static_cast<double>(rules_.jumps()), relaxed);

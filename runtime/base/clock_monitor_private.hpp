@@ -14,9 +14,9 @@ namespace coppice::detail {
 
 class metric_series;
 
-/// Applies `clock_rules` to the clocks of one actor system, and publishes the result in the log,
-/// the metrics and `node_context::is_clock_suspect`. Thread-safe. Each call reads the clocks, so no
-/// caller acts on a jump that the monitor has not seen.
+/// Applies `clock_rules` to the clocks of one actor system, and publishes the result in the log
+/// and the metrics. Thread-safe. Each call reads the clocks, so no caller acts on a jump that the
+/// monitor has not seen.
 class clock_monitor {
  public:
   static clock_monitor& of(core& home);

@@ -188,7 +188,7 @@ TEST_CASE("a node whose clock jumps ahead is reported, and deletes no idempotenc
   CHECK(has_clock_warning(bank.log, "clock of node gamma has jumped 7200 s forward"));
   CHECK(has_clock_warning(bank.log, "clock of node alpha is 7200 s behind that of node gamma"));
   CHECK(metrics::value(bank.run[0].system(), "coppice_clock_difference_seconds") > 7'199);
-  CHECK(detail::context_of(detail::core_of(bank.run[2].system())).is_clock_suspect);
+  CHECK_FALSE(detail::may_expire(detail::core_of(bank.run[2].system())));
 
   bank.jump(2, -2h);
   bank.run.advance(3s);

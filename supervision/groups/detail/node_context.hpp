@@ -56,9 +56,6 @@ class node_context final : public core::extension {
   /// The last request id that a group here has used. Ids begin above those of the node's earlier
   /// incarnations, which the store knows. Zero: the store has not answered yet.
   std::atomic<std::uint64_t> last_request_id{0};
-  /// This node's wall clock cannot be trusted, so it must expire no stored data. `clock_monitor`
-  /// sets it; `check_clock` also notices a jump since the monitor's last check.
-  std::atomic<bool> is_clock_suspect{false};
   /// The highest term that a singleton has received in this process.
   std::atomic<std::uint64_t> last_term{0};
   /// Whether the store exists already or is configured. Null: it does if it can be opened.
