@@ -151,6 +151,7 @@ struct simulated_node::implementation {
   timeline& time;
   const std::size_t index;
   const std::string name;
+  std::string label = name;  ///< in the story, which must tell a duplicate from its node
   span tardiness{0};
 
   std::uint64_t life = 0;
@@ -236,9 +237,12 @@ span simulated_node::ran_within(span time, span unnoticed) const {
 struct simulation::implementation {
   explicit implementation(simulation_options given)
       : options(std::move(given)), time(options.seed) {
-    for (std::size_t i = 0; i < options.nodes.size(); ++i) {
-      auto node = std::make_unique<simulated_node::implementation>(time, i, options.nodes[i],
+    std::vector<std::string> machines = options.nodes;
+    machines.insert(machines.end(), options.duplicates.begin(), options.duplicates.end());
+    for (std::size_t i = 0; i < machines.size(); ++i) {
+      auto node = std::make_unique<simulated_node::implementation>(time, i, machines[i],
                                                                    options.nodes.size());
+      if (i >= options.nodes.size()) node->label += '\'';
       node->tardiness = options.network.tardiness;
       nodes.emplace_back(new simulated_node{std::move(node)});
     }
@@ -247,8 +251,8 @@ struct simulation::implementation {
                        std::function<void(wire::link_events&)> what) {
       if (at(n).life == life) at(n).deliver(std::move(what));
     };
-    ports.tell = [this](std::size_t n, const std::string& what) { say(at(n).name, what); };
-    net.emplace(time, options.nodes, options.network, options.limits.connect_deadline,
+    ports.tell = [this](std::size_t n, const std::string& what) { say(at(n).label, what); };
+    net.emplace(time, std::move(machines), options.network, options.limits.connect_deadline,
                 std::move(ports));
   }
 
@@ -280,7 +284,7 @@ struct simulation::implementation {
     n.stalls.clear();
     n.stalled_since.reset();
     n.deferred.clear();
-    say(n.name, "starts its life " + std::to_string(n.life));
+    say(n.label, "starts its life " + std::to_string(n.life));
     n.actors.listen([this, i](const std::string& line) { logged(i, line); });
     if (options.on_readiness)
       n.actors.report_readiness = [this, i](bool is_ready) {
@@ -316,9 +320,9 @@ struct simulation::implementation {
   }
 
   void logged(std::size_t i, const std::string& line) {
-    say(at(i).name, line);
+    say(at(i).label, line);
     if (const std::string_view of = ended_session(line); !of.empty())
-      for (std::size_t other = 0; other < nodes.size(); ++other)
+      for (std::size_t other = 0; other < options.nodes.size(); ++other)
         if (options.nodes[other] == of) ++at(i).sessions_ended[other];
     if (options.on_log) options.on_log(*nodes[i], line);
   }
@@ -358,7 +362,7 @@ struct simulation::implementation {
       n.catch_up();
       shell.stop(0ms);
       n.executor->run_until_idle();
-      say(n.name, "has stopped");
+      say(n.label, "has stopped");
       throw_away(i);
       return;
     }
@@ -383,7 +387,7 @@ struct simulation::implementation {
   void stop_tree(std::size_t i, time_point deadline, const std::function<void()>& next) {
     coppice::detail::cell* const top = detail_ref::get(at(i).top);
     if (!top) return next();
-    say(at(i).name, "stops its tree");
+    say(at(i).label, "stops its tree");
     top->stop(exit_reason::shutdown(), 0);
     const auto ended = [top] { return top->state() == coppice::detail::cell_state::ended; };
     when(i, ended, deadline - (deadline - time.now()) / 10, [=, this] {
@@ -398,7 +402,7 @@ struct simulation::implementation {
     n.stalled += std::chrono::duration_cast<span>(time.now() - *n.stalled_since);
     n.stalls.emplace_back(*n.stalled_since, time.now());
     n.stalled_since.reset();
-    say(n.name, "goes on");
+    say(n.label, "goes on");
     // Its timers are late, and so is what has arrived: any of them may come first.
     const auto on_time = [&n] {
       if (n.events) n.deliver([&n](wire::link_events& e) { n.tick(e); });
@@ -442,11 +446,11 @@ simulation::simulation(simulation_options options)
     : impl_(std::make_unique<implementation>(std::move(options))) {}
 
 simulation::~simulation() {
-  for (std::size_t i = 0; i < size(); ++i)
+  for (std::size_t i = 0; i < impl_->nodes.size(); ++i)
     if (impl_->at(i).executor) impl_->throw_away(i);
 }
 
-std::size_t simulation::size() const noexcept { return impl_->nodes.size(); }
+std::size_t simulation::size() const noexcept { return impl_->options.nodes.size(); }
 simulated_node& simulation::operator[](std::size_t node) noexcept { return *impl_->nodes[node]; }
 span simulation::now() const noexcept { return impl_->time.since_origin(); }
 std::uint64_t simulation::any(std::uint64_t below) { return impl_->time.any(below); }
@@ -492,7 +496,7 @@ bool simulation::run_on(std::size_t node, const std::function<void(simulated_nod
 void simulation::shut_down(std::size_t node, std::chrono::milliseconds deadline) {
   auto& n = impl_->at(node);
   if (!n.executor || n.parting || std::exchange(n.shutting_down, true)) return;
-  impl_->say(n.name, "shuts down gracefully within " + in_milliseconds(deadline));
+  impl_->say(n.label, "shuts down gracefully within " + in_milliseconds(deadline));
   group_hosts& hosts = cluster_shell_access::of(*n.cluster).hosts();
   const bool alone = size() == 1;
   const time_point until = impl_->time.now() + deadline;
@@ -515,7 +519,7 @@ void simulation::shut_down(std::size_t node, std::chrono::milliseconds deadline)
 void simulation::stop(std::size_t node, std::chrono::milliseconds deadline) {
   auto& n = impl_->at(node);
   if (!n.executor || n.parting) return;
-  impl_->say(n.name, "is told to stop within " + in_milliseconds(deadline));
+  impl_->say(n.label, "is told to stop within " + in_milliseconds(deadline));
   n.parting = true;
   n.parts_by = impl_->time.now() + deadline;
   cluster_shell_access::of(*n.cluster).leave(deadline);
@@ -525,7 +529,7 @@ void simulation::stop(std::size_t node, std::chrono::milliseconds deadline) {
 void simulation::end(std::size_t node, crash how) {
   auto& n = impl_->at(node);
   if (!n.executor) return;
-  impl_->say(n.name, how == crash::killed ? "is killed" : "loses its power");
+  impl_->say(n.label, how == crash::killed ? "is killed" : "loses its power");
   n.events = nullptr;
   impl_->net->lost(node, how);
   impl_->throw_away(node);
@@ -534,7 +538,7 @@ void simulation::end(std::size_t node, crash how) {
 void simulation::stall(std::size_t node, span time) {
   auto& n = impl_->at(node);
   if (!n.executor || n.stalled_since) return;
-  impl_->say(n.name, "is stalled for " + in_milliseconds(time));
+  impl_->say(n.label, "is stalled for " + in_milliseconds(time));
   n.stalled_since = impl_->time.now();
   impl_->time.after(time, [this, node, life = n.life, since = *n.stalled_since] {
     auto& later = impl_->at(node);
@@ -546,8 +550,7 @@ void simulation::go_on(std::size_t node) { impl_->go_on(node); }
 
 void simulation::cut(std::size_t from, std::size_t to) {
   if (from == to || is_cut(from, to)) return;
-  impl_->say("",
-             "nothing of " + impl_->options.nodes[from] + " reaches " + impl_->options.nodes[to]);
+  impl_->say("", "nothing of " + impl_->at(from).label + " reaches " + impl_->at(to).label);
   impl_->net->cut(from, to);
 }
 bool simulation::is_cut(std::size_t from, std::size_t to) const {
@@ -555,21 +558,20 @@ bool simulation::is_cut(std::size_t from, std::size_t to) const {
 }
 void simulation::mend(std::size_t from, std::size_t to) {
   if (from == to || !is_cut(from, to)) return;
-  impl_->say("", impl_->options.nodes[from] + " reaches " + impl_->options.nodes[to] + " again");
+  impl_->say("", impl_->at(from).label + " reaches " + impl_->at(to).label + " again");
   impl_->net->mend(from, to);
 }
 void simulation::mend() {
-  for (std::size_t a = 0; a < size(); ++a)
-    for (std::size_t b = 0; b < size(); ++b) mend(a, b);
+  for (std::size_t a = 0; a < impl_->nodes.size(); ++a)
+    for (std::size_t b = 0; b < impl_->nodes.size(); ++b) mend(a, b);
 }
 void simulation::reset(std::size_t a, std::size_t b) {
-  impl_->say("", "links between " + impl_->options.nodes[a] + " and " + impl_->options.nodes[b] +
-                     " are reset");
+  impl_->say("",
+             "links between " + impl_->at(a).label + " and " + impl_->at(b).label + " are reset");
   impl_->net->reset(a, b);
 }
 void simulation::give_up(std::size_t at, std::size_t other) {
-  impl_->say(impl_->options.nodes[at],
-             "its kernel gives up its links with " + impl_->options.nodes[other]);
+  impl_->say(impl_->at(at).label, "its kernel gives up its links with " + impl_->at(other).label);
   impl_->net->give_up(at, other);
 }
 void simulation::dials(std::size_t from, std::size_t to, dial_fate fate) {
@@ -581,7 +583,8 @@ std::size_t simulation::links(std::size_t a, std::size_t b) const {
 
 bool simulation::all_up() {
   std::vector<std::vector<member>> views;
-  for (const auto& n : impl_->nodes) {
+  for (std::size_t i = 0; i < size(); ++i) {
+    const auto& n = impl_->nodes[i];
     if (n->running() ? n->stalled() : !impl_->options.optional.contains(n->name())) return false;
     views.push_back(n->running() ? n->cluster().members() : std::vector<member>{});
   }

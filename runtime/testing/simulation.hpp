@@ -91,6 +91,10 @@ struct simulation_options {
   std::function<bool(class simulated_node&)> is_ready{};
   /// The nodes beyond a range's `min` in a cluster file. `start()` leaves them out.
   std::set<std::string> optional{};
+  /// Further machines that each run a second process of one of `nodes`, as in an overlapping
+  /// deployment. They are numbered after the nodes, and `start()` leaves them out. Such a process
+  /// dials its peers, but their dials reach the node's own machine.
+  std::vector<std::string> duplicates{};
 };
 
 /// One node. Its process comes and goes; what is asked of that needs it to be `running`.
@@ -149,6 +153,7 @@ class simulation {
   simulation(const simulation&) = delete;
   simulation& operator=(const simulation&) = delete;
 
+  /// The number of nodes, without `simulation_options::duplicates`.
   std::size_t size() const noexcept;
   simulated_node& operator[](std::size_t node) noexcept;
 
@@ -203,7 +208,7 @@ class simulation {
   std::size_t links(std::size_t a, std::size_t b) const;
 
   /// All nodes run and hold all others to be up, in their present lives, and have sessions.
-  /// Optional nodes that do not run are left out.
+  /// Duplicates, and optional nodes that do not run, are left out.
   bool all_up();
 
  private:
