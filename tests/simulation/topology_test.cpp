@@ -2,8 +2,8 @@
 // Checks safety and liveness of chains that a seed generates from all parts of the runtime.
 //
 // To add a part, list it in topology/plan.hpp, choose it in generator.hpp, build it in stages.hpp
-// and state its guarantees in safety.hpp or outbox_safety.hpp. A new fault goes into plan.hpp,
-// generator.hpp and faults.hpp.
+// and state its guarantees in safety.hpp or outbox_safety.hpp. A new fault goes into
+// environment.hpp and faults.hpp, and a new option into options.hpp.
 #include "planted_fault.hpp"
 #include "seeds.hpp"
 #include "topology/faults.hpp"
@@ -13,6 +13,8 @@
 #include "topology/safety.hpp"
 
 #include <doctest/doctest.h>
+
+#include <set>
 
 namespace topology {
 namespace {
@@ -27,17 +29,31 @@ struct outcome {
   }
 };
 
+/// The log does not name the message of a deleted dead letter, so only the number of lost messages
+/// can be checked. Its later copies, if any, have given up their position too.
+void excuse_deleted_letters(std::size_t deleted, violations& found) {
+  std::set<std::size_t> lost;
+  for (const violation& v : found)
+    if (v.kind == violation_kind::lost && v.text.starts_with('#')) lost.insert(message_in(v.text));
+  if (deleted == 0 || lost.size() > deleted) return;
+  std::erase_if(found, [](const violation& v) {
+    return v.kind == violation_kind::lost || v.kind == violation_kind::reordered;
+  });
+}
+
 outcome play(const plan& p, bool verbose = false) {
-  deployment nodes{p, verbose};
-  REQUIRE(nodes.start_all());
-  nodes.run.advance(2'500ms);  // ownership settles, so that nothing moves in a run without faults
-  fault_injector{nodes}.play();
-  violations found = liveness_checker{nodes}.check();
-  const history& seen = nodes.shared.seen;
+  deployment chain{p, verbose};
+  REQUIRE(chain.nodes.start_all());
+  chain.run.advance(2'500ms);  // ownership settles, so that nothing moves in a run without faults
+  fault_injector{chain.nodes}.play();
+  if (p.repeats_requests) chain.run.advance(deployment::longest_repeat_delay);
+  violations found = liveness_checker{chain}.check();
+  const history& seen = chain.shared.seen;
   for (const violations& unsafe : {safety_checker{p, seen}.check(found.empty()),
                                    outbox_safety_checker{p, seen}.check(found.empty())})
     found.insert(found.end(), unsafe.begin(), unsafe.end());
-  return {found, nodes.run.digest()};
+  if (p.may_delete_dead_letters()) excuse_deleted_letters(chain.nodes.deleted_dead_letters, found);
+  return {found, chain.run.digest()};
 }
 
 std::string failure_report(const plan& p, const violations& found) {
@@ -92,8 +108,12 @@ TEST_CASE("without one of the runtime's rules, a generated topology breaks a gua
     return p.stages[0].broker_partitions > 0 && p.stages[1].is_durable();
   }));
   CHECK(finds(&fault_switches::track_delivery_ranges, lost, no_outbox));
-  CHECK(finds(&fault_switches::release_orphaned_requests, unreachable, no_outbox));
-  CHECK(finds(&fault_switches::waiting_is_no_attempt, needless_execution, no_outbox));
+  CHECK(finds(&fault_switches::release_orphaned_requests, unreachable, [](const plan& p) {
+    return !p.uses_outbox() && p.nodes > 1 && p.has_abrupt_faults();
+  }));
+  CHECK(finds(&fault_switches::waiting_is_no_attempt, needless_execution, [](const plan& p) {
+    return !p.uses_outbox() && p.faults.empty() && p.handlers.work > 100ms;
+  }));
 }
 
 // The two rules about clocks rarely matter in a generated plan, so outbox_test.cpp tests them.
@@ -108,6 +128,23 @@ TEST_CASE("without one of the outbox's rules, a generated topology breaks a guar
   CHECK(finds(&fault_switches::poll_outbox, stranded_row, reminds));
   CHECK(finds(&fault_switches::check_reminder_nonce, stale_reminder, reminds));
   CHECK(finds(&fault_switches::see_uncommitted_keys, different_reply, repeats));
+}
+
+TEST_CASE("without commit ids, two processes of a one-node service lose acknowledged work" *
+          doctest::skip(seeds::replaying())) {
+  CHECK(finds(&detail::fault_switches::identify_commits, violation_kind::lost,
+              [](const plan& p) { return p.nodes == 1 && p.has(fault_kind::overlap); }));
+}
+
+TEST_CASE("if a deferred event counts as a repeat, its idempotency key swallows it" *
+          doctest::skip(seeds::replaying())) {
+  constexpr auto rule = &detail::fault_switches::separate_deferred_events;
+  CHECK(finds(rule, violation_kind::lost, [](const plan& p) {
+    return p.defers_requests == hand_off::reminder && !p.changes_deferred_events;
+  }));
+  CHECK(finds(rule, violation_kind::lost, [](const plan& p) {
+    return p.defers_requests == hand_off::own_group && !p.changes_deferred_events;
+  }));
 }
 
 }  // namespace topology

@@ -51,6 +51,17 @@ struct idempotent_message {
   using reply = executed;
 };
 
+/// Its handler may pass it to `remind_after` or `deliver`, which need the reply `done`.
+struct deferrable_message {
+  static constexpr std::string_view name = "topology.deferrable";
+  std::string account, request;
+  payload body;
+  int revision = 0;  ///< some handlers change the event that they defer
+  static constexpr auto key = &deferrable_message::account;
+  static constexpr auto idempotency_key = &deferrable_message::request;
+  using reply = done;
+};
+
 /// What an actor expects of one of its reminders. Times are in milliseconds.
 struct expected_reminder {
   std::size_t set_by = 0;  ///< the execution
@@ -63,6 +74,7 @@ struct stored_state {
   std::size_t saves = 0;
   std::map<std::string, expected_reminder> reminders{};
   std::vector<received_message> received{};  ///< by the consumer of a further subscription
+  std::map<std::string, int> deferrals{};  ///< by request
 };
 struct read_state {
   static constexpr std::string_view name = "topology.read_state";
@@ -77,6 +89,7 @@ struct inlet {
   ref<keyless_message> keyless{};
   ref<read_state> state{};
   ref<idempotent_message> idempotent{};
+  ref<deferrable_message> deferrable{};
   std::vector<ref<read_state>> subscribers{};  ///< of a topic; empty if the node lacks one
 };
 
@@ -125,13 +138,17 @@ class producer : public actor<produce, receipt> {
   }
 
   void ask_with_key(const produce& p, int retries) {
-    const std::string label = label_of(p.message);
-    ask(p.to.idempotent, idempotent_message{shared_.seen.requests[p.message].key, label, {label}},
-        p.timeout)
-        .then([this, p, retries](const result<executed>& reply) {
-          shared_.seen.requests[p.message].replies.push_back(reply);
-          if (!reply && retries > 0) ask_with_key(p, retries - 1);
-          else note(p.message, reply);
+    const auto record = [this, p, retries](const result<executed>& reply) {
+      shared_.seen.requests[p.message].replies.push_back(reply);
+      if (!reply && retries > 0) ask_with_key(p, retries - 1);
+      else note(p.message, reply);
+    };
+    const std::string label = label_of(p.message), key = shared_.seen.requests[p.message].key;
+    if (!shared_.planned.is_deferred(p.message))
+      return ask(p.to.idempotent, idempotent_message{key, label, {label}}, p.timeout).then(record);
+    ask(p.to.deferrable, deferrable_message{key, label, {label}}, p.timeout)
+        .then([record](const result<done>& reply) {
+          record(reply ? result<executed>{executed{}} : reply.error());
         });
   }
 
@@ -166,8 +183,7 @@ class handler_call {
   }
   /// A relay is as slow as the stages behind it, so health is measured instead of planned.
   ~handler_call() {
-    const milliseconds limit =
-        std::min(shared_.planned.attempt_timeout, child_spec{}.shutdown.deadline());
+    const milliseconds limit = shared_.planned.shortest_timeout();
     if (shared_.run->now() - began_ > limit / 2) shared_.seen.handlers_healthy = false;
   }
   handler_call(const handler_call&) = delete;

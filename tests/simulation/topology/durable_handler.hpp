@@ -17,8 +17,9 @@ struct wake_up {
 
 /// A durable relay or consumer. Its state lists the committed executions and the reminders that it
 /// expects, so it can tell by itself whether a reminder should have fired.
-class durable_handler : public handler<durable<stored_state, keyed_message, keyless_message,
-                                               idempotent_message, wake_up, read_state>> {
+class durable_handler
+    : public handler<durable<stored_state, keyed_message, keyless_message, idempotent_message,
+                             deferrable_message, wake_up, read_state>> {
  public:
   using handler::handler;
   task<result<done>> on(const keyed_message& m) { return apply(m.body, {}); }
@@ -29,6 +30,13 @@ class durable_handler : public handler<durable<stored_state, keyed_message, keyl
     const auto reply = co_await applying;
     if (!reply) co_return reply.error();
     co_return executed{id};
+  }
+  task<result<done>> on(const deferrable_message& m) {
+    result<done> reply = done{};
+    if (defer(m)) co_return reply;
+    auto applying = apply(m.body, {});
+    reply = co_await applying;
+    co_return reply;
   }
   task<result<done>> on(const wake_up& w) {
     result<done> reply = done{};
@@ -140,6 +148,22 @@ class durable_handler : public handler<durable<stored_state, keyed_message, keyl
               keyed_message{account, body});
   }
 
+  /// Postpones the request once or twice. Returns false when it is time to apply it.
+  bool defer(deferrable_message m) {
+    const std::size_t message = message_in(m.request);
+    const auto before = state().deferrals.find(m.request);
+    if (before != state().deferrals.end() && before->second > (message % 3 == 0 ? 1 : 0))
+      return false;
+    ++change().deferrals[m.request];
+    ++seen().reminder_events;
+    options_.shared->run->note(m.request + ": deferred");
+    if (planned().changes_deferred_events) ++m.revision;
+    if (planned().defers_requests == hand_off::reminder)
+      remind_after(*this, 'd' + m.request, milliseconds{options_.shared->run->any(100)}, m);
+    else deliver(*this, own_group<deferrable_message>(*this), m);
+    return true;
+  }
+
   // ---- reminders --------------------------------------------------------------------------------
 
   /// One reminder carries the message. Two others are replaced and cancelled while they fall due.
@@ -181,6 +205,8 @@ class durable_handler : public handler<durable<stored_state, keyed_message, keyl
              "from execution " + std::to_string(w.set_by) + " has fired, but is no longer set");
       return false;
     }
+    // A periodic reminder is rescheduled if a clock has put it more than one period ahead.
+    if (found->second.period > 0 && planned().clock_skew > 0ms) return true;
     if (const std::int64_t early = found->second.due - since_1970() / 1ms; early > 0)
       report(violation_kind::early_reminder, w.reminder,
              "has fired " + std::to_string(early) + " ms early");
@@ -191,7 +217,8 @@ class durable_handler : public handler<durable<stored_state, keyed_message, keyl
   void count_firing(const std::string& name) {
     expected_reminder& expected = change().reminders.at(name);
     if (--expected.firings_left > 0) {
-      while (expected.due <= since_1970() / 1ms) expected.due += expected.period;
+      const std::int64_t late = since_1970() / 1ms - expected.due;
+      expected.due += (late / expected.period + 1) * expected.period;
       return;
     }
     if (expected.period > 0) cancel_reminder(*this, name);

@@ -3,18 +3,18 @@
 
 #include "plan.hpp"
 
-#include <initializer_list>
-#include <random>
+#include <algorithm>
+#include <vector>
 
 namespace topology {
 
 /// Derives a plan from a seed. The plan does not depend on the runtime's scheduling.
-class generator {
+class generator : random_source {
  public:
   static plan generate(std::uint64_t seed) { return generator{seed}.plan_; }
 
  private:
-  explicit generator(std::uint64_t seed) : random_(seed) {
+  explicit generator(std::uint64_t seed) : random_source(seed) {
     plan_.seed = seed;
     plan_.nodes = one_in(3) ? 1 : 3;
     plan_.keys = pick({0u, 0u, 1u, 5u, 12u, 24u});
@@ -28,13 +28,11 @@ class generator {
     if (one_in(7)) make_backlog();
     else if (one_in(2)) make_outbox();
     if (one_in(2)) move_queues_to_broker();
-  }
-
-  std::uint64_t below(std::uint64_t limit) { return random_() % limit; }
-  bool one_in(std::uint64_t n) { return below(n) == 0; }
-  template <class T>
-  T pick(std::initializer_list<T> choices) {
-    return choices.begin()[below(choices.size())];
+    choose_clocks(plan_, *this);
+    choose_limits(plan_, *this);
+    plan_.option_rarity = pick({0u, 0u, 8u, 3u});
+    for (stage& s : plan_.stages) choose_options(s);
+    if (plan_.stages.back().group.inbox.most < inbox_spec{}.most) plan_.handlers.has_poison = false;
   }
 
   milliseconds slow_work() const { return plan_.small_limits ? 150ms : 2'100ms; }
@@ -112,24 +110,13 @@ class generator {
     if (s.queue.retry.tries == 1'000) s.queue.most = pick({64u, 256u});
   }
 
-  fault_kind choose_fault(bool graceful) {
-    using enum fault_kind;
-    if (graceful) return plan_.nodes == 1 ? restart : pick({drain, restart, rolling_restart});
-    if (plan_.nodes == 1) return pick({kill, kill, pause, store_outage});
-    return pick({kill, power_off, pause, pause, pause, store_outage, store_partition, partition,
-                 one_way_partition, link_reset});
-  }
-
   void choose_faults() {
     if (one_in(plan_.nodes == 1 ? 2 : 6)) return;
     const bool only_graceful = one_in(3);
     for (auto count = 1 + below(5); count > 0; --count) add_fault(only_graceful || one_in(5));
   }
 
-  void add_fault(bool graceful) {
-    plan_.faults.push_back({choose_fault(graceful), below(plan_.nodes), milliseconds{below(2'000)},
-                            milliseconds{50 + below(plan_.fast_detection ? 2'500 : 8'000)}});
-  }
+  void add_fault(bool graceful) { plan_.faults.push_back(choose_fault(plan_, *this, graceful)); }
 
   void choose_workload() {
     const std::size_t messages = plan_.handlers.work > 100ms ? 80 : pick({100u, 250u});
@@ -171,11 +158,11 @@ class generator {
     // The longest delays lie beyond the time for which a node looks ahead.
     plan_.longest_reminder = pick({50ms, 1'000ms, 12'000ms});
     if (plan_.nodes == 1 && one_in(8)) plan_.longest_reminder = 25min;
-    plan_.clock_skew = pick({0ms, 30ms, 2'000ms});
-    for (fault& f : plan_.faults) {
+    for (fault& f : plan_.faults)
       if (f.kind == fault_kind::power_off && one_in(2)) f.kind = fault_kind::kill_all;
-      if (plan_.clock_skew > 0ms && one_in(8)) f.kind = fault_kind::clock_step;
-    }
+    if (plan_.repeats_requests && !plan_.handlers.erases)  // which would cancel a deferral
+      plan_.defers_requests = pick({hand_off::ask, hand_off::own_group, hand_off::reminder});
+    plan_.changes_deferred_events = plan_.defers_requests != hand_off::ask && one_in(3);
   }
 
   void add_outbox_segment(bool is_last) {
@@ -225,7 +212,23 @@ class generator {
       if (one_in(3)) f.kind = pick({broker_outage, session_loss, session_loss, lost_commits});
   }
 
-  std::mt19937_64 random_;
+  void choose_options(stage& s) {
+    if (s.has_queue()) vary(s.queue, *this, plan_.option_rarity);
+    if (s.kind == part::guard) vary(s.guard, *this, plan_.option_rarity);
+    else if (s.kind == part::plain) vary(s.group.child, *this, plan_.option_rarity);
+    else if (s.kind != part::queue) vary(s.group, *this, plan_.option_rarity);
+    if (s.kind != part::plain && s.kind != part::replicas) make_valid_for_keys(s.group);
+    if (s.group.in_hand == 0) s.group.max_copies = 0;
+    if (s.group.child.backoff == no_backoff) s.group.child.park = false;
+    // A message could never be handled if every attempt timed out.
+    for (milliseconds* const timeout : {&s.queue.each, &s.group.inbox.each, &s.guard.each})
+      if (*timeout > 0ms) *timeout = std::max(*timeout, 3 * plan_.handlers.work);
+    // A repeat is a new request once a trusted clock says that the key has expired.
+    const milliseconds unnoticed = plan_.is_one_clock_ahead ? 0ms : 2 * plan_.clock_skew;
+    if (plan_.repeats_requests)
+      s.group.idempotency_ttl = std::max(s.group.idempotency_ttl, 1h + unnoticed);
+  }
+
   plan plan_;
 };
 

@@ -18,7 +18,9 @@ class liveness_checker {
   /// If this finds a violation, the history may lack messages that were applied.
   violations check() {
     target_.run.note("all faults have healed");
-    if (!target_.start_all()) return {{violation_kind::unreachable, "the nodes do not reconnect"}};
+    if (!target_.nodes.start_all())
+      return {{violation_kind::unreachable, "the nodes do not reconnect"}};
+    settle_clocks();
     eventually(violation_kind::in_flight, 1min, [this] { return unanswered_request(); });
     eventually(violation_kind::unreachable, 1min, [this] { return unreachable_partition(); });
     if (found_.empty()) drain_queues();  // before any request activates a sender again
@@ -27,12 +29,12 @@ class liveness_checker {
       eventually(violation_kind::unreachable, backlog_time(),
                  [&] { return refused_message(node); });
     finish_all_work();
-    if (found_.empty() && plan_.small_limits && plan_.uses_outbox()) {
+    if (found_.empty() && plan_.may_refuse_deliveries()) {
       target_.run.advance(2s);  // the nodes' estimates of the backlogs catch up
       eventually(violation_kind::needless_refusal, 0ms, [this] { return needless_refusal(); });
       finish_all_work();
     }
-    if (found_.empty() && !pending_reminder_.empty())
+    if (found_.empty() && !pending_reminder_.empty() && target_.nodes.deleted_dead_letters == 0)
       found_.push_back({violation_kind::lost, pending_reminder_});
     eventually(violation_kind::unreachable, 1min, [this] { return unreadable_subscriber(); });
     return found_;
@@ -45,7 +47,15 @@ class liveness_checker {
 
   /// Several times what the slowest consumer and the retry delays of a plan need.
   milliseconds backlog_time() const {
-    return (plan_.small_limits ? 7min : 30min) + plan_.longest_reminder;
+    return (plan_.small_limits && plan_.option_rarity == 0 ? 7min : 30min) + plan_.longest_reminder;
+  }
+
+  /// A reminder is due by the clock that has set it, so the others must catch up with that one.
+  /// Nothing else may depend on clocks that agree, or that never go back.
+  void settle_clocks() {
+    if (plan_.clock_skew <= 2s) return;
+    if (plan_.uses_reminders()) target_.nodes.synchronise_clocks(plan_.clock_skew);
+    else if (target_.run.any(2) == 0) target_.nodes.synchronise_clocks(0ms);
   }
 
   void eventually(violation_kind kind, milliseconds limit, const std::function<problem()>& probe) {
@@ -63,9 +73,7 @@ class liveness_checker {
   }
   detail::queue_report ask_queue(std::size_t node, const queue_info& q, verb what,
                                  std::uint64_t letter = 0) {
-    const auto report =
-        target_.ask(node, target_.processes[node].office, queue_question{q.id, what, letter, 5s});
-    return report ? *report : detail::queue_report{};
+    return target_.nodes.ask_queue(node, q.id, what, letter);
   }
 
   problem unanswered_request() {
@@ -125,8 +133,8 @@ class liveness_checker {
     }
     if (problem row = rows_.any_row_for(q.receiver); !row.empty()) return row;
     if (!rows_.exists(q) || (q.is_stuck && target_.shared.misbehaving)) return {};
-    if (const auto topic = target_.topics.find(q.id);
-        topic != target_.topics.end() && topic->second.lag() > 0)
+    if (const auto topic = target_.nodes.topics.find(q.id);
+        topic != target_.nodes.topics.end() && topic->second.lag() > 0)
       return q.id + ": the broker has a lag of " + std::to_string(topic->second.lag());
     const auto r = ask_queue(q.first_node, q, verb::look);
     if (r.lanes < detail::queue_lanes) return q.id + ": some partitions do not reply";
@@ -199,7 +207,7 @@ class liveness_checker {
     for (std::size_t i = 0; i < plan_.stages.size(); ++i)
       for (std::size_t node = 0; node < plan_.nodes && plan_.stages[i].is_group(); ++node) {
         const auto group = detail_ref::make<ref<detail::get_group_state>>(group_of(node, i));
-        const auto s = target_.ask(node, group, detail::get_group_state{});
+        const auto s = target_.nodes.ask(node, group, detail::get_group_state{});
         if (!s) return where(node, i) + s.error().message();
         if (s->in_hand + s->elsewhere + s->waiting > 0)
           return where(node, i) + std::to_string(s->in_hand) + " local, " +
@@ -217,7 +225,7 @@ class liveness_checker {
       for (std::size_t key = 0; key < keys; ++key)
         for (std::size_t node = 0; node < plan_.nodes; ++node) {
           const read_state read{std::to_string(key)};
-          const auto state = target_.ask(node, target_.processes[node].stages[i].state, read);
+          const auto state = target_.nodes.ask(node, target_.processes[node].stages[i].state, read);
           if (!state)
             return where(node, i) + "key " + read.account + ": " + state.error().message();
           for (const std::size_t id : state->executions) seen_.executions[id].applied = true;
@@ -233,7 +241,7 @@ class liveness_checker {
     for (const inlet& at : target_.processes[node].stages)
       for (std::size_t i = 0; i < at.subscribers.size(); ++i) {
         const std::string& id = plan_.subscriptions[i].queue.id;
-        const auto state = target_.ask(node, at.subscribers[i], read_state{});
+        const auto state = target_.nodes.ask(node, at.subscribers[i], read_state{});
         if (!state) return id + ": " + state.error().message();
         seen_.received[id] = state->received;
       }

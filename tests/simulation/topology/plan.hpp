@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/supervision/spec.hpp>
+#include "environment.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -12,10 +12,6 @@
 
 /// The description of one run: its topology, options, workload and fault schedule.
 namespace topology {
-
-using namespace coppice;
-using namespace std::chrono_literals;
-using std::chrono::milliseconds;
 
 enum class part : std::uint8_t {
   plain,
@@ -65,41 +61,6 @@ struct stage {
   bool is_durable() const { return kind == part::durable_keyed || kind == part::durable_singleton; }
 };
 
-/// The kinds up to `rolling_restart` are graceful.
-enum class fault_kind : std::uint8_t {
-  drain,
-  clock_step,
-  restart,
-  rolling_restart,
-  kill,
-  kill_all,
-  power_off,
-  pause,
-  store_outage,
-  store_partition,
-  partition,
-  one_way_partition,
-  link_reset,
-  broker_outage,
-  session_loss,  ///< the broker expels all consumers, which notice that late
-  lost_commits  ///< the broker drops offset commits, and then expels all consumers
-};
-inline const char* name_of(fault_kind kind) {
-  constexpr const char* names[] = {
-      "drain",        "clock_step",      "restart",      "rolling_restart",
-      "kill",         "kill_all",        "power_off",    "pause",
-      "store_outage", "store_partition", "partition",    "one_way_partition",
-      "link_reset",   "broker_outage",   "session_loss", "lost_commits"};
-  return names[static_cast<int>(kind)];
-}
-
-struct fault {
-  fault_kind kind = fault_kind::kill;
-  std::size_t node = 0;
-  milliseconds delay{0};  ///< since the previous fault was injected
-  milliseconds duration{0};
-};
-
 /// What the handlers do with some of the messages, besides applying them.
 struct handler_plan {
   milliseconds work{0};  ///< how long the consumer takes for every message
@@ -118,35 +79,37 @@ struct subscription_plan {
   bool is_stuck = false;  ///< its consumer fails every message until the rest has drained
 };
 
-inline std::string node_name(std::size_t node) { return "node" + std::to_string(node); }
-
-struct plan {
-  std::uint64_t seed = 0;
-  std::size_t nodes = 1;
+struct plan : environment {
   std::size_t keys = 0;  ///< 0: messages have no key
   bool small_limits = false;
-  bool fast_detection = true;  ///< the `loopback` liveness profile instead of the default one
-  milliseconds attempt_timeout = queue_spec{}.each;
+  std::uint64_t option_rarity = 0;  ///< see `vary`
+  milliseconds attempt_timeout = queue_spec{}.each;  ///< unless the stage's option is varied
   std::vector<stage> stages{};
   handler_plan handlers{};
-  /// Producers send a burst at the start, and around the beginning and the end of each fault.
   std::size_t burst_size = 0;
-  milliseconds burst_duration{0};
   milliseconds request_timeout{0};
   milliseconds dead_letter_age{0};  ///< how long dead letters wait before they are retried
-  std::vector<fault> faults{};
   std::vector<subscription_plan> subscriptions{};
   bool repeats_requests = false;  ///< producers use idempotency keys, and repeat each request
-  bool is_quiet_after_faults = false;  ///< no burst activates the senders when a fault heals
+  /// How the first stage passes some requests with an idempotency key to itself; `ask`: it does
+  /// not.
+  hand_off defers_requests = hand_off::ask;
+  bool changes_deferred_events = false;
   milliseconds longest_reminder{0};
-  milliseconds clock_skew{0};  ///< each process's wall clock is wrong by up to this
 
+  bool is_deferred(std::size_t message) const {
+    return defers_requests != hand_off::ask && message % 4 >= 2;
+  }
+  bool uses_reminders() const {
+    return uses(hand_off::reminder) || defers_requests == hand_off::reminder;
+  }
   bool uses(hand_off how) const {
     return std::any_of(stages.begin(), stages.end(),
                        [how](const stage& s) { return s.forwards == how; });
   }
   bool uses_outbox() const {
-    return std::any_of(stages.begin(), stages.end(),
+    return defers_requests != hand_off::ask ||
+           std::any_of(stages.begin(), stages.end(),
                        [](const stage& s) { return s.delivers() || s.kind == part::topic; });
   }
   bool uses_broker() const {
@@ -159,60 +122,59 @@ struct plan {
              return s.queue.most < queue_spec{}.most || s.group.inbox.most < inbox_spec{}.most;
            });
   }
-  bool has_abrupt_faults() const {
-    return std::any_of(faults.begin(), faults.end(),
-                       [](const fault& f) { return f.kind > fault_kind::rolling_restart; });
+  /// Whether a queue may delete dead letters, because they are too many or too old.
+  bool may_delete_dead_letters() const {
+    return std::any_of(stages.begin(), stages.end(), [](const stage& s) {
+      return s.queue.most < queue_spec{}.most || s.group.inbox.most < inbox_spec{}.most ||
+             s.queue.life < queue_spec{}.life;
+    });
+  }
+  /// A handler that takes this long may time out, or be killed by a graceful shutdown.
+  milliseconds shortest_timeout() const {
+    milliseconds shortest = attempt_timeout;
+    for (const stage& s : stages) {
+      shortest = std::min({shortest, s.queue.each, s.group.inbox.each});
+      if (s.guard.each > 0ms) shortest = std::min(shortest, s.guard.each);
+      if (s.group.child.shutdown != infinity)
+        shortest = std::min(shortest, s.group.child.shutdown.deadline());
+    }
+    return shortest;
   }
 };
 
-inline void describe_limits(std::ostream& out, const stage& s) {
-  if (s.has_queue())
-    out << "(in_hand " << s.queue.in_hand << ", tries " << s.queue.retry.tries << ", most "
-        << s.queue.most << ')';
-  else if (s.kind == part::guard)
-    out << "(in_hand " << s.guard.in_hand << ", each " << s.guard.each.count() << " ms)";
-  else if (s.is_keyed())
-    out << "(capacity " << s.group.child.capacity << ", most " << s.group.most << ", idle "
-        << s.group.idle.count() << " ms)";
-  else out << "(capacity " << s.group.child.capacity << ", in_hand " << s.group.in_hand << ')';
+inline void describe_options(std::ostream& out, const stage& s) {
+  if (s.kind == part::guard) return describe_options(out, s.id, s.guard);
+  if (s.kind != part::queue) describe_options(out, s.id, s.group);
+  if (s.has_queue()) describe_options(out, s.queue.id, s.queue);
 }
 
 inline void describe_outbox(std::ostream& out, const plan& p) {
-  for (const stage& s : p.stages)
-    if (p.small_limits && p.uses_outbox() && (s.is_durable() || s.kind == part::topic))
-      out << "\ninbox of " << s.id << ": in_hand " << s.group.inbox.in_hand << ", tries "
-          << s.group.inbox.retry.tries << ", most " << s.group.inbox.most;
   for (const subscription_plan& s : p.subscriptions)
     out << "\nsubscription " << s.queue.id << ": from " << node_name(s.first_node) << " on, takes "
         << s.work.count() << " ms, most " << s.queue.most << (s.is_stuck ? ", stuck" : "");
-  if (p.uses(hand_off::reminder))
-    out << "\nreminders: up to " << p.longest_reminder.count() << " ms";
+  if (p.uses_reminders()) out << "\nreminders: up to " << p.longest_reminder.count() << " ms";
   if (p.repeats_requests) out << "\nproducers: repeat with idempotency keys";
-  if (p.clock_skew > 0ms) out << "\nclocks: wrong by up to " << p.clock_skew.count() << " ms";
+  if (p.defers_requests != hand_off::ask) out << ", deferred by " << name_of(p.defers_requests);
+  if (p.changes_deferred_events) out << " with changes";
 }
 
 inline std::string describe(const plan& p) {
   std::ostringstream out;
-  out << "seed " << p.seed << ": " << p.nodes << " node(s), " << p.keys << " key(s), "
-      << (p.small_limits ? "small limits, " : "default options, ")
-      << (p.fast_detection ? "loopback" : "default") << " liveness, bursts of " << p.burst_size
-      << " in " << p.burst_duration.count() << " ms\ntopology: producer";
+  out << "seed " << p.seed << ": " << p.keys << " key(s), bursts of " << p.burst_size << " in "
+      << p.burst_duration.count() << " ms\ntopology: producer";
   for (const stage& s : p.stages) {
     out << " -> " << s.id;
-    if (p.small_limits) describe_limits(out, s);
     if (s.broker_partitions > 0) out << " [broker, " << s.broker_partitions << " partitions]";
     if (s.delivers()) out << " [" << name_of(s.forwards) << ']';
   }
+  for (const stage& s : p.stages) describe_options(out, s);
   describe_outbox(out, p);
   const handler_plan& h = p.handlers;
-  out << "\nhandlers: take " << h.work.count() << " ms of " << p.attempt_timeout.count()
-      << (h.fails ? ", fail" : "") << (h.defers ? ", not_now" : "") << (h.throws ? ", throw" : "")
+  out << "\nhandlers: take " << h.work.count() << " ms" << (h.fails ? ", fail" : "")
+      << (h.defers ? ", not_now" : "") << (h.throws ? ", throw" : "")
       << (h.overruns ? ", overrun" : "") << (h.erases ? ", erase" : "")
-      << (h.saves ? ", save_so_far" : "") << (h.has_poison ? ", poison" : "")
-      << "\nfaults:" << (p.faults.empty() ? " none\n" : "\n");
-  for (const fault& f : p.faults)
-    out << "  +" << f.delay.count() << " ms: " << name_of(f.kind) << ' ' << node_name(f.node)
-        << " for " << f.duration.count() << " ms\n";
+      << (h.saves ? ", save_so_far" : "") << (h.has_poison ? ", poison" : "");
+  describe_environment(out, p);
   return out.str();
 }
 

@@ -64,8 +64,9 @@ class safety_checker {
   /// A message may be applied twice only after a failure: by a plain actor behind a queue, or if it
   /// was published twice.
   void check_repeats() {
-    const bool flawless =
-        plan_.faults.empty() && seen_.handlers_healthy && !plan_.may_refuse_deliveries();
+    const auto is_clock_step = [](const fault& f) { return f.kind == fault_kind::clock_step; };
+    const bool flawless = std::ranges::all_of(plan_.faults, is_clock_step) &&
+                          seen_.handlers_healthy && !plan_.may_refuse_deliveries();
     std::set<std::tuple<std::size_t, std::size_t, std::size_t>> executed, applied;
     for (const execution& e : seen_.executions) {
       const stage& s = plan_.stages[e.stage];
@@ -91,7 +92,7 @@ class safety_checker {
 
   /// Two acknowledged messages with one key are first applied in order if the second was sent after
   /// the ack of the first, or if one producer sent both directly to a queue or a durable consumer.
-  /// A dead letter gives up its position, and reminders fire in any order.
+  /// A dead letter or a deferred request gives up its position, and reminders fire in any order.
   void check_order() {
     if (plan_.keys == 0 || plan_.uses(hand_off::reminder)) return;
     const stage& entry = plan_.stages.front();
@@ -103,6 +104,7 @@ class safety_checker {
     for (const execution& e : seen_.executions) {
       const request_record& request = seen_.requests[e.message];
       if (!in_consumer(e) || !request.acknowledged || !(e.applied || e.erased)) continue;
+      if (plan_.is_deferred(e.message)) continue;
       // After an erase without a receipt, the position of the first application is unknown.
       if (!skipped.insert(e.message).second || !e.applied) continue;
       for (const std::size_t other : applied[request.key]) {
@@ -115,14 +117,26 @@ class safety_checker {
     }
   }
 
-  /// A dead letter has used up its attempts after real failures, or is a suspected poison message.
+  /// No run is long enough for a message to wait for an hour, unless a clock is wrong.
+  bool may_expire(const std::string& queue, const detail::queue_letter& letter) const {
+    return std::ranges::any_of(plan_.stages, [&](const stage& s) {
+      return s.queue.id == queue && letter.died - letter.put >= s.queue.life.count() &&
+             (s.queue.life < 1h || !plan_.is_one_clock_ahead);
+    });
+  }
+
+  /// A dead letter has used up its attempts after real failures, is a suspected poison message, or
+  /// has outlived its time to live.
   void check_dead_letters() {
     const bool abrupt = plan_.has_abrupt_faults();
     for (const auto& [queue, allowed_attempts, message, letter] : seen_.dead_letters) {
       const auto code = static_cast<errc>(letter.causes.back().code);
-      const bool may_fail = abrupt || !seen_.handlers_healthy;
+      const bool may_fail =
+          abrupt || !seen_.handlers_healthy ||
+          (code == errc::timeout && plan_.has_slow_store() && plan_.shortest_timeout() <= 1s);
       if (may_fail && letter.tries >= allowed_attempts) continue;
       if (abrupt && code == errc::crashed) continue;
+      if (code == errc::expired && may_expire(queue, letter)) continue;
       report(violation_kind::needless_dead_letter, message,
              "in " + queue + " after " + std::to_string(letter.tries) +
                  " attempt(s): " + std::string{name(code)} + ": " + letter.causes.back().why);

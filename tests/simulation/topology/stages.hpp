@@ -39,12 +39,12 @@ inline inlet add_stage(children& tree, const handler_options& options) {
     case part::singleton: return any_message(tree.single<plain_handler>(s.group, options));
     case part::durable_singleton: {
       const auto to = tree.single<durable_handler>(s.group, options);
-      return {to, to, to, to};
+      return {to, to, to, to, to};
     }
     case part::keyed: return keyed_only(tree.keyed<plain_handler>(s.group, options));
     case part::durable_keyed: {
       const auto to = tree.keyed<durable_handler>(s.group, options);
-      return {to, {}, to, to};
+      return {to, {}, to, to, to};
     }
     case part::guard:
       if (has_keys) return {.keyed = tree.guard(s.guard, options.next.keyed)};

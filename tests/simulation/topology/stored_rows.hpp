@@ -72,7 +72,7 @@ class stored_rows {
 
  private:
   std::vector<std::string> keys_below(const std::string& prefix, std::size_t most) const {
-    const auto& all = target_.store.records().all();
+    const auto& all = target_.nodes.store.records().all();
     std::vector<std::string> keys;
     for (auto at = all.lower_bound(prefix);
          keys.size() < most && at != all.end() && at->first.starts_with(prefix); ++at)

@@ -26,11 +26,12 @@ inline coppice::detail::trace_scope sending(const plan& p, coppice::system& home
 inline void check_trace(const plan& p, history& seen, std::size_t message) {
   const auto expected = trace_of(p, message), actual = coppice::detail::current_context();
   if (actual ? expected && actual->trace == expected->trace && actual->sampled == expected->sampled
-             : !expected || p.uses(hand_off::reminder))
+             : !expected || p.uses_reminders())
     return;
   seen.seen_by_actors.push_back(
       {violation_kind::wrong_trace,
-       '#' + std::to_string(message) + " is handled in " +
+       '#' + std::to_string(message) + " is handled by execution " +
+           std::to_string(seen.executions.size() - 1) + " in " +
            (actual ? "the trace of #" + std::to_string(actual->trace.low) : "no trace")});
 }
 
