@@ -352,6 +352,8 @@ void cell::complete(waiting& w) {
   w.complete = true;
   if (w.waiter) {
     turn& t = *w.waiter->in;
+    // Its event was taken to be handled again, and the kill is queued behind this reply.
+    if (t.kind == turn_kind::event && !t.envelope) return;
     t.ready = w.waiter;
     resume_turn(t);
   } else if (w.resume) {
