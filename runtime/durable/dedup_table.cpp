@@ -151,7 +151,8 @@ void dedup_table::write(writer& to, std::string_view names) const {
   if (outbox.counter != 0) write_entry({"#", outbox.counter}, {});
   for (const auto& [name, r] : outbox.reminders)
     write_entry(
-        {'#' + key_segment(name), r.nonce, static_cast<std::uint64_t>(r.due), r.fingerprint}, {});
+        {'#' + key_segment(name), r.nonce, static_cast<std::uint64_t>(r.due), r.fingerprint},
+        r.schema);
   if (!names.empty()) write_entry({}, names);
 }
 
@@ -171,7 +172,7 @@ bool dedup_table::read(reader& from, std::string& names) {
       outbox.counter = e.last;
     } else if (e.node.starts_with('#') && e.node.find('/') == std::string::npos) {
       outbox.reminders[from_key_segment(std::string_view{e.node}.substr(1))] = {
-          static_cast<std::int64_t>(e.oldest), e.last, e.commit};
+          static_cast<std::int64_t>(e.oldest), e.last, e.commit, std::move(e.names)};
     } else {
       caller& c = all_.emplace_back(caller{std::move(e)});
       for (const outcome& o : c.answers) c.bytes += o.bytes.size() + answer_overhead;

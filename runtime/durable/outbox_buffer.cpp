@@ -19,6 +19,12 @@ std::uint64_t fingerprint_of(const stored_message& x) {
   return route_hash(x.event + '/' + std::to_string(x.period) + '/' + x.fields);
 }
 
+std::string schema_hash_of(const stored_message& x) {
+  std::string hash;
+  append_hex(hash, route_hash(x.shape + x.names), 8);
+  return hash;
+}
+
 }  // namespace
 
 outgoing_message message_for_inbox(std::shared_ptr<receiver_backlog> to,
@@ -69,6 +75,11 @@ std::optional<std::int64_t> outbox_buffer::due_of_same_reminder(const stored_mes
       found->second.fingerprint != fingerprint_of(x))
     return std::nullopt;
   return found->second.due;
+}
+
+bool outbox_buffer::has_same_schema(const stored_message& x) const {
+  const auto found = ledger_.reminders.find(x.reminder);
+  return found != ledger_.reminders.end() && found->second.schema == schema_hash_of(x);
 }
 
 void outbox_buffer::set_reminder(stored_message x, std::int64_t due) {
@@ -147,7 +158,8 @@ void outbox_buffer::stage_reminder(const std::string& name, std::optional<new_re
         {reminder_key(group, old.mapped().due, old.mapped().nonce, sender_), {}});
   if (!x) return;
   x->message.nonce = next_counter(now);
-  ledger_.reminders[name] = {x->due, x->message.nonce, fingerprint_of(x->message)};
+  ledger_.reminders[name] = {x->due, x->message.nonce, fingerprint_of(x->message),
+                             schema_hash_of(x->message)};
   staged_.rows.push_back({reminder_key(group, x->due, x->message.nonce, sender_),
                           row_value(outbox_row{.messages = {{0, row_value(x->message)}}})});
   earliest_due_ = earliest_due_ == 0 ? x->due : std::min(earliest_due_, x->due);

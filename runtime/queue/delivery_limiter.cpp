@@ -160,13 +160,9 @@ void delivery_limiter::give_back() {
   wake_partition(next);
 }
 
-// Dynamic thresholds, as for the buffers of a switch (Choudhury and Hahne, 1998): the share is half
-// of what is free, so one actor gets a quarter and each further one less. The last quarter is for
-// actors that have nothing in flight.
 std::uint32_t delivery_limiter::receiver_share() {
-  const std::uint32_t shared = spec.in_hand - spec.in_hand / 4;
   std::lock_guard lock{mutex_};
-  return used_ < shared ? (shared - used_ + 1) / 2 : 1;
+  return share_of_receiver(spec.in_hand, used_);
 }
 
 bool delivery_limiter::release_stalled() {

@@ -12,6 +12,7 @@
 #include <coppice/runtime/queue/reminder_sweep_private.hpp>
 #include <coppice/runtime/queue/stream_ledger_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
+#include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
 
@@ -88,6 +89,7 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
 }
 
 partition::~partition() {
+  release_blame_token(holds_token_);
   release();
   limiter_->messages -= schedule_.size();
   limiter_->dead_letters -= letters_.size();
@@ -155,15 +157,17 @@ void partition::dispatch() {
 }
 
 void partition::start_deliveries(tick now) {
+  poll_blame_token();
   for (auto next = next_message(now); next && !search_.is_full(); next = next_message(now)) {
     const std::uint64_t uncommitted = engine_.first_uncommitted();
     if (uncommitted != 0 && *next >= uncommitted) return;  // delivered with the next commit
-    if (!search_.admit(*next, schedule_.find(*next)->receiver)) {
+    if (!admit_suspect(*next)) {
       schedule_.suspend(*schedule_.take(now));
       continue;
     }
     const auto how = limiter_->enter(waiter_, now);
     awaits_permit_ = how == delivery_limiter::entry::wait;
+    if (awaits_permit_ || how == delivery_limiter::entry::breaker_open) release_blame_token(*next);
     if (awaits_permit_) return wake_at(now + permit_poll_ms);
     if (how == delivery_limiter::entry::breaker_open)
       return wake_at(std::max(limiter_->next_probe(), now + 1));

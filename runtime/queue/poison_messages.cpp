@@ -5,9 +5,11 @@
 // no longer write the record. It writes a release note beside the record instead.
 #include <coppice/runtime/queue/partition_private.hpp>
 
+#include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
+#include <utility>
 
 namespace coppice::detail {
 
@@ -15,6 +17,7 @@ namespace {
 
 /// How often, and for how long, a new owner looks for a release note that comes late.
 constexpr tick note_poll_ms = 500, note_wait_ms = 15'000;
+constexpr tick token_poll_ms = 100;
 
 }  // namespace
 
@@ -34,7 +37,35 @@ void partition::take_over() {
                    std::min<std::size_t>(limiter_->spec.in_hand, schedule_.size()));
 }
 
+/// Every partition with a suspect in flight blames it for a crash. So that only one message can be
+/// blamed repeatedly, a suspect that has been blamed before needs the node's only token.
+bool partition::admit_suspect(std::uint64_t number) {
+  if (!search_.admit(number, schedule_.find(number)->receiver)) return false;
+  if (!search_.is_blamed(number)) return true;
+  if (!queue_registry::of(here_.home()).is_blame_token_taken.exchange(true)) {
+    holds_token_ = number;
+    return true;
+  }
+  await_token_.push_back(number);
+  wake_at(here_.now() + token_poll_ms);
+  return false;
+}
+
+void partition::poll_blame_token() {
+  if (await_token_.empty()) return;
+  if (queue_registry::of(here_.home()).is_blame_token_taken)
+    return wake_at(here_.now() + token_poll_ms);
+  for (const std::uint64_t number : std::exchange(await_token_, {})) schedule_.resume(number);
+}
+
+void partition::release_blame_token(std::uint64_t number) {
+  if (holds_token_ == 0 || number != holds_token_) return;
+  holds_token_ = 0;
+  queue_registry::of(here_.home()).is_blame_token_taken = false;
+}
+
 void partition::end_search(std::uint64_t number, bool is_finished) {
+  release_blame_token(number);
   if (!search_.is_listed(number)) return;
   touch();
   early_.on_other_change();

@@ -14,6 +14,11 @@ const queue_suspect* poison_search::find(std::uint64_t number) const noexcept {
 
 bool poison_search::is_listed(std::uint64_t number) const noexcept { return find(number); }
 
+bool poison_search::is_blamed(std::uint64_t number) const noexcept {
+  const queue_suspect* const suspect = find(number);
+  return suspect && !suspect->deaths.empty();
+}
+
 bool poison_search::is_poison(std::uint64_t number) const noexcept {
   const queue_suspect* const suspect = find(number);
   return suspect && suspect->deaths.size() >= max_deaths;

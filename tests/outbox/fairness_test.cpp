@@ -119,6 +119,44 @@ TEST_CASE("the search for a poison message does not delay other reminders") {
   CHECK(s.queue("accounts.inbox").dead == 0);
 }
 
+TEST_CASE("slow actors do not fill the search for a poison message, however large `in_hand` is") {
+  crowded_site s;
+  s.spec.inbox.in_hand = 20'000;
+  s.start();
+  for (const std::string& who : numbered(2, "slow"))
+    REQUIRE(s.in_turn(who, [who](account& a) {
+      for (const std::string& name : numbered(600))
+        remind_after(a, name, 1s, slow_note{who, "slow", 30'000});
+    }));
+  REQUIRE(s.in_turn("ann", [](account& a) { remind_after(a, "r", 5s, ring{"quick"}); }));
+  s.run.advance(3s);
+  s.crash_and_start();
+  CHECK(s.until([&] { return s.quick == 1; }, 5s));
+}
+
+TEST_CASE("a poison message makes no dead letters of other partitions or queues") {
+  site s;
+  ref<slow_note> queue;
+  s.more = [&](children& top) { queue = top.queue<slow_note>("notes", s.accounts); };
+  s.start();
+  REQUIRE(s.in_turn("ann", [](account& a) {
+    remind_after(a, "r", 10ms, slow_note{"ann", "healthy", 2'000});
+  }));
+  for (const std::string& who : numbered(20))
+    REQUIRE(s.run.ask(queue, slow_note{who, "healthy", 2'000}));
+  bool is_killed = false;
+  s.how.before = [&is_killed](account&, const std::string& text) {
+    is_killed = is_killed || text == "poison";
+    return text == "poison" ? not_now("the process dies") : result<done>{done{}};
+  };
+  REQUIRE(s.run.ask(queue, slow_note{"eve", "poison", 100}));
+  for (const auto end = s.run.now() + 60s; s.run.now() < end; s.run.advance(1ms))
+    if (std::exchange(is_killed, false)) s.crash_and_start();
+  CHECK(s.queue("notes").dead == 1);
+  CHECK(s.seen_by("ann").size() == 1);
+  for (const std::string& who : numbered(20)) CHECK(s.seen_by(who).size() == 1);
+}
+
 TEST_CASE("failing reminders do not keep others out of an inbox with a small backlog limit") {
   site s;
   s.spec.inbox.most = 32;

@@ -140,3 +140,22 @@ TEST_CASE("the stored reply for an idempotency key is read with and without a fa
     CHECK(failure_kind{row.kind} == kind);
   }
 }
+
+TEST_CASE("a reminder's entry in a record ends with the hash of its event's schema") {
+  std::string golden;
+  std::ifstream{COPPICE_SOURCE_DIR "/tests/store/golden/reminder-schema-entry.txt"} >> golden;
+  detail::dedup_table table;
+  table.outbox = {5, {{"r", {1'000, 5, 7, "0123abcd"}}}};
+  std::vector<std::byte> bytes;
+  detail::writer to{bytes};
+  table.write(to, {});
+  std::string hex;
+  for (const std::byte b : bytes) detail::append_hex(hex, std::to_integer<unsigned>(b), 2);
+  CHECK(hex == golden);
+  detail::dedup_table read;
+  detail::reader from{bytes, 65'536};
+  std::string names;
+  REQUIRE(read.read(from, names));
+  CHECK(read.outbox.reminders.at("r").schema == "0123abcd");
+  CHECK(names.empty());
+}

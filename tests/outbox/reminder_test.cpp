@@ -363,3 +363,37 @@ TEST_CASE("a reminder that is early by its actor's clock is late by no more than
   CHECK(s.runs["end"][0] >= when);
   CHECK(s.runs["end"][0] < when + 50ms);
 }
+
+namespace {
+
+struct fee {
+  static constexpr std::string_view name = "test.fee";
+  int cents = 0, tax = 0;
+};
+struct swapped_fee {
+  static constexpr std::string_view name = "test.fee";
+  int tax = 0, cents = 0;
+};
+
+template <class Fee>
+class payer : public durable<history, get_history, Fee> {
+ public:
+  void started() { remind_every(*this, "fee", 1min, Fee{}); }
+  void on(const Fee&) { this->change().seen.emplace_back("fee"); }
+  history on(const get_history&) const { return this->state(); }
+};
+
+}  // namespace
+
+TEST_CASE("a periodic reminder keeps its schedule when a build moves its event's fields") {
+  site s;
+  ref<get_history> payers;
+  s.more = [&](children& top) { payers = top.keyed<payer<fee>>("payers"); };
+  s.start();
+  REQUIRE(s.run.ask(payers, get_history{"ann"}));
+  s.run.advance(150s);
+  s.more = [&](children& top) { payers = top.keyed<payer<swapped_fee>>("payers"); };
+  s.crash_and_start();
+  s.run.advance(155s);
+  CHECK(s.run.ask(payers, get_history{"ann"}).value().seen.size() == 5);
+}

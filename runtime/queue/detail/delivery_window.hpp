@@ -4,9 +4,20 @@
 #include <coppice/actors/detail/wheel.hpp>
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 
 namespace coppice::detail {
+
+/// How many deliveries one receiver may have in flight while `used` of `max` are, at least 1.
+///
+/// Dynamic thresholds, as for the buffers of a switch (Choudhury and Hahne, 1998): the share is
+/// half of what is free, so one receiver gets a quarter and each further one less. The last quarter
+/// is for receivers that have nothing in flight.
+constexpr std::uint32_t share_of_receiver(std::uint32_t max, std::size_t used) noexcept {
+  const std::uint32_t shared = max - max / 4;
+  return used < shared ? static_cast<std::uint32_t>(shared - used + 1) / 2 : 1;
+}
 
 /// How many deliveries a node keeps in flight: the queue's `in_hand`, or fewer while the consumer
 /// sheds them. Pure.

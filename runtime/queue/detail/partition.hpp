@@ -198,6 +198,11 @@ class partition final : private persister::commit_hook {
   void take_over();
   void clear_suspicion(std::uint64_t life);
   void watch_predecessor();
+  /// False: the message is a suspect that has to wait, and is resumed later.
+  bool admit_suspect(std::uint64_t number);
+  void poll_blame_token();
+  /// Does nothing unless `number` holds the token.
+  void release_blame_token(std::uint64_t number);
   /// The delivery of `number` has ended. `is_finished`: it is no longer a suspect.
   void end_search(std::uint64_t number, bool is_finished);
   void release() noexcept;
@@ -294,6 +299,8 @@ class partition final : private persister::commit_hook {
   tick check_predecessor_at_ = 0, opened_at_ = 0;
   bool owns_ = false;  ///< the record names this process, and there is no release note
   poison_search search_{state_.alone, state_.suspects};
+  std::uint64_t holds_token_ = 0;  ///< the suspect that has the node's blame token; 0: none here
+  std::vector<std::uint64_t> await_token_;
   std::uint64_t handled_ = 0, handled_before_ = 0;  ///< when the last ten seconds began
   std::uint64_t lately_ = 0;
   tick lately_since_ = 0;

@@ -27,6 +27,8 @@ class poison_search {
  public:
   /// A suspect becomes a dead letter after this many deaths.
   static constexpr std::size_t max_deaths = 3;
+  /// Watched messages in flight.
+  static constexpr std::uint32_t max_watched = 1'024;
 
   /// Both are part of the partition's record, and must outlive the search. `alone`: the message to
   /// blame for a crash; 0: none.
@@ -42,10 +44,12 @@ class poison_search {
   void on_clean_shutdown();
 
   bool is_active() const noexcept { return left_to_watch_ > 0 || !listed_.empty(); }
+  std::size_t watched() const noexcept { return watched_.size(); }
   /// Whether so many watched messages are in flight that no further message may start.
   bool is_full() const noexcept { return watched_.size() >= max_watched; }
   /// Whether the message's delivery must wait for the commit of the record.
   bool is_listed(std::uint64_t number) const noexcept;
+  bool is_blamed(std::uint64_t number) const noexcept;
   bool is_poison(std::uint64_t number) const noexcept;
 
   /// False: it is a suspect, and waits until `on_ended` returns it. `receiver`: suspects of
@@ -58,8 +62,7 @@ class poison_search {
   std::optional<std::uint64_t> on_ended(std::uint64_t number, bool is_finished);
 
  private:
-  /// These keep the record small.
-  static constexpr std::size_t max_watched = 1'024, max_listed = 8'192;
+  static constexpr std::size_t max_listed = 8'192;  ///< keeps the record small
 
   const queue_suspect* find(std::uint64_t number) const noexcept;
   void update_alone() noexcept;

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/cell.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -38,6 +39,8 @@ class queue_registry {
   void add_topic(const std::string& id, std::shared_ptr<topic_context> topic);
   /// Null if there is no such topic.
   std::shared_ptr<topic_context> find_topic(const std::string& id) const;
+  /// A message that has been blamed for a crash is in flight; see `partition::admit_suspect`.
+  std::atomic<bool> is_blame_token_taken{false};
 
  private:
   mutable std::mutex mutex_;
