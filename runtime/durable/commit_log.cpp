@@ -7,6 +7,13 @@ bool commit_log::contains(const commit_id& x) const noexcept {
   return std::find(confirmed_.begin(), confirmed_.end(), x) != confirmed_.end();
 }
 
+/// 0: none is known.
+std::uint64_t commit_log::last_number_of(std::uint64_t writer) const noexcept {
+  const auto at = std::find_if(confirmed_.begin(), confirmed_.end(),
+                               [writer](const commit_id& x) { return x.writer == writer; });
+  return at == confirmed_.end() ? 0 : at->number;
+}
+
 /// The commits of other writers than the pending commit's.
 std::size_t commit_log::others() const noexcept {
   return static_cast<std::size_t>(
@@ -35,7 +42,8 @@ commit_log::verdict commit_log::judge(const commit_log* found,
   if (found->contains(pending_)) return verdict::written;
   bool has_predecessor = false;
   for (const commit_id& x : found->confirmed_) {
-    if (contains(x)) has_predecessor = true;
+    // A store that has gone back in time has earlier commits than the known ones.
+    if (contains(x) || x.number < last_number_of(x.writer)) has_predecessor = true;
     // An earlier attempt was written although the store refused its repetition, as a full one does.
     else if (x.writer == pending_.writer) return verdict::unknown;
   }

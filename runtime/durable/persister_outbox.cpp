@@ -135,14 +135,15 @@ bool persister::intercept_stored(request_node<stored_message>* x) {
   }
   const std::int64_t now = wall_now(), early_by = found->second.due - now;
   if (early_by <= 0 || !context_.rules.check_reminder_time) return false;
-  if (message.period <= 0 || early_by <= message.period) {
+  if (message.period <= 0 || early_by <= 2 * message.period) {
     answer_stored(x, not_now(early_reminder_text(early_by, context_.node)));
     return true;
   }
-  // A clock that was ahead has scheduled it. It keeps its phase.
+  // A clock that was ahead has scheduled it. It keeps its phase, and waits at least one period
+  // because it may just have fired.
   here_.detach_in_hand();
   begin(false);
-  outbox().set_reminder(message, now + (early_by - 1) % message.period + 1);
+  outbox().set_reminder(message, now + message.period + (early_by - 1) % message.period + 1);
   turn_.adds_rows = true;
   end(new deferred_reply<stored_message>{x, done{}});
   return true;

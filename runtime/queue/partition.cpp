@@ -249,6 +249,7 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
   pending_delivery& p = *owned.release();
   p.slot = in_flight_.size();
   in_flight_.push_back(&p);
+  limiter_->last_numbers[lane_].store(state_.last, std::memory_order_relaxed);
   const event_row& e = p.what.event;
   const tick timeout = limiter_->spec.each.count();
   call_mark mark{.from = {}, .lane = name_, .event = p.number};

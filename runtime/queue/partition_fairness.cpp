@@ -22,8 +22,8 @@ bool partition::has_many_receivers() const noexcept {
 std::optional<std::uint64_t> partition::next_message(tick now) {
   if (limiter_->source.is_inbox) {
     std::uint32_t share = limiter_->receiver_share();
-    if (search_.watched() > 0)  // the places in the search are shared in the same way
-      share = std::min(share, share_of_receiver(poison_search::max_watched, search_.watched()));
+    if (search_.is_active())  // the places in the search are shared in the same way
+      share = std::min(share, share_of_receiver(poison_search::max_watched, schedule_.in_flight()));
     if (!context_of(here_).rules.share_permits) share = std::max(limiter_->spec.in_hand / 4, 1u);
     schedule_.limit_receivers(share);
   }
@@ -44,16 +44,9 @@ delivery_limiter::outcome partition::outcome_for_limiter(retry_decision how) con
 /// `p` has waited for a whole attempt timeout, perhaps behind a handler that never returns. It
 /// stays in flight, because a delivery on another node cannot be withdrawn.
 void partition::on_stalled(pending_delivery& p) {
-  if (!has_many_receivers()) return;
-  if (!p.is_stalled && limiter_->release_stalled()) {
-    p.is_stalled = true;
-    ++stalled_;
-  }
-  if (!search_.is_listed(p.number)) return;
-  in_turn([&] {
-    end_search(p.number, false);
-    dispatch();
-  });
+  if (!has_many_receivers() || p.is_stalled || !limiter_->release_stalled()) return;
+  p.is_stalled = true;
+  ++stalled_;
 }
 
 }  // namespace coppice::detail

@@ -43,7 +43,7 @@ void partition::sweep_reminders() {
   if (const tick next = sweep_->next_read()) wake_at(next);
 }
 
-/// The actor sets a reminder that it finds too far ahead for its next period.
+/// The actor sets a reminder that it finds too far ahead for an earlier period.
 void partition::adopt_swept(const store::record& page) {
   if (record_.may_suspend() || closed_) return sweep_->discard();  // as in `adopt`
   const std::vector<store::piece> ahead = sweep_->take(page, here_.now(), wall_now());

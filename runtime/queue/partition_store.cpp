@@ -107,6 +107,7 @@ void partition::open() {
   limiter_->messages += schedule_.size();
   record_.will_change();
   shape_ = shape_number(limiter_->event_schema.as_stored());
+  state_.last = std::max(state_.last, limiter_->last_numbers[lane_].load());
   take_over();
   for (store::piece& row : found.notes) {
     const char kind = row.key[base_.size()];

@@ -37,11 +37,11 @@ void partition::take_over() {
                    std::min<std::size_t>(limiter_->spec.in_hand, schedule_.size()));
 }
 
-/// Every partition with a suspect in flight blames it for a crash. So that only one message can be
-/// blamed repeatedly, a suspect that has been blamed before needs the node's only token.
+/// Every partition with a suspect in flight blames it for a crash. So that one crash makes only one
+/// dead letter, a suspect's last chance needs the node's only token.
 bool partition::admit_suspect(std::uint64_t number) {
   if (!search_.admit(number, schedule_.find(number)->receiver)) return false;
-  if (!search_.is_blamed(number)) return true;
+  if (!search_.has_last_chance(number)) return true;
   if (!queue_registry::of(here_.home()).is_blame_token_taken.exchange(true)) {
     holds_token_ = number;
     return true;

@@ -14,9 +14,9 @@ const queue_suspect* poison_search::find(std::uint64_t number) const noexcept {
 
 bool poison_search::is_listed(std::uint64_t number) const noexcept { return find(number); }
 
-bool poison_search::is_blamed(std::uint64_t number) const noexcept {
+bool poison_search::has_last_chance(std::uint64_t number) const noexcept {
   const queue_suspect* const suspect = find(number);
-  return suspect && !suspect->deaths.empty();
+  return suspect && suspect->deaths.size() + 1 >= max_deaths;
 }
 
 bool poison_search::is_poison(std::uint64_t number) const noexcept {
@@ -30,10 +30,11 @@ void poison_search::on_crash(std::uint64_t dead, std::uint64_t last, std::size_t
   last_ = last;
   left_to_watch_ = deliveries;
   const std::uint64_t blamed = std::exchange(alone_, 0);
-  if (blamed == 0) return;
-  if (!is_listed(blamed)) listed_.push_back({blamed});  // earlier releases list it only now
+  if (blamed != 0 && !is_listed(blamed))
+    listed_.push_back({blamed});  // earlier releases list it only now
   for (queue_suspect& s : listed_)
-    if (s.number == blamed && std::find(s.deaths.begin(), s.deaths.end(), dead) == s.deaths.end())
+    if ((s.number == blamed || s.deaths.empty()) &&
+        std::find(s.deaths.begin(), s.deaths.end(), dead) == s.deaths.end())
       s.deaths.push_back(dead);
 }
 
@@ -43,11 +44,7 @@ std::vector<std::uint64_t> poison_search::on_released(std::uint64_t incarnation,
   watched_.clear();
   std::erase_if(listed_, [](const queue_suspect& s) { return s.deaths.empty(); });
   if (listed_.empty()) left_to_watch_ = 0;
-  if (!is_listed(chosen_)) {
-    chosen_ = 0;
-    is_chosen_in_flight_ = false;
-  }
-  update_alone();
+  if (!is_listed(chosen_)) chosen_ = alone_ = 0;
   std::vector<std::uint64_t> resumed;
   for (const auto& [receiver, number] : std::exchange(waiting_, {})) resumed.push_back(number);
   return resumed;
@@ -73,13 +70,12 @@ bool poison_search::admit(std::uint64_t number, std::uint32_t receiver) {
 
 void poison_search::on_started(std::uint64_t number) {
   if (number == chosen_) {
-    is_chosen_in_flight_ = true;
+    alone_ = number;
   } else if (left_to_watch_ > 0 && number <= last_ && listed_.size() < max_listed) {
     --left_to_watch_;
     watched_.insert(number);
     listed_.push_back({number});
   }
-  update_alone();
 }
 
 std::optional<std::uint64_t> poison_search::on_ended(std::uint64_t number, bool is_finished) {
@@ -91,14 +87,9 @@ std::optional<std::uint64_t> poison_search::on_ended(std::uint64_t number, bool 
     if (at == waiting_.end()) at = waiting_.begin();
     if (at != waiting_.end()) next = waiting_.extract(at).value().second;
     chosen_ = next.value_or(0);
-    is_chosen_in_flight_ = false;
+    alone_ = 0;
   }
-  update_alone();
   return next;
-}
-
-void poison_search::update_alone() noexcept {
-  alone_ = is_chosen_in_flight_ ? chosen_ : watched_.size() == 1 ? *watched_.begin() : 0;
 }
 
 }  // namespace coppice::detail

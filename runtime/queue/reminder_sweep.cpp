@@ -55,7 +55,7 @@ std::vector<store::piece> reminder_sweep::take(const store::record& page, tick n
     outbox_row stored;
     if (!is_from_future(row) || !read_value(row.value, stored) || stored.messages.empty()) continue;
     const std::int64_t period = period_of_message(stored.messages.front().body);
-    if (period > 0 && time_in_key(row.key, prefix_) > limit + period) ahead.push_back(row);
+    if (period > 0 && time_in_key(row.key, prefix_) > limit + 2 * period) ahead.push_back(row);
   }
   has_found_ = has_found_ || !ahead.empty();
   cursor_ = page.rows.back().key + '\0';

@@ -12,7 +12,7 @@
 
 namespace coppice::detail {
 
-/// Finds periodic reminders that are more than one period ahead. A clock that was ahead has
+/// Finds periodic reminders that are more than two periods ahead. A clock that was ahead has
 /// scheduled them, and they would not fire again before the true time has caught up with it.
 ///
 /// A pass reads the keys of a group's future reminders. A key's nonce is at least the time at which

@@ -242,7 +242,9 @@ TEST_CASE("the timers of an actor go with it, and come back with the next event"
   };
   stage s;
   coppice::ref<knock> clocks;
-  s.plant([&](coppice::children& all) { clocks = all.keyed<clock>({.id = "clocks", .idle = 1s}); });
+  // Between two ticks, because an actor that has a tick in its mailbox is not idle.
+  s.plant(
+      [&](coppice::children& all) { clocks = all.keyed<clock>({.id = "clocks", .idle = 1050ms}); });
   CHECK(s.run.ask(clocks, knock{"1"}));
   s.run.advance(5s);
   const int first = ticks;

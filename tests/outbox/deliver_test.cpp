@@ -322,6 +322,26 @@ TEST_CASE("a clock that jumps ahead neither expires a queued message nor hastens
   CHECK(s.seen_by("ann") == texts{"1"});
 }
 
+TEST_CASE("messages that are sent after the store has gone back in time are no duplicates") {
+  site s;
+  s.start();
+  REQUIRE(s.tell("bob", "ann", {"kept"}));
+  s.run.advance(1s);
+  store::table earlier = s.store.records();
+  REQUIRE(s.tell("bob", "ann", texts(20, "lost")));
+  REQUIRE(s.in_turn("bob", [&](account& a) {
+    deliver(a, s.accounts, slow_note{"ann", "late", 2'000});
+  }));
+  s.run.advance(1s);
+  earlier.opened_after(s.store.records());
+  s.store.records() = earlier;
+  s.run.advance(70s);
+  const std::size_t before = s.seen_by("ann").size();
+  REQUIRE(s.tell("cy", "ann", numbered(10)));
+  s.run.advance(10s);
+  CHECK(s.seen_by("ann").size() == before + 10);
+}
+
 TEST_CASE("a queue refuses a partition that it does not have") {
   site s;
   ref<note> queue;

@@ -157,6 +157,30 @@ TEST_CASE("a poison message makes no dead letters of other partitions or queues"
   for (const std::string& who : numbered(20)) CHECK(s.seen_by(who).size() == 1);
 }
 
+TEST_CASE("a poison message is found although it waits behind a busy actor after each start") {
+  site s;
+  s.spec.inbox.each = 1s;
+  bool is_killed = false;
+  s.how.before = [&is_killed](account&, const std::string& text) {
+    is_killed = is_killed || text == "poison";
+    return text == "poison" ? not_now("the process dies") : result<done>{done{}};
+  };
+  s.start();
+  s.run.send(s.accounts, slow_note{"eve", "busy", 3'000});
+  REQUIRE(s.in_turn("bob", [&](account& a) {
+    deliver(a, s.accounts, slow_note{"eve", "poison", 10});
+  }));
+  int crashes = 0;
+  for (const auto end = s.run.now() + 30s; s.run.now() < end; s.run.advance(1ms)) {
+    if (!std::exchange(is_killed, false)) continue;
+    ++crashes;
+    s.crash_and_start();
+    s.run.send(s.accounts, slow_note{"eve", "busy", 3'000});
+  }
+  CHECK(crashes <= 5);
+  CHECK(s.queue("accounts.inbox").dead == 1);
+}
+
 TEST_CASE("failing reminders do not keep others out of an inbox with a small backlog limit") {
   site s;
   s.spec.inbox.most = 32;

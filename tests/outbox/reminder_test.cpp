@@ -338,7 +338,7 @@ TEST_CASE("a periodic reminder resumes after a clock that was far ahead is corre
       s.run.advance(2min + 1s);
       s.run.wall_time(s.run.wall_time() - 24h * 30);
       if (restarts) s.crash_and_start();
-      s.run.advance(10min);
+      s.run.advance(10min + period);
       s.runs.clear();
       s.run.advance(3 * period);
       CHECK(s.runs["tick"].size() == 3);
@@ -346,6 +346,17 @@ TEST_CASE("a periodic reminder resumes after a clock that was far ahead is corre
       CHECK(s.logged("wall clock that was ahead") == 1);
     }
   }
+}
+
+TEST_CASE("a clock that is set back a little does not make a periodic reminder fire again") {
+  alarm_site s;
+  s.start();
+  REQUIRE(s.in_turn("ann", [](account& a) { remind_every(a, "fee", 1h, ring{"fee"}); }));
+  s.run.advance(1h + 1s);
+  s.run.wall_time(s.run.wall_time() - 20min);
+  s.crash_and_start();
+  s.run.advance(1h);
+  CHECK(s.runs["fee"].size() == 1);
 }
 
 TEST_CASE("a reminder that is early by its actor's clock is late by no more than the difference") {

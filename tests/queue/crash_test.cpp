@@ -197,7 +197,7 @@ TEST_CASE("of many events that are in flight at each crash, only the poison is a
   second.run.advance(1s);
   CHECK(second.seen == all);  // one crash does not make them wait for each other
   store::table left = second.store.all;
-  for (int death = 0; death < 3; ++death) {
+  for (int death = 0; death < 2; ++death) {
     office next{left, {7}};
     next.run.advance(1s);
     CHECK(next.seen.contains(7));

@@ -63,6 +63,7 @@ class commit_log {
 
  private:
   bool contains(const commit_id& x) const noexcept;
+  std::uint64_t last_number_of(std::uint64_t writer) const noexcept;
   std::size_t others() const noexcept;
   std::size_t surplus() const noexcept;
 

@@ -4,8 +4,10 @@
 #include <coppice/actors/detail/attempt_gate.hpp>
 #include <coppice/actors/detail/envelope.hpp>
 #include <coppice/runtime/queue/detail/delivery_window.hpp>
+#include <coppice/runtime/queue/detail/requests.hpp>
 #include <coppice/supervision/spec.hpp>
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <deque>
@@ -89,6 +91,10 @@ class delivery_limiter {
 
   /// Partitions that deliver on this node; 0 if the node is drained or the queue is paused.
   std::atomic<std::int32_t> active_partitions{0};
+
+  /// For each partition, the newest number that its consumers may have heard of. A store that goes
+  /// back in time must not make it reuse one, because they would drop the message as a duplicate.
+  std::array<std::atomic<std::uint64_t>, queue_lanes> last_numbers{};
 
   // Totals over this node's partitions.
   std::atomic<std::uint64_t> messages{0}, dead_letters{0};

@@ -13,7 +13,7 @@ namespace coppice::detail {
 /// A message that may kill its process. Stored in the partition's record.
 struct queue_suspect {
   std::uint64_t number = 0;
-  /// The incarnation ids of the processes that died while it was the only suspect in flight.
+  /// The incarnation ids of the processes that died while it was in flight.
   std::vector<std::uint64_t> deaths{};
 };
 
@@ -21,8 +21,8 @@ struct queue_suspect {
 ///
 /// The record does not say which messages were in flight at a crash. So the first deliveries after
 /// a crash are *watched*: they run concurrently, but are listed in the record beforehand. Those
-/// that are listed at the next crash are *suspects*. One suspect is in flight at a time, beside the
-/// other messages, and is blamed if the process dies.
+/// that are listed at the next crash are *suspects*, with one death. One suspect is in flight at a
+/// time, beside the other messages, and is blamed if the process dies.
 class poison_search {
  public:
   /// A suspect becomes a dead letter after this many deaths.
@@ -30,8 +30,8 @@ class poison_search {
   /// Watched messages in flight.
   static constexpr std::uint32_t max_watched = 1'024;
 
-  /// Both are part of the partition's record, and must outlive the search. `alone`: the message to
-  /// blame for a crash; 0: none.
+  /// Both are part of the partition's record, and must outlive the search. `alone`: the suspect in
+  /// flight; 0: none.
   poison_search(std::uint64_t& alone, std::vector<queue_suspect>& listed) noexcept
       : alone_(alone), listed_(listed) {}
 
@@ -44,12 +44,12 @@ class poison_search {
   void on_clean_shutdown();
 
   bool is_active() const noexcept { return left_to_watch_ > 0 || !listed_.empty(); }
-  std::size_t watched() const noexcept { return watched_.size(); }
   /// Whether so many watched messages are in flight that no further message may start.
   bool is_full() const noexcept { return watched_.size() >= max_watched; }
   /// Whether the message's delivery must wait for the commit of the record.
   bool is_listed(std::uint64_t number) const noexcept;
-  bool is_blamed(std::uint64_t number) const noexcept;
+  /// Whether one more death would make it a dead letter.
+  bool has_last_chance(std::uint64_t number) const noexcept;
   bool is_poison(std::uint64_t number) const noexcept;
 
   /// False: it is a suspect, and waits until `on_ended` returns it. `receiver`: suspects of
@@ -65,7 +65,6 @@ class poison_search {
   static constexpr std::size_t max_listed = 8'192;  ///< keeps the record small
 
   const queue_suspect* find(std::uint64_t number) const noexcept;
-  void update_alone() noexcept;
 
   std::uint64_t& alone_;
   std::vector<queue_suspect>& listed_;  ///< the suspects, and the watched messages
@@ -73,7 +72,6 @@ class poison_search {
   std::uint64_t last_ = 0;
   std::size_t left_to_watch_ = 0;
   std::uint64_t chosen_ = 0;  ///< the suspect that may be in flight; 0: any
-  bool is_chosen_in_flight_ = false;
   std::uint32_t chosen_receiver_ = 0;
   std::set<std::pair<std::uint32_t, std::uint64_t>> waiting_;  ///< suspects, by receiver
 };

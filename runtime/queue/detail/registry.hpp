@@ -39,7 +39,7 @@ class queue_registry {
   void add_topic(const std::string& id, std::shared_ptr<topic_context> topic);
   /// Null if there is no such topic.
   std::shared_ptr<topic_context> find_topic(const std::string& id) const;
-  /// A message that has been blamed for a crash is in flight; see `partition::admit_suspect`.
+  /// A suspect has its last chance in flight; see `partition::admit_suspect`.
   std::atomic<bool> is_blame_token_taken{false};
 
  private:
