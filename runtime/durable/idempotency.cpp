@@ -58,9 +58,8 @@ deferral deferral_for(const idempotent_event& event, std::span<const std::uint64
 idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, const schema& reply,
                                  bool is_asked)
     : persister_(of), event_schema_(event.own), reply_schema_(reply), is_asked_(is_asked) {
-  // Each period of a reminder is a new request.
-  const stored_message* const stored = persister_.stored_in_turn();
-  if (event.idempotency_key.empty() || (stored && stored->period > 0)) return;
+  if (event.idempotency_key.empty()) return;
+  if (is_periodic() && event.idempotency_key.size() > max_idempotency_key_bytes) return;
   key_ = event.idempotency_key;
   if (event.failure) {
     refuse({errc::invalid,
@@ -111,6 +110,11 @@ void idempotent_turn::take_row(const store::piece& row) {
        std::any_of(stored_->deferrals.begin(), stored_->deferrals.end(),
                    [this](const deferral& sent) { return has_returned(sent); }));
   if (!is_deferred_) check_content();
+}
+
+bool idempotent_turn::is_periodic() const {
+  const stored_message* const message = persister_.stored_in_turn();
+  return message && message->period > 0;
 }
 
 bool idempotent_turn::is_from_itself() const {

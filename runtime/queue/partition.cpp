@@ -148,6 +148,7 @@ void partition::dispatch() {
   if (gate_closed && schedule_.size() > 0) wake_at(now + gate_poll_ms);
   if (closed_ || state_.paused || !limiter_->consumer || gate_closed) {
     limiter_->forget(waiter_);
+    if (wanted_.contains(holds_token_)) release_blame_token(holds_token_);  // it is not read now
     return update_gauges();
   }
   start_deliveries(now);
@@ -158,7 +159,7 @@ void partition::dispatch() {
 
 void partition::start_deliveries(tick now) {
   poll_blame_token();
-  for (auto next = next_message(now); next && !search_.is_full(); next = next_message(now)) {
+  for (auto next = next_message(now); next; next = next_message(now)) {
     const std::uint64_t uncommitted = engine_.first_uncommitted();
     if (uncommitted != 0 && *next >= uncommitted) return;  // delivered with the next commit
     if (!admit_suspect(*next)) {
@@ -191,7 +192,7 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
   e.key = known.key;  // restores it for a damaged event
   e.born = known.born;
   const std::int64_t now = wall_now();
-  if (ms_of(e.born) + limiter_->spec.life.count() < now) {
+  if (ms_of(e.born) + limiter_->spec.life.count() < now && period_of(p) == 0) {
     const clock_trust clock = check_clock(here_.home());
     if (clock == clock_trust::trusted)
       return make_dead_letter(p, errc::expired, false,

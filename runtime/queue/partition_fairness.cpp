@@ -20,13 +20,10 @@ bool partition::has_many_receivers() const noexcept {
 }
 
 std::optional<std::uint64_t> partition::next_message(tick now) {
-  if (limiter_->source.is_inbox) {
-    std::uint32_t share = limiter_->receiver_share();
-    if (search_.is_active())  // the places in the search are shared in the same way
-      share = std::min(share, share_of_receiver(poison_search::max_watched, schedule_.in_flight()));
-    if (!context_of(here_).rules.share_permits) share = std::max(limiter_->spec.in_hand / 4, 1u);
-    schedule_.limit_receivers(share);
-  }
+  if (limiter_->source.is_inbox)
+    schedule_.limit_receivers(context_of(here_).rules.share_permits
+                                  ? limiter_->receiver_share()
+                                  : std::max(limiter_->spec.in_hand / 4, 1u));
   return schedule_.peek(now);
 }
 

@@ -32,7 +32,16 @@ struct count_payments {
   using reply = takings;
 };
 
-enum class detour { reminder, own_group, queue, topic, timer, send_to_self, ask_queue };
+enum class detour {
+  reminder,
+  own_group,
+  queue,
+  topic,
+  timer,
+  send_to_self,
+  ask_queue,
+  poll_then_queue
+};
 constexpr detour stored_detours[] = {detour::reminder, detour::own_group, detour::queue,
                                      detour::topic};
 constexpr detour all_detours[] = {detour::reminder, detour::own_group, detour::queue,
@@ -80,6 +89,9 @@ class till : public durable<takings, payment, resume_payment, count_payments> {
       case detour::own_group: return deliver(*this, own_group<payment>(*this), p);
       case detour::queue: return deliver(*this, script_.queue, p);
       case detour::topic: return deliver(*this, script_.topic, p);
+      case detour::poll_then_queue:
+        if (!cancel_reminder(*this, "poll")) return remind_every(*this, "poll", 1s, p);
+        return deliver(*this, script_.queue, p);
       case detour::timer: return void(send_after(1s, p));
       case detour::send_to_self: return send(self(), p);
       case detour::ask_queue: return ask(script_.queue, p, 1min).then([](const result<done>&) {});
@@ -188,4 +200,11 @@ TEST_CASE("without the rule for deferred events, the stored reply answers them")
     REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
     CHECK(s.payments() == 0);
   }
+}
+
+TEST_CASE("a request that a periodic reminder passes on to a queue runs its handler") {
+  till_site s{{.by = detour::poll_then_queue, .deferrals = 2}};
+  REQUIRE(s.run.ask(s.tills, payment{"a", "1"}));
+  s.run.advance(10s);
+  CHECK(s.run.ask(s.tills, count_payments{"a"}).value().payments == 1);
 }

@@ -119,7 +119,7 @@ TEST_CASE("the search for a poison message does not delay other reminders") {
   CHECK(s.queue("accounts.inbox").dead == 0);
 }
 
-TEST_CASE("slow actors do not fill the search for a poison message, however large `in_hand` is") {
+TEST_CASE("the search for a poison message delays no reminder, however large `in_hand` is") {
   crowded_site s;
   s.spec.inbox.in_hand = 20'000;
   s.start();

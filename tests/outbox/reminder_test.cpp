@@ -304,6 +304,22 @@ TEST_CASE("a periodic reminder fires in each period of an outage, and leaves one
   CHECK(s.seen_by("ann").size() == 10);
 }
 
+TEST_CASE("a failing periodic reminder does not expire with the inbox's other messages") {
+  site s;
+  bool is_down = true;
+  s.how.before = [&](account&, const std::string&) {
+    return is_down ? fail("the bank is down") : result<done>{done{}};
+  };
+  s.start();
+  REQUIRE(s.in_turn("ann", [](account& a) { remind_every(a, "fee", 1min, ring{"fee"}); }));
+  s.run.advance(90s);
+  s.run.wall_time(s.run.wall_time() + 24h * 4'000);
+  s.run.advance(2h);  // until the clock is trusted again
+  is_down = false;
+  s.run.advance(5min);
+  CHECK(s.seen_by("ann").size() >= 4);
+}
+
 TEST_CASE("a periodic reminder that is blamed for crashes pauses for an hour, and then goes on") {
   site s;
   s.start();

@@ -122,6 +122,7 @@ class idempotent_turn {
   void remember(const result<R>& outcome) {
     if (key_.empty()) return;
     if (is_deferred_) return remember_deferrals(static_cast<bool>(outcome));
+    if (is_periodic()) return;  // each period is a new request
     if (!outcome) return remember_error(outcome.error());
     std::vector<std::byte> bytes;
     writer to{bytes};
@@ -138,6 +139,7 @@ class idempotent_turn {
 
   idempotent_turn(persister& of, const idempotent_event& event, const schema& reply, bool is_asked);
   void take_row(const store::piece& row);
+  bool is_periodic() const;
   bool is_from_itself() const;
   bool has_returned(const deferral& sent) const;
   void check_content();

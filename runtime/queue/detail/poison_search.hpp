@@ -27,8 +27,6 @@ class poison_search {
  public:
   /// A suspect becomes a dead letter after this many deaths.
   static constexpr std::size_t max_deaths = 3;
-  /// Watched messages in flight.
-  static constexpr std::uint32_t max_watched = 1'024;
 
   /// Both are part of the partition's record, and must outlive the search. `alone`: the suspect in
   /// flight; 0: none.
@@ -44,8 +42,6 @@ class poison_search {
   void on_clean_shutdown();
 
   bool is_active() const noexcept { return left_to_watch_ > 0 || !listed_.empty(); }
-  /// Whether so many watched messages are in flight that no further message may start.
-  bool is_full() const noexcept { return watched_.size() >= max_watched; }
   /// Whether the message's delivery must wait for the commit of the record.
   bool is_listed(std::uint64_t number) const noexcept;
   /// Whether one more death would make it a dead letter.
@@ -62,7 +58,7 @@ class poison_search {
   std::optional<std::uint64_t> on_ended(std::uint64_t number, bool is_finished);
 
  private:
-  static constexpr std::size_t max_listed = 8'192;  ///< keeps the record small
+  static constexpr std::size_t max_listed = 8'192;  ///< further messages are not watched
 
   const queue_suspect* find(std::uint64_t number) const noexcept;
 
