@@ -120,7 +120,7 @@ coppice_library(runtime_testing LAYER runtime
 
 # The command `coppice`: works on clusters, from a shell. No part of the package's libraries; what
 # it is made of is compiled once for itself and its tests.
-file(GLOB command_sources CONFIGURE_DEPENDS command/*.cpp)
+file(GLOB_RECURSE command_sources CONFIGURE_DEPENDS command/*.cpp)
 list(FILTER command_sources EXCLUDE REGEX /main\\.cpp$)
 add_library(coppice_command_parts OBJECT ${command_sources})
 target_link_libraries(coppice_command_parts PUBLIC coppice_runtime

@@ -3,11 +3,11 @@
 #include <coppice/runtime/command/backup.hpp>
 #include <coppice/runtime/command/bring_up.hpp>
 #include <coppice/runtime/command/certificates.hpp>
-#include <coppice/runtime/command/chaos_flags.hpp>
+#include <coppice/runtime/command/chaos/chaos_flags.hpp>
 #include <coppice/runtime/command/command_line.hpp>
 #include <coppice/runtime/command/groups.hpp>
 #include <coppice/runtime/command/health.hpp>
-#include <coppice/runtime/command/load_flags.hpp>
+#include <coppice/runtime/command/load/load_flags.hpp>
 #include <coppice/runtime/command/modes.hpp>
 #include <coppice/runtime/command/queues.hpp>
 #include <coppice/runtime/command/state.hpp>

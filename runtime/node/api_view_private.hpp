@@ -4,7 +4,7 @@
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/node/node_private.hpp>
 #include <coppice/runtime/queue/admin.hpp>
-#include <coppice/runtime/queue/topic_admin_private.hpp>
+#include <coppice/runtime/queue/topic/topic_admin_private.hpp>
 
 namespace coppice {
 

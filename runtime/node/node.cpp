@@ -9,7 +9,7 @@
 #include <coppice/runtime/node/node_private.hpp>
 #include <coppice/runtime/node/node_settings_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
-#include <coppice/runtime/queue/relay_private.hpp>
+#include <coppice/runtime/queue/outbox/relay_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <cstdlib>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/queue/topic_admin_private.hpp>
+#include <coppice/runtime/queue/topic/topic_admin_private.hpp>
 
 #include <cstddef>
 #include <optional>

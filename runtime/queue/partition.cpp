@@ -8,9 +8,9 @@
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/durable/early_reminder_private.hpp>
+#include <coppice/runtime/queue/broker/stream_ledger_private.hpp>
+#include <coppice/runtime/queue/outbox/reminder_sweep_private.hpp>
 #include <coppice/runtime/queue/partition_loader_private.hpp>
-#include <coppice/runtime/queue/reminder_sweep_private.hpp>
-#include <coppice/runtime/queue/stream_ledger_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 

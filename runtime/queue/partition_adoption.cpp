@@ -5,7 +5,7 @@
 
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
-#include <coppice/runtime/queue/outbox_polling_private.hpp>
+#include <coppice/runtime/queue/outbox/outbox_polling_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>

@@ -3,7 +3,7 @@
 // `partition_schedule`. See "Fairness" in docs/internals/queues.md.
 #include <coppice/runtime/queue/partition_private.hpp>
 
-#include <coppice/runtime/queue/inbox_message_private.hpp>
+#include <coppice/runtime/queue/outbox/inbox_message_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>

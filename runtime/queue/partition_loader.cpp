@@ -3,7 +3,7 @@
 
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/queue/detail/retry_policy.hpp>
-#include <coppice/runtime/queue/inbox_message_private.hpp>
+#include <coppice/runtime/queue/outbox/inbox_message_private.hpp>
 
 #include <algorithm>
 #include <memory>

@@ -4,8 +4,8 @@
 
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
-#include <coppice/runtime/queue/inbox_message_private.hpp>
-#include <coppice/runtime/queue/reminder_sweep_private.hpp>
+#include <coppice/runtime/queue/outbox/inbox_message_private.hpp>
+#include <coppice/runtime/queue/outbox/reminder_sweep_private.hpp>
 
 #include <algorithm>
 #include <memory>

@@ -4,7 +4,7 @@
 #include <coppice/runtime/queue/partition_private.hpp>
 
 #include <coppice/actors/log.hpp>
-#include <coppice/runtime/queue/stream_ledger_private.hpp>
+#include <coppice/runtime/queue/broker/stream_ledger_private.hpp>
 
 namespace coppice::detail {
 

@@ -2,7 +2,7 @@
 #include <coppice/runtime/testing/memory_store.hpp>
 
 #include <coppice/runtime/durable/detail/registry.hpp>
-#include <coppice/runtime/queue/relay_private.hpp>
+#include <coppice/runtime/queue/outbox/relay_private.hpp>
 #include <coppice/runtime/single/detail/lease_manager.hpp>
 #include <coppice/runtime/store/batch_queue_private.hpp>
 #include <coppice/runtime/store/late_change_private.hpp>

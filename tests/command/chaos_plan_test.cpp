@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/command/chaos_outages.hpp>
-#include <coppice/runtime/command/chaos_plan.hpp>
+#include <coppice/runtime/command/chaos/chaos_outages.hpp>
+#include <coppice/runtime/command/chaos/chaos_plan.hpp>
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/command/load_hosts.hpp>
+#include <coppice/runtime/command/load/load_hosts.hpp>
 
 #include <doctest/doctest.h>
 

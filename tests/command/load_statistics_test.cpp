@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/command/load_report.hpp>
-#include <coppice/runtime/command/load_statistics.hpp>
+#include <coppice/runtime/command/load/load_report.hpp>
+#include <coppice/runtime/command/load/load_statistics.hpp>
 
 #include <doctest/doctest.h>
 

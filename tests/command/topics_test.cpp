@@ -4,7 +4,7 @@
 #include <coppice/runtime/durable/detail/receiver.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
 #include <coppice/runtime/node/queue_survey_private.hpp>
-#include <coppice/runtime/queue/topic_admin_private.hpp>
+#include <coppice/runtime/queue/topic/topic_admin_private.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 
 #include <doctest/doctest.h>

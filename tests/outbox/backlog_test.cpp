@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The pure classes that bound an outbox's backlog.
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
-#include <coppice/runtime/queue/backlog_estimate_private.hpp>
-#include <coppice/runtime/queue/outbox_census_private.hpp>
+#include <coppice/runtime/queue/outbox/backlog_estimate_private.hpp>
+#include <coppice/runtime/queue/outbox/outbox_census_private.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 
 #include <doctest/doctest.h>

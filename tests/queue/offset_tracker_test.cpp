@@ -2,8 +2,8 @@
 // The pure classes behind a partitioned broker.
 #include <coppice/runtime/durable/detail/delivery_log.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
-#include <coppice/runtime/queue/stream_ledger_private.hpp>
-#include <coppice/runtime/queue/stream_owner_private.hpp>
+#include <coppice/runtime/queue/broker/stream_ledger_private.hpp>
+#include <coppice/runtime/queue/broker/stream_owner_private.hpp>
 
 #include <doctest/doctest.h>
 

@@ -5,7 +5,7 @@
 #include <coppice/actors/testing/executor.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/durable.hpp>
-#include <coppice/runtime/queue/relay_private.hpp>
+#include <coppice/runtime/queue/outbox/relay_private.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 

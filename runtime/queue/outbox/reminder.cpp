@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/queue/outbox/outgoing_private.hpp>
+
+#include <coppice/actors/time.hpp>
+#include <coppice/runtime/queue/admission_private.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+constexpr std::size_t longest_reminder_name = 100, max_reminders = 1'000;
+constexpr std::int64_t shortest_period = 10, longest_period = std::int64_t{3'650} * 86'400'000;
+
+result<void> check_reminder(const outbox_buffer& outbox, const reminder_time& when,
+                            const encoded_event& event) {
+  const auto refuse = [](errc code, std::string why) {
+    return error_access::declined(error{code, std::move(why)});
+  };
+  if (when.name.empty() || when.name.size() > longest_reminder_name)
+    return refuse(errc::invalid, "a reminder's name must have 1 to 100 bytes; this one has " +
+                                     std::to_string(when.name.size()));
+  if (when.is_periodic && (when.period < shortest_period || when.period > longest_period))
+    return refuse(errc::invalid,
+                  "a reminder's period must be from 10 ms to 10 years; this one is " +
+                      std::to_string(when.period) + " ms");
+  if (outbox.reminder_count() >= max_reminders && !outbox.has_reminder(when.name))
+    return refuse(errc::limit,
+                  "an actor can have at most 1000 reminders: keep the times in its state, and set "
+                  "one reminder for the earliest");
+  if (auto fits = check_storable(event.type, event.own, event.text(), event.failure); !fits)
+    return fits;
+  return check_turn_size(outbox, event.fields.size());
+}
+
+/// Whether a call in `started()` repeats the one that has set the reminder for `due`. Replacing a
+/// reminder that is due would cancel the delivery that has activated or restarted the actor, and
+/// would reset its attempts.
+bool is_unchanged(const reminder_time& when, std::int64_t due, std::int64_t now) {
+  if (when.is_periodic || when.due == due) return true;
+  return due <= now && (when.is_relative || when.due <= now + 1);  // times are rounded up
+}
+
+}  // namespace
+
+std::int64_t reminder_due_in(const actor_base& here, std::chrono::milliseconds delay) {
+  const std::int64_t from = reminder_ms(wall_time(here).time_since_epoch());
+  return from + std::clamp<std::int64_t>(delay.count(), 0, latest_reminder - from);
+}
+
+void set_reminder(persister& of, const reminder_time& when, const encoded_event& event) {
+  of.check_in_turn();
+  outbox_buffer& outbox = of.outbox();
+  stored_message message{of.key(),
+                         outbox.sender(),
+                         std::string{event.type.wire_name},
+                         event.own.shape,
+                         event.own.names,
+                         std::string{event.text()},
+                         std::string{when.name},
+                         0,
+                         when.period};
+  const auto earlier = of.turn_trigger() == persister::trigger::start
+                           ? outbox.due_of_same_reminder(message)
+                           : std::nullopt;
+  const bool keeps_time = earlier && is_unchanged(when, *earlier, of.wall_now());
+  // Equal bytes with another schema may be unreadable for this build, so they are written again.
+  if (keeps_time && outbox.has_same_schema(message)) return;
+  of.will_add_rows();
+  if (const auto valid = check_reminder(outbox, when, event); !valid)
+    return of.refuse_turn(valid.error());
+  outbox.set_reminder(std::move(message), keeps_time ? *earlier : when.due);
+}
+
+bool cancel_stored_reminder(persister& of, std::string_view name) {
+  if (!has_stored_reminder(of, name)) return false;
+  of.will_add_rows();
+  of.outbox().cancel_reminder(name);
+  return true;
+}
+
+bool has_stored_reminder(persister& of, std::string_view name) {
+  of.check_in_turn();
+  return of.outbox().has_reminder(name);
+}
+
+}  // namespace coppice::detail
