@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 
-// What docs/concepts/watching.md shows.
+// What docs/concepts/monitoring.md shows.
 
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/readiness.hpp>

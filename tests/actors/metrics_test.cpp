@@ -24,7 +24,7 @@ struct visitor {
 };
 struct fire {};
 
-// docs/concepts/watching.md shows it.
+// docs/concepts/monitoring.md shows it.
 class gate : public coppice::actor<visitor, fire> {
  public:
   void on(const visitor& v) {
