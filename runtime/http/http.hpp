@@ -15,9 +15,10 @@
 #include <utility>
 #include <vector>
 
-/// A small HTTP/1.1 server for a node's own affairs: health, metrics, the tree. Everything about
-/// it is bounded, and it is closed by default: without a token or certificates it listens on this
-/// machine only.
+/// HTTP `request` and `response`, the types that actors, routes and the HTTP clients exchange, and
+/// the HTTP/1.1 `server` behind both a service's listener and a node's health, metrics and
+/// management API. All of the server's resources are bounded. By default, without a token or
+/// certificates, it listens on loopback only.
 ///
 ///     coppice::http::server api{{.address = "127.0.0.1:8080"}, [](const auto& request) {
 ///       return coppice::http::response{.body = "{}"};
