@@ -265,11 +265,11 @@ int change_queue(const cluster_config& config, const queue_order& order, const t
     count = count_in(json::parse(got->body), "changed");
   } catch (const std::exception&) {  // the change succeeded even if the body is malformed
   }
-  if (order.action == "pause") to.out << order.queue << ": hands out no more events\n";
-  else if (order.action == "resume") to.out << order.queue << ": hands out its events\n";
+  if (order.action == "pause") to.out << order.queue << ": delivery is paused\n";
+  else if (order.action == "resume") to.out << order.queue << ": delivery is resumed\n";
   else
     to.out << order.queue << ": " << count
-           << (order.action == "retry" ? " dead letters are put in again\n"
+           << (order.action == "retry" ? " dead letters are enqueued again\n"
                                        : " dead letters are deleted\n");
   return 0;
 }

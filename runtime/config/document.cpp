@@ -59,10 +59,10 @@ struct translation {
 
 /// The first that fits counts.
 constexpr translation translations[] = {
-    {"key-value pair", "cannot redefine", "this key stands in its section twice; expected once"},
-    {"inline table", "cannot redefine", "this key stands in its section twice; expected once"},
+    {"key-value pair", "cannot redefine", "this key appears twice in its section; expected once"},
+    {"inline table", "cannot redefine", "this key appears twice in its section; expected once"},
     {"", "cannot redefine existing table",
-     "this section stands in the file twice; expected once, with all its keys"},
+     "this section appears twice in the file; expected once, with all its keys"},
     {"", "cannot redefine",
      "this name is already something else; expected a section to be written the same way each "
      "time"},
@@ -90,13 +90,13 @@ constexpr translation translations[] = {
     {"table header", "blank", "a section without a name"},
     {"table header", "end-of-file", "the file ends within a section's name; expected ']'"},
     {"table header", "comment or whitespace",
-     "something stands behind the section's name; expected it on a line of its own"},
+     "unexpected text after the section's name; expected it on a line of its own"},
     {"table header", "", "expected ']' behind the section's name, or \"]]\""},
     {"key-value pair", "expected '='", "expected '=' and a value behind the key"},
     {"key-value pair", "expected value", "there is no value behind '='"},
     {"key-value pair", "end-of-file", "the file ends before the value; expected '=' and a value"},
     {"key-value pair", "comment or whitespace",
-     "something stands behind the value; expected each key on a line of its own"},
+     "unexpected text after the value; expected each key on a line of its own"},
     {"key", "", "this cannot be a key; expected letters, digits, '_' and '-'"},
     {"root table", "", "expected a key, a [section] or a comment"},
     {"value", "", "this is no value; expected a number, true, false, or a text in quotes"},
@@ -104,7 +104,7 @@ constexpr translation translations[] = {
     {"time", "", "this is neither a number nor a time; expected a text in quotes"},
     {"hexadecimal floating-point", "", "this number is in hexadecimal; expected it in decimal"},
     {"", "leading zero", "a number with zeros in front; expected none"},
-    {"", "underscores", "'_' in a number may only stand between two digits"},
+    {"", "underscores", "'_' in a number is allowed only between two digits"},
     {"", "not representable", "this number is too large"},
     {"", "exceeds", "this number is too long"},
     {"", "digit", "this is no number; expected it without a unit, or a text in quotes"},

@@ -28,7 +28,7 @@ class first_look {
       if (beyond_ascii(c))
         return found(odd_space() ? "a space of an unusual kind; expected a plain one"
                      : in_value_
-                         ? "a character that may only stand in quotes; expected a text in quotes, "
+                         ? "a character that is allowed only in quotes; expected a text in quotes, "
                            "in plain ones"
                          : "outside of quotes and comments only letters, digits and signs of ASCII "
                            "are expected");

@@ -25,8 +25,9 @@ bool letter(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); }
 bool control(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7f; }
 
 std::string has(char c) {
-  if (control(c) || static_cast<unsigned char>(c) >= 0x80) return "it has a character that may not";
-  return std::string{"'"} + c + "' may not stand in it";
+  if (control(c) || static_cast<unsigned char>(c) >= 0x80)
+    return "it has a character that is not allowed";
+  return std::string{"'"} + c + "' is not allowed in it";
 }
 
 // ---- names ------------------------------------------------------------------------------------
@@ -135,7 +136,7 @@ split_address split(std::string_view text) {
   if (colon == std::string_view::npos) {
     out.wrong = "it has no port";
   } else if (text.find(':') != colon) {
-    out.wrong = "an IPv6 address stands in brackets, as in \"[::1]:7101\"";
+    out.wrong = "an IPv6 address must be in brackets, as in \"[::1]:7101\"";
   } else {
     out.host = text.substr(0, colon);
     out.port = text.substr(colon + 1);
@@ -149,7 +150,7 @@ std::string check_host_and_port(std::string_view text) {
   if (!parts.wrong.empty()) return parts.wrong;
   if (parts.bracketed) {
     if (!is_address<in6_addr>(AF_INET6, std::string{parts.host}))
-      return "what stands in brackets is no IPv6 address";
+      return "the text in brackets is not an IPv6 address";
   } else if (std::string wrong = check_host(parts.host); !wrong.empty()) {
     return wrong;
   }
@@ -187,7 +188,7 @@ std::string check_path_pattern(std::string_view text) {
     if (segment.empty()) return "a segment of it is empty";
     if (segment == "**" && end < text.size()) return "\"**\" may only be the last segment";
     if (segment != "**" && segment != "*" && segment.find('*') != std::string_view::npos)
-      return "'*' stands for a whole segment, never for a part of one";
+      return "'*' must be a whole segment, not a part of one";
     at = end + 1;
   }
   return {};
@@ -199,7 +200,7 @@ std::string check_event_pattern(std::string_view text) {
                                  : text.ends_with(".*") ? text.substr(0, text.size() - 2)
                                                         : text;
   if (exact.find('*') != std::string_view::npos)
-    return "'*' may only stand at its end, behind a '.'";
+    return "'*' is allowed only at the end, after a '.'";
   if (exact.empty() && text != "*") return "there is no name before the '.'";
   const auto unfit = [](char c) { return control(c) || c == ' ' || c == '"'; };
   if (std::any_of(exact.begin(), exact.end(), unfit))
@@ -225,7 +226,7 @@ std::string check_secret(std::string_view text) {
     if (path.empty()) return "names no file";
     return check_path(path);
   }
-  return "holds the secret itself, which may not stand in this file";
+  return "holds the secret itself, which is not allowed in this file";
 }
 
 // ---- servers ----------------------------------------------------------------------------------
@@ -305,13 +306,12 @@ std::string check_client_property(std::string_view text) {
 
 const format free_text{
     .expected = "a text without zero bytes", .check = check_free, .quotable = false};
-const format node_name{
-    .expected = "1 to 63 letters, digits and '-', which stands neither first nor last",
-    .check = check_name};
+const format node_name{.expected = "1 to 63 letters, digits and '-', with no '-' first or last",
+                       .check = check_name};
 const format label{.expected = "1 to 63 letters, digits, '-', '_' and '.'", .check = check_label};
 const format file_path{
     .expected = "the path of a file", .check = check_path, .quotable = false, .is_file = true};
-const format file_path_per_node{.expected = "the path of a file, {node} stands for the node's name",
+const format file_path_per_node{.expected = "the path of a file, where {node} is the node's name",
                                 .check = check_path_per_node,
                                 .quotable = false,
                                 .is_file = true};
@@ -326,8 +326,8 @@ const format listen_address{.expected = "\"host:port\" or \"unix:/path\"",
 const format host_and_port{.expected = "\"host:port\"", .check = check_host_and_port};
 const format path_pattern{
     .expected =
-        "a path of actors such as \"/orders/stock\", where '*' stands for any one segment "
-        "and \"**\" at the end for any number of them",
+        "a path of actors such as \"/orders/stock\", where '*' matches any one segment "
+        "and \"**\" at the end any number of them",
     .check = check_path_pattern};
 const format event_pattern{
     .expected = "an event's name, a beginning of one as in \"shop.*\", or \"*\" for all",

@@ -343,7 +343,7 @@ class file_reader {
     }
     const auto homes = homes_of(e.name);
     into_.wrong.add(
-        e.at, "the key " + shortened(e.name) + " stands before any section" +
+        e.at, "the key " + shortened(e.name) + " appears before any section" +
                   (homes.empty() ? "; expected none there" : "; it belongs to " + listed(homes)));
   }
 
