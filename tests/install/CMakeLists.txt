@@ -59,6 +59,14 @@ add_test(NAME install.check_coroutines
 set_tests_properties(install.check_coroutines PROPERTIES
                      PASS_REGULAR_EXPRESSION "wrong\\.cpp:8:  send.self.., line.text_, co_await")
 
+add_test(NAME install.check_coroutines_exemptions
+         COMMAND ${CMAKE_CTEST_COMMAND}
+                 --build-and-test ${CMAKE_CURRENT_SOURCE_DIR}/coroutines
+                 ${CMAKE_CURRENT_BINARY_DIR}/coroutine_exemptions
+                 --build-generator ${CMAKE_GENERATOR} --build-target exempt_code
+                 --build-options -Dcoppice_DIR=${package_dir}
+                                 -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER})
+
 add_test(NAME install.part_of_a_project
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/part.sh ${CMAKE_COMMAND} ${CMAKE_CXX_COMPILER}
                  ${PROJECT_SOURCE_DIR} ${CMAKE_CURRENT_BINARY_DIR}/part)
@@ -73,7 +81,7 @@ string(REPLACE " " "[ \n]+" sentence "Coppice needs CAF 0.17 and found CAF 0.18.
 set_tests_properties(install.refuses_another_caf PROPERTIES PASS_REGULAR_EXPRESSION "${sentence}")
 
 set(tests install.headers install.cmake_package install.pkg_config install.readme install.check_coroutines
-          install.refuses_another_caf)
+          install.check_coroutines_exemptions install.refuses_another_caf)
 set_tests_properties(install.start ${tests} PROPERTIES FIXTURES_REQUIRED installed)
 set_tests_properties(install.prefix install.part_of_a_project ${tests} PROPERTIES
                      TIMEOUT 300 LABELS install)

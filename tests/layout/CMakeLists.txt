@@ -43,8 +43,11 @@ set_tests_properties(layout.snippets PROPERTIES TIMEOUT 60 LABELS layout)
 add_test(NAME layout.links COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/links.sh ${PROJECT_SOURCE_DIR})
 set_tests_properties(layout.links PROPERTIES TIMEOUT 60 LABELS layout)
 
+# The two excluded files break the rules on purpose.
 add_test(NAME layout.coroutine_rules
-         COMMAND ${PROJECT_SOURCE_DIR}/cmake/coroutine_rules.sh ${PROJECT_SOURCE_DIR})
+         COMMAND ${PROJECT_SOURCE_DIR}/cmake/coroutine_rules.sh ${PROJECT_SOURCE_DIR}
+                 --exclude=${PROJECT_SOURCE_DIR}/tests/actors/coroutine_constructs_test.cpp
+                 --exclude=${PROJECT_SOURCE_DIR}/tests/compile_fail/cases.cpp)
 add_test(NAME layout.coroutine_rules_refuse_what_they_should
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_coroutines.sh)
 set_tests_properties(layout.coroutine_rules layout.coroutine_rules_refuse_what_they_should

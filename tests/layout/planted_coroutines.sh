@@ -43,4 +43,46 @@ check 1 '  while (co_await x) {'
 check 1 '  auto y = (co_await x).value();'
 check 1 '  co_return co_await x;'
 check 1 '  auto y = co_await x + co_await z;'
+
+asio='  co_await socket.async_read(in, asio::use_awaitable);'
+line='// coppice: allow-co-await'
+file='// coppice: allow-co-await-in-file'
+check 1 "$asio"
+check 0 "$asio  $line"
+check 0 "$asio  $line (Asio)"
+check 0 "  $line"$'\n'"$asio"
+check 1 "  $line"$'\n'"$asio"$'\n'"$asio"
+check 1 "$asio  $line"$'\n'"$asio"
+check 1 "$asio"$'\n'"$line"
+check 1 "  f(\"$line\", co_await x);"
+check 1 "$asio  $line-in-files"
+check 0 "$file"$'\n\n'"$asio"$'\n'"$asio"
+check 0 "$asio"$'\n'"$file"
+check 1 "say(\"$file\");"$'\n'"$asio"
+
+# reports EXPECTED ARGUMENT...: the exit code, and the places that the script prints.
+reports() {
+  local expected=$1 output actual
+  output=$("$here/../../cmake/coroutine_rules.sh" "${@:2}" 2>&1)
+  actual=$(printf '%s ' $? "$(grep -oE '[a-z]+\.[ch]pp:[0-9]+' <<<"$output")" | xargs)
+  [ "$actual" = "$expected" ] && return
+  echo "expected '$expected', got '$actual': ${*:2}"
+  failed=1
+}
+
+cd "$root" && mkdir 'my app' 'my app/asio' || exit 1
+printf '%s\n' "$line" "$asio" "$asio" >'my app/main.cpp'
+echo "$asio" | tee 'my app/asio.hpp' >'my app/asio/socket.hpp'
+reports '1 asio.hpp:1 main.cpp:3' 'my app/main.cpp'
+reports '1 main.cpp:3' '--exclude=my app/asio.hpp' "$root/my app/main.cpp"
+reports '1 asio.hpp:1 main.cpp:3' '--exclude=my app/asio' 'my app'
+reports 0 '--exclude=my app/' 'my app'
+reports 2 '--exclude=my app/missing.hpp' 'my app'
+echo "$file" >>'my app/asio.hpp'
+reports '1 main.cpp:3' 'my app/main.cpp'
+
+advice=$("$here/../../cmake/coroutine_rules.sh" 'my app')
+for exemption in "\`$line\`" "\`$file\`" EXCLUDE; do
+  [[ $advice == *"$exemption"* ]] || { echo "the error does not mention $exemption"; failed=1; }
+done
 exit $failed
