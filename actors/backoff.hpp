@@ -11,12 +11,17 @@
 /// Retries with exponential backoff: three parameters, the same wherever something is retried.
 ///
 ///     shop.add<poller>({.id = "poller", .backoff = {}});                      // the defaults
-///     shop.add<poller>({.id = "poller", .backoff = {.first = 1s, .tries = 50}});
+///     shop.add<poller>({.id = "poller", .backoff = {.initial_delay = 1s, .max_attempts = 50}});
 ///
-/// Each delay is twice the previous one, up to `most`. Jitter then shortens it by up to half, so
-/// that things that failed together do not retry together.
+/// Each delay is twice the previous one, up to `max_delay`. Jitter then shortens it by up to half,
+/// so that things that failed together do not retry together.
 namespace coppice {
 
+namespace detail {
+struct retry_options;
+}
+
+/// `retry_options` with the field names of earlier releases.
 struct backoff {
   /// The delay after the first failure. 1 ms to 1 h.
   std::chrono::milliseconds first{100};
@@ -27,7 +32,31 @@ struct backoff {
   std::uint32_t tries = 10;
 
   bool operator==(const backoff&) const = default;
+  constexpr operator detail::retry_options() const noexcept;
 };
+
+/// Named by actors/retry.hpp. The defaults are those of `backoff`.
+struct detail::retry_options {
+  /// The delay after the first failure. 1 ms to 1 h.
+  std::chrono::milliseconds initial_delay = backoff{}.first;
+  /// `initial_delay` to 24 h.
+  std::chrono::milliseconds max_delay = backoff{}.most;
+  /// 1 to 1,000,000. A queue makes this many attempts. A guard and a supervisor make this many
+  /// after the first failure.
+  std::uint32_t max_attempts = backoff{}.tries;
+
+  bool operator==(const retry_options&) const = default;
+  constexpr bool operator==(const backoff& other) const noexcept {
+    return other == static_cast<backoff>(*this);
+  }
+  constexpr operator backoff() const noexcept {
+    return {.first = initial_delay, .most = max_delay, .tries = max_attempts};
+  }
+};
+
+constexpr backoff::operator detail::retry_options() const noexcept {
+  return {.initial_delay = first, .max_delay = most, .max_attempts = tries};
+}
 
 /// Means that retries are immediate, or that there are none. No valid backoff equals it.
 inline constexpr backoff no_backoff{std::chrono::milliseconds{0}, std::chrono::milliseconds{0}, 0};
@@ -42,15 +71,16 @@ inline result<void> validate(const backoff& b, const std::string& whose) {
     return std::to_string(time.count()) + " ms";
   };
   if (b.first < std::chrono::milliseconds{1} || b.first > longest_first)
-    return error{errc::invalid, whose + " has an initial delay of " + ms(b.first) +
+    return error{errc::invalid, whose + " has an `initial_delay` (`first`) of " + ms(b.first) +
                                     ": choose 1 ms to " + ms(longest_first) + " (1 h)"};
   if (b.most < b.first || b.most > longest)
-    return error{errc::invalid, whose + " has a maximum delay of " + ms(b.most) + ": choose " +
-                                    ms(b.first) + " (the initial delay) to " + ms(longest) +
-                                    " (24 h)"};
+    return error{errc::invalid, whose + " has a `max_delay` (`most`) of " + ms(b.most) +
+                                    ": choose " + ms(b.first) + " (the initial delay) to " +
+                                    ms(longest) + " (24 h)"};
   if (b.tries < 1 || b.tries > most_tries)
-    return error{errc::invalid, whose + " allows " + std::to_string(b.tries) +
-                                    " tries: choose 1 to " + std::to_string(most_tries)};
+    return error{errc::invalid, whose + " has a `max_attempts` (`tries`) of " +
+                                    std::to_string(b.tries) + ": choose 1 to " +
+                                    std::to_string(most_tries)};
   return {};
 }
 

@@ -40,6 +40,14 @@ function(coppice_library component)
   target_compile_features(${target} PUBLIC cxx_std_20)
   target_link_libraries(${target} PUBLIC ${arg_LINKS})
 
+  # <coppice/coppice.hpp> is above the layers' folders. It is not in the file set, which would
+  # install the link instead of the file.
+  if(component STREQUAL "runtime")
+    set(umbrella ${PROJECT_SOURCE_DIR}/runtime/coppice.hpp)
+    file(CREATE_LINK ${umbrella} ${root}/coppice/coppice.hpp SYMBOLIC)
+    install(FILES ${umbrella} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/coppice)
+  endif()
+
   install(TARGETS ${target} EXPORT ${target}
           ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR}
           FILE_SET HEADERS DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})

@@ -3,9 +3,11 @@
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/supervision/decision.hpp>
+#include <coppice/supervision/detail/options.hpp>
 #include <coppice/supervision/spec.hpp>
 
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -221,6 +223,17 @@ detail::start_child_call start_child(child_spec spec, As&&... arguments) {
 inline detail::start_child_call start_supervisor(child_spec spec,
                                                  std::function<void(children&)> build) {
   return {std::move(spec), {nullptr, {}, nullptr, std::move(build)}};
+}
+
+/// The same calls with `child_options`. See the overloads of `children` for their form.
+template <class T, class... As, std::same_as<detail::child_options> Options = detail::child_options>
+detail::start_child_call start_child(const Options& options, As&&... arguments) {
+  return start_child<T>(static_cast<child_spec>(options), std::forward<As>(arguments)...);
+}
+template <std::same_as<detail::child_options> Options = detail::child_options>
+detail::start_child_call start_supervisor(const Options& options,
+                                          std::function<void(children&)> build) {
+  return start_supervisor(static_cast<child_spec>(options), std::move(build));
 }
 
 /// What every supervisor accepts.

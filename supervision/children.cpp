@@ -252,7 +252,8 @@ detail::cell* children::add_group(const detail::actor_type& type, const group_sp
     throw bad_result{
         error{errc::invalid, "group \"" + spec.id +
                                  "\": a pool grows while requests wait for a free replica, so "
-                                 "`max_copies` requires `in_hand`: set it, as in .in_hand = 1"}};
+                                 "`max_replicas` (`max_copies`) requires `max_in_flight` "
+                                 "(`in_hand`): set it, as in .max_in_flight = 1"}};
   using made_of =
       detail::factory<detail::group, detail::supervisor_place, builder, detail::pool_setup>;
   constexpr const detail::factory_type& made_by =
@@ -323,7 +324,8 @@ dynamic_spec children::keyed_spec(const group_spec& spec) const {
     throw bad_result{
         error{errc::invalid, "group \"" + spec.id +
                                  "\": a keyed group has one actor for each key; "
-                                 "`max_copies`, `copies` and `in_hand` are for replicas"}};
+                                 "`max_replicas` (`max_copies`), `replicas` (`copies`) and "
+                                 "`max_in_flight` (`in_hand`) are for replicas"}};
   if (spec.child.own_thread && spec.most > 1)
     throw bad_result{error{
         errc::invalid,

@@ -3,12 +3,14 @@
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/supervision/calls.hpp>
+#include <coppice/supervision/detail/options.hpp>
 #include <coppice/supervision/detail/supervisor.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
 #include <coppice/supervision/guard/detail/guard.hpp>
 #include <coppice/supervision/modes/detail/mode_flag.hpp>
 
+#include <concepts>
 #include <functional>
 #include <memory>
 #include <span>
@@ -222,14 +224,14 @@ class children {
   /// Adds a group: several actors of one class behind one address. The holder of the ref sends and
   /// asks as if it were a single actor's.
   ///
-  ///     auto stock = shop.replicas<inventory>({.id = "stock", .copies = 4}, "stock.db");
+  ///     auto stock = shop.replicas<inventory>({.id = "stock", .replicas = 4}, "stock.db");
   ///     auto files = shop.replicas<archive>(
-  ///         {.id = "files", .copies = 4, .in_hand = 1, .child = {.own_thread = true}});
+  ///         {.id = "files", .replicas = 4, .max_in_flight = 1, .child = {.own_thread = true}});
   ///
   /// An ask goes to one of the copies. If that goes down before it has begun with it, it goes to
   /// another one; while none is free it waits, within its deadline. An event without an answer goes
-  /// to one copy, or to all if it says `static constexpr bool to_all = true;`. With `max_copies`,
-  /// the number of replicas follows the load.
+  /// to one copy, or to all if it says `static constexpr bool to_all = true;`. With
+  /// `max_replicas`, the number of replicas follows the load.
   template <class T, class... As>
   typename T::address replicas(const group_spec& spec, As&&... arguments) {
     static_assert(T::template events<detail::group_words>::are_right);
@@ -260,7 +262,7 @@ class children {
   ///     coppice::ref<visit> pages = site.keyed<page>("pages");
   ///
   /// The ref takes the events that have a key; others are the actor's own, a timer's say. What one
-  /// of these actors knows is gone when it is put away, see `group_spec::idle`, or ends: derive it
+  /// of these actors knows is gone when it is put away, see `passivate_after`, or ends: derive it
   /// from `coppice::durable` to keep it.
   template <class T, class... As>
   keyed_ref<T> keyed(const group_spec& spec, As&&... arguments) {
@@ -290,12 +292,12 @@ class children {
   /// Adds an actor of which there is one in the whole cluster: it runs on one of the nodes, and on
   /// another one when that is lost or leaves.
   ///
-  ///     top.single<nightly>("nightly", bills);
+  ///     top.singleton<nightly>("nightly", bills);
   ///
   /// The ref takes the events that have a `name`; others are the actor's own. Derived from
   /// `coppice::durable` it keeps its state, and two that take themselves for it for a moment do no
   /// harm. Any other is there once at a time, but what its handler does may happen late: see
-  /// `single_actor::term`.
+  /// `fencing_token`.
   ///
   /// Needs `#include <coppice/runtime/single/single.hpp>`.
   template <class T, class... As>
@@ -316,6 +318,15 @@ class children {
     spec.id = id;
     return single<T>(spec, std::forward<As>(arguments)...);
   }
+  /// The standard name of `single`. See runtime/single/singleton.hpp.
+  template <class T, class... As>
+  single_ref<T> singleton(const group_spec& spec, As&&... arguments) {
+    return single<T>(spec, std::forward<As>(arguments)...);
+  }
+  template <class T, class... As>
+  single_ref<T> singleton(std::string_view id, As&&... arguments) {
+    return single<T>(id, std::forward<As>(arguments)...);
+  }
 
   /// Puts a queue in front of a consumer, which may be any ref: an ask of the queue's ref is
   /// answered when the event is written down, and the consumer is asked when it can be.
@@ -323,7 +334,7 @@ class children {
   ///     auto payments = top.queue("payments", top.keyed<account>("accounts"));    // ref<paid>
   ///
   /// Answering acknowledges. After an error or a crash the event comes back after a pause, and
-  /// after `queue_spec::retry.tries` of them it is a dead letter; `not_now` uses up none. Events
+  /// after `retry.max_attempts` of them it is a dead letter; `retry_later` uses up none. Events
   /// with one `key` are handled in their order, one after another. With `ref<E>{}` a node only
   /// puts.
   ///
@@ -401,11 +412,12 @@ class children {
   /// that actor's, and need not know how to try again.
   ///
   ///     auto bank = shop.guard("bank", provider);    // ref<charge> in, ref<charge> out
-  ///     auto bank = shop.guard({.id = "bank", .each = 2s, .in_hand = 16}, provider);
+  ///     auto bank = shop.guard({.id = "bank", .attempt_timeout = 2s, .max_in_flight = 16},
+  ///     provider);
   ///
   /// In this order: as many tries at a time, and in a second, as the spec says; a breaker, which
   /// answers `parked` at once while all fail; the try; a pause; and the next try. An ask is
-  /// repeated that was not executed, or whose handler said `not_now`. One that may have been
+  /// repeated that was not executed, or whose handler said `retry_later`. One that may have been
   /// executed is repeated only if its event says `static constexpr bool idempotent = true;`, or has
   /// a const member function of that name. What a handler answers, `fail` too, is the answer.
   ///
@@ -439,6 +451,89 @@ class children {
   ///
   ///     coppice::mode basic = top.mode({.id = "basic", .when = {tips, mail}});
   detail::mode_flag mode(const mode_spec& spec);
+
+  /// The same calls with the structs of supervision/options.hpp:
+  ///
+  ///     top.replicas<archive>({.id = "files", .replicas = 4, .max_in_flight = 1});
+  ///
+  /// `Options` is a template parameter so that each overload is less specialised than the one for
+  /// the spec. A list that fits both structs, such as `{.id = "a"}`, is then not ambiguous.
+  template <class T, class... As,
+            std::same_as<detail::child_options> Options = detail::child_options>
+  typename T::address add(const Options& options, As&&... arguments) {
+    return add<T>(static_cast<child_spec>(options), std::forward<As>(arguments)...);
+  }
+  template <std::same_as<detail::child_options> Options = detail::child_options>
+  supervisor_ref supervise(const Options& options, builder build) {
+    return supervise(static_cast<child_spec>(options), std::move(build));
+  }
+  template <detail::builds<children&> F,
+            std::same_as<detail::child_options> Options = detail::child_options>
+  supervisor_ref supervise(const Options& options, const F& build) {
+    return supervise(static_cast<child_spec>(options), build);
+  }
+  template <class F, std::same_as<detail::child_options> Options = detail::child_options>
+  auto subtree(const Options& options, F&& build) {
+    return subtree(static_cast<child_spec>(options), std::forward<F>(build));
+  }
+  template <class T, class E, class... As,
+            std::same_as<detail::dynamic_options> Options = detail::dynamic_options>
+  dynamic_ref<E> dynamic(const Options& options, As&&... fixed) {
+    return dynamic<T, E>(static_cast<dynamic_spec>(options), std::forward<As>(fixed)...);
+  }
+  template <class E, detail::builds<children&, const E&> F,
+            std::same_as<detail::dynamic_options> Options = detail::dynamic_options>
+  dynamic_ref<E> dynamic(const Options& options, const F& build) {
+    return dynamic<E>(static_cast<dynamic_spec>(options), build);
+  }
+  template <class T, class... As,
+            std::same_as<detail::group_options> Options = detail::group_options>
+  typename T::address replicas(const Options& options, As&&... arguments) {
+    return replicas<T>(static_cast<group_spec>(options), std::forward<As>(arguments)...);
+  }
+  template <class T, class... As,
+            std::same_as<detail::group_options> Options = detail::group_options>
+  keyed_ref<T> keyed(const Options& options, As&&... arguments) {
+    return keyed<T>(static_cast<group_spec>(options), std::forward<As>(arguments)...);
+  }
+  template <class T, class... As,
+            std::same_as<detail::group_options> Options = detail::group_options>
+  single_ref<T> single(const Options& options, As&&... arguments) {
+    return single<T>(static_cast<group_spec>(options), std::forward<As>(arguments)...);
+  }
+  template <class T, class... As,
+            std::same_as<detail::group_options> Options = detail::group_options>
+  single_ref<T> singleton(const Options& options, As&&... arguments) {
+    return singleton<T>(static_cast<group_spec>(options), std::forward<As>(arguments)...);
+  }
+  template <class E, std::same_as<detail::queue_options> Options = detail::queue_options>
+  ref<E> queue(const Options& options, const ref<E>& consumer) {
+    return queue<E>(static_cast<queue_spec>(options), consumer);
+  }
+  template <class E = void, class... Es,
+            std::same_as<detail::queue_options> Options = detail::queue_options>
+    requires(sizeof...(Es) > 1)
+  auto queue(const Options& options, const ref<Es...>& consumer) {
+    return queue<E>(static_cast<queue_spec>(options), consumer);
+  }
+  template <class E, std::same_as<detail::group_options> Options = detail::group_options>
+  ref<E> topic(const Options& options) {
+    return topic<E>(static_cast<group_spec>(options));
+  }
+  template <class E, class... Cs,
+            std::same_as<detail::queue_options> Options = detail::queue_options>
+  void subscribe(const Options& options, const ref<E>& of_topic, const ref<Cs...>& consumer) {
+    subscribe(static_cast<queue_spec>(options), of_topic, consumer);
+  }
+  template <class... Es, std::same_as<detail::guard_options> Options = detail::guard_options>
+  ref<Es...> guard(const Options& options, const ref<Es...>& to) {
+    return guard(static_cast<guard_spec>(options), to);
+  }
+  template <class F, class... Es,
+            std::same_as<detail::guard_options> Options = detail::guard_options>
+  ref<Es...> guard(const Options& options, const ref<Es...>& to, F is_failure) {
+    return guard(static_cast<guard_spec>(options), to, std::move(is_failure));
+  }
 
  private:
   friend class supervisor;

@@ -152,8 +152,8 @@ result<void> validate(const dynamic_spec& spec) {
     return invalid("child \"" + spec.own.id +
                    "\": a dynamic supervisor's children cannot be significant: they come and go");
   if (spec.most < 1 || spec.most > most_children)
-    return invalid("child \"" + spec.own.id + "\": at most " + std::to_string(spec.most) +
-                   " children: choose 1 to " + std::to_string(most_children));
+    return invalid("child \"" + spec.own.id + "\": `max_children` (`most`) is " +
+                   std::to_string(spec.most) + ": choose 1 to " + std::to_string(most_children));
   return {};
 }
 
@@ -162,23 +162,22 @@ result<void> validate(const group_spec& spec) {
   if (auto own = validate(child_spec{.id = spec.id}); !own) return own;
   const std::string group = "group \"" + spec.id + "\": ";
   if (spec.copies < 1 || spec.copies > most_copies)
-    return invalid(group + std::to_string(spec.copies) + " copies: choose 1 to " +
-                   std::to_string(most_copies));
+    return invalid(group + "`replicas` (`copies`) is " + std::to_string(spec.copies) +
+                   ": choose 1 to " + std::to_string(most_copies));
   if (spec.in_hand > largest_capacity)
-    return invalid(group + "a replica is given " + std::to_string(spec.in_hand) +
-                   " asks at a time: choose 1 to " + std::to_string(largest_capacity) +
-                   ", or 0 for any number");
+    return invalid(group + "`max_in_flight` (`in_hand`) is " + std::to_string(spec.in_hand) +
+                   ": choose 1 to " + std::to_string(largest_capacity) + ", or 0 for any number");
   if (spec.max_copies != 0 && (spec.max_copies < spec.copies || spec.max_copies > most_copies))
-    return invalid(group + "`max_copies` is " + std::to_string(spec.max_copies) + ": choose " +
-                   std::to_string(spec.copies) + " (`copies`) to " + std::to_string(most_copies) +
-                   ", or 0 for a fixed size");
+    return invalid(group + "`max_replicas` (`max_copies`) is " + std::to_string(spec.max_copies) +
+                   ": choose " + std::to_string(spec.copies) + " (`replicas`) to " +
+                   std::to_string(most_copies) + ", or 0 for a fixed size");
   if (auto wait = validate_max_wait(group, spec.max_wait); !wait) return wait;
   constexpr std::uint32_t most_actors = 1'000'000;
   if (spec.most < 1 || spec.most > most_actors)
-    return invalid(group + "at most " + std::to_string(spec.most) + " actors: choose 1 to " +
-                   std::to_string(most_actors));
+    return invalid(group + "`capacity` (`most`) is " + std::to_string(spec.most) +
+                   ": choose 1 to " + std::to_string(most_actors));
   if (!within(spec.idle, milliseconds{100}))
-    return invalid(group + range("the idle time", spec.idle, milliseconds{100}));
+    return invalid(group + range("`passivate_after` (`idle`)", spec.idle, milliseconds{100}));
   if (spec.child.restart == restart::temporary)
     return invalid(group +
                    "its replicas are temporary, but a replica that ends is always restarted: make "
@@ -206,13 +205,13 @@ result<void> validate(const guard_spec& spec) {
   if (spec.breaker != no_backoff)
     if (auto breaker = validate(spec.breaker, guard + "its breaker"); !breaker) return breaker;
   if (spec.each != milliseconds{0} && !within(spec.each, milliseconds{1}))
-    return invalid(range(guard + "the attempt timeout (`each`)", spec.each, milliseconds{1}) +
+    return invalid(range(guard + "`attempt_timeout` (`each`)", spec.each, milliseconds{1}) +
                    ", or 0 to use the rest of the caller's deadline");
   if (spec.in_hand > largest_capacity)
-    return invalid(guard + std::to_string(spec.in_hand) + " asks in flight: choose 1 to " +
-                   std::to_string(largest_capacity) + ", or 0 for any number");
+    return invalid(guard + "`max_in_flight` (`in_hand`) is " + std::to_string(spec.in_hand) +
+                   ": choose 1 to " + std::to_string(largest_capacity) + ", or 0 for any number");
   if (spec.per_second > most_per_second)
-    return invalid(guard + std::to_string(spec.per_second) + " asks a second: choose 1 to " +
+    return invalid(guard + "`per_second` is " + std::to_string(spec.per_second) + ": choose 1 to " +
                    std::to_string(most_per_second) + ", or 0 for any number");
   return validate_max_wait(guard, spec.max_wait);
 }
@@ -223,16 +222,16 @@ result<void> validate(const queue_spec& spec) {
   const std::string queue = "queue \"" + spec.id + "\": ";
   if (auto retry = validate(spec.retry, queue + "its retry"); !retry) return retry;
   if (!within(spec.each, milliseconds{10}))
-    return invalid(queue + range("the attempt timeout (`each`)", spec.each, milliseconds{10}));
+    return invalid(queue + range("`attempt_timeout` (`each`)", spec.each, milliseconds{10}));
   if (spec.life < milliseconds{1'000} || spec.life > longest_life)
-    return invalid(queue + "its events live for " + std::to_string(spec.life.count()) +
+    return invalid(queue + "`time_to_live` (`life`) is " + std::to_string(spec.life.count()) +
                    " ms: choose 1000 ms to " + std::to_string(longest_life.count()) +
                    " ms (10 years)");
   if (spec.in_hand < 1 || spec.in_hand > largest_capacity)
-    return invalid(queue + std::to_string(spec.in_hand) + " events in flight: choose 1 to " +
-                   std::to_string(largest_capacity));
+    return invalid(queue + "`max_in_flight` (`in_hand`) is " + std::to_string(spec.in_hand) +
+                   ": choose 1 to " + std::to_string(largest_capacity));
   if (spec.most < lanes || spec.most > most_events)
-    return invalid(queue + "at most " + std::to_string(spec.most) + " events: choose " +
+    return invalid(queue + "`capacity` (`most`) is " + std::to_string(spec.most) + ": choose " +
                    std::to_string(lanes) + " to " + std::to_string(most_events));
   return {};
 }

@@ -113,12 +113,12 @@ class durable : public actor<Es...> {
   using milliseconds = actor_base::milliseconds;
 
   durable()
-      : keeper_(*this->cell_, detail::codec_for(state_, (detail::may_be_old<Es>() || ...)),
+      : keeper_(*this->cell_, detail::codec_for(state_, (detail::allows_stale_read<Es>() || ...)),
                 &detail::reply_schema_among<Es...>) {}
 
   const State& state() const noexcept { return state_; }
   /// Returns the state for modification. The reference is valid until the turn ends, even after a
-  /// `co_await` or `save_so_far`.
+  /// `co_await` or `commit`.
   State& change() {
     keeper_.lend();
     return state_;
@@ -129,11 +129,7 @@ class durable : public actor<Es...> {
     state_ = State{};
     keeper_.watch_state();
   }
-  /// Commits the changes so far and releases the sends, even if the rest of the handler fails.
-  /// After a failure, the event is handled again from the start, with the saved state.
-  ///
-  ///     auto saved = save_so_far();
-  ///     co_await saved;
+  /// The name of `commit(*this)` in earlier releases; see commit.hpp.
   task<> save_so_far() { return keeper_.save(); }
   /// This actor's key in its group.
   const std::string& key() const noexcept { return keeper_.key(); }

@@ -189,7 +189,8 @@ void persister::ask(cell* to, request* x, waiting& w, std::int64_t ms) {
 }
 
 task<> persister::save() {
-  if (!in_turn()) throw std::logic_error{"`save_so_far` can be called only in a handler"};
+  if (!in_turn())
+    throw std::logic_error{"`commit` (`save_so_far`) can be called only in a handler"};
   if (refusal_) {
     roll_back(here_.take_waiting_event(), turn_, *refusal_);
     idle_wait never;  // the incarnation ends instead

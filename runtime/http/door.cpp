@@ -29,13 +29,13 @@ constexpr milliseconds kept_open{75'000};
 
 const door_options& checked(const door_options& o) {
   const auto refuse = [](const std::string& text) {
-    throw bad_result{error{errc::invalid, "an HTTP door's " + text}};
+    throw bad_result{error{errc::invalid, "an HTTP listener's " + text}};
   };
   constexpr std::size_t most = 60'000;
   if (o.connections < 1 || o.connections > most)
     refuse("connections are " + std::to_string(o.connections) + ": choose 1 to 60000");
   if (o.in_hand < 1 || o.in_hand > most)
-    refuse("in_hand is " + std::to_string(o.in_hand) + ": choose 1 to 60000");
+    refuse("`max_in_flight` (`in_hand`) is " + std::to_string(o.in_hand) + ": choose 1 to 60000");
   if (o.deadline < milliseconds{10} || o.deadline > std::chrono::hours{24})
     refuse("deadline is " + std::to_string(o.deadline.count()) +
            " ms: choose 10 ms to 86400000 ms (24 h)");

@@ -23,9 +23,11 @@
 ///       }
 ///     };
 ///     ...
-///     const auto greeters = top.replicas<greeter>({.id = "greeters", .copies = 4});
-///     top.add<coppice::http::door>({.id = "door", .backoff = {}}, coppice::http::door_options{},
-///                                  greeters);
+///     const auto greeters = top.replicas<greeter>({.id = "greeters", .replicas = 4});
+///     top.add<coppice::http::listener>({.id = "listener", .backoff = {}},
+///                                      coppice::http::listener_options{}, greeters);
+///
+/// listener.hpp declares these standard names. This header has those of earlier releases.
 ///
 /// Errors map to statuses: `failed` to 400 with the handler's message, or by its `failure_kind` to
 /// 404, 409 or 403; a request that was not executed, including `later`, to 503 with `Retry-After:

@@ -18,7 +18,7 @@
 #include <type_traits>
 #include <utility>
 
-/// A cluster singleton: one actor in the whole cluster. See `children::single`.
+/// A cluster singleton: one actor in the whole cluster. See singleton.hpp for the standard names.
 ///
 /// Two instances never start handling an event at the same time. However, a paused instance may
 /// still finish a side effect after its successor has started: a machine that was suspended inside
@@ -38,6 +38,8 @@ namespace detail {
 /// The term of the singleton that this thread is constructing.
 std::uint64_t& term_under_construction() noexcept;
 
+struct fencing_token_access;
+
 }  // namespace detail
 
 /// Base class for a singleton that needs its fencing token. Other singletons can be plain actors.
@@ -50,10 +52,19 @@ class single_actor : public actor<Es...> {
   std::uint64_t term() const noexcept { return term_; }
 
  private:
+  friend struct detail::fencing_token_access;
+
   const std::uint64_t term_;
 };
 
 namespace detail {
+
+struct fencing_token_access {
+  template <class... Es>
+  static std::uint64_t of(const single_actor<Es...>& singleton) noexcept {
+    return singleton.term_;
+  }
+};
 
 template <class... Es>
 void as_single_actor(const single_actor<Es...>*);

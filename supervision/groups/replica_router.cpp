@@ -229,7 +229,8 @@ std::string group::router::why_none() const {
                                  [](const candidate& c) { return c.how != condition::out; });
   std::string text = "of " + std::to_string(copies()) + " local replicas, " + std::to_string(run) +
                      (run == 1 ? " is running" : " are running");
-  if (run > 0 && in_hand_ > 0) text += ", with an `in_hand` limit of " + std::to_string(in_hand_);
+  if (run > 0 && in_hand_ > 0)
+    text += ", with a `max_in_flight` (`in_hand`) of " + std::to_string(in_hand_);
   text += "; other nodes that run it: " + std::to_string(elsewhere_.size());
   if (drained_ > 0) text += ", and drained: " + std::to_string(drained_);
   return text;

@@ -168,8 +168,8 @@ TEST_CASE("a keyed group that cannot be is refused") {
     CAPTURE(text);
     CHECK(text.find(part) != std::string::npos);
   };
-  says(refusal({.id = "a", .copies = 2}), "`copies` and `in_hand` are for replicas");
-  says(refusal({.id = "a", .idle = 1ms}), "the idle time");
+  says(refusal({.id = "a", .copies = 2}), "and `max_in_flight` (`in_hand`) are for replicas");
+  says(refusal({.id = "a", .idle = 1ms}), "`passivate_after` (`idle`)");
   says(refusal({.id = "a", .most = 0}), "choose 1 to 1000000");
   says(refusal({.id = "a", .child = {.own_thread = true}}), "cannot have threads of their own");
   says(refusal({.id = "a"}, 3),

@@ -6,7 +6,8 @@ cd "$1" || exit 1
 failed=0
 installed() {
   find actors supervision runtime -name '*.hpp' |
-    grep -vE '_private[.]hpp$|/detail/|^runtime/command/|^actors/caf/' | cat - <(echo actors/caf/interop.hpp) | sort
+    grep -vE '_private[.]hpp$|/detail/|^runtime/command/|^actors/caf/' |
+    sed 's|^runtime/coppice[.]hpp$|coppice.hpp|' | cat - <(echo actors/caf/interop.hpp) | sort
 }
 named() { sed -n '/^## Headers/,/^## /p' docs/compatibility.md | grep -oE '`[a-z][a-z_/]*[.]hpp`' | tr -d '`' | sort; }
 while read -r header; do

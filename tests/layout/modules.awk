@@ -42,6 +42,13 @@ function refuse(why) {
   failed = 1
 }
 
+# The umbrella header is above the modules.
+FILENAME == "runtime/coppice.hpp" {
+  if ($0 ~ /^#include <coppice\/.*\/(testing|engines)\//)
+    refuse("the umbrella header may not include testing or engine headers")
+  next
+}
+
 FNR == 1 && module_of(FILENAME) == "" { refuse("this folder is not a module") }
 
 /^[ \t]*#[ \t]*include[ \t]*<coppice\// {

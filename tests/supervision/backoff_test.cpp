@@ -523,15 +523,17 @@ TEST_CASE("a backoff that cannot be meant is refused with what to change") {
   CHECK(spec({1ms, 1ms, 1}) == "");
   CHECK(spec({1h, 24h, 1'000'000}) == "");
   CHECK(spec({.first = 0ms}) ==
-        "invalid: child \"a\": its backoff has an initial delay of 0 ms: choose 1 ms to 3600000 ms "
+        "invalid: child \"a\": its backoff has an `initial_delay` (`first`) of 0 ms: choose 1 ms "
+        "to 3600000 ms "
         "(1 h)");
-  CHECK(spec({.first = 2h, .most = 3h}).find("an initial delay of 7200000 ms") !=
+  CHECK(spec({.first = 2h, .most = 3h}).find("an `initial_delay` (`first`) of 7200000 ms") !=
         std::string::npos);
   CHECK(spec({.most = 99ms}) ==
-        "invalid: child \"a\": its backoff has a maximum delay of 99 ms: choose 100 ms (the "
+        "invalid: child \"a\": its backoff has a `max_delay` (`most`) of 99 ms: choose 100 ms (the "
         "initial delay) to 86400000 ms (24 h)");
-  CHECK(spec({.tries = 0}) ==
-        "invalid: child \"a\": its backoff allows 0 tries: choose 1 to 1000000");
+  CHECK(
+      spec({.tries = 0}) ==
+      "invalid: child \"a\": its backoff has a `max_attempts` (`tries`) of 0: choose 1 to 1000000");
   CHECK(sentence(validate(child_spec{.id = "a", .restart = temporary, .backoff = {}})) ==
         "invalid: child \"a\": a temporary child has no backoff, because it is never restarted: "
         "remove the backoff, or make the child permanent or transient");

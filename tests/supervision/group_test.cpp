@@ -149,7 +149,7 @@ TEST_CASE("who has waited in vain learns why") {
   REQUIRE_FALSE(r);
   CHECK(r.error().code() == errc::expired);
   CHECK(r.error().message().find("no replica was free within the deadline: of 2 local replicas, "
-                                 "2 are running, with an `in_hand` limit of 1") !=
+                                 "2 are running, with a `max_in_flight` (`in_hand`) of 1") !=
         std::string::npos);
 }
 
@@ -391,7 +391,7 @@ TEST_CASE("a group's ref is handed out like any other") {
 TEST_CASE("a wrong spec is refused with what to change") {
   CHECK(refusal({.id = "pool"}) == "");
   CHECK(refusal({}).find("a child has no id") != std::string::npos);
-  CHECK(refusal({.id = "pool", .copies = 0}).find("0 copies: choose 1 to 1000") !=
+  CHECK(refusal({.id = "pool", .copies = 0}).find("`replicas` (`copies`) is 0: choose 1 to 1000") !=
         std::string::npos);
   CHECK(refusal({.id = "pool", .copies = 1'001}).find("choose 1 to 1000") != std::string::npos);
   CHECK(refusal({.id = "pool", .in_hand = 60'001}).find("or 0 for any number") !=

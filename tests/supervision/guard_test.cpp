@@ -447,10 +447,11 @@ TEST_CASE("a guard's spec that makes no sense is refused with what to change") {
       std::string::npos);
   CHECK(refusal({.id = "g", .breaker = {.tries = 0}}).find("its breaker allows 0 tries") !=
         std::string::npos);
-  CHECK(refusal({.id = "g", .each = -1ms})
-            .find("the attempt timeout (`each`) is -1 ms: choose 1 ms") != std::string::npos);
-  CHECK(refusal({.id = "g", .in_hand = 70'000}).find("70000 asks in flight: choose 1 to 60000") !=
-        std::string::npos);
+  CHECK(
+      refusal({.id = "g", .each = -1ms}).find("`attempt_timeout` (`each`) is -1 ms: choose 1 ms") !=
+      std::string::npos);
+  CHECK(refusal({.id = "g", .in_hand = 70'000})
+            .find("`max_in_flight` (`in_hand`) is 70000: choose 1 to 60000") != std::string::npos);
   CHECK(refusal({.id = "g", .per_second = 200'000}).find("choose 1 to 100000") !=
         std::string::npos);
   world w;

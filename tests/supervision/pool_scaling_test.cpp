@@ -266,10 +266,11 @@ TEST_CASE("max_copies is refused where it cannot work") {
   const auto pool = [](const group_spec& spec) {
     return [spec](children& top) { top.replicas<server>(spec, nullptr); };
   };
-  CHECK(failure_of(pool({.id = "p", .max_copies = 4})).find("requires `in_hand`") !=
-        std::string::npos);
+  CHECK(
+      failure_of(pool({.id = "p", .max_copies = 4})).find("requires `max_in_flight` (`in_hand`)") !=
+      std::string::npos);
   CHECK(failure_of(pool({.id = "p", .copies = 4, .in_hand = 1, .max_copies = 3}))
-            .find("choose 4 (`copies`) to 1000") != std::string::npos);
+            .find("choose 4 (`replicas`) to 1000") != std::string::npos);
   CHECK(failure_of([](children& top) {
           top.keyed<server>({.id = "p", .max_copies = 4}, nullptr);
         }).find("`max_copies`") != std::string::npos);

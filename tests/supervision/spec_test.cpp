@@ -91,9 +91,10 @@ TEST_CASE("a dynamic supervisor's spec that cannot be meant is refused with what
         "come and go");
   CHECK(staff({.restart = transient, .significant = true}).find("cannot be significant") !=
         std::string::npos);
-  CHECK(staff({}, {}, 0) == "invalid: child \"staff\": at most 0 children: choose 1 to 10000000");
+  CHECK(staff({}, {}, 0) ==
+        "invalid: child \"staff\": `max_children` (`most`) is 0: choose 1 to 10000000");
   CHECK(staff({}, {}, 10'000'001) ==
-        "invalid: child \"staff\": at most 10000001 children: choose 1 to 10000000");
+        "invalid: child \"staff\": `max_children` (`most`) is 10000001: choose 1 to 10000000");
 }
 
 TEST_CASE("what is left to default is OTP's, where otp is asked for") {

@@ -21,12 +21,18 @@ class durable;
 namespace detail {
 
 /// A request allows a stale read, of the committed state, by declaring
-/// `static constexpr bool may_be_old = true;`.
+/// `static constexpr bool allow_stale_read = true;`, or `may_be_old` as in earlier releases. Events
+/// of those releases may have any other member named `allow_stale_read`.
 template <class E>
-consteval bool may_be_old() {
+consteval bool allows_stale_read() {
   if constexpr (requires {
-                  { *&E::may_be_old } -> std::convertible_to<bool>;
+                  { &E::allow_stale_read } -> std::same_as<const bool*>;
+                  requires std::bool_constant<E::allow_stale_read>::value;
                 })
+    return true;
+  else if constexpr (requires {
+                       { *&E::may_be_old } -> std::convertible_to<bool>;
+                     })
     return E::may_be_old;
   else return false;
 }
@@ -103,10 +109,10 @@ struct durable_turns {
     persister& k = object.keeper_;
     if (!k.is_readable()) [[unlikely]]
       return k.refuse_unreadable(x);
-    if constexpr (may_be_old<E>()) {
+    if constexpr (allows_stale_read<E>()) {
       static_assert(request_event<E> && !is_task<returned>,
-                    "coppice: an event with `may_be_old` must be a request, and its handler must "
-                    "not be a coroutine");
+                    "coppice: an event with `allow_stale_read` (`may_be_old`) must be a request, "
+                    "and its handler must not be a coroutine");
       object.with_confirmed([&] {
         auto outcome = object.on(event);
         if (!asked_for) return;
@@ -145,7 +151,7 @@ struct durable_turns {
   /// Calls the handler. Queues and topics leave idempotency keys to their consumers.
   template <class T, class E>
   static auto run(T& object, const E& event, [[maybe_unused]] bool is_asked) {
-    if constexpr (has_idempotency_key<E> && !may_be_old<E>() && !is_queue_partition<T> &&
+    if constexpr (has_idempotency_key<E> && !allows_stale_read<E>() && !is_queue_partition<T> &&
                   !is_topic_partition<T>) {
       static_assert(request_event<E>,
                     "coppice: an event with an idempotency key must be a request: give it a `using "

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+/// Everything that a service needs: `#include <coppice/coppice.hpp>`. Headers for tests, engines
+/// and CAF are included separately.
+
+#include <coppice/actors/actor.hpp>
+#include <coppice/actors/ask.hpp>
+#include <coppice/actors/failure_kind.hpp>
+#include <coppice/actors/log.hpp>
+#include <coppice/actors/metrics.hpp>
+#include <coppice/actors/outside.hpp>
+#include <coppice/actors/priority.hpp>
+#include <coppice/actors/readiness.hpp>
+#include <coppice/actors/retry.hpp>
+#include <coppice/actors/system.hpp>
+#include <coppice/actors/time.hpp>
+#include <coppice/actors/trace.hpp>
+#include <coppice/runtime/cluster/cluster.hpp>
+#include <coppice/runtime/durable/commit.hpp>
+#include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/durable/key_listing.hpp>
+#include <coppice/runtime/http/fetch.hpp>
+#include <coppice/runtime/http/listener.hpp>
+#include <coppice/runtime/http/routes.hpp>
+#include <coppice/runtime/node/node.hpp>
+#include <coppice/runtime/queue/outbox.hpp>
+#include <coppice/runtime/queue/queue.hpp>
+#include <coppice/runtime/queue/reminder.hpp>
+#include <coppice/runtime/queue/topic.hpp>
+#include <coppice/runtime/single/singleton.hpp>
+#include <coppice/supervision/calls.hpp>
+#include <coppice/supervision/children.hpp>
+#include <coppice/supervision/mode.hpp>
+#include <coppice/supervision/options.hpp>
+#include <coppice/supervision/supervised_tree.hpp>

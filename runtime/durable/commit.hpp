@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/durable/durable.hpp>
+
+/// Programs of earlier releases may have a `commit` of their own, so the headers of those releases
+/// must not include this one.
+namespace coppice {
+
+/// Commits the handler's changes so far and releases its sends, even if the rest of the handler
+/// fails. After a failure, the event is handled again from the start, with the committed state.
+///
+///     auto committed = commit(*this);
+///     co_await committed;
+template <class State, class... Es>
+task<> commit(durable<State, Es...>& self) {
+  return detail::durable_turns::persister_of(self).save();
+}
+
+}  // namespace coppice
