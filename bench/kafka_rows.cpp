@@ -6,6 +6,7 @@
 // partitions.
 
 #include "coppice_callers.hpp"
+#include "table.hpp"
 
 #include <coppice/runtime/engines/kafka/client_private.hpp>
 #include <coppice/runtime/engines/kafka/kafka_private.hpp>
@@ -179,13 +180,13 @@ double bare_consuming(const queue_config& to) {
 template <class Ours, class Bare>
 void print_row(const char* name, Ours our_rate, Bare bare_rate) {
   constexpr int rounds = 2;
+  constexpr double target = 0.8;
   double ours = 0, bare = 0;
   for (int round = 0; round < rounds; ++round) {
     ours += our_rate();
     bare += bare_rate();
   }
-  std::printf("%-14s %8.0f/s ours %8.0f/s bare  ratio %.2f\n", name, ours / rounds, bare / rounds,
-              ours / bare);
+  print_beside_bare(name, ours / rounds, bare / rounds, target);
 }
 
 }  // namespace

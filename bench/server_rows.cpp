@@ -5,6 +5,7 @@
 // With SECONDS behind it: ours alone, for so long, and the longest time without an answer.
 
 #include "coppice_callers.hpp"
+#include "table.hpp"
 
 #include <coppice/runtime/base/engine_private.hpp>
 #include <coppice/runtime/engines/etcd/etcd_private.hpp>
@@ -193,7 +194,7 @@ int main(int argc, char** argv) {
       return 2;
     }
   }
-  std::printf("%-12s %8.0f/s ours %8.0f/s bare  ratio %.2f\n", argv[1], ours / 3, bare / 3,
-              ours / bare);
+  const double target = kind == "rabbitmq" ? 0.8 : 0.5;
+  print_beside_bare(argv[1], ours / 3, bare / 3, target);
   return 0;
 }

@@ -4,6 +4,7 @@
 #include "options.hpp"
 
 #include <algorithm>
+#include <cstdio>
 #include <iomanip>
 #include <iostream>
 #include <optional>
@@ -30,6 +31,12 @@ inline std::string readable(std::optional<double> value) {
   int decimals = shown >= 100 || shown == 0 ? 0 : shown >= 10 ? 1 : 2;
   text << std::fixed << std::setprecision(decimals) << shown << suffix;
   return text.str();
+}
+
+/// Prints a rate beside that of a bare client loop, and marks a ratio below `target`.
+inline void print_beside_bare(const char* row, double ours, double bare, double target) {
+  std::printf("%-14s %8.0f/s ours %8.0f/s bare  ratio %.2f  target %.2f%s\n", row, ours, bare,
+              ours / bare, target, ours / bare < target ? "  BELOW TARGET" : "");
 }
 
 /// The first column is to the left, numbers are to the right, the last is a remark.

@@ -143,6 +143,10 @@ def cpu_nanoseconds(pid: int) -> int:
     return sum(int(task.read_text().split()[0]) for task in Path(f"/proc/{pid}/task").glob("*/schedstat"))
 
 
+def verdict(met: bool) -> str:
+    return "" if met else "  MISSED"
+
+
 def figures() -> None:
     with Launched(BUILD, SERVICE, (2, 8)) as cluster:
         def completed_per_second() -> float:
@@ -157,8 +161,10 @@ def figures() -> None:
             cluster.get("/counters/0", n)
             joins.append(time.monotonic() - begin)
         many = completed_per_second()
-        print(f"2 nodes: {few:.0f}/s; 8 nodes: {many:.0f}/s; ratio {many / few:.2f}, target 3.2")
-        print(f"a new node has served a durable request after at most {max(joins):.2f} s, target 2")
+        print(f"2 nodes: {few:.0f}/s; 8 nodes: {many:.0f}/s; ratio {many / few:.2f}, target 3.2"
+              + verdict(many / few >= 3.2))
+        print(f"a new node has served a durable request after at most {max(joins):.2f} s, target 2"
+              + verdict(max(joins) <= 2))
     seconds = 20
     with Launched(BUILD, SERVICE, (2, 2)) as fixed, Launched(BUILD, SERVICE, (2, 32)) as elastic:
         time.sleep(3)
@@ -167,7 +173,7 @@ def figures() -> None:
         time.sleep(seconds)
         used = [(cpu_nanoseconds(pid) - then) / seconds / 1e7 for pid, then in zip(pids, before)]
         print(f"an idle node uses {used[0]:.2f} % of a core, and {used[1]:.2f} % with 30 absent peers: "
-              f"{used[1] - used[0]:+.2f}, target 0.2")
+              f"{used[1] - used[0]:+.2f}, target 0.2" + verdict(used[1] - used[0] <= 0.2))
 
 
 if __name__ == "__main__":
