@@ -134,8 +134,8 @@ def tls() -> None:
         cluster.coppice("drain", "node-2")
         require("drained" in cluster.coppice("health", "node-2", code=1), "no reason")
         cluster.coppice("health", "node-2", "--live")
-        page = (Path(__file__).parents[2] / "docs/operating/kubernetes.md").read_text()
-        (cluster.folder / "pods.toml").write_text(page.split("```toml")[1].split("```")[0])
+        pods = Path(__file__).parents[2] / "docs/operating/kubernetes/cluster.toml"
+        (cluster.folder / "pods.toml").write_text(pods.read_text())
         require("of 32 nodes" in cluster.coppice("config", "check", "pods.toml"), "the page's file")
 
 
