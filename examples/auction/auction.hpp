@@ -3,14 +3,7 @@
 // its winner once, whichever node fails.
 #pragma once
 
-#include <coppice/actors/log.hpp>
-#include <coppice/actors/priority.hpp>
-#include <coppice/runtime/durable/key_listing.hpp>
-#include <coppice/runtime/http/routes.hpp>
-#include <coppice/runtime/queue/reminder.hpp>
-#include <coppice/runtime/queue/topic.hpp>
-#include <coppice/runtime/single/single.hpp>
-#include <coppice/supervision/mode.hpp>
+#include <coppice/coppice.hpp>
 
 #include <fstream>
 #include <iomanip>
@@ -142,7 +135,7 @@ class mailer : public actor<bid_placed> {
   result<done> on(const bid_placed& b) {
     std::ofstream to{"mail.txt", std::ios::app};
     if (to << b.number << ' ' << b.cents << ' ' << std::quoted(b.id) << std::endl) return done{};
-    return not_now("cannot write mail.txt");
+    return retry_later("cannot write mail.txt");
   }
 };
 
@@ -200,10 +193,11 @@ inline ref<http::request> build(children& top) {
   top.subscribe("to-statistics", bids, statistics);
   const auto all = top.keyed<auction>("auctions", bids, accounts);
   const auto keys = top.add<key_listing>("keys", "auctions");
-  top.single<report>("report", keys);
+  top.singleton<report>("report", keys);
 
   // The pool grows with the load. If that is not enough, pages go without their estimates.
-  const auto pool = top.replicas<appraiser>({.id = "appraisers", .in_hand = 1, .max_copies = 4});
+  const auto pool =
+      top.replicas<appraiser>({.id = "appraisers", .max_in_flight = 1, .max_replicas = 4});
   const auto basic = top.mode({.id = "basic", .when = {pool}, .after = 1s, .recover_after = 5s});
 
   http::routes api{{.body_bytes = 4'096}};

@@ -4,7 +4,6 @@
 #include "auction.hpp"
 
 #include <coppice/runtime/testing/memory_store.hpp>
-#include <coppice/supervision/supervised_tree.hpp>
 
 #include <doctest/doctest.h>
 

@@ -4,12 +4,7 @@
 //     curl -X POST 'http://127.0.0.1:8080/transfer?id=7&from=ann&to=bo&cents=250'
 //     curl 'http://127.0.0.1:8080/balance?account=bo'
 //     curl 'http://127.0.0.1:8080/spending?account=ann'
-#include <coppice/actors/log.hpp>
-#include <coppice/runtime/http/door.hpp>
-#include <coppice/runtime/node/node.hpp>
-#include <coppice/runtime/queue/outbox.hpp>
-#include <coppice/runtime/queue/reminder.hpp>
-#include <coppice/runtime/queue/topic.hpp>
+#include <coppice/coppice.hpp>
 
 #include <algorithm>
 #include <charconv>
@@ -156,9 +151,9 @@ class gate : public coppice::actor<coppice::interleaved<http::request>> {
 
 int main(int argc, char** argv) {
   coppice::program bank{"bank", "Transfers money between accounts."};
-  http::door_options door;
+  http::listener_options listener;
   std::uint64_t fee_ms = std::chrono::milliseconds{30 * 24h}.count();
-  bank.option("--door", door.address, "the HTTP address");
+  bank.option("--door", listener.address, "the HTTP address");
   bank.option("--fee-ms", fee_ms, "the time between two account fees", 10, fee_ms);
   return bank.run(argc, argv, [&](coppice::children& top) {
     const std::chrono::milliseconds fee_period(fee_ms);
@@ -169,6 +164,6 @@ int main(int argc, char** argv) {
 
     auto accounts = top.keyed<account>("accounts", transfers, fee_period);
     auto gates = top.add<gate>("gate", accounts, totals);
-    top.add<http::door>({.id = "door", .backoff = {}}, door, gates);
+    top.add<http::listener>({.id = "door", .backoff = {}}, listener, gates);
   });
 }

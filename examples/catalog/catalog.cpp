@@ -3,10 +3,7 @@
 // leaves out the tips.
 //
 //     coppice load 'http://127.0.0.1:8080/product-{n}' --rate 400 --for 10s
-#include <coppice/actors/priority.hpp>
-#include <coppice/runtime/http/door.hpp>
-#include <coppice/runtime/node/node.hpp>
-#include <coppice/supervision/mode.hpp>
+#include <coppice/coppice.hpp>
 
 #include <string>
 #include <string_view>
@@ -69,14 +66,14 @@ class pages : public coppice::actor<coppice::interleaved<http::request>> {
 
 int main(int argc, char** argv) {
   coppice::program service{"catalog", "Serves product pages."};
-  http::door_options door;
-  service.option("--door", door.address, "where it listens");
+  http::listener_options listener;
+  service.option("--door", listener.address, "where it listens");
   return service.run(argc, argv, [&](coppice::children& top) {
     auto prices = top.replicas<database>(
-        {.id = "prices", .role = "data", .copies = 2, .in_hand = 1, .max_copies = 8});
-    auto tips = top.replicas<database>({.id = "tips", .role = "data", .in_hand = 1});
+        {.id = "prices", .role = "data", .replicas = 2, .max_in_flight = 1, .max_replicas = 8});
+    auto tips = top.replicas<database>({.id = "tips", .role = "data", .max_in_flight = 1});
     coppice::mode basic = top.mode({.id = "basic", .when = {tips}});
     auto site = top.add<pages>("pages", prices, tips, basic);
-    top.replicas<http::door>({.id = "door", .role = "door"}, door, site);
+    top.replicas<http::listener>({.id = "door", .role = "door"}, listener, site);
   });
 }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Counts page visits. The counts survive a stop or a kill of the process.
-#include <coppice/runtime/durable/durable.hpp>
-#include <coppice/runtime/node/node.hpp>
+#include <coppice/coppice.hpp>
 
 #include <cstdio>
 

@@ -2,13 +2,7 @@
 // Accepts webhooks, stores them, and delivers them to receivers that are sometimes unavailable.
 //
 //     curl 'http://127.0.0.1:8080/?id=7&url=http://127.0.0.1:9000/' -d 'hello'
-#include <coppice/actors/log.hpp>
-#include <coppice/actors/metrics.hpp>
-#include <coppice/actors/time.hpp>
-#include <coppice/runtime/http/door.hpp>
-#include <coppice/runtime/http/fetch.hpp>
-#include <coppice/runtime/node/node.hpp>
-#include <coppice/runtime/queue/queue.hpp>
+#include <coppice/coppice.hpp>
 
 using namespace std::chrono_literals;
 namespace http = coppice::http;
@@ -29,11 +23,11 @@ class courier : public coppice::actor<hook> {
     post.headers = {{"idempotency-key", h.id}};  // it may arrive twice
     auto posting = ask(web_, std::move(post), 10s);
     auto answer = co_await posting;
-    if (!answer && answer.error().not_executed()) co_return coppice::not_now("nobody is there");
+    if (!answer && answer.error().not_executed()) co_return coppice::retry_later("nobody is there");
     if (!answer) co_return answer.error();  // uses up one attempt
     took_.add(now(*this) - begun);
     const std::string status = "it answers " + std::to_string(answer->status);
-    if (answer->status >= 500) co_return coppice::not_now(status);
+    if (answer->status >= 500) co_return coppice::retry_later(status);
     if (answer->status >= 300) co_return coppice::fail(status);
     co_return coppice::done{};
   }
@@ -63,20 +57,20 @@ class gate : public coppice::actor<coppice::interleaved<http::request>> {
 
 int main(int argc, char** argv) {
   coppice::program service{"hooks", "Takes webhooks and delivers them."};
-  http::door_options door;
-  std::uint64_t tries = 20;
+  http::listener_options listener;
+  std::uint64_t attempts = 20;
   bool inner = false;
-  service.option("--door", door.address, "where it listens");
-  service.option("--tries", tries, "until a hook is given up", 1, 1'000);
+  service.option("--door", listener.address, "where it listens");
+  service.option("--tries", attempts, "until a hook is given up", 1, 1'000);
   service.flag("--inner", inner, "delivers to addresses of this machine and network, too");
   return service.run(argc, argv, [&](coppice::children& top) {
     auto web = top.add<http::client>("web", http::client_options{.public_only = !inner});
     auto couriers = top.replicas<courier>(
-        {.id = "couriers", .role = "courier", .copies = 32, .in_hand = 1}, web);
-    auto hooks = top.queue(
-        {.id = "hooks", .role = "courier", .retry = {1s, 1h, static_cast<std::uint32_t>(tries)}},
-        couriers);
+        {.id = "couriers", .role = "courier", .replicas = 32, .max_in_flight = 1}, web);
+    const coppice::retry_options retry{
+        .initial_delay = 1s, .max_delay = 1h, .max_attempts = static_cast<std::uint32_t>(attempts)};
+    auto hooks = top.queue({.id = "hooks", .role = "courier", .retry = retry}, couriers);
     auto gates = top.add<gate>("gate", hooks);
-    top.replicas<http::door>({.id = "door", .role = "door"}, door, gates);
+    top.replicas<http::listener>({.id = "door", .role = "door"}, listener, gates);
   });
 }

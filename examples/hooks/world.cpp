@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The receiver of hooks in the service's demo.
-#include <coppice/runtime/http/door.hpp>
-#include <coppice/runtime/node/node.hpp>
+#include <coppice/coppice.hpp>
 
 #include <fstream>
 #include <string>
@@ -38,7 +37,8 @@ int main(int argc, char** argv) {
   world.option("--receiver", address, "where it listens");
   world.option("--file", file, "for the ids of the hooks that it has received");
   return world.run(argc, argv, [&](coppice::children& top) {
-    top.add<http::door>({.id = "door", .backoff = {}}, http::door_options{.address = address},
-                        top.add<receiver>("receiver", file));
+    top.add<http::listener>({.id = "door", .backoff = {}},
+                            http::listener_options{.address = address},
+                            top.add<receiver>("receiver", file));
   });
 }

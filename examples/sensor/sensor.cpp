@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A service on two nodes: a sensor on one measures, a recorder on the other stores the readings.
-#include <coppice/actors/log.hpp>
-#include <coppice/actors/time.hpp>
-#include <coppice/runtime/node/node.hpp>
+#include <coppice/coppice.hpp>
 
 #include <chrono>
 #include <cstdint>

@@ -1,12 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A JSON API for durable counters. It runs as one process, or unchanged on a cluster.
-#include <coppice/runtime/durable/durable.hpp>
-#include <coppice/runtime/http/routes.hpp>
-#include <coppice/runtime/node/node.hpp>
-
-#include <cstdint>
-#include <string>
-#include <string_view>
+#include <coppice/coppice.hpp>
 
 namespace http = coppice::http;
 
@@ -39,14 +33,15 @@ class tally : public coppice::durable<total, add, look> {
 
 int main(int argc, char** argv) {
   coppice::program service{"starter", "Counts, and loses nothing."};
-  http::door_options door;
-  service.option("--door", door.address, "where the API listens");
+  http::listener_options listener;
+  service.option("--listen", listener.address, "where the API listens");
 
   return service.run(argc, argv, [&](coppice::children& top) {
     const auto counters = top.keyed<tally>("counters");
     http::routes api;
     api.post<add>("/counters/{counter}", counters);
     api.get<look>("/counters/{counter}", counters);
-    top.add<http::door>({.id = "door", .backoff = {}}, door, top.add<http::router>("api", api));
+    top.add<http::listener>({.id = "listener", .backoff = {}}, listener,
+                            top.add<http::router>("api", api));
   });
 }

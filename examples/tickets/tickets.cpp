@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Tickets are sold at counters on three nodes, and any of them may be lost: a group of actors.
-#include <coppice/actors/time.hpp>
-#include <coppice/runtime/node/node.hpp>
+#include <coppice/coppice.hpp>
 
 #include <algorithm>
 #include <atomic>
@@ -131,7 +130,7 @@ int main(int argc, char** argv) {
 
   return tickets.run(argc, argv, [&](coppice::children& hall) {
     const coppice::ref<ask_price, buy> counters =
-        hall.replicas<counter>({.id = "counters", .role = "counter", .copies = 2}, sales);
+        hall.replicas<counter>({.id = "counters", .role = "counter", .replicas = 2}, sales);
     if (tickets.node().config && !tickets.cluster().has_role("door")) return;
     hall.add<usher>("usher", &seen);
     constexpr std::int64_t apart = 1'000'000;

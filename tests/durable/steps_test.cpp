@@ -2,6 +2,8 @@
 // A turn that is kept in steps, answers from what the store has, and a full disk meanwhile.
 #include "durable_stage.hpp"
 
+#include <coppice/runtime/durable/commit.hpp>
+
 #include <stdexcept>
 #include <vector>
 
@@ -23,7 +25,7 @@ struct lead {
 struct look_at {
   std::string which;
   static constexpr auto key = &look_at::which;
-  static constexpr bool may_be_old = true;
+  static constexpr bool allow_stale_read = true;
   using reply = progress;
 };
 struct spoil {
@@ -38,8 +40,8 @@ class order : public coppice::durable<progress, lead, look_at, spoil> {
   coppice::task<progress> on(const lead& l) {
     const int at = ++change().begun;
     if (l.saves) {
-      auto saved = save_so_far();
-      co_await saved;
+      auto committed = commit(*this);
+      co_await committed;
     }
     auto working = pause(std::chrono::milliseconds{l.wait_ms});
     co_await working;

@@ -23,7 +23,8 @@ class Launched:
     """A failed test leaves its folder with the logs."""
 
     def __init__(self, build: Path, program: str, nodes: tuple[int, int], *,
-                 arguments: Sequence[str] = (), settings: str = "", tls: bool = False) -> None:
+                 arguments: Sequence[str] = (), settings: str = "", tls: bool = False,
+                 listen_flag: str = "--door") -> None:
         """`nodes` is the range's min and max. `settings` continues the table [cluster]."""
         self.command = build / "runtime/coppice"
         self.folder = Path(tempfile.mkdtemp(prefix="coppice-test-"))
@@ -45,7 +46,7 @@ address = "127.0.0.1:{{{peers}+n}}"
 http = "127.0.0.1:{{{self.admin}+n}}"
 http_tls = {json.dumps(tls)}
 program = "{build / program}"
-arguments = {json.dumps(["--door", f"127.0.0.1:{{{self.door}+n}}", *arguments])}
+arguments = {json.dumps([listen_flag, f"127.0.0.1:{{{self.door}+n}}", *arguments])}
 """)
         self.children: list[subprocess.Popen[str]] = []
         if tls:

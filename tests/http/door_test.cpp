@@ -2,8 +2,8 @@
 // HTTP at both ends of a service: `http::door` and `http::client`, one asking the other.
 #include <coppice/actors/metrics.hpp>
 #include <coppice/actors/outside.hpp>
-#include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/http/fetch.hpp>
+#include <coppice/runtime/http/listener.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <doctest/doctest.h>
@@ -133,18 +133,19 @@ TEST_CASE("a page is an actor, and who reads it is another") {
   ref<http::look_at_door> eve;
   supervised_tree tree{
       actors, "site", [&eve](children& top) {
-        const auto greeters = top.replicas<greeter>({.id = "greeters", .copies = 4});
-        const auto door = top.add<http::door>(
-            {.id = "door", .backoff = {}}, http::door_options{.address = "127.0.0.1:0"}, greeters);
+        const auto greeters = top.replicas<greeter>({.id = "greeters", .replicas = 4});
+        const auto listener =
+            top.add<http::listener>({.id = "listener", .backoff = {}},
+                                    http::listener_options{.address = "127.0.0.1:0"}, greeters);
         const auto web = top.add<http::client>("web", http::client_options{.per_host = 8});
-        eve = top.add<visitor>("eve", door, web);
+        eve = top.add<visitor>("eve", listener, web);
       }};
   REQUIRE(tree.wait_until_up(10s));
   const auto read = talk.ask(eve, http::look_at_door{}, 10s);
   REQUIRE(read);
   CHECK(read->address == "good day, eve\n");
   CHECK(metrics::value(actors, "coppice_door_answers_total",
-                       {{"door", "/site/door"}, {"status", "2xx"}}) == 1);
+                       {{"door", "/site/listener"}, {"status", "2xx"}}) == 1);
 }
 
 TEST_CASE("a request goes through a door to an actor, and its answer back") {

@@ -9,3 +9,6 @@ export PKG_CONFIG_PATH
 "$1" -std=c++20 $2 $(pkg-config --cflags coppice) "$(dirname "$0")/consumer/main.cpp" \
   $(pkg-config --libs coppice) -o "$4"
 "$4"
+# shellcheck disable=SC2046 # a list of flags
+echo '#include <coppice/coppice.hpp>' |
+  "$1" -std=c++20 $(pkg-config --cflags coppice) -E -x c++ - >/dev/null

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Durable actors, queues and singletons in virtual time, as docs/concepts/testing.md shows them.
 #include <coppice/runtime/queue/queue.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 #include <coppice/runtime/testing/memory_store.hpp>
 
 #include <doctest/doctest.h>
@@ -45,9 +45,9 @@ struct draw {
   static constexpr std::string_view name = "bank.draw";
   using reply = ticket;
 };
-class dispenser : public coppice::single_actor<draw> {
+class dispenser : public coppice::singleton_actor<draw> {
  public:
-  ticket on(const draw&) { return {term()}; }
+  ticket on(const draw&) { return {fencing_token(*this)}; }
 };
 
 struct bank_test {
@@ -138,7 +138,7 @@ TEST_CASE("a singleton moves with a higher term when its simulated node is kille
             const std::size_t i = node.index();
             store.connect(node);
             trees[i].emplace(node.system(), "bank", [&tickets, i](coppice::children& top) {
-              tickets[i] = top.single<dispenser>("tickets");
+              tickets[i] = top.singleton<dispenser>("tickets");
             });
             node.run().run_until_idle();
             node.plant(trees[i]->root());

@@ -2,7 +2,7 @@
 // One actor in the whole cluster: here alone, and as several nodes see it.
 #include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/single/lease_format_private.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 
 #include "durable_stage.hpp"
 #include "scratch.hpp"
@@ -39,13 +39,13 @@ class bills : public coppice::durable<books, charge_all> {
 };
 
 struct tick {};
-class nightly : public coppice::single_actor<tick> {
+class nightly : public coppice::singleton_actor<tick> {
  public:
   explicit nightly(coppice::ref<charge_all> to) : bills_(std::move(to)) {}
   void started() { send_every(1min, tick{}); }
   void on(const tick&) {
     const auto today = std::chrono::floor<std::chrono::days>(coppice::wall_time(*this));
-    ask(bills_, charge_all{today.time_since_epoch().count(), term()}, 30s)
+    ask(bills_, charge_all{today.time_since_epoch().count(), fencing_token(*this)}, 30s)
         .then([](const coppice::result<books>&) {});
   }
 
@@ -57,9 +57,9 @@ struct get_term {
   static constexpr std::string_view name = "single.get_term";
   using reply = books;
 };
-class fenced : public coppice::single_actor<get_term> {
+class fenced : public coppice::singleton_actor<get_term> {
  public:
-  books on(const get_term&) { return {term()}; }
+  books on(const get_term&) { return {fencing_token(*this)}; }
 };
 
 struct progress {
@@ -86,8 +86,8 @@ TEST_CASE("a single runs unasked, and what it asks knows its term") {
   here.store.write_always();
   coppice::ref<charge_all> to;
   here.plant([&](coppice::children& top) {
-    to = top.single<bills>("bills");
-    top.single<nightly>("nightly", to);
+    to = top.singleton<bills>("bills");
+    top.singleton<nightly>("nightly", to);
   });
   here.run.advance(49h);
   const auto now = here.run.ask(to, charge_all{0, UINT64_MAX}, 1s);
@@ -97,11 +97,11 @@ TEST_CASE("a single runs unasked, and what it asks knows its term") {
 }
 
 TEST_CASE("a durable single starts unasked, and goes on with its state") {
-  static_assert(std::is_same_v<coppice::single_ref<reader>, coppice::ref<how_far>>);
+  static_assert(std::is_same_v<coppice::singleton_ref<reader>, coppice::ref<how_far>>);
   stage here;
   here.store.write_always();
   coppice::ref<how_far> one;
-  here.plant([&](coppice::children& top) { one = top.single<reader>("reader"); });
+  here.plant([&](coppice::children& top) { one = top.singleton<reader>("reader"); });
   here.run.advance(1s);
   CHECK(here.store.all.all().contains("s/reader/0"));
   for (int i = 1; i <= 2; ++i) {
@@ -118,14 +118,14 @@ TEST_CASE("a node without peers creates no store for its terms, and uses one tha
   const auto next_term = [&options] {
     coppice::ref<get_term> job;
     coppice::node here{options,
-                       [&job](coppice::children& top) { job = top.single<fenced>("job"); }};
+                       [&job](coppice::children& top) { job = top.singleton<fenced>("job"); }};
     REQUIRE(here.start());
     return here.outside().ask(job, get_term{}, 60s).value().term;
   };
   const std::uint64_t ahead = 2 * next_term();
   CHECK_FALSE(std::filesystem::exists(options.data));
   {
-    coppice::node here{options, [](coppice::children& top) { top.single<bills>("bills"); }};
+    coppice::node here{options, [](coppice::children& top) { top.singleton<bills>("bills"); }};
     REQUIRE(here.start());
     const auto store =
         coppice::detail::durable_registry::of(coppice::detail::core_of(here.system())).open_store();

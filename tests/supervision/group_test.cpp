@@ -372,7 +372,8 @@ TEST_CASE("a group's ref is handed out like any other") {
   const auto build = [](children& shop) {
     // Each blocks while it reads, so each has a thread, and one ask at a time.
     const ref<fetch> files = shop.replicas<archive>(
-        {.id = "files", .copies = 4, .in_hand = 1, .child = {.own_thread = true}}, "/srv/files");
+        {.id = "files", .replicas = 4, .max_in_flight = 1, .child = {.own_thread = true}},
+        "/srv/files");
     shop.add<desk>("desk", files);
   };
   coppice::system home;

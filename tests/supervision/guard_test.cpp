@@ -133,7 +133,8 @@ TEST_CASE("who asks through a guard need not know how to try again") {
   ref<charge> front;
   w.open([&](children& shop) {
     const ref<charge> provider = shop.add<bank>("provider", &papers);
-    const ref<charge> guarded = shop.guard({.id = "bank", .each = 2s, .in_hand = 16}, provider);
+    const ref<charge> guarded =
+        shop.guard({.id = "bank", .attempt_timeout = 2s, .max_in_flight = 16}, provider);
     front = shop.add<till>("till", guarded);
   });
   CHECK(w.run.ask(front, charge{5}, 5s)->number == 5);
