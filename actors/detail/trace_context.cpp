@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/trace_context.hpp>
 
+#include <coppice/actors/detail/hex_private.hpp>
+
 #include <algorithm>
 #include <charconv>
 #include <cstddef>
@@ -34,7 +36,7 @@ std::uint64_t big_endian_at(std::string_view bytes, std::size_t at) noexcept {
 
 std::string hex_of(std::uint64_t span) {
   std::string text;
-  for (int shift = 60; shift >= 0; shift -= 4) text += "0123456789abcdef"[span >> shift & 15];
+  append_hex(text, span, 16);
   return text;
 }
 

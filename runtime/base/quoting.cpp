@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/quoting_private.hpp>
 
+#include <coppice/actors/detail/hex_private.hpp>
 #include <coppice/runtime/base/url_private.hpp>
 
 namespace coppice::detail {
@@ -11,34 +12,27 @@ bool continues(char c) { return (static_cast<unsigned char>(c) & 0xc0) == 0x80; 
 
 }  // namespace
 
-std::string in_quotes(std::string_view text) {
-  static constexpr char hex[] = "0123456789ABCDEF";
-  std::string out = "\"";
+std::string escaped(std::string_view text, escape_style style) {
+  const hex_case letters = style == escape_style::toml ? hex_case::upper : hex_case::lower;
+  std::string out;
+  out.reserve(text.size());
   for (std::size_t i = 0; i < text.size(); ++i) {
     const auto byte = static_cast<unsigned char>(text[i]);
-    if (byte == '"' || byte == '\\') {
-      out += '\\';
-      out += text[i];
-    } else if (byte == '\n') {
-      out += "\\n";
-    } else if (byte == '\t') {
-      out += "\\t";
-    } else if (byte < 0x20 || byte == 0x7f) {
-      out += "\\u00";
-      out += hex[byte >> 4];
-      out += hex[byte & 15];
-    } else if (byte == 0xc2 && i + 1 < text.size() &&
-               static_cast<unsigned char>(text[i + 1]) < 0xa0) {
-      // U+0080 to U+009F are control characters too, to some terminals.
-      const auto next = static_cast<unsigned char>(text[++i]);
-      out += "\\u00";
-      out += hex[next >> 4];
-      out += hex[next & 15];
-    } else {
-      out += text[i];
-    }
+    // Some terminals also interpret U+0080 to U+009F as control characters.
+    if (byte == 0xc2 && i + 1 < text.size() && static_cast<unsigned char>(text[i + 1]) < 0xa0)
+      append_hex(out += "\\u", static_cast<unsigned char>(text[++i]), 4, letters);
+    else if (byte == '\n') out += "\\n";
+    else if (byte == '\t') out += "\\t";
+    else if (byte == '\r' && style != escape_style::toml) out += "\\r";
+    else if (byte < 0x20 || byte == 0x7f) append_hex(out += "\\u", byte, 4, letters);
+    else if ((byte == '"' || byte == '\\') && style != escape_style::line) out += {'\\', text[i]};
+    else out += text[i];
   }
-  return out += '"';
+  return out;
+}
+
+std::string in_quotes(std::string_view text) {
+  return '"' + escaped(text, escape_style::toml) + '"';
 }
 
 std::string shortened(std::string_view text, std::size_t most) {

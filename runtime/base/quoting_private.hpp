@@ -2,14 +2,20 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
-/// Outside text in error messages.
+/// Untrusted text in error messages and logs.
 namespace coppice::detail {
 
-/// As a TOML text in quotes: control characters, quotes and backslashes escaped, so that it stays
-/// one line and reaches no terminal as a command.
+/// `toml` and `json` are for the inside of a string, and also escape quotes and backslashes.
+enum class escape_style : std::uint8_t { line, json, toml };
+
+/// Escapes control characters, so that the text stays on one line and cannot control a terminal.
+/// Does not repair invalid UTF-8.
+std::string escaped(std::string_view text, escape_style style);
+/// As a TOML string, in quotes.
 std::string in_quotes(std::string_view text);
 /// The same, cut after so many characters: what comes from outside may be long. A URL is
 /// redacted, because it may have been given for the wrong key.

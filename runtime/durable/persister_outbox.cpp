@@ -2,6 +2,7 @@
 // A durable actor's outbox and inbox: rows for its commits, and the turns of stored messages.
 #include <coppice/runtime/durable/detail/persister.hpp>
 
+#include <coppice/actors/codec/bounded_reader.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
@@ -157,7 +158,7 @@ const node* persister::unpack(request_node<stored_message>* x, const event_type&
   if (message.shape != own.shape || message.names != own.names)
     why = schema_conflict({message.shape, message.names}, own);
   if (why.empty()) {
-    reader from{std::as_bytes(std::span{message.fields}), message.fields.size() * 64 + 65'536};
+    reader from = bounded_reader(message.fields);
     const trace_scope never_sent{nullptr};
     unpacked_.reset(event.wire->decode_event(from));
     if (unpacked_) {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/codec/bounded_reader.hpp>
 #include <coppice/actors/codec/codec.hpp>
+#include <coppice/actors/detail/hex_private.hpp>
 
 #include <charconv>
 #include <cstddef>
@@ -14,12 +16,6 @@
 /// The keys and values of rows in the store.
 namespace coppice::detail {
 
-/// Appends a number with a fixed width, so that keys sort in numerical order.
-inline void append_hex(std::string& to, std::uint64_t x, int digits) {
-  constexpr char all[] = "0123456789abcdef";
-  for (int shift = 4 * (digits - 1); shift >= 0; shift -= 4) to += all[x >> shift & 15];
-}
-
 template <class T>
 T hex_in(std::string_view text) {
   T x{};
@@ -29,7 +25,7 @@ T hex_in(std::string_view text) {
 
 template <class T>
 bool read_value(std::string_view value, T& into) {
-  reader from{std::as_bytes(std::span{value}), value.size() * 64 + 65'536};
+  reader from = bounded_reader(value);
   return decode(from, into);
 }
 

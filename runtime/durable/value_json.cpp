@@ -1,22 +1,20 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/value_json_private.hpp>
 
-#include <coppice/actors/codec/reader.hpp>
+#include <coppice/actors/detail/hex_private.hpp>
+#include <coppice/runtime/durable/detail/record_format.hpp>
+#include <coppice/runtime/durable/schema_tree_private.hpp>
 
+#include <array>
+#include <charconv>
 #include <cmath>
-#include <cstddef>
-#include <span>
-#include <utility>
+#include <vector>
 
 #include <boost/json.hpp>
 
 namespace coppice::detail {
 
 namespace {
-
-namespace json = boost::json;
-
-constexpr unsigned most_levels = 32;
 
 /// What the next value is, by its first byte.
 enum class kind : std::uint8_t { nil, boolean, integer, real, text, bytes, array, map };
@@ -32,69 +30,192 @@ kind kind_of(unsigned tag) noexcept {
   return kind::nil;
 }
 
-json::value next_value(std::span<const std::byte> all, reader& from, unsigned level) {
-  if (from.left() == 0 || level > most_levels) return nullptr;
-  std::size_t n = 0;
-  switch (kind_of(std::to_integer<unsigned>(all[all.size() - from.left()]))) {
-    case kind::boolean: {
-      bool x = false;
-      from.boolean(x);
-      return x;
-    }
-    case kind::integer: {
-      if (constexpr std::byte large{0xcf}; all[all.size() - from.left()] == large) {
-        std::uint64_t x = 0;
-        from.unsigned_integer(x);
-        return x;
-      }
-      std::int64_t x = 0;
-      from.integer(x);
-      return x;
-    }
-    case kind::real: {
-      double x = 0;
-      from.real(x);
-      if (std::isfinite(x)) return x;
-      return json::string{std::isnan(x) ? "nan" : x > 0 ? "inf" : "-inf"};
-    }
-    case kind::text: {
-      std::string_view x;
-      from.text(x);
-      return json::value(json::string{x.data(), x.size()});
-    }
-    case kind::bytes: {
-      std::span<const std::byte> x;
-      from.bytes(x);
-      json::string digits;
-      for (const std::byte b : x)
-        for (const int shift : {4, 0})
-          digits.push_back("0123456789abcdef"[std::to_integer<unsigned>(b) >> shift & 15]);
-      return digits;
-    }
-    case kind::array: {
-      json::array items;
-      if (from.array(n))
-        for (; n > 0 && from.ok(); --n) items.push_back(next_value(all, from, level + 1));
-      return items;
-    }
-    case kind::map: {
-      json::array pairs;
-      if (from.map(n))
-        for (n *= 2; n > 0 && from.ok(); --n) pairs.push_back(next_value(all, from, level + 1));
-      return pairs;
-    }
-    case kind::nil: break;
+/// Prints MessagePack as JSON, guided by a schema if there is one. The reader's first failure ends
+/// all loops.
+class json_printer {
+ public:
+  explicit json_printer(std::span<const std::byte> bytes) : from_(bytes, 0) {}
+
+  /// Prints null for what cannot be read.
+  std::string print() && {
+    any_value(0);
+    return std::move(out_);
   }
-  from.skip();
-  return nullptr;
-}
+
+  result<std::string> print(const schema& own) && {
+    own_ = &own;
+    value(parse_shape(own.shape));
+    if (!from_.at_end()) return error{errc::invalid, "it is damaged"};
+    return std::move(out_);
+  }
+
+ private:
+  /// Calls `element(i)` for each element, between the two characters of `brackets`.
+  template <class F>
+  void list(std::string_view brackets, std::size_t count, F element) {
+    out_ += brackets[0];
+    for (std::size_t i = 0; i < count && from_.ok(); ++i) {
+      if (i > 0) out_ += ',';
+      element(i);
+    }
+    out_ += brackets[1];
+  }
+
+  /// The default value if reading fails.
+  template <class T>
+  T take(bool (reader::*read)(T&) noexcept) {
+    T x{};
+    return (from_.*read)(x) ? x : T{};
+  }
+
+  void scalar(const boost::json::value& x) { out_ += boost::json::serialize(x); }
+
+  /// Without a schema, a map is a flat array of its keys and values.
+  void any_value(unsigned level) {
+    constexpr unsigned max_level = 32;
+    if (from_.left() == 0 || level > max_level) return scalar(nullptr);
+    const auto tag = std::to_integer<unsigned>(from_.rest().front());
+    const auto element = [&](std::size_t) { any_value(level + 1); };
+    switch (kind_of(tag)) {
+      case kind::boolean: return scalar(take(&reader::boolean));
+      case kind::integer:
+        return tag == 0xcf ? scalar(take(&reader::unsigned_integer))
+                           : scalar(take(&reader::integer));
+      case kind::real: {
+        const double x = take(&reader::real);
+        return std::isfinite(x) ? scalar(x)
+                                : scalar(std::isnan(x) ? "nan"
+                                         : x > 0       ? "inf"
+                                                       : "-inf");
+      }
+      case kind::text: return scalar(boost::json::string_view{take(&reader::text)});
+      case kind::bytes:
+        out_ += '"';
+        for (const std::byte b : take(&reader::bytes))
+          append_hex(out_, std::to_integer<unsigned>(b), 2);
+        out_ += '"';
+        return;
+      case kind::array: return list("[]", take(&reader::array), element);
+      case kind::map: return list("[]", 2 * take(&reader::map), element);
+      case kind::nil: from_.skip(); return scalar(nullptr);
+    }
+  }
+
+  void value(const schema_node& of) {
+    if (of.text.front() == '^') return recurse(of);
+    if (of.text.front() == 'f' || (of.parts.empty() && of.text.ends_with(",f>"))) return real();
+    if (of.parts.empty() && !of.is_struct()) return untyped();
+    if (!from_.enter()) return;
+    switch (of.text.front()) {
+      case '{': fields(of); break;
+      case '<': map(of); break;
+      case '?': optional(of.parts.front()); break;
+      case '|': variant(of); break;
+      default: sequence(of.parts.front());
+    }
+    from_.leave();
+  }
+
+  /// Uses a printer of its own, because `any_value` leaves values beyond its depth limit unread.
+  void untyped() {
+    const auto start = from_.rest();
+    if (from_.skip()) out_ += json_printer{start.first(start.size() - from_.left())}.print();
+  }
+
+  void real() {
+    const bool single = from_.left() > 0 && from_.rest().front() == std::byte{0xca};
+    const double x = take(&reader::real);
+    std::array<char, 32> digits{};
+    if (single) std::to_chars(digits.data(), &digits.back(), static_cast<float>(x));
+    else std::to_chars(digits.data(), &digits.back(), x);
+    const char* const quote = std::isfinite(x) ? "" : "\"";
+    out_.append(quote).append(digits.data()).append(quote);
+  }
+
+  std::string_view name_of(const schema_node& field) const {
+    return own_->fields[field.first_name - 1];
+  }
+
+  void fields(const schema_node& of) {
+    const bool named = of.parts.empty() || !name_of(of.parts.front()).empty();
+    around_.push_back(&of);
+    list(named ? "{}" : "[]", take(&reader::array), [&](std::size_t i) {
+      const bool known = i < of.parts.size();
+      if (named)
+        out_ +=
+            '"' + (known ? std::string{name_of(of.parts[i])} : '#' + std::to_string(i + 1)) + "\":";
+      if (known) value(of.parts[i]);
+      else untyped();
+    });
+    around_.pop_back();
+  }
+
+  /// `^n` counts the structs around it in the schema, not in the data.
+  void recurse(const schema_node& reference) {
+    std::size_t up = 0;
+    std::from_chars(reference.text.data() + 1, reference.text.data() + reference.text.size(), up);
+    if (up >= around_.size()) return untyped();
+    const std::vector<const schema_node*> before = around_;
+    around_.resize(before.size() - 1 - up);
+    value(*before[around_.size()]);
+    around_ = before;
+  }
+
+  void sequence(const schema_node& element) {
+    list("[]", take(&reader::array), [&](std::size_t) { value(element); });
+  }
+
+  void map(const schema_node& of) {
+    const bool numbers = of.parts[0].text == "i", object = numbers || of.parts[0].text == "s";
+    list(object ? "{}" : "[]", take(&reader::map), [&](std::size_t) {
+      out_ += numbers ? "\"" : object ? "" : "[";
+      value(of.parts[0]);
+      out_ += numbers ? "\":" : object ? ":" : ",";
+      value(of.parts[1]);
+      if (!object) out_ += ']';
+    });
+  }
+
+  /// A value that may be nil itself is stored in an array of one.
+  void optional(const schema_node& held) {
+    if (from_.next_is_nil()) untyped();
+    else if (held.text.front() == '?' || held.text == "r") sequence(held);
+    else value(held);
+  }
+
+  void variant(const schema_node& of) {
+    std::size_t count = 0;
+    std::uint64_t index = 0;
+    if (!from_.array(count) || !from_.unsigned_integer(index) || count != 2 ||
+        index >= of.parts.size()) {
+      from_.fail("no variant");
+      return;
+    }
+    out_ += R"({"index":)" + std::to_string(index) + R"(,"value":)";
+    value(of.parts[index]);
+    out_ += '}';
+  }
+
+  reader from_;
+  const schema* own_ = nullptr;
+  std::vector<const schema_node*> around_;
+  std::string out_;
+};
 
 }  // namespace
 
 std::string as_json(std::string_view value) {
-  const auto bytes = std::as_bytes(std::span{value});
-  reader from{bytes, value.size()};
-  return json::serialize(next_value(bytes, from, 0));
+  return json_printer{std::as_bytes(std::span{value})}.print();
+}
+
+result<std::string> state_as_json(std::string_view value, const schema& own) {
+  dedup_table table;
+  const auto record = parse_record(value, table);
+  if (!record) return record.error();
+  if (record->erased) return error{errc::not_found, "it holds no state"};
+  if (std::string why = schema_conflict({record->shape, record->names}, own); !why.empty())
+    return error{errc::invalid, std::move(why)};
+  return json_printer{record->state}.print(own);
 }
 
 }  // namespace coppice::detail

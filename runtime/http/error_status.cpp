@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/error_status_private.hpp>
 
+#include <coppice/actors/detail/hex_private.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/actors/log.hpp>
 
-#include <array>
-#include <cstdio>
 #include <random>
 
 namespace coppice::http {
@@ -42,13 +41,11 @@ error_status status_for(const actor_base& reporter, const error& why) {
   // Only the code is used, so an error that a handler forwards keeps its status.
   if (error{code}.not_executed() && !is_wrong)
     return {503, "the service is busy", "try again in a moment"};
-  std::array<char, 9> number{};
-  std::snprintf(number.data(), number.size(), "%08x", std::random_device{}());
-  log(reporter, log_level::error, "a request has failed",
-      {{"number", number.data()}, {"why", why}});
-  return {
-      500, "the service has failed",
-      "the operator can find the cause in the log under the number " + std::string{number.data()}};
+  std::string number;
+  detail::append_hex(number, std::random_device{}(), 8);
+  log(reporter, log_level::error, "a request has failed", {{"number", number}, {"why", why}});
+  return {500, "the service has failed",
+          "the operator can find the cause in the log under the number " + number};
 }
 
 }  // namespace coppice::http

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/key_text_private.hpp>
 
+#include <coppice/actors/detail/hex_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
 #include <charconv>
@@ -30,13 +31,12 @@ std::size_t printable_length(std::string_view text) {
 }  // namespace
 
 std::string key_to_text(std::string_view key) {
-  constexpr std::string_view digits = "0123456789abcdef";
   std::string text;
   while (!key.empty()) {
     const std::size_t length = printable_length(key);
     const auto byte = static_cast<unsigned char>(key.front());
     if (length > 0) text += key.substr(0, length);
-    else text.append({'\\', 'x', digits[byte >> 4], digits[byte & 15]});
+    else detail::append_hex(text += "\\x", byte, 2);
     key.remove_prefix(length > 0 ? length : 1);
   }
   return text;

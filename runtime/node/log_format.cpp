@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/clipped.hpp>
+#include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 #include <coppice/runtime/node/log_format_private.hpp>
 
@@ -11,26 +12,8 @@ namespace coppice::detail {
 
 namespace {
 
-/// `quoted`: also escapes quotes and backslashes, for a JSON string.
-std::string escaped(std::string_view text, bool quoted) {
-  constexpr char digits[] = "0123456789abcdef";
-  const std::string whole = http::to_utf8(text);
-  std::string out;
-  out.reserve(whole.size());
-  for (std::size_t i = 0; i < whole.size(); ++i) {
-    auto code = static_cast<unsigned char>(whole[i]);
-    // Terminals also interpret U+0080 to U+009F as control codes.
-    const bool second_set = code == 0xc2 && static_cast<unsigned char>(whole[i + 1]) < 0xa0;
-    if (second_set) code = static_cast<unsigned char>(whole[++i]);
-    if (code == '\n') out += "\\n";
-    else if (code == '\t') out += "\\t";
-    else if (code == '\r') out += "\\r";
-    else if (code < 0x20 || code == 0x7f || second_set)
-      out.append("\\u00").append(1, digits[code >> 4]).append(1, digits[code & 15]);
-    else if (quoted && (code == '"' || code == '\\')) out.append(1, '\\').append(1, whole[i]);
-    else out += whole[i];
-  }
-  return out;
+std::string log_escaped(std::string_view text, bool json) {
+  return escaped(http::to_utf8(text), json ? escape_style::json : escape_style::line);
 }
 
 class line_formatter final : public spdlog::formatter {
@@ -43,17 +26,17 @@ class line_formatter final : public spdlog::formatter {
 
   void format(const spdlog::details::log_msg& m, spdlog::memory_buf_t& out) override {
     head_.format(m, out);
-    append(escaped({m.logger_name.data(), m.logger_name.size()}, json_), out);
+    append(log_escaped({m.logger_name.data(), m.logger_name.size()}, json_), out);
     append(json_ ? R"(","text":")" : " ", out);
     const std::string_view text{m.payload.data(), m.payload.size()};
     if (const char* const behind = m.source.funcname) {
-      append(escaped(text, json_), out);
+      append(log_escaped(text, json_), out);
       append(json_ ? "\"" : "", out);
       append(behind, out);
       append(json_ ? "}\n" : "\n", out);
       return;
     }
-    append(escaped(clipped(text, longest_log_text), json_), out);
+    append(log_escaped(clipped(text, longest_log_text), json_), out);
     append(json_ ? "\"}\n" : "\n", out);
   }
   std::unique_ptr<formatter> clone() const override {
@@ -72,7 +55,7 @@ class line_formatter final : public spdlog::formatter {
 }  // namespace
 
 std::string fields_as_json(const log_record& r, const written_record& as, std::uint64_t left_out) {
-  std::string text = R"(,"path":")" + escaped(r.path(), true) + R"(","incarnation":)" +
+  std::string text = R"(,"path":")" + log_escaped(r.path(), true) + R"(","incarnation":)" +
                      std::to_string(r.incarnation());
   if (const std::string id = r.trace_id(); !id.empty()) text += R"(,"trace_id":")" + id + '"';
   if (left_out > 0) text += R"(,"left_out":)" + std::to_string(left_out);
@@ -80,7 +63,7 @@ std::string fields_as_json(const log_record& r, const written_record& as, std::u
   const char* between = "";
   for (const auto& f : as.fields) {
     text.append(std::exchange(between, ",")).append(1, '"').append(f.key()).append("\":");
-    if (f.what == written_record::kind::text) text += '"' + escaped(f.value, true) + '"';
+    if (f.what == written_record::kind::text) text += '"' + log_escaped(f.value, true) + '"';
     else text += f.value;
   }
   return text += '}';

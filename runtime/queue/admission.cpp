@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/queue/admission_private.hpp>
 
+#include <coppice/actors/codec/bounded_reader.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/actors/detail/trace_span.hpp>
 
@@ -26,7 +27,7 @@ result<void> check_storable(const event_type& event, const schema& own, std::str
   if (auto fits = check_size(fields.size(), encoding_failure); !fits) return fits;
   // Only containers can take much more memory than their encoding, or have colliding keys.
   if (own.shape.find_first_of("[(<") == std::string::npos) return {};
-  reader from{std::as_bytes(std::span{fields}), fields.size() * 64 + 65'536};
+  reader from = bounded_reader(fields);
   const trace_scope never_sent{nullptr};
   if (node* const copy = event.wire->decode_event(from)) {
     destroy(copy);

@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/store/health_private.hpp>
 
+#include <coppice/actors/detail/hex_private.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 namespace coppice::store {
 
 std::string fingerprint(std::string_view id) {
   std::string digits;
-  const std::uint64_t hash = detail::route_hash(id);
-  for (int shift = 60; shift >= 0 && !id.empty(); shift -= 4)
-    digits += "0123456789abcdef"[hash >> shift & 15];
+  if (!id.empty()) detail::append_hex(digits, detail::route_hash(id), 16);
   return digits;
 }
 

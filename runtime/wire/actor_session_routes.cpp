@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // What a session does with an event's route: delivery attempts, and the bytes of newer events.
+#include <coppice/actors/codec/bounded_reader.hpp>
 #include <coppice/runtime/wire/exchange_private.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 
@@ -33,7 +34,7 @@ class send_outcome final : public detail::answer_sink {
 /// Only a request can carry its original bytes. Returns `sent` if it cannot become one.
 detail::node* as_request(detail::node* sent, std::span<const std::byte> fields, cell& to) {
   const auto decode = sent->type->event->wire->decode_request;
-  detail::reader from{fields, fields.size() * 64 + 65'536};
+  detail::reader from = detail::bounded_reader(fields);
   detail::request* const asked = decode ? decode(from) : nullptr;
   if (!asked) return sent;
   detail::destroy(sent);

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/hex_private.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
@@ -19,12 +20,11 @@ constexpr std::size_t max_buffered_events = 10'000;
 /// Escapes and shortens a key, for use as one path segment and as one word in a log line.
 std::string id_of(const std::string& key) {
   constexpr std::size_t longest_id = 64;
-  constexpr char digits[] = "0123456789ABCDEF";
   std::string id;
   for (const char c : key) {
     const auto byte = static_cast<unsigned char>(c);
     if (byte > ' ' && byte != '/' && byte != '%' && byte != 0x7f) id += c;
-    else (id += '%').append({digits[byte >> 4], digits[byte & 15]});
+    else append_hex(id += '%', byte, 2, hex_case::upper);
     if (id.size() > longest_id) return id.substr(0, longest_id - 3) + "...";
   }
   return id;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/queue/outbox/outgoing_private.hpp>
 
+#include <coppice/actors/codec/bounded_reader.hpp>
 #include <coppice/actors/testing/probe.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/admission_private.hpp>
@@ -60,7 +61,7 @@ result<void> check_event(const receiver& to, const encoded_event& event) {
 }
 
 void send_to_probe(persister& from, cell& probe, const encoded_event& event) {
-  reader fields{event.fields, event.fields.size() * 64 + 65'536};
+  reader fields = bounded_reader(event.fields);
   node* const copy = event.failure ? nullptr : event.type.wire->decode_event(fields);
   if (copy) from.defer(new deferred_send{cell_ptr{&probe}, copy});
   else from.refuse_turn(error{errc::invalid, "the event cannot be encoded"});

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/queue/detail/topic_partition.hpp>
 
+#include <coppice/actors/codec/bounded_reader.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/admission_private.hpp>
 #include <coppice/runtime/queue/outbox/outgoing_private.hpp>
@@ -67,7 +68,7 @@ result<done> topic_publisher::publish(const encoded_event& event) {
 
 void topic_publisher::send_to_feeds(const encoded_event& event) {
   for (cell_ptr& feed : topic_->feeds()) {
-    reader from{event.fields, event.fields.size() * 64 + 65'536};
+    reader from = bounded_reader(event.fields);
     if (node* const copy = event.type.wire->decode_event(from))
       record_.defer(new deferred_send{std::move(feed), copy});
   }
