@@ -4,7 +4,6 @@
 #include <coppice/runtime/http/http_spans_private.hpp>
 #include <coppice/runtime/http/transfer_private.hpp>
 
-#include <curl/curl.h>
 #include <signal.h>
 
 #include <algorithm>
@@ -42,15 +41,8 @@ class client::engine {
   void begin(std::unique_ptr<transfer> t);
 
  private:
-  struct easy_deleter {
-    void operator()(CURL* x) const noexcept { curl_easy_cleanup(x); }
-  };
-  struct multi_deleter {
-    void operator()(CURLM* x) const noexcept { curl_multi_cleanup(x); }
-  };
-  using easy = std::unique_ptr<CURL, easy_deleter>;
   struct entry {
-    easy handle;
+    libcurl::easy handle;
     std::unique_ptr<transfer> what;
   };
   /// A wait queue per host. In libcurl's single queue, a hung host would delay all others.
@@ -71,8 +63,8 @@ class client::engine {
   void forget(transfer& t);
 
   const client_options options_;
-  const std::unique_ptr<CURLM, multi_deleter> multi_;
-  std::vector<easy> idle_;
+  const libcurl::multi multi_ = libcurl::make_multi();
+  std::vector<libcurl::easy> idle_;
   std::unordered_map<CURL*, entry> all_;
   std::unordered_map<std::string, host_queue> hosts_;
   std::set<std::pair<clock::time_point, transfer*>> due_;
@@ -85,11 +77,7 @@ class client::engine {
   std::thread thread_;
 };
 
-client::engine::engine(client_options o)
-    : options_(std::move(o)), multi_([] {
-        static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
-        return ready == CURLE_OK ? curl_multi_init() : nullptr;
-      }()) {
+client::engine::engine(client_options o) : options_(std::move(o)) {
   if (!multi_) throw std::runtime_error{"libcurl could not be set up"};
   curl_multi_setopt(multi_.get(), CURLMOPT_MAX_TOTAL_CONNECTIONS, long{options_.connections});
   curl_multi_setopt(multi_.get(), CURLMOPT_MAXCONNECTS, long{options_.connections});
@@ -172,12 +160,12 @@ bool client::engine::take_arrivals() {
 }
 
 void client::engine::start(std::unique_ptr<transfer> t) {
-  easy handle;
+  libcurl::easy handle;
   if (!idle_.empty()) {
     handle = std::move(idle_.back());
     idle_.pop_back();
   } else {
-    handle.reset(curl_easy_init());
+    handle = libcurl::make_easy();
   }
   CURL* const x = handle.get();
   if (x) t->prepare(x, options_);

@@ -77,8 +77,7 @@ std::string_view without_whitespace(std::string_view text) {
 }
 
 void end_header(transfer& t) {
-  long status = 0;
-  curl_easy_getinfo(t.at, CURLINFO_RESPONSE_CODE, &status);
+  const long status = libcurl::response_status(t.at);
   t.answer.status = static_cast<unsigned>(status);
   t.header_complete = status >= 200;
   t.redirecting = t.follows_redirects && is_redirect(t.what, t.answer);
@@ -136,7 +135,7 @@ curl_socket_t open_public(void* of, curlsocktype, curl_sockaddr* at) {
     static_cast<transfer*>(of)->refused = as_text(at->addr);
     return CURL_SOCKET_BAD;
   }
-  return ::socket(at->family, at->socktype | SOCK_CLOEXEC, at->protocol);
+  return libcurl::open_socket(*at);
 }
 
 }  // namespace
@@ -179,10 +178,7 @@ void transfer::prepare(CURL* x, const client_options& options) {
   follows_redirects = options.redirects > 0;
   const auto set = [x](CURLoption option, auto value) { curl_easy_setopt(x, option, value); };
   set(CURLOPT_URL, what.url.c_str());
-  set(CURLOPT_PROTOCOLS_STR, "http,https");
-  set(CURLOPT_USERAGENT, "coppice/" COPPICE_VERSION);
-  set(CURLOPT_NOSIGNAL, 1L);
-  set(CURLOPT_QUICK_EXIT, 1L);  // a hung DNS lookup must not delay shutdown
+  libcurl::set_client_options(x, "coppice/" COPPICE_VERSION);
   set(CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
   set(CURLOPT_WRITEFUNCTION, &take_body);
   set(CURLOPT_WRITEDATA, this);
@@ -190,11 +186,7 @@ void transfer::prepare(CURL* x, const client_options& options) {
   set(CURLOPT_HEADERDATA, this);
   set(CURLOPT_PREREQFUNCTION, &before_it_is_sent);
   set(CURLOPT_PREREQDATA, this);
-  if (!options.ca.empty()) {
-    set(CURLOPT_CAINFO, options.ca.c_str());
-    // libcurl would also trust its built-in directory of authorities.
-    set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
-  }
+  libcurl::trust_only(x, options.ca);
   if (options.public_only) {
     set(CURLOPT_PROXY, "");
     set(CURLOPT_OPENSOCKETFUNCTION, &open_public);
@@ -209,17 +201,14 @@ void transfer::prepare(CURL* x, const client_options& options) {
   }
   if (own_method || (method == "GET" && !what.body.empty()))
     set(CURLOPT_CUSTOMREQUEST, method.c_str());
-  const auto add = [this](const std::string& line) {
-    if (curl_slist* const longer = curl_slist_append(headers, line.c_str())) headers = longer;
-  };
-  add("Expect:");  // 100-continue costs a second if the server ignores it
+  libcurl::append(headers, "Expect:");  // 100-continue costs a second if the server ignores it
   bool typed = false;
   for (const auto& [name, value] : what.headers) {
-    add(value.empty() ? name + ';' : name + ": " + value);
+    libcurl::append(headers, value.empty() ? name + ';' : name + ": " + value);
     typed = typed || small_letters(name) == "content-type";
   }
-  if (!typed) add("Content-Type:");  // libcurl would default to a form's type
-  set(CURLOPT_HTTPHEADER, headers);
+  if (!typed) libcurl::append(headers, "Content-Type:");  // libcurl would default to a form's type
+  set(CURLOPT_HTTPHEADER, headers.get());
 }
 
 bool transfer::was_sent() const {

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/libcurl_private.hpp>
 #include <coppice/runtime/http/fetch.hpp>
-
-#include <curl/curl.h>
 
 #include <chrono>
 #include <cstddef>
@@ -27,7 +26,6 @@ struct transfer {
       : what(std::move(f)), slot(std::move(s)), until(when) {
     answer.content_type.clear();
   }
-  ~transfer() { curl_slist_free_all(headers); }
   transfer(const transfer&) = delete;
   transfer& operator=(const transfer&) = delete;
 
@@ -51,7 +49,7 @@ struct transfer {
   bool follows_redirects = false;
   bool header_complete = false;  ///< any further fields are trailers
   bool redirecting = false;  ///< the response is a redirect, whose body is discarded
-  curl_slist* headers = nullptr;
+  libcurl::header_list headers;
   response answer;
   std::size_t header_bytes = 0;
   std::size_t body_limit = 0;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/trace/collector_private.hpp>
 
-#include <curl/curl.h>
+#include <coppice/runtime/base/libcurl_private.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -31,13 +31,11 @@ class http_collector final : public collector {
     prepare(json, got.body);
     curl_multi_add_handle(multi_.get(), easy_.get());
     const CURLcode outcome = run(give_up);
-    long status = 0;
-    curl_easy_getinfo(easy_.get(), CURLINFO_RESPONSE_CODE, &status);
+    got.status = static_cast<unsigned>(libcurl::response_status(easy_.get()));
     curl_multi_remove_handle(multi_.get(), easy_.get());
     if (outcome == CURLE_ABORTED_BY_CALLBACK)
       return error{errc::stopped, "it has not answered before the node's shutdown"};
     if (outcome != CURLE_OK) return error{errc::unreachable, curl_easy_strerror(outcome)};
-    got.status = static_cast<unsigned>(status);
     return got;
   }
 
@@ -47,10 +45,7 @@ class http_collector final : public collector {
       curl_easy_setopt(easy_.get(), option, value);
     };
     set(CURLOPT_URL, url_.c_str());
-    set(CURLOPT_PROTOCOLS_STR, "http,https");
-    set(CURLOPT_USERAGENT, "coppice/" COPPICE_VERSION);
-    set(CURLOPT_NOSIGNAL, 1L);
-    set(CURLOPT_QUICK_EXIT, 1L);  // a hung DNS lookup must not delay shutdown
+    libcurl::set_client_options(easy_.get(), "coppice/" COPPICE_VERSION);
     set(CURLOPT_TIMEOUT_MS, export_timeout_ms);
     set(CURLOPT_HTTPHEADER, headers_.get());
     set(CURLOPT_POSTFIELDSIZE, static_cast<long>(json.size()));
@@ -71,19 +66,14 @@ class http_collector final : public collector {
   }
 
   const std::string url_;
-  const std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)> headers_{
-      curl_slist_append(curl_slist_append(nullptr, "Content-Type: application/json"), "Expect:"),
-      &curl_slist_free_all};
-  const std::unique_ptr<CURLM, decltype(&curl_multi_cleanup)> multi_{curl_multi_init(),
-                                                                     &curl_multi_cleanup};
-  const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> easy_{curl_easy_init(),
-                                                                  &curl_easy_cleanup};
+  const libcurl::multi multi_ = libcurl::make_multi();
+  const libcurl::header_list headers_ = libcurl::json_headers();
+  const libcurl::easy easy_ = libcurl::make_easy();
 };
 
 }  // namespace
 
 std::unique_ptr<collector> open_http_collector(const std::string& url) {
-  [[maybe_unused]] static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
   return std::make_unique<http_collector>(url);
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/load/load.hpp>
-#include <coppice/runtime/command/load/load_client.hpp>
+#include <coppice/runtime/command/load/load_client_private.hpp>
 #include <coppice/runtime/command/load/load_report.hpp>
 #include <coppice/runtime/command/load/load_retries.hpp>
 #include <coppice/runtime/command/load/load_wakeups.hpp>

@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/command/load/load_client.hpp>
+#include <coppice/runtime/command/load/load_client_private.hpp>
 
 #include <array>
 #include <new>
 #include <stdexcept>
-
-#include <curl/curl.h>
 
 namespace coppice::command::load {
 
@@ -16,17 +14,14 @@ void require_ok(CURLMcode code) {
     throw std::runtime_error{std::string{"libcurl failed: "} + curl_multi_strerror(code)};
 }
 
-template <class Value>
-void set_option(CURL* easy, CURLoption option, Value value) {
-  if (const CURLcode code = curl_easy_setopt(easy, option, value); code != CURLE_OK)
+void require_ok(CURLcode code) {
+  if (code != CURLE_OK)
     throw std::runtime_error{std::string{"libcurl failed: "} + curl_easy_strerror(code)};
 }
 
-CURLM* create_multi() {
-  static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
-  CURLM* const multi = ready == CURLE_OK ? curl_multi_init() : nullptr;
-  if (!multi) throw std::runtime_error{"libcurl could not be initialised"};
-  return multi;
+template <class Value>
+void set_option(CURL* easy, CURLoption option, Value value) {
+  require_ok(curl_easy_setopt(easy, option, value));
 }
 
 std::size_t discard_body(char*, std::size_t size, std::size_t count, void*) { return size * count; }
@@ -41,17 +36,14 @@ int allow_one_attempt(void* attempts, char*, char*, int, int) {
 
 /// A reusable libcurl handle with the state of its current request.
 struct client::slot {
-  std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)> headers{nullptr,
-                                                                      &curl_slist_free_all};
+  libcurl::header_list headers;
   std::array<char, CURL_ERROR_SIZE> message{};
   std::uint64_t number = 0;  ///< 0 while the slot is free
   int attempts = 0;
-  std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> easy{curl_easy_init(), &curl_easy_cleanup};
+  libcurl::easy easy = libcurl::make_easy();
 
   void add_header(const std::string& line) {
-    curl_slist* const list = curl_slist_append(headers.get(), line.c_str());
-    if (!list) throw std::bad_alloc{};
-    if (!headers) headers.reset(list);
+    if (!libcurl::append(headers, line)) throw std::bad_alloc{};
   }
 
   // To libcurl, `Name:` removes a default header and `Name;` sends an empty one.
@@ -68,8 +60,7 @@ struct client::slot {
   }
 
   completion finish(CURLcode code) const {
-    long status = 0;
-    curl_easy_getinfo(easy.get(), CURLINFO_RESPONSE_CODE, &status);
+    const long status = libcurl::response_status(easy.get());
     if (code == CURLE_OK && status >= 100 && status <= 999) return {number, status_outcome(status)};
     if (code == CURLE_OK) return {number, outcome::transfer_failed, "the status is invalid"};
     if (attempts > 1)
@@ -81,15 +72,14 @@ struct client::slot {
 };
 
 client::client(std::size_t connections, std::chrono::milliseconds timeout)
-    : connections_(connections), timeout_(timeout), multi_(create_multi()) {
-  curl_multi_setopt(multi_, CURLMOPT_MAX_TOTAL_CONNECTIONS, static_cast<long>(connections));
-  curl_multi_setopt(multi_, CURLMOPT_MAXCONNECTS, static_cast<long>(connections));
+    : connections_(connections), timeout_(timeout), multi_(libcurl::make_multi()) {
+  if (!multi_) throw std::runtime_error{"libcurl could not be initialised"};
+  curl_multi_setopt(multi_.get(), CURLMOPT_MAX_TOTAL_CONNECTIONS, static_cast<long>(connections));
+  curl_multi_setopt(multi_.get(), CURLMOPT_MAXCONNECTS, static_cast<long>(connections));
 }
 
 client::~client() {
-  for (const auto& used : slots_) curl_multi_remove_handle(multi_, used->easy.get());
-  slots_.clear();
-  curl_multi_cleanup(multi_);
+  for (const auto& used : slots_) curl_multi_remove_handle(multi_.get(), used->easy.get());
 }
 
 client::slot& client::take_slot() {
@@ -102,12 +92,9 @@ client::slot& client::take_slot() {
   CURL* const easy = made.easy.get();
   set_option(easy, CURLOPT_PRIVATE, &made);
   set_option(easy, CURLOPT_ERRORBUFFER, made.message.data());
-  set_option(easy, CURLOPT_PROTOCOLS_STR, "http,https");
+  require_ok(libcurl::set_client_options(easy, "coppice/" COPPICE_VERSION));
   set_option(easy, CURLOPT_PROXY, "");
   set_option(easy, CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
-  set_option(easy, CURLOPT_USERAGENT, "coppice/" COPPICE_VERSION);
-  set_option(easy, CURLOPT_NOSIGNAL, 1L);
-  set_option(easy, CURLOPT_QUICK_EXIT, 1L);  // a hung DNS lookup must not block other requests
   set_option(easy, CURLOPT_TIMEOUT_MS, long{timeout_.count()});
   set_option(easy, CURLOPT_WRITEFUNCTION, &discard_body);
   set_option(easy, CURLOPT_PREREQFUNCTION, &allow_one_attempt);
@@ -116,7 +103,7 @@ client::slot& client::take_slot() {
 }
 
 void client::release(slot& used) {
-  require_ok(curl_multi_remove_handle(multi_, used.easy.get()));
+  require_ok(curl_multi_remove_handle(multi_.get(), used.easy.get()));
   used.number = 0;
   free_.push_back(&used);
 }
@@ -134,14 +121,14 @@ void client::start(const numbered_request& request) {
   } else {
     set_option(easy, CURLOPT_HTTPGET, 1L);
   }
-  require_ok(curl_multi_add_handle(multi_, easy));
+  require_ok(curl_multi_add_handle(multi_.get(), easy));
 }
 
 std::vector<completion> client::advance() {
   int remaining = 0;
-  require_ok(curl_multi_perform(multi_, &remaining));
+  require_ok(curl_multi_perform(multi_.get(), &remaining));
   std::vector<completion> ended;
-  while (const CURLMsg* const message = curl_multi_info_read(multi_, &remaining)) {
+  while (const CURLMsg* const message = curl_multi_info_read(multi_.get(), &remaining)) {
     void* owner = nullptr;
     curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &owner);
     slot& used = *static_cast<slot*>(owner);
@@ -163,7 +150,7 @@ std::vector<completion> client::abandon() {
 
 void client::wait(int first, int second) {
   std::array<curl_waitfd, 2> others{{{first, CURL_WAIT_POLLIN, 0}, {second, CURL_WAIT_POLLIN, 0}}};
-  require_ok(curl_multi_poll(multi_, others.data(), others.size(), 1'000, nullptr));
+  require_ok(curl_multi_poll(multi_.get(), others.data(), others.size(), 1'000, nullptr));
 }
 
 }  // namespace coppice::command::load

@@ -2,7 +2,6 @@
 #include <coppice/runtime/engines/etcd/etcd_private.hpp>
 #include <coppice/runtime/engines/etcd/protocol_private.hpp>
 
-#include <sys/socket.h>
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
@@ -28,8 +27,7 @@ std::size_t pass_to_receiver(char* data, std::size_t, std::size_t size, void* to
 }
 
 curl_socket_t open_socket(void* may_connect, curlsocktype, curl_sockaddr* at) {
-  if (!*static_cast<const bool*>(may_connect)) return CURL_SOCKET_BAD;
-  return ::socket(at->family, at->socktype | SOCK_CLOEXEC, at->protocol);
+  return *static_cast<const bool*>(may_connect) ? libcurl::open_socket(*at) : CURL_SOCKET_BAD;
 }
 
 int abort_if_stopped(void* stop, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
@@ -83,36 +81,24 @@ bool mentions(const error& failure, std::string_view words) {
 etcd_connection::etcd_connection(const server_options& to, const std::string& server)
     : origin_((to.ca.empty() ? "http://" : "https://") + server),
       user_(servers_in(to.url).user),
-      password_(to.password),
-      curl_([] {
-        static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
-        return ready == CURLE_OK ? curl_easy_init() : nullptr;
-      }()) {
+      password_(to.password) {
   if (!curl_) throw std::runtime_error{"libcurl could not be set up"};
   stop = to.stop;
   set_token({});
-  curl_easy_setopt(curl_, CURLOPT_ERRORBUFFER, curl_error_.data());
-  curl_easy_setopt(curl_, CURLOPT_NOSIGNAL, 1L);
-  curl_easy_setopt(curl_, CURLOPT_PROXY, "");
-  curl_easy_setopt(curl_, CURLOPT_CONNECTTIMEOUT_MS, long{etcd_connect_time / 1ms});
-  curl_easy_setopt(curl_, CURLOPT_WRITEFUNCTION, &pass_to_receiver);
-  curl_easy_setopt(curl_, CURLOPT_OPENSOCKETFUNCTION, &open_socket);
-  curl_easy_setopt(curl_, CURLOPT_OPENSOCKETDATA, &may_connect_);
-  curl_easy_setopt(curl_, CURLOPT_NOPROGRESS, 0L);
-  curl_easy_setopt(curl_, CURLOPT_XFERINFOFUNCTION, &abort_if_stopped);
-  curl_easy_setopt(curl_, CURLOPT_XFERINFODATA, &stop);
-  if (!to.ca.empty()) {
-    curl_easy_setopt(curl_, CURLOPT_CAINFO, to.ca.c_str());
-    // Otherwise libcurl also trusts the system's directory of authorities.
-    curl_easy_setopt(curl_, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
-  }
-  if (!to.certificate.empty()) curl_easy_setopt(curl_, CURLOPT_SSLCERT, to.certificate.c_str());
-  if (!to.key.empty()) curl_easy_setopt(curl_, CURLOPT_SSLKEY, to.key.c_str());
-}
-
-etcd_connection::~etcd_connection() {
-  curl_easy_cleanup(curl_);
-  curl_slist_free_all(headers_);
+  curl_easy_setopt(curl_.get(), CURLOPT_ERRORBUFFER, curl_error_.data());
+  curl_easy_setopt(curl_.get(), CURLOPT_NOSIGNAL, 1L);
+  curl_easy_setopt(curl_.get(), CURLOPT_PROXY, "");
+  curl_easy_setopt(curl_.get(), CURLOPT_CONNECTTIMEOUT_MS, long{etcd_connect_time / 1ms});
+  curl_easy_setopt(curl_.get(), CURLOPT_WRITEFUNCTION, &pass_to_receiver);
+  curl_easy_setopt(curl_.get(), CURLOPT_OPENSOCKETFUNCTION, &open_socket);
+  curl_easy_setopt(curl_.get(), CURLOPT_OPENSOCKETDATA, &may_connect_);
+  curl_easy_setopt(curl_.get(), CURLOPT_NOPROGRESS, 0L);
+  curl_easy_setopt(curl_.get(), CURLOPT_XFERINFOFUNCTION, &abort_if_stopped);
+  curl_easy_setopt(curl_.get(), CURLOPT_XFERINFODATA, &stop);
+  libcurl::trust_only(curl_.get(), to.ca);
+  if (!to.certificate.empty())
+    curl_easy_setopt(curl_.get(), CURLOPT_SSLCERT, to.certificate.c_str());
+  if (!to.key.empty()) curl_easy_setopt(curl_.get(), CURLOPT_SSLKEY, to.key.c_str());
 }
 
 result<boost::json::value> etcd_connection::post(const char* path, std::string_view body,
@@ -153,11 +139,8 @@ result<void> etcd_connection::log_in(std::chrono::milliseconds timeout) {
 }
 
 void etcd_connection::set_token(std::string_view token) {
-  curl_slist_free_all(headers_);
-  headers_ = curl_slist_append(nullptr, "Content-Type: application/json");
-  headers_ = curl_slist_append(headers_, "Expect:");  // saves a round trip for large requests
-  if (!token.empty())
-    headers_ = curl_slist_append(headers_, ("Authorization: " + std::string{token}).c_str());
+  headers_ = libcurl::json_headers();
+  if (!token.empty()) libcurl::append(headers_, "Authorization: " + std::string{token});
 }
 
 result<boost::json::value> etcd_connection::post_once(const char* path, std::string_view body,
@@ -190,18 +173,16 @@ result<boost::json::value> etcd_connection::post_once(const char* path, std::str
 result<long> etcd_connection::transfer(const char* path, std::string_view body,
                                        std::chrono::milliseconds timeout, receiver to) {
   curl_error_.front() = '\0';
-  curl_easy_setopt(curl_, CURLOPT_URL, (origin_ + "/v3/" + path).c_str());
-  curl_easy_setopt(curl_, CURLOPT_HTTPHEADER, headers_);
-  curl_easy_setopt(curl_, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(body.size()));
-  curl_easy_setopt(curl_, CURLOPT_POSTFIELDS, body.data());
-  curl_easy_setopt(curl_, CURLOPT_TIMEOUT_MS, long{timeout.count()});
-  curl_easy_setopt(curl_, CURLOPT_WRITEDATA, &to);
-  if (const CURLcode code = curl_easy_perform(curl_); code != CURLE_OK)
+  curl_easy_setopt(curl_.get(), CURLOPT_URL, (origin_ + "/v3/" + path).c_str());
+  curl_easy_setopt(curl_.get(), CURLOPT_HTTPHEADER, headers_.get());
+  curl_easy_setopt(curl_.get(), CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(body.size()));
+  curl_easy_setopt(curl_.get(), CURLOPT_POSTFIELDS, body.data());
+  curl_easy_setopt(curl_.get(), CURLOPT_TIMEOUT_MS, long{timeout.count()});
+  curl_easy_setopt(curl_.get(), CURLOPT_WRITEDATA, &to);
+  if (const CURLcode code = curl_easy_perform(curl_.get()); code != CURLE_OK)
     return failure(errc::unreachable,
                    curl_error_.front() ? curl_error_.data() : curl_easy_strerror(code));
-  long status = 0;
-  curl_easy_getinfo(curl_, CURLINFO_RESPONSE_CODE, &status);
-  return status;
+  return libcurl::response_status(curl_.get());
 }
 
 error etcd_connection::failure(errc code, const std::string& reason) const {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/libcurl_private.hpp>
 #include <coppice/runtime/store/servers_private.hpp>
 
-#include <curl/curl.h>
 #include <boost/json/value.hpp>
 
 #include <array>
@@ -24,7 +24,6 @@ class etcd_connection {
 
   /// `server`: host and port.
   etcd_connection(const server_options& to, const std::string& server);
-  ~etcd_connection();
   etcd_connection(const etcd_connection&) = delete;
   etcd_connection& operator=(const etcd_connection&) = delete;
 
@@ -54,8 +53,8 @@ class etcd_connection {
 
   const std::string origin_, user_;
   const secret password_;
-  CURL* const curl_;
-  curl_slist* headers_ = nullptr;
+  libcurl::header_list headers_;
+  const libcurl::easy curl_ = libcurl::make_easy();
   std::array<char, CURL_ERROR_SIZE> curl_error_{};
   bool may_connect_ = true, logged_in_ = false;
 };

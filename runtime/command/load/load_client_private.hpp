@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/libcurl_private.hpp>
 #include <coppice/runtime/command/load/load_request.hpp>
 #include <coppice/runtime/command/load/load_statistics.hpp>
 
@@ -48,7 +49,7 @@ class client {
 
   std::size_t connections_;
   std::chrono::milliseconds timeout_;
-  void* multi_;  ///< a CURLM
+  libcurl::multi multi_;
   std::vector<std::unique_ptr<slot>> slots_;
   std::vector<slot*> free_;
 };
