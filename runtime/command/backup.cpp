@@ -82,7 +82,7 @@ result<void> copy_records(store::snapshot_reader& from, store::snapshot_writer& 
 
 // ---- backup -------------------------------------------------------------------------------------
 
-result<void> write_backup(store::snapshot_reader& from, store::staged_file& target,
+result<void> write_backup(store::snapshot_reader& from, staged_file& target,
                           progress_line& progress) {
   const auto to = store::write_sqlite_snapshot(target);
   if (!to) return to.error();
@@ -90,7 +90,7 @@ result<void> write_backup(store::snapshot_reader& from, store::staged_file& targ
   return (*to)->commit(from.last_number());
 }
 
-result<void> back_up_servers(const cluster_config& cluster, store::staged_file& target,
+result<void> back_up_servers(const cluster_config& cluster, staged_file& target,
                              progress_line& progress) {
   auto servers = local_store_servers(cluster);
   if (!servers) return servers.error();
@@ -108,7 +108,7 @@ result<std::unique_ptr<store::sqlite_reader>> read_store_file(const std::string&
   if (auto complete = store::check_has_all_commits(file); !complete) return complete.error();
   // A connection would make `coppice up` create a missing store.
   if (::access(file.c_str(), F_OK) != 0) {
-    if (errno != ENOENT) return store::file_error(file, "read the file");
+    if (errno != ENOENT) return file_error(file, "read the file");
     return error{errc::not_found,
                  file +
                      ": there is no store yet. If it was deleted while in use, keep its process "
@@ -120,8 +120,7 @@ result<std::unique_ptr<store::sqlite_reader>> read_store_file(const std::string&
   return store::sqlite_reader::open(file);
 }
 
-result<void> back_up_file(const std::string& file, store::staged_file& target,
-                          progress_line& progress) {
+result<void> back_up_file(const std::string& file, staged_file& target, progress_line& progress) {
   auto online =
       store::request_backup(file, target.descriptor(), [&](const store::backup_status& s) {
         progress.copied(s.total_pages - s.remaining_pages, s.total_pages, "pages");
@@ -190,7 +189,7 @@ class restore_job {
 
  private:
   result<void> open_backup() {
-    if (::access(path_.c_str(), F_OK) != 0) return store::file_error(path_, "read the file");
+    if (::access(path_.c_str(), F_OK) != 0) return file_error(path_, "read the file");
     if (std::error_code failed; std::filesystem::equivalent(path_, target_.file, failed))
       return error{errc::invalid, path_ + " is the store itself; name a backup"};
     if (auto complete = store::check_has_all_commits(path_); !complete) return complete;
@@ -288,8 +287,7 @@ int back_up(const store_location& source, const std::string& path, const termina
 int restore(const store_location& target, const std::string& path, const terminal& to) {
   progress_line progress{to.err};
   const bool new_directory =
-      !target.file.empty() &&
-      ::access(store::directory_of(store::resolve_links(target.file)).c_str(), F_OK) != 0;
+      !target.file.empty() && ::access(directory_of(resolve_links(target.file)).c_str(), F_OK) != 0;
   const auto kept = restore_job{target, path, progress}.run();
   progress.clear();
   if (!kept) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/process_pause.hpp>
 
-#include <coppice/runtime/store/sqlite/staged_file_private.hpp>
+#include <coppice/runtime/base/unique_fd_private.hpp>
 
 #include <poll.h>
 #include <signal.h>
@@ -46,7 +46,7 @@ result<std::unique_ptr<process_pause>> process_pause::begin(const process_id& ta
     return error{errc::failed, "cannot pause process " + std::to_string(target.number) + ": " +
                                    std::generic_category().message(why)};
   };
-  const store::unique_fd handle{static_cast<int>(::syscall(SYS_pidfd_open, target.number, 0))};
+  const unique_fd handle{static_cast<int>(::syscall(SYS_pidfd_open, target.number, 0))};
   if (!handle) return cannot(errno);
   if (identify(target.number) != target) return cannot(ESRCH);
   std::array<int, 2> ends{};

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/running_nodes.hpp>
 
+#include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/command/pids.hpp>
 #include <coppice/runtime/config/formats.hpp>
 #include <coppice/runtime/store/sqlite/socket_private.hpp>
-#include <coppice/runtime/store/sqlite/staged_file_private.hpp>
 
 #include <netdb.h>
 #include <poll.h>
@@ -23,8 +23,7 @@ enum class port_state : std::uint8_t { unknown, closed, open };
 /// Returns 0 or an error number.
 int try_tcp_connect(const addrinfo& to) {
   constexpr int timeout_ms = 2'000;
-  const store::unique_fd socket{
-      ::socket(to.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)};
+  const unique_fd socket{::socket(to.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)};
   if (!socket) return errno;
   if (::connect(socket.get(), to.ai_addr, to.ai_addrlen) != 0 && errno != EINPROGRESS) return errno;
   pollfd connected{socket.get(), POLLOUT, 0};
@@ -41,8 +40,7 @@ port_state port_state_of(int failure) {
 }
 
 port_state probe_port(const detail::endpoint& at) {
-  if (!at.unix_path.empty())
-    return port_state_of(store::unique_fd{store::dial(at.unix_path)} ? 0 : errno);
+  if (!at.unix_path.empty()) return port_state_of(unique_fd{store::dial(at.unix_path)} ? 0 : errno);
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;

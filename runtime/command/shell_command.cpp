@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/shell_command.hpp>
 
+#include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/command/launcher.hpp>
 #include <coppice/runtime/command/status.hpp>
-#include <coppice/runtime/store/sqlite/staged_file_private.hpp>
 
 #include <fcntl.h>
 #include <poll.h>
@@ -62,9 +62,9 @@ bool forward_output(pollfd& from, const shell_run& run, int wait_ms) {
 std::string run_in_shell(const shell_run& run) {
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC) != 0) return std::generic_category().message(errno);
-  const store::unique_fd output{ends[0]};
+  const unique_fd output{ends[0]};
   pid_t child = 0;
-  if (const int failure = spawn_shell(run.command, store::unique_fd{ends[1]}.get(), child))
+  if (const int failure = spawn_shell(run.command, unique_fd{ends[1]}.get(), child))
     return "cannot run /bin/sh: " + std::generic_category().message(failure);
 
   const auto until = std::chrono::steady_clock::now() + run.timeout;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/base/staged_file_private.hpp>
 #include <coppice/runtime/command/store.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/node/service_manager_private.hpp>
 #include <coppice/runtime/store/sqlite/server_private.hpp>
-#include <coppice/runtime/store/sqlite/staged_file_private.hpp>
 #include <coppice/runtime/store/sqlite/watch_private.hpp>
 
 #include <poll.h>
@@ -46,7 +46,7 @@ void close_waiting_connections(int listening) {
   constexpr int max_closed = 1'000;
   pollfd waiting{listening, POLLIN, 0};
   for (int i = 0; (i < max_closed) && (::poll(&waiting, 1, 0) > 0); ++i)
-    if (!store::unique_fd{::accept4(listening, nullptr, nullptr, SOCK_CLOEXEC)}) break;
+    if (!unique_fd{::accept4(listening, nullptr, nullptr, SOCK_CLOEXEC)}) break;
 }
 
 /// Runs the server, and reports its state to systemd.
@@ -68,7 +68,7 @@ result<void> run_store_server(store::server& serving, int stop, const service_ma
 
 int serve_store(const std::string& file, int listening, const terminal& to) {
   const service_manager systemd;
-  if (auto made = store::make_directories(store::directory_of(file)); !made)
+  if (auto made = make_directories(directory_of(file)); !made)
     return start_failed(made.error(), to);
   sigset_t ours;
   sigemptyset(&ours);
@@ -121,8 +121,7 @@ std::optional<up_process> store_process(const cluster_config& config,
     return std::nullopt;
   };
   const std::string file = store_file(config, config_path);
-  if (auto made = store::make_directories(store::directory_of(file)); !made)
-    return unavailable(made.error());
+  if (auto made = make_directories(directory_of(file)); !made) return unavailable(made.error());
   if (config.nodes.size() < 2) return std::nullopt;
   const auto listening = store::listen_at(store::socket_of(file));
   if (!listening) return unavailable(listening.error());

@@ -15,7 +15,7 @@ result<store::server_options> local_store_servers(const cluster_config& config) 
   std::optional<error> first_problem;
   const auto readable = [&](const std::string& path) {
     if (path.empty() || ::access(path.c_str(), R_OK) == 0) return true;
-    if (!first_problem) first_problem = store::file_error(path, "read the file");
+    if (!first_problem) first_problem = file_error(path, "read the file");
     return false;
   };
   for (const node_config& node : config.nodes) {

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/node/descriptor_private.hpp>
 #include <coppice/runtime/node/memory_keeper_private.hpp>
 
 #include <fcntl.h>

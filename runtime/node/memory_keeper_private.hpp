@@ -2,13 +2,26 @@
 #pragma once
 
 #include <coppice/actors/result.hpp>
-#include <coppice/runtime/node/descriptor_private.hpp>
 
 #include <sys/types.h>
+#include <unistd.h>
 
 #include <memory>
 
 namespace coppice {
+
+/// Owns a file descriptor and closes it on destruction.
+struct descriptor {
+  explicit descriptor(int n) noexcept : number(n) {}
+  descriptor(const descriptor&) = delete;
+  descriptor& operator=(const descriptor&) = delete;
+  ~descriptor() { close(); }
+  void close() noexcept {
+    if (number >= 0) ::close(number);
+    number = -1;
+  }
+  int number;
+};
 
 /// A process beside this one that shares its memory, has nothing else of it, and sleeps until it is
 /// gone.

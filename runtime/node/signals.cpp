@@ -29,7 +29,7 @@ static_assert(std::atomic<unsigned>::is_always_lock_free, "a signal handler must
 void tell(signal_listener& x, unsigned what) noexcept {
   x.arrived.fetch_or(what);
   const std::uint64_t one = 1;
-  [[maybe_unused]] const auto written = ::write(x.wake.number, &one, sizeof one);
+  [[maybe_unused]] const auto written = ::write(x.wake.get(), &one, sizeof one);
 }
 
 // Process-wide, like signals. Handlers read the list while other threads change it, so a removed
@@ -178,10 +178,10 @@ void signals::run() {
         wait = static_cast<int>(std::clamp<std::int64_t>(left, 1, hour));
       }
     }
-    pollfd watched{listener_.wake.number, POLLIN, 0};
+    pollfd watched{listener_.wake.get(), POLLIN, 0};
     ::poll(&watched, 1, wait);
     std::uint64_t times = 0;
-    [[maybe_unused]] const auto got = ::read(listener_.wake.number, &times, sizeof times);
+    [[maybe_unused]] const auto got = ::read(listener_.wake.get(), &times, sizeof times);
     arrived = listener_.arrived.exchange(0);
   }
 }

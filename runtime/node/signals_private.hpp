@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/node/descriptor_private.hpp>
+#include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/node/signal_rules_private.hpp>
 
 #include <signal.h>
@@ -19,7 +19,7 @@ namespace coppice {
 struct signal_listener {
   explicit signal_listener(int eventfd) noexcept : wake(eventfd) {}
 
-  descriptor wake;
+  unique_fd wake;
   std::atomic<unsigned> arrived{0};  ///< one bit per signal, and one for shutdown
   std::atomic<signal_listener*> next{nullptr};
 };

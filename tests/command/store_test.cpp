@@ -171,7 +171,7 @@ TEST_CASE("a store that does not answer for ten seconds is taken for hanging") {
 TEST_CASE("the store process creates its directory, reports to systemd and logs a deleted file") {
   const tools::folder f;
   const std::string db = f.path + "/state/new/shop.db", notify = f.path + "/notify";
-  const coppice::store::unique_fd systemd{::socket(AF_UNIX, SOCK_DGRAM, 0)};
+  const coppice::unique_fd systemd{::socket(AF_UNIX, SOCK_DGRAM, 0)};
   sockaddr_un at{AF_UNIX, {}};
   notify.copy(at.sun_path, notify.size());
   REQUIRE(::bind(systemd.get(), reinterpret_cast<sockaddr*>(&at), sizeof at) == 0);
@@ -232,7 +232,7 @@ TEST_CASE("a restore is refused while a node runs, even without a store process"
                     copy = f.path + "/copy.db";
   put(db, "new");
   put(copy, "old");
-  const coppice::store::unique_fd beta{coppice::store::listen_at(f.path + "/beta").value()};
+  const coppice::unique_fd beta{coppice::store::listen_at(f.path + "/beta").value()};
   const auto refused = tools::coppice({"store", "restore", copy, "--config", cluster});
   CHECK(refused.code == 2);
   CHECK(contains(refused.err, "node 'beta' is running"));

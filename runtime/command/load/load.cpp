@@ -4,7 +4,7 @@
 #include <coppice/runtime/command/load/load_client_private.hpp>
 #include <coppice/runtime/command/load/load_report.hpp>
 #include <coppice/runtime/command/load/load_retries.hpp>
-#include <coppice/runtime/command/load/load_wakeups.hpp>
+#include <coppice/runtime/command/load/load_wakeups_private.hpp>
 
 #include <sys/resource.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/store/sqlite/staged_file_private.hpp>
+#include <coppice/runtime/base/staged_file_private.hpp>
 
 #include <cstdint>
 #include <functional>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/store/sqlite/connection_private.hpp>
 
+#include <coppice/runtime/base/staged_file_private.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
-#include <coppice/runtime/store/sqlite/staged_file_private.hpp>
 
 #include <fcntl.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/store/sqlite/keep_alive_private.hpp>
 
-#include <coppice/runtime/store/sqlite/staged_file_private.hpp>
+#include <coppice/runtime/base/staged_file_private.hpp>
 
 #include <chrono>
 #include <condition_variable>

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/store/sqlite/migration_private.hpp>
 
+#include <coppice/runtime/base/staged_file_private.hpp>
 #include <coppice/runtime/store/sqlite/record_table_private.hpp>
 #include <coppice/runtime/store/sqlite/snapshot_private.hpp>
-#include <coppice/runtime/store/sqlite/staged_file_private.hpp>
 
 #include <sys/statvfs.h>
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/staged_file_private.hpp>
 #include <coppice/runtime/store/snapshot_private.hpp>
 #include <coppice/runtime/store/sqlite/connection_private.hpp>
-#include <coppice/runtime/store/sqlite/staged_file_private.hpp>
 
 #include <memory>
 #include <optional>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/store/sqlite/socket_private.hpp>
 
-#include <coppice/runtime/store/sqlite/staged_file_private.hpp>
+#include <coppice/runtime/base/staged_file_private.hpp>
 
 #include <fcntl.h>
 #include <sys/socket.h>
@@ -13,7 +13,6 @@
 #include <cerrno>
 #include <cstring>
 #include <system_error>
-#include <utility>
 
 namespace coppice::store {
 
@@ -27,17 +26,12 @@ class socket_place {
     const auto slash = path.rfind('/');
     const std::string folder = slash == std::string::npos ? "." : path.substr(0, slash + 1);
     const std::string name = slash == std::string::npos ? path : path.substr(slash + 1);
-    folder_ = ::open(folder.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC);
-    const std::string short_one = "/proc/self/fd/" + std::to_string(folder_) + '/' + name;
-    good_ = folder_ >= 0 && short_one.size() < sizeof bytes_.sun_path;
+    folder_.reset(::open(folder.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+    const std::string short_one = "/proc/self/fd/" + std::to_string(folder_.get()) + '/' + name;
+    good_ = folder_ && short_one.size() < sizeof bytes_.sun_path;
     bytes_.sun_family = AF_UNIX;
     if (good_) std::memcpy(bytes_.sun_path, short_one.c_str(), short_one.size() + 1);
   }
-  ~socket_place() {
-    if (folder_ >= 0) ::close(folder_);
-  }
-  socket_place(const socket_place&) = delete;
-  socket_place& operator=(const socket_place&) = delete;
 
   bool good() const noexcept { return good_; }
   const sockaddr* get() const noexcept { return reinterpret_cast<const sockaddr*>(&bytes_); }
@@ -45,7 +39,7 @@ class socket_place {
 
  private:
   sockaddr_un bytes_{};
-  int folder_ = -1;
+  unique_fd folder_;
   bool good_ = false;
 };
 
@@ -58,12 +52,9 @@ std::string socket_of(const std::string& file) { return file + "-socket"; }
 int dial(const std::string& path) noexcept {
   const socket_place at{path};
   if (!at.good()) return errno = ENOENT, -1;
-  const int socket = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (socket < 0) return -1;
-  if (::connect(socket, at.get(), socket_place::size) == 0) return socket;
-  const int why = errno;
-  ::close(socket);
-  return errno = why, -1;
+  unique_fd socket{::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
+  if (!socket || ::connect(socket.get(), at.get(), socket_place::size) != 0) return -1;
+  return socket.release();
 }
 
 result<int> listen_at(const std::string& path) {
@@ -72,45 +63,20 @@ result<int> listen_at(const std::string& path) {
                  path + ": cannot create the socket: " + std::generic_category().message(why) +
                      "; choose another directory with `file` in [store]"};
   };
-  if (const int other = dial(path); other >= 0) {
-    ::close(other);
+  if (unique_fd{dial(path)})
     return error{errc::running, path + ": another process is listening on this socket"};
-  } else if (errno != ENOENT && errno != ECONNREFUSED) {
-    return failed(errno);
-  }
+  if (errno != ENOENT && errno != ECONNREFUSED) return failed(errno);
   errno = 0;
   const socket_place at{path};
   if (!at.good()) return failed(errno ? errno : ENAMETOOLONG);
-  const int socket = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (socket < 0) return failed(errno);
+  unique_fd socket{::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
+  if (!socket) return failed(errno);
   ::unlink(path.c_str());
-  if (::bind(socket, at.get(), socket_place::size) != 0 ||
-      ::chmod(path.c_str(), S_IRUSR | S_IWUSR) != 0 || ::listen(socket, waiting_connections) != 0) {
-    const int why = errno;
-    ::close(socket);
-    return failed(why);
-  }
-  return socket;
-}
-
-framed_connection::framed_connection(framed_connection&& other) noexcept
-    : socket_(std::exchange(other.socket_, -1)),
-      out_(std::move(other.out_)),
-      in_(std::move(other.in_)),
-      written_(other.written_),
-      read_(other.read_) {}
-
-framed_connection& framed_connection::operator=(framed_connection&& other) noexcept {
-  std::swap(socket_, other.socket_);
-  std::swap(out_, other.out_);
-  std::swap(in_, other.in_);
-  std::swap(written_, other.written_);
-  std::swap(read_, other.read_);
-  return *this;
-}
-
-void framed_connection::close() noexcept {
-  if (socket_ >= 0) ::close(std::exchange(socket_, -1));
+  if (::bind(socket.get(), at.get(), socket_place::size) != 0 ||
+      ::chmod(path.c_str(), S_IRUSR | S_IWUSR) != 0 ||
+      ::listen(socket.get(), waiting_connections) != 0)
+    return failed(errno);
+  return socket.release();
 }
 
 void framed_connection::finish(std::size_t at) noexcept {
@@ -120,7 +86,7 @@ void framed_connection::finish(std::size_t at) noexcept {
 
 void framed_connection::send() {
   while (is_open() && has_more_to_write()) {
-    const ssize_t sent = ::send(socket_, out_.data() + written_, out_.size() - written_,
+    const ssize_t sent = ::send(socket(), out_.data() + written_, out_.size() - written_,
                                 MSG_NOSIGNAL | MSG_DONTWAIT);
     if (sent > 0) written_ += static_cast<std::size_t>(sent);
     else if (errno == EAGAIN || errno == EWOULDBLOCK) break;
@@ -135,7 +101,7 @@ void framed_connection::send() {
 void framed_connection::receive() {
   std::array<std::byte, 65'536> some;
   while (is_open()) {
-    const ssize_t got = ::recv(socket_, some.data(), some.size(), MSG_DONTWAIT);
+    const ssize_t got = ::recv(socket(), some.data(), some.size(), MSG_DONTWAIT);
     if (got > 0) in_.insert(in_.end(), some.begin(), some.begin() + got);
     else if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) break;
     else if (got == 0 || errno != EINTR) return close();

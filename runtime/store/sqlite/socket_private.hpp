@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/codec/codec.hpp>
+#include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 
 #include <cstddef>
@@ -60,13 +61,10 @@ class framed_connection {
 
   framed_connection() noexcept = default;
   explicit framed_connection(int socket) noexcept : socket_(socket) {}
-  framed_connection(framed_connection&& other) noexcept;
-  framed_connection& operator=(framed_connection&& other) noexcept;
-  ~framed_connection() { close(); }
 
-  int socket() const noexcept { return socket_; }
-  bool is_open() const noexcept { return socket_ >= 0; }
-  void close() noexcept;
+  int socket() const noexcept { return socket_.get(); }
+  bool is_open() const noexcept { return socket() >= 0; }
+  void close() noexcept { socket_.reset(); }
 
   template <class T>
   void put(const T& message) {
@@ -96,7 +94,7 @@ class framed_connection {
   void finish(std::size_t at) noexcept;
   std::span<const std::byte> next();
 
-  int socket_ = -1;
+  unique_fd socket_;
   std::vector<std::byte> out_, in_;
   std::size_t written_ = 0, read_ = 0;
 };

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/unique_fd_private.hpp>
+
 #include <signal.h>
 
 #include <chrono>
@@ -20,8 +22,8 @@ class wakeups {
   wakeups(const wakeups&) = delete;
   wakeups& operator=(const wakeups&) = delete;
 
-  int signal_descriptor() const noexcept { return signals_; }
-  int timer_descriptor() const noexcept { return timer_; }
+  int signal_descriptor() const noexcept { return signals_.get(); }
+  int timer_descriptor() const noexcept { return timer_.get(); }
 
   /// Returns a pending SIGINT or SIGTERM, or 0.
   int take_signal() const noexcept;
@@ -30,8 +32,7 @@ class wakeups {
 
  private:
   sigset_t previous_mask_{};
-  int signals_ = -1;
-  int timer_ = -1;
+  unique_fd signals_, timer_;
 };
 
 }  // namespace coppice::command::load

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/store/sqlite/staged_file_private.hpp>
+#include <coppice/runtime/base/staged_file_private.hpp>
 
 #include <fcntl.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <cstdio>
@@ -9,7 +10,7 @@
 #include <random>
 #include <system_error>
 
-namespace coppice::store {
+namespace coppice {
 
 namespace fs = std::filesystem;
 
@@ -126,4 +127,4 @@ result<void> staged_file::replace() {
   return sync_path(directory_of(path_));
 }
 
-}  // namespace coppice::store
+}  // namespace coppice

@@ -2,35 +2,16 @@
 #pragma once
 
 #include <coppice/actors/result.hpp>
+#include <coppice/runtime/base/unique_fd_private.hpp>
 
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <memory>
 #include <string>
 #include <utility>
 
 /// Creates files and directories so that a crash leaves them either complete or absent.
-namespace coppice::store {
-
-/// Owns a file descriptor.
-class unique_fd {
- public:
-  explicit unique_fd(int number = -1) noexcept : number_(number) {}
-  unique_fd(unique_fd&& other) noexcept : number_(std::exchange(other.number_, -1)) {}
-  unique_fd& operator=(unique_fd&& other) noexcept {
-    std::swap(number_, other.number_);
-    return *this;
-  }
-  ~unique_fd() {
-    if (number_ >= 0) ::close(number_);
-  }
-  int get() const noexcept { return number_; }
-  explicit operator bool() const noexcept { return number_ >= 0; }
-
- private:
-  int number_;
-};
+namespace coppice {
 
 /// A file that gets its name only when it is complete and synced. Until then it has no name, or a
 /// hidden one on file systems without `O_TMPFILE`. Its initial mode is 0600.
@@ -79,4 +60,4 @@ result<void> sync_path(const std::string& path);
 /// Creates the directory and its missing parents, and syncs them.
 result<void> make_directories(const std::string& directory);
 
-}  // namespace coppice::store
+}  // namespace coppice
