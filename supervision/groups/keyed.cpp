@@ -110,7 +110,7 @@ void keyed_group::serve(std::string&& key, node* x) {
   } else {
     refuse(x, errc::limit,
            "the group has " + std::to_string(limits_.most) +
-               " actors, the limit set by `most`, and all of them are busy");
+               " actors, the limit set by `capacity` (`most`), and all of them are busy");
   }
 }
 

@@ -71,16 +71,16 @@ void send_to_probe(persister& from, cell& probe, const encoded_event& event) {
 
 result<void> check_turn_size(const outbox_buffer& outbox, std::size_t bytes) {
   if (outbox.turn_bytes() + bytes <= max_turn_outbox_bytes) return {};
-  return error_access::declined(
-      error{errc::limit,
-            "one turn can store at most 8 MiB of messages and reminders: call `save_so_far` in "
-            "between, or send references to large data"});
+  return error_access::declined(error{errc::limit,
+                                      "one turn can store at most 8 MiB of messages and reminders: "
+                                      "call `commit` (`save_so_far`) in "
+                                      "between, or send references to large data"});
 }
 
 error backlog_is_full(receiver_backlog& of, std::uint64_t most) {
   of.count_refused();
   return error_access::refusal(
-      error{errc::limit, "the backlog of '" + of.id + "' has reached its `most` of " +
+      error{errc::limit, "the backlog of '" + of.id + "' has reached its `capacity` (`most`) of " +
                              std::to_string(most) +
                              " messages: see `coppice queue` and `coppice topic`"});
 }
