@@ -34,6 +34,13 @@ set_tests_properties(layout.includes layout.includes_refuses_what_it_should PROP
 add_test(NAME layout.headers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/headers.sh ${PROJECT_SOURCE_DIR})
 set_tests_properties(layout.headers PROPERTIES TIMEOUT 60 LABELS layout)
 
+add_test(NAME layout.reference
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/reference.sh ${PROJECT_SOURCE_DIR})
+add_test(NAME layout.reference_refuses_what_it_should
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_reference.sh)
+set_tests_properties(layout.reference layout.reference_refuses_what_it_should PROPERTIES
+                     TIMEOUT 60 LABELS layout)
+
 # What the documents show is cut from files that are built and run.
 add_test(NAME layout.snippets
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/snippets.sh ${PROJECT_SOURCE_DIR})
