@@ -7,6 +7,8 @@
 #include <coppice/runtime/command/command_line.hpp>
 #include <coppice/runtime/command/groups.hpp>
 #include <coppice/runtime/command/health.hpp>
+#include <coppice/runtime/command/help/bash_completion.hpp>
+#include <coppice/runtime/command/help/man_page.hpp>
 #include <coppice/runtime/command/load/load_flags.hpp>
 #include <coppice/runtime/command/modes.hpp>
 #include <coppice/runtime/command/queues.hpp>
@@ -72,6 +74,8 @@ struct options {
   std::string group{};
   std::uint32_t count = 0;
   bool live = false;
+  bool man_page = false;
+  bool bash_completion = false;
 };
 
 class command_line {
@@ -89,6 +93,7 @@ class command_line {
   void store_commands();
   void config_commands();
   void certificate_commands();
+  void help_command();
   CLI::App* command(CLI::App& parent, const char* name, const char* help, std::function<int()> run);
   void takes_file(CLI::App* on, bool positional);
   void takes_certificate(CLI::App* on);
@@ -131,9 +136,7 @@ command_line::command_line(const terminal& to) : to_(to) {
   chaos::declare(*inject, *faults);
   takes_file(inject, false);
   takes_certificate(inject);
-  command(app_, "help", "Shows the help for a command.", [this] {
-    return tell_about();
-  })->add_option("command", o_.commands, "the command, e.g. config check");
+  help_command();
   app_.set_version_flag("--version", "coppice " COPPICE_VERSION);
   app_.footer(
       "The cluster file defaults to $COPPICE_CONFIG, or else ./cluster.toml.\n"
@@ -149,14 +152,17 @@ CLI::App* command_line::command(CLI::App& parent, const char* name, const char* 
 
 void command_line::takes_file(CLI::App* on, bool positional) {
   on->add_option(positional ? "cluster,--config" : "--config", o_.file, "the cluster file")
+      ->type_name("FILE")
       ->capture_default_str();
 }
 
 void command_line::takes_certificate(CLI::App* on) {
   CLI::Option* const certificate =
       on->add_option("--certificate", o_.certificate,
-                     "client certificate for nodes with http_tls; default: that of a local node");
-  CLI::Option* const key = on->add_option("--key", o_.key, "private key for --certificate");
+                     "client certificate for nodes with http_tls; default: that of a local node")
+          ->type_name("FILE");
+  CLI::Option* const key =
+      on->add_option("--key", o_.key, "private key for --certificate")->type_name("FILE");
   certificate->needs(key);
   key->needs(certificate);
 }
@@ -245,11 +251,13 @@ void command_line::cluster_commands() {
 }
 
 void command_line::range_commands() {
-  CLI::App* resize = command(
-      app_, "scale", "Starts or stops nodes of a range under `up`, and waits for them.", [this] {
-        return with_cluster(
-            [this](const auto& c) { return scale(c, o_.file, o_.what, o_.count, o_.yes, to_); });
-      });
+  CLI::App* resize =
+      command(app_, "scale",
+              "Starts or stops optional nodes of a range under `up`, and waits for them.", [this] {
+                return with_cluster([this](const auto& c) {
+                  return scale(c, o_.file, o_.what, o_.count, o_.yes, to_);
+                });
+              });
   resize->add_option("range", o_.what, "`worker` for the nodes worker-{n}")->required();
   resize->add_option("count", o_.count, "how many of its nodes are to run")->required();
   resize->add_flag("--yes", o_.yes, "stop even the last node that serves a group");
@@ -296,7 +304,7 @@ void command_line::group_commands() {
 
   CLI::App* restart = command(app_, "restart",
                               "Applies the cluster file: stops removed nodes, restarts the others "
-                              "one at a time, starts added ones.",
+                              "one at a time (a rolling restart), starts added ones.",
                               [this] {
                                 return with_cluster([this](const cluster_config& c) {
                                   return command::restart(c, o_.file, o_.nodes, o_.yes, to_);
@@ -420,7 +428,8 @@ void command_line::store_commands() {
     });
   };
   const auto takes_data = [this](CLI::App* on) {
-    on->add_option("--data", o_.data, "the store file, for a program without a cluster file");
+    on->add_option("--data", o_.data, "the store file, for a program without a cluster file")
+        ->type_name("FILE");
   };
   CLI::App* serve = command(
       *store, "serve", "Serves the store file to local nodes; `up` does this automatically.",
@@ -438,7 +447,9 @@ void command_line::store_commands() {
       command(*store, "backup", "Backs up the store, which may be in use.", [this, with_store] {
         return with_store([this](const store_location& at) { return back_up(at, o_.what, to_); });
       });
-  backup->add_option("to", o_.what, "backup file to create; must not exist")->required();
+  backup->add_option("to", o_.what, "backup file to create; must not exist")
+      ->type_name("FILE")
+      ->required();
   takes_file(backup, false);
   takes_data(backup);
   CLI::App* restore_it = command(
@@ -447,6 +458,7 @@ void command_line::store_commands() {
         return with_store([this](const store_location& at) { return restore(at, o_.what, to_); });
       });
   restore_it->add_option("from", o_.what, "backup file written by `coppice store backup`")
+      ->type_name("FILE")
       ->required();
   takes_file(restore_it, false);
   takes_data(restore_it);
@@ -472,7 +484,9 @@ void command_line::certificate_commands() {
   CLI::App* cert = app_.add_subcommand("cert", "Creates a cluster's TLS certificates.");
   cert->require_subcommand(1);
   const auto common = [this](CLI::App* on) {
-    on->add_option("folder", o_.folder, "directory of the certificates and keys")->required();
+    on->add_option("folder", o_.folder, "directory of the certificates and keys")
+        ->type_name("DIRECTORY")
+        ->required();
     on->add_option("--days", o_.days,
                    "validity in days; default: 3650 for the certificate authority, 365 for a node")
         ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{36'500}));
@@ -494,6 +508,28 @@ void command_line::certificate_commands() {
           "--address", o_.addresses,
           "addresses of the machine, for other servers that use the same certificate, such as etcd")
       ->delimiter(',');
+}
+
+void command_line::help_command() {
+  CLI::App* const about =
+      command(app_, "help", "Lists the commands, or shows the help for one.", [this] {
+        if (!o_.man_page && !o_.bash_completion) return tell_about();
+        const auto all = help::describe_commands(app_);
+        to_.out << (o_.man_page ? help::man_page(all, COPPICE_VERSION)
+                                : help::bash_completion(all));
+        return to_.out.flush()
+                   ? 0
+                   : wrong(error{errc::failed, "cannot write to standard output"}, exit_failed);
+      });
+  CLI::Option* const topic =
+      about->add_option("command", o_.commands, "the command, e.g. config check")
+          ->type_name("SUBCOMMAND");
+  CLI::Option* const page =
+      about->add_flag("--man-page", o_.man_page, "print the source of the man page")
+          ->excludes(topic);
+  about->add_flag("--bash-completion", o_.bash_completion, "print the completion script for bash")
+      ->excludes(topic)
+      ->excludes(page);
 }
 
 std::string no_command(const CLI::App& below, const std::string& name) {

@@ -48,6 +48,15 @@ add_test(NAME install.readme
                  ${prefix}/${CMAKE_INSTALL_LIBDIR}/pkgconfig ${PROJECT_SOURCE_DIR}/README.md
                  ${CMAKE_CURRENT_BINARY_DIR}/readme)
 
+add_test(NAME install.man_page
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/man_page.sh ${prefix}/${CMAKE_INSTALL_BINDIR}/coppice
+                 ${prefix}/${CMAKE_INSTALL_MANDIR}/man1/coppice.1)
+set_tests_properties(install.man_page PROPERTIES SKIP_RETURN_CODE 77)
+
+add_test(NAME install.bash_completion
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/bash_completion.py
+                 ${prefix}/${CMAKE_INSTALL_DATADIR}/bash-completion/completions/coppice)
+
 # In a stranger's build, too, what g++ 12 gets wrong is refused.
 add_test(NAME install.check_coroutines
          COMMAND ${CMAKE_CTEST_COMMAND}
@@ -81,7 +90,8 @@ string(REPLACE " " "[ \n]+" sentence "Coppice needs CAF 0.17 and found CAF 0.18.
 set_tests_properties(install.refuses_another_caf PROPERTIES PASS_REGULAR_EXPRESSION "${sentence}")
 
 set(tests install.headers install.cmake_package install.pkg_config install.readme install.check_coroutines
-          install.check_coroutines_exemptions install.refuses_another_caf)
+          install.check_coroutines_exemptions install.refuses_another_caf install.man_page
+          install.bash_completion)
 set_tests_properties(install.start ${tests} PROPERTIES FIXTURES_REQUIRED installed)
 set_tests_properties(install.prefix install.part_of_a_project ${tests} PROPERTIES
                      TIMEOUT 300 LABELS install)

@@ -101,6 +101,7 @@ void declare_flags(CLI::App& app, load_flags& flags) {
       ->allow_extra_args(false);
   add_optional("--config", flags.cluster_file,
                "the cluster file; default: cluster.toml, if it exists")
+      ->type_name("FILE")
       ->envname("COPPICE_CONFIG");
   app.add_flag(
       "--retry", flags.retry,
