@@ -71,10 +71,10 @@ void send_to_probe(persister& from, cell& probe, const encoded_event& event) {
 
 result<void> check_turn_size(const outbox_buffer& outbox, std::size_t bytes) {
   if (outbox.turn_bytes() + bytes <= max_turn_outbox_bytes) return {};
-  return error_access::declined(error{errc::limit,
-                                      "one turn can store at most 8 MiB of messages and reminders: "
-                                      "call `commit` (`save_so_far`) in "
-                                      "between, or send references to large data"});
+  return error_access::declined(
+      error{errc::limit,
+            "one turn can store at most 8 MiB of messages and reminders: "
+            "call `commit` (`save_so_far`) in between, or send references to large data"});
 }
 
 error backlog_is_full(receiver_backlog& of, std::uint64_t most) {
