@@ -120,13 +120,13 @@ struct trait_is_int {
   static constexpr int allow_stale_read = 1;
 };
 struct trait_is_variable {
-  static inline bool allow_stale_read = true;
+  [[maybe_unused]] static inline bool allow_stale_read = true;
 };
 struct trait_is_function {
   static constexpr bool allow_stale_read() { return true; }
 };
 
-class stepper : public coppice::durable<counter, increment, stale_read, fresh_read> {
+class stepper : public coppice::durable<counter, job, increment, stale_read, fresh_read> {
  public:
   coppice::task<counter> on(const increment&) {
     ++change().value;
@@ -136,6 +136,10 @@ class stepper : public coppice::durable<counter, increment, stale_read, fresh_re
     auto paused = pause(1s);
     co_await paused;
     throw std::runtime_error{"after the commit"};
+  }
+  coppice::done on(const job&) {
+    ++change().value;
+    return {};
   }
   counter on(const stale_read&) { return state(); }
   counter on(const fresh_read&) { return state(); }
@@ -397,15 +401,17 @@ TEST_CASE_FIXTURE(one_node, "`commit` keeps the changes so far when the handler 
   CHECK(run.ask(steppers, fresh_read{"a"}).value().value == 1);
 }
 
-TEST_CASE_FIXTURE(one_node, "`allow_stale_read` lets a request be answered without the store") {
+TEST_CASE_FIXTURE(one_node, "`allow_stale_read` reads the committed state while a commit waits") {
   coppice::keyed_ref<stepper> steppers;
   start([&](children& top) { steppers = top.keyed<stepper>("steppers"); });
-  CHECK(run.ask(steppers, fresh_read{"a"}));
+  CHECK(run.ask(steppers, job{"a"}));
   store.outage(true);
+  run.send(steppers, job{"a"});
   auto stale = run.begin_ask(steppers, stale_read{"a"}, 1min);
   auto fresh = run.begin_ask(steppers, fresh_read{"a"}, 1min);
   run.advance(1s);
-  CHECK(stale.answered());
+  REQUIRE(stale.answered());
+  CHECK(stale.take().value().value == 1);
   CHECK_FALSE(fresh.answered());
 }
 

@@ -443,11 +443,10 @@ TEST_CASE("a guard's spec that makes no sense is refused with what to change") {
   CHECK(refusal({.id = "g"}).empty());
   CHECK(refusal({.id = "g", .retry = no_backoff, .breaker = no_backoff}).empty());
   CHECK(refusal({}).find("has no id") != std::string::npos);
-  CHECK(
-      refusal({.id = "g", .retry = {.first = 0ms}}).find("guard \"g\": its retry has an initial") !=
-      std::string::npos);
-  CHECK(refusal({.id = "g", .breaker = {.tries = 0}}).find("its breaker allows 0 tries") !=
-        std::string::npos);
+  CHECK(refusal({.id = "g", .retry = {.first = 0ms}})
+            .find("guard \"g\": its retry has an `initial_delay`") != std::string::npos);
+  CHECK(refusal({.id = "g", .breaker = {.tries = 0}})
+            .find("its breaker has a `max_attempts` (`tries`) of 0") != std::string::npos);
   CHECK(
       refusal({.id = "g", .each = -1ms}).find("`attempt_timeout` (`each`) is -1 ms: choose 1 ms") !=
       std::string::npos);
