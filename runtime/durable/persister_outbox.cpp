@@ -2,7 +2,7 @@
 // A durable actor's outbox and inbox: rows for its commits, and the turns of stored messages.
 #include <coppice/runtime/durable/detail/persister.hpp>
 
-#include <coppice/actors/codec/bounded_reader.hpp>
+#include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>

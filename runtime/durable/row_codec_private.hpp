@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/actors/codec/bounded_reader.hpp>
 #include <coppice/actors/codec/codec.hpp>
+#include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/actors/detail/hex_private.hpp>
 
 #include <charconv>

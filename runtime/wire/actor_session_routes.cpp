@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // What a session does with an event's route: delivery attempts, and the bytes of newer events.
-#include <coppice/actors/codec/bounded_reader.hpp>
+#include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/runtime/wire/exchange_private.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/queue/detail/topic_partition.hpp>
 
-#include <coppice/actors/codec/bounded_reader.hpp>
+#include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/admission_private.hpp>
 #include <coppice/runtime/queue/outbox/outgoing_private.hpp>
