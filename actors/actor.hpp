@@ -352,6 +352,17 @@ void call_stopping(void* object, cell& here, const exit_reason& why) {
 }
 
 template <class T>
+void destroy_actor(void* object) noexcept {
+  static_cast<T*>(object)->~T();
+}
+
+using dispatch_function = dispatch_result (*)(void* object, node* x, cell& here);
+/// Specialised for the library's own actors, whose dispatch it compiles once.
+template <class T>
+inline constexpr dispatch_function dispatch_of =
+    &T::template events<handlers>::template dispatch<T>;
+
+template <class T>
 constexpr actor_type describe() {
   static_assert(
       requires { T::is_coppice_actor; },
@@ -361,8 +372,8 @@ constexpr actor_type describe() {
   t.name = pretty_name<T>();
   t.size = sizeof(T);
   t.align = alignof(T);
-  t.destroy = [](void* object) noexcept { static_cast<T*>(object)->~T(); };
-  t.dispatch = &table::template dispatch<T>;
+  t.destroy = &destroy_actor<T>;
+  t.dispatch = dispatch_of<T>;
   t.events = table::table;
   t.is_interleaved = table::any_interleaved ? &table::is_interleaved : nullptr;
   if constexpr (requires(T& o) { o.started(); }) {
@@ -395,20 +406,24 @@ struct factory {
                 "cannot be copied");
   std::tuple<As...> arguments;
 
+  template <std::size_t... I>
+  void copy_into(void* where, std::index_sequence<I...>) const {
+    static_assert(std::is_constructible_v<T, const As&...>,
+                  "coppice: the actor cannot be constructed from these arguments");
+    ::new (where) T(std::get<I>(arguments)...);
+  }
+  template <std::size_t... I>
+  void move_into(void* where, std::index_sequence<I...>) {
+    ::new (where) T(std::move(std::get<I>(arguments))...);
+  }
+
   static void construct(const void* self, void* where) {
-    std::apply(
-        [where](const As&... as) {
-          static_assert(std::is_constructible_v<T, const As&...>,
-                        "coppice: the actor cannot be constructed from these arguments");
-          ::new (where) T(as...);
-        },
-        static_cast<const factory*>(self)->arguments);
+    static_cast<const factory*>(self)->copy_into(where, std::index_sequence_for<As...>{});
   }
   /// What the constructor takes by value is moved there instead of being kept twice.
   static void construct_once(void* self, void* where) {
     if constexpr (std::is_constructible_v<T, As...>)
-      std::apply([where](As&... as) { ::new (where) T(std::move(as)...); },
-                 static_cast<factory*>(self)->arguments);
+      static_cast<factory*>(self)->move_into(where, std::index_sequence_for<As...>{});
     else construct(self, where);
   }
   static void move(void* from, void* to) noexcept {

@@ -19,24 +19,39 @@ void hand_over(waiting& from, waiting& to) noexcept;
 /// Deletes a wait's answer, if it has one.
 void drop_answer(waiting& w) noexcept;
 
+/// Deletes an object at the end of a scope. A std::unique_ptr takes twenty instantiations per type.
+template <class T>
+struct scoped_delete {
+  explicit scoped_delete(T* x) noexcept : object(x) {}
+  scoped_delete(const scoped_delete&) = delete;
+  scoped_delete& operator=(const scoped_delete&) = delete;
+  ~scoped_delete() { delete object; }
+
+  T* const object;
+};
+
+template <class E>
+result<reply_of<E>> take_answer(waiting& w) {
+  if (!w.answer) return error{errc::timeout, "no answer within the deadline"};
+  const scoped_delete<request_node<E>> answer{
+      static_cast<request_node<E>*>(std::exchange(w.answer, nullptr))};
+  return answer.object->outcome();
+}
+
 template <class E, class F>
 struct continuation final : waiting {
   explicit continuation(F&& f) : body(std::move(f)) {
     span = trace.get();
-    resume = [](waiting& w) {
-      std::unique_ptr<continuation> self{static_cast<continuation*>(&w)};
-      self->body(take_answer(w));
-    };
-    discard = [](waiting& w) noexcept { delete static_cast<continuation*>(&w); };
+    resume = &run;
+    discard = &drop;
   }
   ~continuation() { drop_answer(*this); }
 
-  static result<reply_of<E>> take_answer(waiting& w) {
-    if (!w.answer) return error{errc::timeout, "no answer within the deadline"};
-    std::unique_ptr<request_node<E>> r{
-        static_cast<request_node<E>*>(std::exchange(w.answer, nullptr))};
-    return r->outcome();
+  static void run(waiting& w) {
+    const scoped_delete<continuation> self{static_cast<continuation*>(&w)};
+    self.object->body(take_answer<E>(w));
   }
+  static void drop(waiting& w) noexcept { delete static_cast<continuation*>(&w); }
 
   F body;
   const parent_span trace{current_span};
@@ -64,7 +79,7 @@ class [[nodiscard]] asked : private detail::waiting {
     static_assert(std::is_invocable_r_v<void, F&, result<reply>>,
                   "coppice: a continuation takes a result of the reply and returns nothing");
     if (complete) {
-      f(detail::continuation<E, F>::take_answer(*this));
+      f(detail::take_answer<E>(*this));
       return;
     }
     auto* next_step = new detail::continuation<E, F>(std::move(f));
@@ -80,10 +95,7 @@ class [[nodiscard]] asked : private detail::waiting {
     void await_suspend(std::coroutine_handle<P> h) const noexcept {
       awaited->suspend(h.promise());
     }
-    result<reply> await_resume() const {
-      using from = detail::continuation<E, void (*)(result<reply>)>;
-      return from::take_answer(*awaited);
-    }
+    result<reply> await_resume() const { return detail::take_answer<E>(*awaited); }
   };
 
   friend struct detail_asked;
@@ -215,9 +227,13 @@ struct detail_slot {
   }
   template <class E>
   static reply_slot<typename E::reply> make(detail::request* r) noexcept {
-    return {r, [](detail::request& x, typename E::reply&& value) {
-              static_cast<detail::request_node<E>&>(x).succeed(std::move(value));
-            }};
+    return {r, &succeed<E>};
+  }
+
+ private:
+  template <class E>
+  static void succeed(detail::request& x, typename E::reply&& value) {
+    static_cast<detail::request_node<E>&>(x).succeed(std::move(value));
   }
 };
 

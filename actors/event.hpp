@@ -91,7 +91,7 @@ consteval bool checked_event() {
     using fields = std::make_index_sequence<field_count<E>>;
     static_assert(no_arrays<E>(fields{}), "coppice: an event has no C array: use std::array");
     if constexpr (no_arrays<E>(fields{}))
-      static_assert(no_pointers<E>(fields{}),
+      static_assert(no_pointers(field_types<E>{}),
                     "coppice: an event holds no pointers: the receiver may run after the pointee "
                     "is gone; send a value, a shared_ptr or a ref");
   }
@@ -154,12 +154,16 @@ struct member<K E::*> {
 template <class E>
 concept keyed_event = requires { typename member<std::remove_cv_t<decltype(E::key)>>::type; };
 
+/// Defined in detail/event_codec.hpp. The library compiles the records of its own events once, and
+/// declares them `extern template`.
 template <class E>
-struct event_codec;  // see detail/event_codec.hpp
+struct wire_record {
+  static const wire_type value;
+};
 template <class E>
 constexpr const wire_type* wire_type_of() {
   if constexpr (wire_name<E>().empty()) return nullptr;
-  else return &event_codec<E>::record;
+  else return &wire_record<E>::value;
 }
 
 template <class E>

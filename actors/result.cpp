@@ -71,6 +71,7 @@ std::string error::message() const {
 
 namespace detail {
 void throw_bad_result(const error& e) { throw bad_result{e}; }
+void throw_no_error() { throw std::bad_variant_access{}; }
 }  // namespace detail
 
 }  // namespace coppice

@@ -4,8 +4,10 @@
 #include <cstdint>
 #include <exception>
 #include <memory>
+#include <new>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <variant>
 
@@ -151,7 +153,9 @@ class bad_result : public std::exception {
 
 namespace detail {
 [[noreturn]] void throw_bad_result(const error& e);
-}
+/// Throws `std::bad_variant_access`.
+[[noreturn]] void throw_no_error();
+}  // namespace detail
 
 /// A value or an error. Asking a result that holds the other one is a throw (`value`) or an
 /// assertion (`error`).
@@ -160,34 +164,102 @@ class [[nodiscard]] result {
  public:
   using value_type = T;
 
-  result(T value) : state_(std::in_place_index<0>, std::move(value)) {}
-  result(coppice::error e) : state_(std::in_place_index<1>, std::move(e)) {}
+  result(T value) : value_(std::move(value)), has_value_(true) {}
+  result(coppice::error e) : error_(std::move(e)), has_value_(false) {}
 
-  bool has_value() const noexcept { return state_.index() == 0; }
-  explicit operator bool() const noexcept { return has_value(); }
+  // Written out because a std::variant takes about a hundred instantiations for each `T`.
+  result(const result& other) noexcept(std::is_nothrow_copy_constructible_v<T>)
+    requires std::is_copy_constructible_v<T>
+      : has_value_(other.has_value_) {
+    if (has_value_) ::new (place()) T(other.value_);
+    else ::new (place()) coppice::error(other.error_);
+  }
+  result(result&& other) noexcept(std::is_nothrow_move_constructible_v<T>)
+      : has_value_(other.has_value_) {
+    if (has_value_) ::new (place()) T(std::move(other.value_));
+    else ::new (place()) coppice::error(std::move(other.error_));
+  }
+  result& operator=(const result& other)
+    requires(std::is_copy_constructible_v<T> && std::is_copy_assignable_v<T>)
+  {
+    if (other.has_value_) assign_value(other.value_);
+    else assign_error(other.error_);
+    return *this;
+  }
+  result& operator=(result&& other) noexcept(
+      std::is_nothrow_move_constructible_v<T>&& std::is_nothrow_move_assignable_v<T>)
+    requires std::is_move_assignable_v<T>
+  {
+    if (other.has_value_) assign_value(std::move(other.value_));
+    else assign_error(std::move(other.error_));
+    return *this;
+  }
+  ~result() {
+    if (has_value_) value_.~T();
+    else error_.~error();
+  }
 
-  T& value() & { return has_value() ? std::get<0>(state_) : raise(); }
-  const T& value() const& { return has_value() ? std::get<0>(state_) : raise(); }
-  T&& value() && { return std::move(has_value() ? std::get<0>(state_) : raise()); }
+  bool has_value() const noexcept { return has_value_; }
+  explicit operator bool() const noexcept { return has_value_; }
+
+  T& value() & {
+    if (!has_value_) detail::throw_bad_result(error_);
+    return value_;
+  }
+  const T& value() const& {
+    if (!has_value_) detail::throw_bad_result(error_);
+    return value_;
+  }
+  T&& value() && { return std::move(value()); }
 
   T& operator*() & { return value(); }
   const T& operator*() const& { return value(); }
-  T&& operator*() && { return std::move(*this).value(); }
+  T&& operator*() && { return std::move(value()); }
   T* operator->() { return &value(); }
   const T* operator->() const { return &value(); }
 
   template <class U>
   T value_or(U&& other) const& {
-    return has_value() ? std::get<0>(state_) : static_cast<T>(std::forward<U>(other));
+    return has_value_ ? value_ : static_cast<T>(std::forward<U>(other));
   }
 
   /// Only if `!has_value()`.
-  const coppice::error& error() const { return std::get<1>(state_); }
+  const coppice::error& error() const {
+    if (has_value_) detail::throw_no_error();
+    return error_;
+  }
 
  private:
-  [[noreturn]] T& raise() const { detail::throw_bad_result(std::get<1>(state_)); }
+  void* place() noexcept { return &error_; }
 
-  std::variant<T, coppice::error> state_;
+  template <class U>
+  void assign_value(U&& given) {
+    if (has_value_) {
+      value_ = std::forward<U>(given);
+      return;
+    }
+    coppice::error former = std::move(error_);
+    error_.~error();
+    try {
+      ::new (place()) T(std::forward<U>(given));
+    } catch (...) {
+      ::new (place()) coppice::error(std::move(former));
+      throw;
+    }
+    has_value_ = true;
+  }
+  void assign_error(coppice::error given) noexcept {
+    if (has_value_) value_.~T();
+    else error_.~error();
+    ::new (place()) coppice::error(std::move(given));
+    has_value_ = false;
+  }
+
+  union {
+    T value_;
+    coppice::error error_;
+  };
+  bool has_value_;
 };
 
 /// Success without a value, or an error.
@@ -197,17 +269,21 @@ class [[nodiscard]] result<void> {
   using value_type = void;
 
   result() noexcept = default;
-  result(coppice::error e) : error_(std::in_place_index<1>, std::move(e)) {}
+  result(coppice::error e) : error_(std::move(e)), has_value_(false) {}
 
-  bool has_value() const noexcept { return error_.index() == 0; }
-  explicit operator bool() const noexcept { return has_value(); }
+  bool has_value() const noexcept { return has_value_; }
+  explicit operator bool() const noexcept { return has_value_; }
   void value() const {
-    if (!has_value()) detail::throw_bad_result(std::get<1>(error_));
+    if (!has_value_) detail::throw_bad_result(error_);
   }
-  const coppice::error& error() const { return std::get<1>(error_); }
+  const coppice::error& error() const {
+    if (has_value_) detail::throw_no_error();
+    return error_;
+  }
 
  private:
-  std::variant<std::monostate, coppice::error> error_;
+  coppice::error error_{errc::failed};  ///< unused if there is a value
+  bool has_value_ = true;
 };
 
 }  // namespace coppice

@@ -46,7 +46,8 @@ struct wire;
 
 /// Only what holds others needs to know how deep it is.
 template <class T>
-std::byte* put_nested(writer& w, std::byte* at, const T& x, unsigned level) {
+[[gnu::always_inline]] inline std::byte* put_nested(writer& w, std::byte* at, const T& x,
+                                                    unsigned level) {
   if constexpr (requires { wire<T>::put(w, at, x, level); }) return wire<T>::put(w, at, x, level);
   else return wire<T>::put(w, at, x);
 }
@@ -371,15 +372,32 @@ struct wire<std::variant<Ts...>, wire_kind::variant> : wire_value {
 /// Fields in an array, as many as the writer knew.
 struct wire_fields : wire_value {
  protected:
-  /// `each(n)` reads the first n of the fields that are known here.
-  template <class Each>
-  static bool get(reader& r, std::size_t known, Each each) {
-    std::size_t n = 0;
-    if (!r.enter() || !r.array(n) || !each(n)) return false;
-    for (; n > known; --n)
-      if (!r.skip()) return false;
-    return r.leave();
-  }
+  struct put_all {
+    writer& w;
+    std::byte* start;
+    unsigned level;
+
+    template <class... Fs>
+    [[gnu::always_inline]] std::byte* operator()(const Fs&... each) const {
+      if (level >= max_levels) return w.too_deep(start);
+      std::byte* at = w.array(start, sizeof...(Fs));
+      ((at = put_nested<Fs>(w, at, each, level + 1)), ...);
+      return at;
+    }
+  };
+  struct get_all {
+    reader& r;
+
+    template <class... Fs>
+    [[gnu::always_inline]] bool operator()(Fs&... each) const {
+      std::size_t n = 0;
+      [[maybe_unused]] std::size_t i = 0;
+      if (!r.enter() || !r.array(n) || !((i++ >= n || wire<Fs>::get(r, each)) && ...)) return false;
+      for (; n > sizeof...(Fs); --n)
+        if (!r.skip()) return false;
+      return r.leave();
+    }
+  };
   template <class... Ts>
   static void shape(std::string& out, const enclosing& here, types<Ts...>) {
     out += '{';
@@ -392,21 +410,9 @@ struct wire_fields : wire_value {
 template <class T>
 struct wire<T, wire_kind::tuple> : wire_fields {
   static std::byte* put(writer& w, std::byte* at, const T& x, unsigned level) {
-    if (level >= max_levels) return w.too_deep(at);
-    at = w.array(at, std::tuple_size_v<T>);
-    std::apply([&]<class... Fs>(
-                   const Fs&... each) { ((at = put_nested<Fs>(w, at, each, level + 1)), ...); },
-               x);
-    return at;
+    return std::apply(put_all{w, at, level}, x);
   }
-  static bool get(reader& r, T& x) {
-    return wire_fields::get(r, std::tuple_size_v<T>, [&](std::size_t n) {
-      std::size_t i = 0;
-      return std::apply(
-          [&]<class... Fs>(Fs&... each) { return ((i++ >= n || wire<Fs>::get(r, each)) && ...); },
-          x);
-    });
-  }
+  static bool get(reader& r, T& x) { return std::apply(get_all{r}, x); }
   static void shape(std::string& out, const enclosing* around) {
     wire_fields::shape(out, {nullptr, around}, typename parts<T>::type{});
   }
@@ -418,24 +424,10 @@ inline constexpr char type_mark = 0;
 
 template <class T>
 struct wire<T, wire_kind::aggregate> : wire_fields {
-  static constexpr std::size_t size = field_count<T>;
   static std::byte* put(writer& w, std::byte* at, const T& x, unsigned level) {
-    if (level >= max_levels) return w.too_deep(at);
-    at = w.array(at, size);
-    if constexpr (size > 0)
-      each_field(x, [&]<class F>(const F& f) { at = put_nested<F>(w, at, f, level + 1); });
-    return at;
+    return with_fields(x, put_all{w, at, level});
   }
-  static bool get(reader& r, T& x) {
-    return wire_fields::get(r, size, [&]([[maybe_unused]] std::size_t n) {
-      bool good = true;
-      if constexpr (size > 0)
-        each_field(x, [&, i = std::size_t{0}]<class F>(F& f) mutable {
-          if (good && i++ < n) good = wire<F>::get(r, f);
-        });
-      return good;
-    });
-  }
+  static bool get(reader& r, T& x) { return with_fields(x, get_all{r}); }
   static void shape(std::string& out, const enclosing* around) {
     std::size_t up = 0;
     for (const enclosing* x = around; x; x = x->next, ++up)

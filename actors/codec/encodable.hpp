@@ -108,9 +108,6 @@ consteval wire_kind kind_of() {
   else return wire_kind::none;
 }
 
-template <class... Ts>
-struct types {};
-
 /// What a type is made of.
 template <class T, wire_kind = kind_of<T>()>
 struct parts {
@@ -148,9 +145,7 @@ struct parts<std::chrono::time_point<C, D>, wire_kind::time> {
 };
 template <class T>
 struct parts<T, wire_kind::aggregate> {
-  template <std::size_t... I>
-  static types<field_t<I, T>...> fields(std::index_sequence<I...>);
-  using type = decltype(fields(std::make_index_sequence<field_count<T>>{}));
+  using type = field_types<T>;
 };
 
 inline constexpr std::size_t max_fields = 100;  // Boost.PFR's

@@ -105,14 +105,12 @@ inline trace_span* span_of(const node& x) noexcept {
 void fail_span(trace_span& x, errc code, const cause_ptr& why) noexcept;
 
 template <class E>
-struct event_node : traced_node {
+struct event_node : traced_node, pool_allocated {
   explicit event_node(E&& e) noexcept
       : traced_node{{nullptr, &type_record}, owned_span::below_current<E>()},
         value(std::move(e)),
         weight(value) {}
 
-  static void* operator new(std::size_t n) { return allocate(n); }
-  static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
   static void discard(node* x) noexcept { delete static_cast<event_node*>(x); }
   static node* copy(const node* x) {
     return new event_node(E(static_cast<const event_node*>(x)->value));
@@ -151,13 +149,11 @@ struct notice : node {
 };
 
 template <class E>
-struct notice_node : notice {
+struct notice_node : notice, pool_allocated {
   notice_node(E&& e, std::uint32_t to_incarnation) noexcept : value(std::move(e)) {
     type = &type_record;
     incarnation = to_incarnation;
   }
-  static void* operator new(std::size_t n) { return allocate(n); }
-  static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
   static void discard(node* x) noexcept { delete static_cast<notice_node*>(x); }
 
   static constexpr node_type type_record{&discard, &event_type_of<E>, node_kind::notice};
@@ -284,7 +280,7 @@ struct request : traced_node {
 };
 
 template <class E>
-struct request_node : request {
+struct request_node : request, pool_allocated {
   using reply_type = typename E::reply;
 
   explicit request_node(E&& e) noexcept : request(owned_span::below_current<E>()), weight(e) {
@@ -296,8 +292,6 @@ struct request_node : request {
     else if (failed()) why.~cause_ptr();
     else reply.~reply_type();
   }
-  static void* operator new(std::size_t n) { return allocate(n); }
-  static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
 
   /// Turns the request into its answer. The event is destroyed: nobody reads it any more.
   void succeed(reply_type&& r) noexcept {
@@ -341,10 +335,8 @@ struct request_node : request {
 };
 
 /// A sender waits for room: rides the mailbox's tail and comes back when all before it is done.
-struct credit_node : request {
+struct credit_node : request, pool_allocated {
   credit_node() noexcept { type = &as_credit; }
-  static void* operator new(std::size_t n) { return allocate(n); }
-  static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
 
   static void discard(node* x) noexcept { delete static_cast<credit_node*>(x); }
   static void fail_with(request* x, errc code, cause_ptr because) noexcept {

@@ -39,35 +39,50 @@ struct event_codec {
     E value{};
     return detail::decode(from, value) ? new event_node<E>(std::move(value)) : nullptr;
   }
-
-  static constexpr wire_type make() {
-    wire_type t{&shape_of<E>, nullptr, &encode, &decode_event, nullptr, nullptr, nullptr, nullptr};
-    if constexpr (request_event<E>) {
-      using reply = typename E::reply;
-      static_assert(encodable<reply>,
-                    "coppice: a request that has a name is answered over the wire, but a field of "
-                    "its reply cannot be sent: see docs/internals/codec.md for what can");
-      t.reply_shape = &shape_of<reply>;
-      t.decode_request = [](reader& from) -> request* {
-        E value{};
-        return detail::decode(from, value) ? new request_node<E>(std::move(value)) : nullptr;
-      };
-      t.encode_reply = [](const request* x, writer& to) {
-        detail::encode(to, static_cast<const request_node<E>*>(x)->reply);
-      };
-      t.failure = [](const request* x) -> const cause_ptr& {
-        return static_cast<const request_node<E>*>(x)->why;
-      };
-      t.decode_reply = [](request* x, reader& from) {
-        reply value{};
-        if (!detail::decode(from, value)) return false;
-        static_cast<request_node<E>*>(x)->succeed(std::move(value));
-        return true;
-      };
-    }
-    return t;
-  }
-  static constexpr wire_type record = make();
 };
+
+template <class E>
+struct request_codec {
+  using reply = typename E::reply;
+  static_assert(encodable<reply>,
+                "coppice: a request that has a name is answered over the wire, but a field of "
+                "its reply cannot be sent: see docs/internals/codec.md for what can");
+
+  static request* decode_request(reader& from) {
+    E value{};
+    return detail::decode(from, value) ? new request_node<E>(std::move(value)) : nullptr;
+  }
+  static void encode_reply(const request* x, writer& to) {
+    detail::encode(to, static_cast<const request_node<E>*>(x)->reply);
+  }
+  static bool decode_reply(request* x, reader& from) {
+    reply value{};
+    if (!detail::decode(from, value)) return false;
+    static_cast<request_node<E>*>(x)->succeed(std::move(value));
+    return true;
+  }
+  static const cause_ptr& failure(const request* x) {
+    return static_cast<const request_node<E>*>(x)->why;
+  }
+};
+
+template <class E>
+constexpr wire_type describe_wire() {
+  wire_type t{};
+  t.shape = &shape_of<E>;
+  t.encode = &event_codec<E>::encode;
+  t.decode_event = &event_codec<E>::decode_event;
+  if constexpr (request_event<E>) {
+    t.decode_request = &request_codec<E>::decode_request;
+    t.encode_reply = &request_codec<E>::encode_reply;
+    t.decode_reply = &request_codec<E>::decode_reply;
+    t.failure = &request_codec<E>::failure;
+    t.reply_shape = &shape_of<typename E::reply>;
+  }
+  return t;
+}
+
+template <class E>
+constinit const wire_type wire_record<E>::value = describe_wire<E>();
 
 }  // namespace coppice::detail

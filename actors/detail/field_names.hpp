@@ -36,8 +36,8 @@ struct field_address {
 
 template <std::size_t I, class T>
 constexpr auto address_of_field() noexcept {
-  return field_address<field_t<I, T>>{
-      std::addressof(field_at<I>(unconstructed_object<T>.coppice_object))};
+  auto& field = field_at<I>(unconstructed_object<T>.coppice_object);
+  return field_address<std::remove_reference_t<decltype(field)>>{std::addressof(field)};
 }
 
 /// The last identifier in `signature`, if that names a member of `coppice_object`.

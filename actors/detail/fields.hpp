@@ -12,58 +12,118 @@
 /// that the sentence is ours.
 namespace coppice::detail {
 
-#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ < 13 && BOOST_VERSION < 108700
-// g++ 12 crashes in Boost.PFR's choice of how to count where a field is a std::array of what has a
-// constructor, of strings say ("in check_noexcept_r"). So the choice is made here, and PFR's
-// internals do the rest; those of Boost 1.81, which is what there is beside that compiler.
+template <class... Ts>
+struct types {};
+
+#if BOOST_VERSION < 108700
+// Boost.PFR searches from the number of bits in the type, which is slow to compile, and g++ 12
+// crashes in its choice of how to search where a field is a std::array of strings ("in
+// check_noexcept_r"). So the range and the search are chosen here, and PFR's internals do the rest.
+template <class T, std::size_t N>
+concept takes_values =
+    requires { typename boost::pfr::detail::enable_if_constructible_helper_t<T, N>; };
+
 template <class T>
 consteval std::size_t count_fields() {
-  constexpr std::size_t most = sizeof(T) * 8;
+  constexpr std::size_t few = 8, most = sizeof(T) * 8;
   constexpr boost::pfr::detail::multi_element_range all{};
-  if constexpr (requires { T{}; })
-    return boost::pfr::detail::detect_fields_count<T, 0, most / 2 + 1>(all, 1L);
-  else return boost::pfr::detail::detect_fields_count_greedy<T, 0, most>(all);
+  if constexpr (!requires { T{}; })
+    return boost::pfr::detail::detect_fields_count_greedy<T, 0, most>(all);
+  else if constexpr (!takes_values<T, few>)
+    return boost::pfr::detail::detect_fields_count<T, 0, few / 2>(all, 1L);
+  else if constexpr (!takes_values<T, 4 * few>)
+    return boost::pfr::detail::detect_fields_count<T, 0, 2 * few>(all, 1L);
+  else return boost::pfr::detail::detect_fields_count<T, 0, most / 2 + 1>(all, 1L);
 }
 template <class T>
 inline constexpr std::size_t field_count = count_fields<T>();
 
-template <class T>
-constexpr auto tied_fields(T& x) noexcept {
-  return boost::pfr::detail::tie_as_tuple(x, boost::pfr::detail::size_t_<field_count<T>>{});
-}
-template <std::size_t I, class T>
-using field_t =
-    typename boost::pfr::detail::sequence_tuple::tuple_element<I, decltype(tied_fields(
-                                                                      std::declval<T&>()))>::type;
-template <std::size_t I, class T>
-constexpr auto& field_at(T& x) noexcept {
-  return boost::pfr::detail::sequence_tuple::get<I>(tied_fields(x));
-}
-
-/// Calls `f` with each field in turn.
-template <class T, class F>
-constexpr void each_field(T& x, F f) {
-  const auto tied = tied_fields(x);
-  [&]<std::size_t... I>(std::index_sequence<I...>) {
-    (f(boost::pfr::detail::sequence_tuple::get<I>(tied)), ...);
-  }(std::make_index_sequence<field_count<std::remove_const_t<T>>>{});
+template <class T, class F, std::size_t... I>
+constexpr decltype(auto) with_many_fields(T& x, F& f, std::index_sequence<I...>) {
+  const auto tied =
+      boost::pfr::detail::tie_as_tuple(x, boost::pfr::detail::size_t_<sizeof...(I)>{});
+  return f(boost::pfr::detail::sequence_tuple::get<I>(tied)...);
 }
 #else
 template <class T>
 inline constexpr std::size_t field_count = boost::pfr::tuple_size_v<T>;
-template <std::size_t I, class T>
-using field_t = boost::pfr::tuple_element_t<I, T>;
-template <std::size_t I, class T>
-constexpr auto& field_at(T& x) noexcept {
-  return boost::pfr::get<I>(x);
-}
 
-/// Calls `f` with each field in turn.
-template <class T, class F>
-constexpr void each_field(T& x, F f) {
-  boost::pfr::for_each_field(x, f);
+template <class T, class F, std::size_t... I>
+constexpr decltype(auto) with_many_fields(T& x, F& f, std::index_sequence<I...>) {
+  return f(boost::pfr::get<I>(x)...);
 }
 #endif
+
+/// Calls `f` once, with all fields as its arguments. Up to twelve are bound here, which compiles
+/// faster than Boost.PFR's tuples, and allows bit-fields if `x` is const.
+template <class T, class F>
+[[gnu::always_inline]] constexpr decltype(auto) with_fields([[maybe_unused]] T& x, F f) {
+  constexpr std::size_t n = field_count<std::remove_const_t<T>>;
+  if constexpr (n == 0) {
+    return f();
+  } else if constexpr (n == 1) {
+    auto& [a] = x;
+    return f(a);
+  } else if constexpr (n == 2) {
+    auto& [a, b] = x;
+    return f(a, b);
+  } else if constexpr (n == 3) {
+    auto& [a, b, c] = x;
+    return f(a, b, c);
+  } else if constexpr (n == 4) {
+    auto& [a, b, c, d] = x;
+    return f(a, b, c, d);
+  } else if constexpr (n == 5) {
+    auto& [a, b, c, d, e] = x;
+    return f(a, b, c, d, e);
+  } else if constexpr (n == 6) {
+    auto& [a, b, c, d, e, g] = x;
+    return f(a, b, c, d, e, g);
+  } else if constexpr (n == 7) {
+    auto& [a, b, c, d, e, g, h] = x;
+    return f(a, b, c, d, e, g, h);
+  } else if constexpr (n == 8) {
+    auto& [a, b, c, d, e, g, h, i] = x;
+    return f(a, b, c, d, e, g, h, i);
+  } else if constexpr (n == 9) {
+    auto& [a, b, c, d, e, g, h, i, j] = x;
+    return f(a, b, c, d, e, g, h, i, j);
+  } else if constexpr (n == 10) {
+    auto& [a, b, c, d, e, g, h, i, j, k] = x;
+    return f(a, b, c, d, e, g, h, i, j, k);
+  } else if constexpr (n == 11) {
+    auto& [a, b, c, d, e, g, h, i, j, k, l] = x;
+    return f(a, b, c, d, e, g, h, i, j, k, l);
+  } else if constexpr (n == 12) {
+    auto& [a, b, c, d, e, g, h, i, j, k, l, m] = x;
+    return f(a, b, c, d, e, g, h, i, j, k, l, m);
+  } else {
+    return with_many_fields(x, f, std::make_index_sequence<n>{});
+  }
+}
+
+template <std::size_t I>
+struct pick_argument {
+  template <class First, class... Rest>
+  constexpr auto& operator()([[maybe_unused]] First& first,
+                             [[maybe_unused]] Rest&... rest) const noexcept {
+    if constexpr (I == 0) return first;
+    else return pick_argument<I - 1>{}(rest...);
+  }
+};
+template <std::size_t I, class T>
+constexpr auto& field_at(T& x) noexcept {
+  return with_fields(x, pick_argument<I>{});
+}
+
+struct list_types {
+  template <class... Fs>
+  constexpr types<Fs...> operator()(Fs&...) const noexcept {
+    return {};
+  }
+};
+template <class T>
+using field_types = decltype(with_fields(std::declval<T&>(), list_types{}));
 
 template <class E>
 struct any_base_of {
@@ -91,15 +151,19 @@ constexpr bool takes_pair(std::index_sequence<Before...>, std::index_sequence<Af
 }
 template <class E, std::size_t... I>
 constexpr bool no_arrays(std::index_sequence<I...>) {
-  return (!(takes_pair<E>(std::make_index_sequence<I>{}, std::index_sequence<>{}) &&
-            !takes_pair<E>(std::make_index_sequence<I>{},
-                           std::make_index_sequence<sizeof...(I) - I - 1>{})) &&
-          ...);
+  // Values in parentheses never initialise the elements of an array. This one test settles most
+  // types, on compilers that accept parentheses for aggregates.
+  if constexpr (requires { E(any_at<I>{}...); }) return true;
+  else
+    return (!(takes_pair<E>(std::make_index_sequence<I>{}, std::index_sequence<>{}) &&
+              !takes_pair<E>(std::make_index_sequence<I>{},
+                             std::make_index_sequence<sizeof...(I) - I - 1>{})) &&
+            ...);
 }
 
-template <class E, std::size_t... I>
-constexpr bool no_pointers(std::index_sequence<I...>) {
-  return (!std::is_pointer_v<field_t<I, E>> && ...);
+template <class... Fs>
+constexpr bool no_pointers(types<Fs...>) {
+  return (!std::is_pointer_v<Fs> && ...);
 }
 
 }  // namespace coppice::detail

@@ -71,4 +71,10 @@ inline void deallocate(void* memory, std::size_t size) noexcept {
   ++cache.count;
 }
 
+/// A base for classes whose objects come from the pool.
+struct pool_allocated {
+  static void* operator new(std::size_t n) { return allocate(n); }
+  static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
+};
+
 }  // namespace coppice::detail

@@ -71,55 +71,6 @@ consteval bool comes_apart() {
   return false;
 }
 
-/// The sum of `f` over the fields. Up to twelve are bound here, as constants, to allow bit-fields,
-/// which Boost.PFR does not support.
-template <class T, class F>
-std::size_t sum_of_fields(const T& x, F f) {
-  constexpr std::size_t n = field_count<T>;
-  const auto sum = [&f](const auto&... each) { return (f(each) + ...); };
-  if constexpr (n == 1) {
-    const auto& [a] = x;
-    return sum(a);
-  } else if constexpr (n == 2) {
-    const auto& [a, b] = x;
-    return sum(a, b);
-  } else if constexpr (n == 3) {
-    const auto& [a, b, c] = x;
-    return sum(a, b, c);
-  } else if constexpr (n == 4) {
-    const auto& [a, b, c, d] = x;
-    return sum(a, b, c, d);
-  } else if constexpr (n == 5) {
-    const auto& [a, b, c, d, e] = x;
-    return sum(a, b, c, d, e);
-  } else if constexpr (n == 6) {
-    const auto& [a, b, c, d, e, g] = x;
-    return sum(a, b, c, d, e, g);
-  } else if constexpr (n == 7) {
-    const auto& [a, b, c, d, e, g, h] = x;
-    return sum(a, b, c, d, e, g, h);
-  } else if constexpr (n == 8) {
-    const auto& [a, b, c, d, e, g, h, i] = x;
-    return sum(a, b, c, d, e, g, h, i);
-  } else if constexpr (n == 9) {
-    const auto& [a, b, c, d, e, g, h, i, j] = x;
-    return sum(a, b, c, d, e, g, h, i, j);
-  } else if constexpr (n == 10) {
-    const auto& [a, b, c, d, e, g, h, i, j, k] = x;
-    return sum(a, b, c, d, e, g, h, i, j, k);
-  } else if constexpr (n == 11) {
-    const auto& [a, b, c, d, e, g, h, i, j, k, l] = x;
-    return sum(a, b, c, d, e, g, h, i, j, k, l);
-  } else if constexpr (n == 12) {
-    const auto& [a, b, c, d, e, g, h, i, j, k, l, m] = x;
-    return sum(a, b, c, d, e, g, h, i, j, k, l, m);
-  } else {
-    std::size_t all = 0;
-    each_field(x, [&](const auto& each) { all += f(each); });
-    return all;
-  }
-}
-
 /// The maximum depth that is inspected: a recursive event may be nested without limit.
 inline constexpr int levels_weighed = 400;
 /// The number of container elements sampled on each level; the rest are estimated from their
@@ -129,11 +80,23 @@ inline constexpr std::size_t elements_weighed = 1'000;
 /// The approximate number of bytes that `x` owns outside its own storage.
 template <class T>
 std::size_t held_by(const T& x, int levels = levels_weighed,
-                    std::size_t elements = elements_weighed) {
+                    std::size_t elements = elements_weighed);
+
+/// The sum of `held_by` over its arguments.
+struct held_by_all {
+  int levels;
+  std::size_t elements;
+
+  template <class... Ts>
+  [[gnu::always_inline]] std::size_t operator()(const Ts&... each) const {
+    return (std::size_t{0} + ... + held_by(each, levels, elements));
+  }
+};
+
+template <class T>
+std::size_t held_by(const T& x, int levels, std::size_t elements) {
   constexpr wire_kind kind = kind_of_class<T>;
-  [[maybe_unused]] const auto inside = [levels, elements](const auto& each) {
-    return held_by(each, levels - 1, elements);
-  };
+  [[maybe_unused]] const held_by_all inside{levels - 1, elements};
   if (levels == 0) return 0;
   if constexpr (std::is_trivially_destructible_v<T>) {
     // Owns no other memory.
@@ -142,8 +105,7 @@ std::size_t held_by(const T& x, int levels = levels_weighed,
   } else if constexpr (kind == wire_kind::variant) {
     return x.valueless_by_exception() ? 0 : std::visit(inside, x);
   } else if constexpr (kind == wire_kind::tuple) {
-    return std::apply([&](const auto&... each) { return (std::size_t{0} + ... + inside(each)); },
-                      x);
+    return std::apply(inside, x);
   } else if constexpr (owning_container<T>) {
     using element = typename T::value_type;
     std::size_t all = 0;
@@ -165,7 +127,7 @@ std::size_t held_by(const T& x, int levels = levels_weighed,
     }
     return all;
   } else if constexpr (comes_apart<T>()) {
-    return sum_of_fields(x, inside);
+    return with_fields(x, inside);
   }
   return 0;
 }
@@ -175,9 +137,9 @@ inline constexpr bool may_hold_more =
     !std::is_trivially_destructible_v<F> &&
     (owning_container<F> || std::is_aggregate_v<F> || kind_of_class<F> == wire_kind::optional ||
      kind_of_class<F> == wire_kind::variant || kind_of_class<F> == wire_kind::tuple);
-template <class E, std::size_t... I>
-consteval bool any_may_hold_more(std::index_sequence<I...>) {
-  return (may_hold_more<field_t<I, E>> || ...);
+template <class... Fs>
+consteval bool any_may_hold_more(types<Fs...>) {
+  return (may_hold_more<Fs> || ...);
 }
 
 /// Whether an event of this type can weigh anything.
@@ -186,7 +148,7 @@ consteval bool can_weigh() {
   if constexpr (sizeof(E) >= 1'024) return true;
   else if constexpr (!std::is_trivially_destructible_v<E>)
     if constexpr (comes_apart<E>())  // otherwise it weighs nothing, or `event.hpp` rejects it
-      return any_may_hold_more<E>(std::make_index_sequence<field_count<E>>{});
+      return any_may_hold_more(field_types<E>{});
   return false;
 }
 

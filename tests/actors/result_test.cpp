@@ -3,7 +3,10 @@
 #include <coppice/actors/result.hpp>
 
 #include <memory>
+#include <stdexcept>
 #include <string>
+#include <type_traits>
+#include <variant>
 
 #include <doctest/doctest.h>
 
@@ -27,6 +30,55 @@ TEST_CASE("a result may hold what cannot be copied") {
   const std::unique_ptr<int> taken = std::move(owned).value();
   CHECK(*taken == 7);
   CHECK_FALSE(*owned);
+}
+
+TEST_CASE("a result can be copied and assigned exactly if its value can") {
+  struct with_constant {
+    const int number;
+  };
+  CHECK_FALSE(std::is_copy_constructible_v<result<std::unique_ptr<int>>>);
+  CHECK_FALSE(std::is_copy_assignable_v<result<std::unique_ptr<int>>>);
+  CHECK(std::is_nothrow_move_constructible_v<result<std::unique_ptr<int>>>);
+  CHECK(std::is_nothrow_move_assignable_v<result<std::unique_ptr<int>>>);
+  CHECK(std::is_copy_constructible_v<result<with_constant>>);
+  CHECK_FALSE(std::is_move_assignable_v<result<with_constant>>);
+}
+
+TEST_CASE("assigning to a result releases the value or the error that it held") {
+  using shared = result<std::shared_ptr<int>>;
+  const shared good{std::make_shared<int>(7)}, bad{fail("no")};
+  shared x = good;
+  const auto holds = [&](long values, long errors) {
+    return x.has_value() == (values == 1) && good->use_count() == 1 + values &&
+           bad.error().why().use_count() == 1 + errors;
+  };
+  CHECK(holds(1, 0));
+  for (const shared* from : {&good, &bad, &bad, &good}) {
+    x = *from;
+    CHECK(holds(from == &good, from == &bad));
+  }
+  for (const shared* from : {&good, &bad, &bad, &good}) {
+    x = shared{*from};
+    CHECK(holds(from == &good, from == &bad));
+  }
+}
+
+TEST_CASE("a result keeps its error if copying a value into it throws") {
+  struct fragile {
+    fragile() = default;
+    fragile(const fragile&) { throw std::runtime_error{"no copy"}; }
+    fragile(fragile&&) = default;
+    fragile& operator=(const fragile&) = default;
+  };
+  const result<fragile> good{fragile{}};
+  result<fragile> x{fail("no")};
+  CHECK_THROWS_AS(x = good, std::runtime_error);
+  CHECK(x.error().message() == "failed: no");
+}
+
+TEST_CASE("the error of a result that has a value is a throw") {
+  CHECK_THROWS_AS((void)result<int>{7}.error(), std::bad_variant_access);
+  CHECK_THROWS_AS((void)result<void>{}.error(), std::bad_variant_access);
 }
 
 TEST_CASE("the value of an error is a throw that carries the error") {

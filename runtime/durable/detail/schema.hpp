@@ -51,19 +51,32 @@ std::string schema_conflict(stored_schema stored, const schema& own);
 
 /// Walks a type in the same order as `shape_of`.
 template <class T>
+void collect_names(std::vector<std::string_view>& to, const enclosing* around);
+
+template <class T, class... Fs, std::size_t... I>
+void collect_field_names([[maybe_unused]] std::vector<std::string_view>& to,
+                         [[maybe_unused]] const enclosing& here, types<Fs...>,
+                         std::index_sequence<I...>) {
+  ((to.push_back(field_name_of<I, T>), collect_names<Fs>(to, &here)), ...);
+}
+/// The parts of a tuple count as fields without a name.
+template <bool AreFields, class... Parts>
+void collect_part_names([[maybe_unused]] std::vector<std::string_view>& to,
+                        [[maybe_unused]] const enclosing* around, types<Parts...>) {
+  if constexpr (AreFields) ((to.emplace_back(), collect_names<Parts>(to, around)), ...);
+  else (collect_names<Parts>(to, around), ...);
+}
+
+template <class T>
 void collect_names(std::vector<std::string_view>& to, const enclosing* around) {
   constexpr wire_kind kind = kind_of<T>();
   if constexpr (kind == wire_kind::aggregate) {
     for (const enclosing* x = around; x; x = x->next)
       if (x->type == &type_mark<T>) return;
-    [[maybe_unused]] const enclosing here{&type_mark<T>, around};
-    [&]<std::size_t... I>(std::index_sequence<I...>) {
-      ((to.push_back(field_name_of<I, T>), collect_names<field_t<I, T>>(to, &here)), ...);
-    }(std::make_index_sequence<field_count<T>>{});
+    collect_field_names<T>(to, {&type_mark<T>, around}, field_types<T>{},
+                           std::make_index_sequence<field_count<T>>{});
   } else {
-    [&]<class... Parts>(types<Parts...>) {
-      ((to.resize(to.size() + (kind == wire_kind::tuple)), collect_names<Parts>(to, around)), ...);
-    }(typename parts<T>::type{});
+    collect_part_names<kind == wire_kind::tuple>(to, around, typename parts<T>::type{});
   }
 }
 

@@ -8,6 +8,7 @@
 #include <array>
 #include <chrono>
 #include <limits>
+#include <span>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -41,16 +42,35 @@ concept map_of_texts = map_container<T> && std::is_same_v<typename T::key_type, 
 
 /// Appends `x` to `to`.
 template <class T>
+void write_json(std::string& to, const T& x);
+
+/// Appends the elements of an array or the members of an object, with commas between them.
+struct json_list {
+  std::string& to;
+  bool is_empty = true;
+
+  std::string& element() { return to.append(std::exchange(is_empty, false) ? "" : ","); }
+  std::string& member(std::string_view name) {
+    append_json_text(element(), name);
+    return to += ':';
+  }
+};
+
+struct write_json_members {
+  json_list list;
+  const std::string_view* name;
+
+  template <class... Fs>
+  void operator()(const Fs&... each) {
+    (write_json(list.member(*name++), each), ...);
+  }
+};
+
+template <class T>
 void write_json(std::string& to, const T& x) {
   using enum wire_kind;
   constexpr wire_kind kind = json_kind<T>();
-  std::size_t count = 0;
-  const auto separate = [&] { to.append(count++ > 0 ? "," : ""); };
-  [[maybe_unused]] const auto write_member = [&](std::string_view name, const auto& value) {
-    separate();
-    append_json_text(to, name);
-    write_json(to += ':', value);
-  };
+  [[maybe_unused]] json_list list{to};
   if constexpr (kind == boolean) {
     to += x ? "true" : "false";
   } else if constexpr (kind == integer) {
@@ -74,19 +94,19 @@ void write_json(std::string& to, const T& x) {
     else to += "null";
   } else if constexpr (kind == aggregate) {
     to += '{';
-    each_field(x, [&](const auto& field) { write_member(json_names<T>[count], field); });
+    with_fields(x, write_json_members{list, json_names<T>.data()});
     to += '}';
   } else if constexpr (map_of_texts<T>) {
     to += '{';
-    for (const auto& [name, value] : x) write_member(name, value);
+    for (const auto& [name, value] : x) write_json(list.member(name), value);
     to += '}';
   } else if constexpr (kind == tuple) {
     to += '[';
-    std::apply([&](const auto&... part) { ((separate(), write_json(to, part)), ...); }, x);
+    std::apply([&](const auto&... part) { (write_json(list.element(), part), ...); }, x);
     to += ']';
   } else {
     to += '[';
-    for (const auto& element : x) separate(), write_json<typename T::value_type>(to, element);
+    for (const auto& element : x) write_json<typename T::value_type>(list.element(), element);
     to += ']';
   }
 }
@@ -106,17 +126,29 @@ bool has_json_default(const Field& field) {
   return initial != zero;
 }
 
-/// `may_omit` says which further fields may be missing, by name.
-template <class T, class Filter>
-void read_json_fields(const json_value& from, T& into, Filter may_omit) {
-  from.allow_only(json_names<T>);
-  std::size_t next = 0;
-  each_field(into, [&](auto& field) {
-    const std::string_view name = json_names<T>[next++];
+/// Reads an aggregate's fields from the members of an object.
+struct read_json_members {
+  const json_value& from;
+  std::span<const std::string_view> names;
+  /// Which fields without a default may be missing: all or one, but never `required`.
+  bool all_optional = false;
+  std::string_view one_optional{}, required{};
+
+  template <class... Fs>
+  void operator()(Fs&... each) const {
+    from.allow_only(names);
+    [[maybe_unused]] std::size_t next = 0;
+    (read(names[next++], each), ...);
+  }
+  template <class Field>
+  void read(std::string_view name, Field& field) const {
     if (const auto given = from.member(name)) read_json(*given, field);
     else if (!may_omit(name) && !has_json_default(field)) from.reject_member(name, "is missing");
-  });
-}
+  }
+  bool may_omit(std::string_view name) const noexcept {
+    return name != required && (all_optional || name == one_optional);
+  }
+};
 
 template <class Duration>
 void read_json_time(const json_value& from, std::chrono::sys_time<Duration>& into) {
@@ -177,7 +209,7 @@ void read_json(const json_value& from, T& into) {
     if (from.is_null()) into.reset();
     else read_json(from, into.emplace());
   } else if constexpr (kind == aggregate) {
-    read_json_fields(from, into, [](std::string_view) { return false; });
+    with_fields(into, read_json_members{from, json_names<T>});
   } else if constexpr (kind == tuple || kind == array) {
     from.require_size(std::tuple_size_v<T>);
     std::size_t next = 0;

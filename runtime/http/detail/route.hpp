@@ -49,17 +49,25 @@ struct route {
   bool has_body() const noexcept { return method != "GET" && method != "DELETE"; }
 };
 
+/// The position of the `Field` at `address` among the arguments. An empty field of another type
+/// may have the same address.
+template <class Field>
+struct position_of_field {
+  const void* address;
+
+  template <class... Fs>
+  std::size_t operator()(const Fs&... each) const noexcept {
+    std::size_t position = 0;
+    (void)(((std::is_same_v<const Fs, const Field> && &each == address) || (++position, false)) ||
+           ...);
+    return position;
+  }
+};
+
 template <class E, class Field>
 std::string_view name_of_member(Field E::*member) {
   const E event{};
-  std::string_view found;
-  std::size_t next = 0;
-  each_field(event, [&](const auto& field) {
-    const void* const address = &field;
-    if (address == &(event.*member)) found = json_names<E>[next];
-    ++next;
-  });
-  return found;
+  return json_names<E>[with_fields(event, position_of_field<Field>{&(event.*member)})];
 }
 
 template <class E>
@@ -90,9 +98,8 @@ void clear_missing_key(const route& of, const json_value& input, E& event) {
 template <class E>
 void forward_as_event(const route& self, cell& asker, const json_value& input, route_call& call) {
   E event{};
-  read_json_fields(input, event, [&self](std::string_view name) {
-    return name != self.key && (name == self.idempotency_key || !self.has_body());
-  });
+  with_fields(event, read_json_members{input, json_names<E>, !self.has_body(), self.idempotency_key,
+                                       self.key});
   if constexpr (names_idempotency_key<E>) clear_missing_key(self, input, event);
   check_key_sizes(self, input);
   detail_asked::make<E>(asker, detail_ref::get(self.target), std::move(event),
