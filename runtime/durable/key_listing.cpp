@@ -12,6 +12,8 @@
 
 namespace coppice {
 
+template struct detail::wire_record<list_keys>;
+
 namespace detail {
 
 result<key_scan> key_scan::begin(const std::string& group, const list_keys& request) {

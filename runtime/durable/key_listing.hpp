@@ -35,6 +35,8 @@ struct list_keys {
   using reply = key_page;
 };
 
+extern template struct detail::wire_record<list_keys>;
+
 class key_listing : public actor<interleaved<list_keys>> {
  public:
   /// `group` is the id of a durable group that this node has added; otherwise the start fails.

@@ -210,6 +210,17 @@ void router::implementation::forward(const request& asked, const route_table::ma
   }
 }
 
+routes::routes(routes_options options) : options_(options) {}
+routes::routes(const routes& other) = default;
+routes::routes(routes&& other) noexcept = default;
+routes& routes::operator=(const routes& other) = default;
+routes& routes::operator=(routes&& other) noexcept = default;
+routes::~routes() = default;
+
+detail::route& routes::append(const char* method, std::string_view pattern) {
+  return all_.emplace_back(detail::route{method, std::string{pattern}});
+}
+
 router::router(const routes& api) : impl_(std::make_unique<implementation>(api, *cell_)) {
   if (api.options_.depth < 1 || api.options_.depth > 100)
     throw bad_result{error{errc::invalid, "the routes' depth must be from 1 to 100"}};

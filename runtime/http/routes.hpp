@@ -50,7 +50,12 @@ struct route_options {
 /// to its `query`. A reply of type `http::response` is sent as it is.
 class routes {
  public:
-  explicit routes(routes_options options = {}) : options_(options) {}
+  explicit routes(routes_options options = {});
+  routes(const routes& other);
+  routes(routes&& other) noexcept;
+  routes& operator=(const routes& other);
+  routes& operator=(routes&& other) noexcept;
+  ~routes();
 
   template <class E, class... Es>
   void get(std::string_view pattern, const ref<Es...>& to, route_options options = {}) {
@@ -79,7 +84,7 @@ class routes {
   /// message ends, so that its client reconnects and reads the current state.
   template <class E>
   void events(std::string_view pattern, const ref<E>& topic) {
-    detail::route& made = all_.emplace_back(detail::route{"GET", std::string{pattern}});
+    detail::route& made = append("GET", pattern);
     made.target = topic;
     detail::describe_event<E>(made);
     made.key_text = &detail::key_text_of<E>;
@@ -97,14 +102,16 @@ class routes {
     static_assert(detail::request_event<E>,
                   "coppice: a route responds with the event's reply: give the event a `using reply "
                   "= ...;`, such as coppice::done");
-    const auto deadline = options.deadline.count() == 0 ? options_.deadline : options.deadline;
-    detail::route& made = all_.emplace_back(
-        detail::route{method, std::string{pattern}, options.status, deadline, to});
+    detail::route& made = append(method, pattern);
+    made.status = options.status;
+    made.deadline = options.deadline.count() == 0 ? options_.deadline : options.deadline;
+    made.target = to;
     if constexpr (detail::request_event<E> && !std::is_same_v<E, request>) {
       detail::describe_event<E>(made);
       made.forward = &detail::forward_as_event<E>;
     }
   }
+  detail::route& append(const char* method, std::string_view pattern);
 
   routes_options options_;
   std::vector<detail::route> all_;

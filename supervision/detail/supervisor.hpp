@@ -27,6 +27,14 @@ namespace detail {
 
 struct feed_queue;
 
+extern template struct wire_record<which_children>;
+extern template struct wire_record<which_child>;
+extern template struct wire_record<count_children>;
+extern template struct wire_record<get_childspec>;
+extern template struct wire_record<terminate_child>;
+extern template struct wire_record<restart_child>;
+extern template struct wire_record<delete_child>;
+
 /// What all supervisors of one tree share.
 struct supervision_scope {
   explicit supervision_scope(supervision_observer* observer) noexcept : watch(observer) {}

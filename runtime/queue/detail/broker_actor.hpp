@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/codec/codec.hpp>
+#include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/queue/detail/broker_bridge.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
@@ -31,14 +32,23 @@ consteval bool is_bare() {
   else return false;
 }
 
+/// See the constructor of `broker_bridge`.
+struct bridge_arguments {
+  std::shared_ptr<delivery_limiter> queue;
+  std::shared_ptr<event_broker> broker;
+  cell_ptr partitions;
+  bool consumes;
+};
+
+/// Reads the shape at the start of a message's body. False if `own` cannot hold all its fields.
+bool read_compatible_shape(reader& from, const broker_message& m, const schema& own);
+
 /// The typed side of a `broker_bridge`: encodes and decodes `E`.
 template <request_event E>
 class broker_actor final : public actor<E, poll_broker> {
  public:
-  broker_actor(std::shared_ptr<delivery_limiter> queue, std::shared_ptr<event_broker> broker,
-               const ref<E>& partitions, bool consumes)
-      : bridge_(*this, codec, std::move(queue), std::move(broker),
-                cell_ptr{detail_ref::get(partitions)}, consumes) {}
+  explicit broker_actor(const bridge_arguments& with)
+      : bridge_(*this, codec, with.queue, with.broker, with.partitions, with.consumes) {}
 
   void started() {
     bridge_.start();
@@ -98,13 +108,8 @@ class broker_actor final : public actor<E, poll_broker> {
       if constexpr (has_key_field) into.*E::key = m.key;
       return true;
     } else {
-      reader from{std::as_bytes(std::span{m.body}), 64 * m.body.size() + 65'536};
-      std::string_view theirs;
-      if (!from.text(theirs)) return false;
-      const schema& own = schema_of<E>();
-      if (theirs == own.shape && m.names == own.names) return decode(from, into);
-      return schema_conflict({theirs, m.names}, own).empty() &&
-             !has_more_fields(theirs, own.shape) && decode(from, into);
+      reader from = bounded_reader(m.body);
+      return read_compatible_shape(from, m, schema_of<E>()) && decode(from, into);
     }
   }
 

@@ -16,17 +16,21 @@ namespace coppice::detail {
 
 /// The group of a queue's partitions. Throws `bad_result` if the spec is invalid.
 group_spec partition_group(const cell& parent, const queue_spec& spec, bool has_consumer);
-bool runs_here(const cell& parent, const group_spec& group);
-/// Null if the queue is kept in the store. Throws `bad_result` if its events are `keyed` and the
-/// broker would reorder them.
-std::shared_ptr<event_broker> open_publisher(const cell& parent, const std::string& queue,
-                                             bool keyed);
 
-/// Makes a queue a receiver of outbox messages. `address`: the ref that producers hold.
-void declare_queue(const queue_spec& spec, cell& address,
-                   std::function<void(children&)> build_broker_inbox);
-/// The queue that holds outbox messages until a broker has them.
-queue_spec broker_inbox_of(const queue_spec& spec);
+/// The parts of a queue that depend on its event type.
+struct queue_type {
+  const event_type& event;
+  const schema& fields;
+  bool keyed;
+  ref<> (*add_partitions)(children& to, const group_spec& group,
+                          const std::shared_ptr<delivery_limiter>& queue);
+  ref<> (*add_bridge)(children& to, const child_spec& spec, const bridge_arguments& arguments);
+};
+
+/// Returns the address that producers hold. Throws `bad_result` if the spec is invalid, or if the
+/// events have a key and the queue's broker would reorder them.
+ref<> add_queue(children& to, const queue_spec& spec, const ref<>& consumer,
+                const queue_type& type);
 
 /// The body of `children::queue`.
 template <class E>
@@ -40,48 +44,23 @@ struct queue_builder {
     static_assert(has_name || !replies_done,
                   "coppice: a queued event outlives this program: give it a `static constexpr "
                   "std::string_view name`");
-    if constexpr (replies_done && has_name) return add_checked(to, spec, consumer);
-    else return {};
+    if constexpr (replies_done && has_name) {
+      const ref<> address = add_queue(
+          to, spec, consumer,
+          {event_type_of<E>, schema_of<E>(), keyed_event<E>, &add_partitions, &add_bridge});
+      return detail_ref::make<ref<E>>(detail_ref::get(address));
+    } else {
+      return {};
+    }
   }
 
  private:
-  static ref<E> add_checked(children& to, const queue_spec& spec, const ref<E>& consumer) {
-    cell& parent = *detail_ref::get(to.self());
-    const group_spec group = partition_group(parent, spec, detail_ref::get(consumer) != nullptr);
-    auto publisher = open_publisher(parent, spec.id, keyed_event<E>);
-    auto queue = make_limiter(parent, spec, consumer, publisher ? std::string{} : spec.id);
-    ref<E> partitions = add_partitions(to, group, queue);
-    if (!publisher) {
-      declare_queue(spec, *detail_ref::get(partitions), nullptr);
-      return partitions;
-    }
-    ref<E> bridge = to.add<broker_actor<E>>(
-        {.id = spec.id + "-broker", .capacity = lane::max_capacity, .own_thread = true},
-        std::move(queue), std::move(publisher), partitions, runs_here(parent, group));
-    declare_queue(spec, *detail_ref::get(bridge), [spec, bridge](children& below) {
-      cell& supervisor = *detail_ref::get(below.self());
-      const queue_spec inbox = broker_inbox_of(spec);
-      add_partitions(below, partition_group(supervisor, inbox, true),
-                     make_limiter(supervisor, inbox, bridge, spec.id));
-    });
-    return bridge;
+  static ref<> add_partitions(children& to, const group_spec& group,
+                              const std::shared_ptr<delivery_limiter>& queue) {
+    return to.keyed<partition_actor<E>>(group, queue);
   }
-
-  /// `receiver`: whose outbox rows the partitions adopt; empty: none.
-  static std::shared_ptr<delivery_limiter> make_limiter(cell& parent, const queue_spec& spec,
-                                                        const ref<E>& consumer,
-                                                        std::string receiver) {
-    return std::make_shared<delivery_limiter>(parent, spec, cell_ptr{detail_ref::get(consumer)},
-                                              event_type_of<E>, schema_of<E>(),
-                                              outbox_source{std::move(receiver)});
-  }
-
-  static ref<E> add_partitions(children& to, const group_spec& group,
-                               const std::shared_ptr<delivery_limiter>& queue) {
-    const auto made = to.keyed<partition_actor<E>>(group, queue);
-    cell* const partitions = detail_ref::get(made);
-    queue_registry::of(partitions->home()).add(group.id, cell_ptr{partitions});
-    return detail_ref::make<ref<E>>(partitions);
+  static ref<> add_bridge(children& to, const child_spec& spec, const bridge_arguments& arguments) {
+    return to.add<broker_actor<E>>(spec, arguments);
   }
 };
 

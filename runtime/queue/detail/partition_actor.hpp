@@ -13,6 +13,26 @@
 
 namespace coppice::detail {
 
+extern template struct wire_record<queue_call>;
+extern template struct wire_record<queue_stray>;
+extern template struct wire_record<adopt_rows>;
+extern template struct wire_record<stream_sync>;
+extern template bool decode(reader&, partition_state&) noexcept;
+extern template void encode(writer&, const partition_state&);
+extern template const schema& schema_of<partition_state>();
+extern template void encode(writer&, const partition_backlog&);
+extern template const schema& schema_of<partition_backlog>();
+extern template void encode(writer&, const queue_report&);
+extern template const schema& schema_of<queue_report>();
+extern template void encode(writer&, const stream_state&);
+extern template const schema& schema_of<stream_state>();
+
+inline constexpr std::chrono::milliseconds partition_read_timeout{5'000};
+
+/// Handles an operator's request, which may read rows and take several commits.
+task<result<queue_report>> answer_queue_call(partition& of, persister& record,
+                                             const queue_call& call);
+
 /// One of a queue's partitions. They are the actors of a keyed group, so each is served by one node
 /// and fails over to another. `Es`: the events that enqueue a message.
 template <class... Es>
@@ -27,22 +47,7 @@ class basic_partition_actor : public durable<partition_state, Es..., queue_call,
   result<done> on(const queue_stray& event) { return partition_.enqueue(event); }
   partition_backlog on(const adopt_rows&) { return partition_.look_for_rows(); }
   task<result<queue_report>> on(const queue_call& call) {
-    queue_report report;
-    for (auto question = partition_.question(call); question;) {
-      auto asked = this->ask(record().store_address(), *question, reading_time);
-      const auto found = co_await asked;
-      if (!found) co_return found.error();
-      question = partition_.read(call, *found, std::move(*question), report);
-      if (!question) break;
-      auto saved = this->save_so_far();  // one commit cannot hold all dead letters
-      co_await saved;
-    }
-    while (partition_.drop_some(call, report)) {
-      auto saved = this->save_so_far();
-      co_await saved;
-    }
-    partition_.answer(call, report);
-    co_return report;
+    return answer_queue_call(partition_, record(), call);
   }
   void on(const resume_partition&) { partition_.dispatch(); }
   /// Triggers a version check of the record.
@@ -50,8 +55,8 @@ class basic_partition_actor : public durable<partition_state, Es..., queue_call,
 
   task<> started() {
     while (auto question = partition_.next_question()) {
-      auto asked =
-          this->actor_base::ask(record().store_address(), std::move(*question), reading_time);
+      auto asked = this->actor_base::ask(record().store_address(), std::move(*question),
+                                         partition_read_timeout);
       const auto rows = co_await asked;
       partition_.take_rows(rows.value());
     }
@@ -74,7 +79,7 @@ class basic_partition_actor : public durable<partition_state, Es..., queue_call,
   partition partition_;
 
  private:
-  static constexpr std::chrono::milliseconds reading_time{5'000}, check_interval{10'000};
+  static constexpr std::chrono::milliseconds check_interval{10'000};
 
   persister& record() noexcept { return durable_turns::persister_of(*this); }
 };

@@ -191,6 +191,16 @@ class keyed_group : public supervisor {
   const std::unique_ptr<router> router_;  ///< null: there are no other nodes
 };
 
+/// Derived classes add no handlers, so all keyed groups share one dispatch.
+dispatch_result dispatch_to_keyed_group(keyed_group& object, node* x, cell& here);
+template <class Group>
+dispatch_result dispatch_as_keyed_group(void* object, node* x, cell& here) {
+  return dispatch_to_keyed_group(*static_cast<Group*>(object), x, here);
+}
+template <class Group>
+  requires std::is_base_of_v<keyed_group, Group>
+inline constexpr dispatch_function dispatch_of<Group> = &dispatch_as_keyed_group<Group>;
+
 /// A keyed group that knows its actor class and the constructor arguments.
 template <class T, class... As>
 class keyed_group_of final : public keyed_group {

@@ -126,6 +126,10 @@ class group final : public supervisor {
   const std::unique_ptr<router> router_;
 };
 
+dispatch_result dispatch_to_group(void* object, node* x, cell& here);
+template <>
+inline constexpr dispatch_function dispatch_of<group> = &dispatch_to_group;
+
 /// The events that a group accepts: its replicas' `Es`, and a supervisor's.
 template <class... Es>
 struct group_events {

@@ -25,5 +25,6 @@ struct stored_message {
   std::int64_t period = 0;  ///< of a reminder, in milliseconds; 0: it fires once
   using reply = done;
 };
+extern template struct wire_record<stored_message>;
 
 }  // namespace coppice::detail
