@@ -162,7 +162,7 @@ TEST_CASE_FIXTURE(backed_up, "backup and restore refuse a damaged file") {
 TEST_CASE_FIXTURE(backed_up, "a store process that is slow to open its file responds to `up`") {
   const auto locked = open_store(db);
   set(*locked, "larger", std::string(5'000'000, 'x'));
-  const unique_fd listening{listen_at(socket_of(db)).value()}, probe{dial(socket_of(db))};
+  const coppice::unique_fd listening{listen_at(socket_of(db)).value()}, probe{dial(socket_of(db))};
   const auto serving = spawn({"serve", "--listening", std::to_string(listening.get())});
   pollfd closed{probe.get(), POLLIN, 0};
   REQUIRE(::poll(&closed, 1, 60'000) == 1);
@@ -288,7 +288,7 @@ TEST_CASE_FIXTURE(backed_up, "progress is shown on a terminal only") {
   auto piped = spawn({"backup", next});
   CHECK(piped.exit_code() == 0);
   CHECK(piped.output() == next + ": a copy of " + db + '\n');
-  const unique_fd screen{::posix_openpt(O_RDWR | O_NOCTTY)};
+  const coppice::unique_fd screen{::posix_openpt(O_RDWR | O_NOCTTY)};
   if (!screen || ::unlockpt(screen.get()) != 0) return skip_test("no pseudo-terminals");
   const auto use_terminal = [&] {
     return ::dup2(::open(::ptsname(screen.get()), O_WRONLY), STDERR_FILENO) >= 0;

@@ -182,7 +182,7 @@ TEST_CASE("a backup finishes while commits are retried on a full disk") {
   const tools::folder f;
   const auto file = open_store(f.path + "/s.db");
   REQUIRE(insert(*file, "large", 5'000'000));
-  const auto target = staged_file::create(f.path + "/copy.db").value();
+  const auto target = coppice::staged_file::create(f.path + "/copy.db").value();
   const auto copy = sqlite_copy::start(*file, target->descriptor()).value();
   int steps = 0;
   for (; steps < 100 && copy->step().value(); ++steps) {
@@ -219,7 +219,7 @@ TEST_CASE("a store commits while a write to its backup is stalled") {
   tools::process child{[&]() -> int {
     const auto file = open_store(f.path + "/s.db");
     if (!insert(*file, "large", 5'000'000)) return 1;
-    const auto target = staged_file::create(f.path + "/copy.db").value();
+    const auto target = coppice::staged_file::create(f.path + "/copy.db").value();
     const auto copy = sqlite_copy::start(*file, target->descriptor()).value();
     // The first write exceeds the file size limit, and the handler never returns.
     static std::atomic<bool> stalled{false};
@@ -249,7 +249,7 @@ TEST_CASE("a backup includes changes to pages that it has copied, up to a limit"
   SUBCASE("within the limit") {}
   SUBCASE("beyond the limit") { megabytes = 72; }
   const std::uint64_t version = insert(*file, "a", megabytes << 20)->front().version;
-  const auto target = staged_file::create(f.path + "/copy.db").value();
+  const auto target = coppice::staged_file::create(f.path + "/copy.db").value();
   const auto copy = sqlite_copy::start(*file, target->descriptor()).value();
   for (std::size_t i = 1; i < megabytes; ++i) REQUIRE(copy->step().value());
   const change rewrite{"a", version, std::string(megabytes << 20, 'w')};

@@ -75,7 +75,7 @@ piece numbered_row(std::size_t n) {
 }
 
 void create_store(const std::string& path, std::size_t keys) {
-  const auto target = staged_file::create(path).value();
+  const auto target = coppice::staged_file::create(path).value();
   const auto to = write_sqlite_snapshot(*target).value();
   for (std::size_t n = 0; n < keys; ++n) {
     const piece row = numbered_row(n);

@@ -344,7 +344,7 @@ TEST_CASE_FIXTURE(test_file, "an idle store shrinks its file") {
     return fs::file_size(path()) <= 17 * mebibyte;
   };
   SUBCASE("in the store process") {
-    const unique_fd stop{::eventfd(0, EFD_CLOEXEC)};
+    const coppice::unique_fd stop{::eventfd(0, EFD_CLOEXEC)};
     server serving{open(), listen_at(socket_of(path())).value()};
     const std::jthread thread{[&] { static_cast<void>(serving.run(stop.get())); }};
     CHECK(shrinks());
