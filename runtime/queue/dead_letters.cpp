@@ -8,13 +8,6 @@
 
 namespace coppice::detail {
 
-namespace {
-
-constexpr tick expiry_interval_ms = 600'000, expiry_retry_ms = 10'000;
-constexpr std::size_t deletions_per_commit = 10'000;
-
-}  // namespace
-
 void partition::make_dead_letter(pending_delivery& p, errc code, bool begun, std::string why) {
   store_letter(p.number, p, code, begun, std::move(why));
   finish(p);
@@ -25,7 +18,7 @@ void partition::make_dead_letter(pending_delivery& p, errc code, bool begun, std
 void partition::limit_letters() {
   if (limiter_->dead_letters > limiter_->spec.most &&
       letters_.size() > limiter_->spec.most / queue_lanes)
-    delete_letter(letters_.begin(), "there are more dead letters than the queue's `most`");
+    delete_letter(letters_.first(), "there are more dead letters than the queue's `most`");
 }
 
 void partition::store_letter(std::uint64_t number, const pending_delivery& p, errc code, bool begun,
@@ -41,85 +34,75 @@ void partition::store_letter(std::uint64_t number, const pending_delivery& p, er
                                                            : trace_origin(p.what.event)};
   log(actor_, log_level::warning, "an event is no longer retried: it is a dead letter",
       {{"queue", limiter_->spec.id},
-       {"number", letter_number(number, lane_)},
+       {"number", letter_number(number, names_.index())},
        {"why", l.what.causes.back().why}});
   touch();
-  write(letter_key(number, seconds_of(now)), l);
-  letters_.emplace(number, seconds_of(now));
+  write(names_.letter_key(number, seconds_of(now)), l);
+  letters_.add(number, seconds_of(now));
   if (!ledger_.origin_of(number)) {
     const letter_origin origin{number, p.what.event.key};
     ledger_.track(number, origin);
-    write(key_of('o', number), origin);
+    write(names_.row_key('o', number), origin);
   }
   ++limiter_->dead_letters;
 }
 
 /// The message will not be delivered under this number again.
 void partition::settle_permanently(std::uint64_t number, std::uint64_t receiver) {
-  if (ledger_.origin_of(number)) erase(key_of('o', number));
+  if (ledger_.origin_of(number)) erase(names_.row_key('o', number));
   ledger_.settle(number, receiver);
 }
 
-void partition::remove_letter(letter_map::iterator at) {
+void partition::remove_letter(std::uint64_t number) {
   touch();
-  erase(letter_key(at->first, at->second));
-  settle_permanently(at->first);
-  letters_.erase(at);
+  erase(names_.letter_key(number, letters_.remove(number)));
+  settle_permanently(number);
   --limiter_->dead_letters;
 }
 
-void partition::delete_letter(letter_map::iterator at, const char* why) {
+void partition::delete_letter(std::uint64_t number, const char* why) {
   log(actor_, log_level::warning, "a dead letter is deleted",
-      {{"queue", limiter_->spec.id}, {"number", letter_number(at->first, lane_)}, {"why", why}});
+      {{"queue", limiter_->spec.id},
+       {"number", letter_number(number, names_.index())},
+       {"why", why}});
   limiter_->deleted.add(1);
-  settle_position(at->first);
-  remove_letter(at);
+  settle_position(number);
+  remove_letter(number);
 }
 
 /// Succeeds even if the queue is full: the message was acknowledged, and needs no additional space.
 bool partition::requeue_letter(dead_event& letter) {
-  const auto at = letters_.find(letter.what.number);
+  const std::uint64_t dead = letter.what.number;
   event_row e;
   block_reader from{std::make_shared<const std::string>(std::move(letter.event))};
-  if (at == letters_.end() || !from.next(e)) return false;
+  if (!letters_.contains(dead) || !from.next(e)) return false;
   std::optional<letter_origin> origin;
-  if (const letter_origin* const known = ledger_.origin_of(at->first)) origin = *known;
-  remove_letter(at);
+  if (const letter_origin* const known = ledger_.origin_of(dead)) origin = *known;
+  remove_letter(dead);
   ++limiter_->messages;
   const std::uint64_t number = append(e.key, e.shape, e.body, e.trace);
   if (origin) {
     ledger_.track(number, *origin);
-    write(key_of('o', number), *origin);
+    write(names_.row_key('o', number), *origin);
   }
   return true;
 }
 
 bool partition::drop_some(const queue_call& c, queue_report& to) {
   if (c.what != queue_call::verb::drop) return false;
-  for (std::size_t n = 0; n < deletions_per_commit; ++n, ++to.changed) {
-    const auto at = c.number == 0 ? letters_.begin() : letters_.find(c.number);
-    if (at == letters_.end()) return false;
-    delete_letter(at, "`coppice queue drop`");
+  for (std::size_t n = 0; n < dead_letter_index::deletions_per_commit; ++n, ++to.changed) {
+    if (c.number == 0 ? letters_.empty() : !letters_.contains(c.number)) return false;
+    delete_letter(c.number == 0 ? letters_.first() : c.number, "`coppice queue drop`");
   }
   return true;
 }
 
 void partition::expire_letters() {
-  if (here_.now() < expire_at_) return;
+  if (here_.now() < letters_.next_expiry()) return;
   const std::int64_t oldest = wall_now() - limiter_->spec.life.count();
-  if (!may_expire(here_.home())) {
-    expire_at_ = here_.now() + expiry_retry_ms;
-    return;
-  }
-  std::size_t deleted = 0;
-  for (auto at = letters_.begin(); at != letters_.end() && deleted < deletions_per_commit;) {
-    const auto letter = at++;
-    if (ms_of(letter->second) >= oldest) continue;
-    delete_letter(letter, "the dead letter is older than the queue's time to live (`life`)");
-    ++deleted;
-  }
-  expire_at_ =
-      here_.now() + (deleted < deletions_per_commit ? expiry_interval_ms : expiry_retry_ms);
+  if (!may_expire(here_.home())) return letters_.postpone_expiry(here_.now());
+  for (const std::uint64_t number : letters_.select_expired(oldest, here_.now()))
+    delete_letter(number, "the dead letter is older than the queue's time to live (`life`)");
 }
 
 }  // namespace coppice::detail

@@ -7,12 +7,10 @@
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
-#include <coppice/runtime/durable/early_reminder_private.hpp>
 #include <coppice/runtime/queue/broker/stream_ledger_private.hpp>
-#include <coppice/runtime/queue/outbox/reminder_sweep_private.hpp>
+#include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/partition_loader_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
-#include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
 
@@ -62,47 +60,36 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
       record_(record),
       state_(state),
       limiter_(std::move(limiter)),
-      name_(limiter_->spec.id + '/' + record.key()),
-      base_('q' + record.record().substr(1) + '/'),
-      lane_(static_cast<std::uint32_t>(std::stoul(record.key()))),
-      waiter_{cell_ptr{&here_}},
+      names_(limiter_->spec.id, record.key(), record.record()),
+      policy_(limiter_->source.make_policy(*limiter_, here_, names_.index())),
       schedule_(context_of(here_).rules.share_permits),
-      engine_(base_, state.gone, context_of(here_).limits),
-      loader_(std::make_unique<partition_loader>(base_, limiter_->spec, engine_,
-                                                 context_of(here_).limits.rows_per_load,
-                                                 limiter_->source.is_inbox)),
+      engine_(names_.prefix(), state.gone, context_of(here_).limits),
+      loader_(std::make_unique<partition_loader>(names_.prefix(), limiter_->spec, *policy_, engine_,
+                                                 context_of(here_).limits.rows_per_load)),
+      adoption_(policy_->rows_to_adopt()),
       streams_(std::make_unique<stream_table>()),
+      permits_(*limiter_, cell_ptr{&here_}),
+      early_(policy_->early_window()),
+      token_(queue_registry::of(here_.home()).is_blame_token_taken),
       random_(here_.home().clock.rouse
                   ? std::random_device{}()
                   : static_cast<std::minstd_rand::result_type>(here_.home().seed ^ here_.number())),
-      backlog_(here_.home().health,
-               {limiter_->path, "has a due message that has waited for over a minute", true}) {
+      monitor_(*limiter_, here_.home().health) {
   record_.set_commit_hook(this);
-  if (limiter_->source.is_inbox) record_.always_gather();
-  if (context_of(here_).nodes > 1 && !limiter_->source.is_inbox)
-    quota_.emplace(limiter_->spec.most);
+  if (policy_->gathers_commits()) record_.always_gather();
+  if (context_of(here_).nodes > 1 && !policy_->own_capacity()) quota_.emplace(limiter_->spec.most);
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<wait&>(w).owner->on_alarm(); };
-  metric_series* const all[] = {&limiter_->waiting, &limiter_->awaiting_retry, &limiter_->in_flight,
-                                &limiter_->dead, &limiter_->paused};
-  for (std::size_t i = 0; i < gauges_.size(); ++i) all[i]->put_in(gauges_[i]);
 }
 
 partition::~partition() {
-  release_blame_token(holds_token_);
+  token_.release(token_.holder());
   release();
   limiter_->messages -= schedule_.size();
   limiter_->dead_letters -= letters_.size();
-  count(false);
+  monitor_.set_active(false);
   alarm_.forget();
-  limiter_->waiting.take_out(gauges_[0]);
-  limiter_->awaiting_retry.take_out(gauges_[1]);
-  limiter_->in_flight.take_out(gauges_[2]);
-  limiter_->dead.take_out(gauges_[3]);
-  limiter_->paused.take_out(gauges_[4]);
-  limiter_->forget(waiter_);
-  for (; stalled_ > 0; --stalled_) limiter_->reclaim_stalled();
-  for (std::size_t left = schedule_.in_flight(); left > 0; --left) limiter_->give_back();
+  permits_.return_all(schedule_.in_flight());
 }
 
 std::int64_t partition::wall_now() const {
@@ -115,12 +102,15 @@ std::int64_t partition::wall_now() const {
 /// Takes back what is being read and what no handler has started.
 void partition::close() {
   closed_ = true;
-  count(false);
+  monitor_.set_active(false);
   release();
-  limiter_->forget(waiter_);
-  for (const auto& [number, p] : std::exchange(wanted_, {})) give_back(*p);
+  permits_.withdraw();
+  while (const auto number = reads_.after(0)) {
+    reads_.remove(*number);
+    give_back(*number);
+  }
   for (pending_delivery* const p : std::vector{in_flight_})
-    if (p->timer.withdraw()) give_back(*remove_in_flight(*p));
+    if (p->timer.withdraw()) give_back(remove_in_flight(*p)->number);
 }
 
 bool partition::is_busy() const noexcept {
@@ -131,24 +121,24 @@ bool partition::is_gate_closed() const noexcept {
   return here_.home().attempts.is_closed(limiter_->gate_slot);
 }
 
-void partition::give_back(const pending_delivery& p) {
-  schedule_.give_back(p.number);
-  end_search(p.number, false);
+void partition::give_back(std::uint64_t number) {
+  schedule_.give_back(number);
+  end_search(number, false);
   limiter_->give_back();
 }
 
 void partition::dispatch() {
   const tick now = here_.now();
-  if (!letters_.empty()) wake_at(std::max(expire_at_, now + 1));
+  if (!letters_.empty()) wake_at(std::max(letters_.next_expiry(), now + 1));
   watch_quota();
-  watch_predecessor();
-  scan_outbox();
+  watch_predecessor(now);
+  scan_outbox(now);
   sweep_reminders();
   const bool gate_closed = is_gate_closed();
   if (gate_closed && schedule_.size() > 0) wake_at(now + gate_poll_ms);
   if (closed_ || state_.paused || !limiter_->consumer || gate_closed) {
-    limiter_->forget(waiter_);
-    if (wanted_.contains(holds_token_)) release_blame_token(holds_token_);  // it is not read now
+    permits_.withdraw();
+    if (reads_.contains(token_.holder())) token_.release(token_.holder());  // it is not read now
     return update_gauges();
   }
   start_deliveries(now);
@@ -166,23 +156,22 @@ void partition::start_deliveries(tick now) {
       schedule_.suspend(*schedule_.take(now));
       continue;
     }
-    const auto how = limiter_->enter(waiter_, now);
-    awaits_permit_ = how == delivery_limiter::entry::wait;
-    if (awaits_permit_ || how == delivery_limiter::entry::breaker_open) release_blame_token(*next);
-    if (awaits_permit_) return wake_at(now + permit_poll_ms);
+    const auto how = permits_.request(now);
+    const bool must_wait = how == delivery_limiter::entry::wait;
+    if (must_wait || how == delivery_limiter::entry::breaker_open) token_.release(*next);
+    if (must_wait) return wake_at(now + permit_poll_ms);
     if (how == delivery_limiter::entry::breaker_open)
       return wake_at(std::max(limiter_->next_probe(), now + 1));
     start(*schedule_.take(now), how == delivery_limiter::entry::probe);
   }
-  // A permit that was granted meanwhile would otherwise stay unused.
-  if (std::exchange(awaits_permit_, false)) limiter_->forget(waiter_);
+  permits_.on_idle();
 }
 
 void partition::start(std::uint64_t number, bool probe) {
   auto p = std::make_unique<pending_delivery>(*this, number, probe);
   if (schedule_.find(number)->due == 0 && !is_commit_full() && engine_.take(number, p->what))
     return deliver(std::move(p));
-  wanted_.emplace(number, std::move(p));
+  reads_.add(number, probe);
 }
 
 void partition::deliver(std::unique_ptr<pending_delivery> owned) {
@@ -206,13 +195,13 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
         p, errc::crashed, true,
         std::to_string(poison_search::max_deaths) + " processes have died with the event in flight",
         true);
-  if (e.shape >= verdicts_.size() || e.body.empty())
+  if (!schemas_.contains(e.shape) || e.body.empty())
     return make_dead_letter(p, errc::invalid, false, "the stored event is damaged");
-  const shape_verdict& verdict = verdicts_[e.shape];
+  const schema_table::verdict& verdict = schemas_.verdict_on(e.shape);
   if (!verdict.conflict.empty())
     return make_dead_letter(p, errc::invalid, false, "it cannot be read: " + verdict.conflict);
   // Without names an inserted field looks like an appended one.
-  if (verdict.newer && schema_at(e.shape).names.empty())
+  if (verdict.newer && schemas_.at(e.shape).names.empty())
     return retry_later(p, {retry_decision::kind::postpone, errc::later}, false,
                        "it has fields that this build does not know, and waits for a newer build");
   reader from{std::as_bytes(std::span{e.body}), e.body.size() * 64 + 65'536};
@@ -220,12 +209,11 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
   if (!what)
     return make_dead_letter(p, errc::invalid, false,
                             std::string{"it is damaged: "} + from.failure());
-  if (const char* const why = check_key(p, *what)) {
+  p.route = policy_->route(*what, e.key);
+  if (p.route.conflict) {
     destroy(what);
-    return make_dead_letter(p, errc::invalid, false, why);
+    return make_dead_letter(p, errc::invalid, false, p.route.conflict);
   }
-  if (limiter_->source.is_inbox)
-    p.receiver = route_hash(static_cast<request_node<stored_message>*>(what)->value.to) | 1;
   if (search_.is_active()) {
     touch();
     search_.on_started(p.number);
@@ -241,8 +229,7 @@ owned_span partition::trace_origin(const event_row& e) const {
 request* partition::decode_delivery(const event_row& e, reader& from) const {
   const trace_scope scope{trace_origin(e)};
   request* const x = limiter_->event.wire->decode_request(from);
-  if (x && x->trace && limiter_->source.is_inbox)
-    x->trace->record.name = static_cast<request_node<stored_message>*>(x)->value.event;
+  if (x && x->trace) policy_->name_span(*x);
   return x;
 }
 
@@ -250,18 +237,18 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
   pending_delivery& p = *owned.release();
   p.slot = in_flight_.size();
   in_flight_.push_back(&p);
-  limiter_->last_numbers[lane_].store(state_.last, std::memory_order_relaxed);
+  limiter_->last_numbers[names_.index()].store(state_.last, std::memory_order_relaxed);
   const event_row& e = p.what.event;
   const tick timeout = limiter_->spec.each.count();
-  call_mark mark{.from = {}, .lane = name_, .event = p.number};
-  delivery_progress told = ledger_.progress_for(p.number, p.receiver);
+  call_mark mark{.from = {}, .lane = names_.name(), .event = p.number};
+  delivery_progress told = ledger_.progress_for(p.number, p.route.receiver);
   const bool waits = !make_early(p, told) && context_of(here_).rules.settle_first;
   mark_position(mark, told);
-  told.key = p.key;
+  told.key = p.route.key;
   mark.delivery =
       std::make_shared<attempt>(here_.home(), limiter_->gate_slot, timeout, std::move(told));
-  if (verdicts_[e.shape].newer) {
-    const stored_schema of = schema_at(e.shape);
+  if (schemas_.verdict_on(e.shape).newer) {
+    const stored_schema of = schemas_.at(e.shape);
     mark.original = std::make_shared<const original_message>(
         original_message{std::string{of.shape}, std::string{of.names}, std::string{e.body}});
   }
@@ -278,10 +265,7 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
 /// The delivery is no longer in flight.
 std::unique_ptr<partition::pending_delivery> partition::remove_in_flight(
     pending_delivery& p) noexcept {
-  if (p.is_stalled) {
-    --stalled_;
-    limiter_->reclaim_stalled();
-  }
+  if (p.is_stalled) permits_.reclaim_stalled();
   in_flight_[p.slot] = in_flight_.back();
   in_flight_[p.slot]->slot = p.slot;
   in_flight_.pop_back();
@@ -318,15 +302,13 @@ void partition::answered(pending_delivery& p) {
 
 void partition::settle(pending_delivery& p, errc code, bool begun, const cause_ptr& why) {
   if (code == errc{}) {
-    ++handled_;
-    limiter_->handled.add(1);
+    monitor_.on_handled();
     finish(p);
     settle_position(p.number);
-    return settle_permanently(p.number, p.receiver);
+    return settle_permanently(p.number, p.route.receiver);
   }
-  // The receiver is on a node of an earlier release.
-  if (code == errc::unknown_event && !begun && limiter_->source.is_inbox) code = errc::later;
-  if (code == errc::later && !begun && is_gate_closed()) return give_back(p);
+  code = policy_->classify_failure(code, begun);
+  if (code == errc::later && !begun && is_gate_closed()) return give_back(p.number);
   const bool killed_nodes =
       code == errc::crashed && p.answer && p.answer->stage == request_stage::lost;
   const retry_decision next = decide_retry(limiter_->spec, p.past,
@@ -351,7 +333,7 @@ void partition::acknowledge(std::uint64_t number) {
 /// Removes an event that was handled or has become a dead letter.
 void partition::finish(const pending_delivery& p) {
   touch();
-  if (schedule_.find(p.number)->due != 0) erase(key_of('t', p.number));
+  if (schedule_.find(p.number)->due != 0) erase(names_.row_key('t', p.number));
   else acknowledge(p.number);
   early_.on_outcome(schedule_.find(p.number)->key);
   schedule_.end(p.number);
@@ -364,7 +346,7 @@ void partition::finish(const pending_delivery& p) {
 void partition::retry_later(pending_delivery& p, retry_decision how, bool begun, std::string why) {
   retry_record& t = p.past;
   const bool was_refused = how.code == errc::limit && !begun;
-  const reminder_timing reminder{period_of(p), takes_reminders() ? time_until_reminder(why) : 0};
+  const reminder_timing reminder{period_of(p), policy_->early_by(why)};
   const std::int64_t pause = schedule_retry(
       was_refused ? for_full_consumer(limiter_->spec, schedule_.awaiting_retry()) : limiter_->spec,
       t, how, {wall_now(), 1, static_cast<std::uint8_t>(how.code), begun, std::move(why)},
@@ -374,7 +356,7 @@ void partition::retry_later(pending_delivery& p, retry_decision how, bool begun,
   t.event = own.take();
   touch();
   if (schedule_.find(p.number)->due == 0) acknowledge(p.number);
-  write(key_of('t', p.number), t);
+  write(names_.row_key('t', p.number), t);
   if (how.code == errc::overloaded) schedule_.on_shed(p.number, here_.now());
   schedule_.retry_at(p.number, here_.now() + pause);
   end_search(p.number, false);
@@ -398,21 +380,14 @@ void partition::on_alarm() {
   });
 }
 
-void partition::count(bool open) {
-  if (std::exchange(counted_, open) != open) limiter_->active_partitions += open ? 1 : -1;
-}
-
 /// A message is due when it was enqueued or its retry delay has passed, unless it waits behind
 /// another one with its key. It waits until its handler starts.
 void partition::update_health() {
-  constexpr tick unhealthy_wait = 60'000, update_interval = 1'000;
   const tick now = here_.now();
   const auto ready = schedule_.peek(0);  // leaves the retries where they are
   const tick retry_due = schedule_.next_due();
-  if (!ready && in_flight_.empty())
-    return retry_due != 0 ? backlog_.raise(retry_due + unhealthy_wait) : backlog_.clear();
-  if (now >= next_health_update_) {
-    next_health_update_ = now + update_interval;
+  if (!ready && in_flight_.empty()) return monitor_.report_idle(retry_due);
+  if (now >= monitor_.next_backlog_report()) {
     const std::int64_t wall = wall_now();
     tick oldest = retry_due != 0 ? std::min(retry_due, now) : now;
     const auto consider = [&](std::uint64_t number) {
@@ -422,25 +397,15 @@ void partition::update_health() {
     if (ready) consider(*ready);
     for (const pending_delivery* const p : in_flight_)
       if (!p->timer.get()->has_started()) consider(p->number);
-    backlog_.raise(oldest + unhealthy_wait);
+    monitor_.report_backlog(oldest, now);
   }
-  wake_at(next_health_update_);
+  wake_at(monitor_.next_backlog_report());
 }
 
 void partition::update_gauges() {
   update_health();
-  count(!closed_ && !state_.paused);
-  const std::size_t numbers[] = {schedule_.size() - schedule_.in_flight(),
-                                 schedule_.awaiting_retry(), schedule_.in_flight(), letters_.size(),
-                                 state_.paused};
-  for (std::size_t i = 0; i < gauges_.size(); ++i)
-    gauges_[i].store(static_cast<double>(numbers[i]), std::memory_order_relaxed);
-  constexpr tick ten_seconds = 10'000;
-  const tick passed = here_.now() - lately_since_;
-  if (passed < ten_seconds) return;
-  lately_ = passed < 2 * ten_seconds ? handled_ - handled_before_ : 0;
-  handled_before_ = handled_;
-  lately_since_ = here_.now();
+  monitor_.set_active(!closed_ && !state_.paused);
+  monitor_.update(schedule_, letters_.size(), state_.paused, here_.now());
 }
 
 }  // namespace coppice::detail

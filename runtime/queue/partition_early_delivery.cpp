@@ -2,11 +2,6 @@
 // Deliveries that do not wait for the partition's next commit: the shell around `early_delivery`.
 #include <coppice/runtime/queue/partition_private.hpp>
 
-#include <coppice/runtime/durable/detail/registry.hpp>
-#include <coppice/supervision/groups/detail/node_context.hpp>
-
-#include <algorithm>
-
 namespace coppice::detail {
 
 namespace {
@@ -25,15 +20,6 @@ class deferred_checkpoint final : public deferred_output {
 };
 
 }  // namespace
-
-/// Only a durable keyed group qualifies. The delivery log of other durable consumers depends on
-/// settled ranges, which are known only for the current, uncommitted state.
-std::size_t partition::early_window() const {
-  if (!limiter_->consumer || limiter_->source.is_inbox) return 0;
-  const receiver_ptr consumer = durable_registry::of(here_.home()).receiver_at(*limiter_->consumer);
-  if (!consumer || consumer->what != receiver::kind::keyed) return 0;
-  return std::min(limiter_->spec.in_hand, context_of(here_).limits.early_deliveries);
-}
 
 /// Called before a commit. The changes of a suspended turn are not part of that commit.
 void partition::watch_commit() {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// Messages whose event has another `key` in this build than in the build that stored them. The
-// stored key orders the deliveries, and this build's key selects the consumer. If they differed, a
-// keyed consumer would get its messages out of order, and take the earlier ones for duplicates.
+// Messages whose event has another `key` in this build than in the build that stored them. They
+// become dead letters (see `partition_policy::route`), and get their new key when they are retried.
 #include <coppice/runtime/queue/partition_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
@@ -11,20 +10,6 @@
 
 namespace coppice::detail {
 
-const char* partition::check_key(pending_delivery& p, const request& message) const {
-  // An inbox does not know its events' types, so the receiver checks their keys.
-  if (limiter_->source.is_inbox || !context_of(here_).rules.check_stored_key) return nullptr;
-  const schema::key_reader key_in = limiter_->event_schema.key_in;
-  const std::string key = key_in ? key_in(message) : std::string{};
-  p.key = route_hash(key);
-  if (!key_in || order_hash(key) == p.what.event.key) return nullptr;
-  if (p.what.event.key == partition_schedule::no_key)
-    return "it was stored without a key, and the event has a `key` in this build; retry it to "
-           "deliver it under that key";
-  return "it was stored under another key: the event's `key` has changed; retry it to deliver it "
-         "under the new key";
-}
-
 /// The message stays in this partition. That is enough for a durable consumer, which deduplicates
 /// the messages of each partition separately.
 void partition::rekey_letter(dead_event& letter) {
@@ -33,7 +18,8 @@ void partition::rekey_letter(dead_event& letter) {
   if (!key_in || !letters_.contains(number) || !context_of(here_).rules.check_stored_key) return;
   block_reader stored{std::make_shared<const std::string>(letter.event)};
   event_row e;
-  if (!stored.next(e) || e.shape >= verdicts_.size() || !verdicts_[e.shape].conflict.empty())
+  if (!stored.next(e) || !schemas_.contains(e.shape) ||
+      !schemas_.verdict_on(e.shape).conflict.empty())
     return;
   reader from{std::as_bytes(std::span{e.body}), e.body.size() * 64 + 65'536};
   const trace_scope never_sent{nullptr};

@@ -3,7 +3,6 @@
 
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/queue/detail/retry_policy.hpp>
-#include <coppice/runtime/queue/outbox/inbox_message_private.hpp>
 
 #include <algorithm>
 #include <memory>
@@ -13,8 +12,10 @@ namespace coppice::detail {
 
 std::optional<store::look> partition_loader::next_request() const {
   if (is_complete()) return std::nullopt;
+  const bool needs_bodies = policy_.schedules_by_receiver();
   // The kinds of rows, by stage.
-  const std::string_view first = is_inbox_ ? "tedo" : "tido", last = is_inbox_ ? "tedr" : "tidr";
+  const std::string_view first = needs_bodies ? "tedo" : "tido",
+                         last = needs_bodies ? "tedr" : "tidr";
   const auto at = static_cast<std::size_t>(stage_);
   return store::look{{},
                      rows_per_page_,
@@ -42,9 +43,7 @@ void partition_loader::take(const store::record& page, tick now, std::int64_t wa
 }
 
 void partition_loader::add(const event_row& e, tick due) {
-  found_.messages[e.number] = {
-      e.key, e.born, due,
-      is_inbox_ ? receiver_of_message(e.body) : partition_schedule::no_receiver};
+  found_.messages[e.number] = {e.key, e.born, due, policy_.receiver_of(e.body)};
 }
 
 void partition_loader::take_retry(std::uint64_t number, const std::string& value, tick now,

@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/queue/detail/block_log.hpp>
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
+#include <coppice/runtime/queue/partition_policy_private.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 #include <coppice/supervision/spec.hpp>
 
@@ -25,14 +26,14 @@ class partition_loader {
     std::vector<store::piece> notes;  ///< origins of dead letters, streams and release notes
   };
 
-  /// `prefix` begins the keys of all rows. `spec` and `blocks` must outlive the loader.
-  partition_loader(std::string prefix, const queue_spec& spec, block_log& blocks,
-                   std::uint32_t rows_per_page, bool is_inbox)
+  /// `prefix` begins the keys of all rows. The references must outlive the loader.
+  partition_loader(std::string prefix, const queue_spec& spec, const partition_policy& policy,
+                   block_log& blocks, std::uint32_t rows_per_page)
       : prefix_(std::move(prefix)),
         spec_(spec),
+        policy_(policy),
         blocks_(blocks),
-        rows_per_page_(rows_per_page),
-        is_inbox_(is_inbox) {}
+        rows_per_page_(rows_per_page) {}
 
   bool is_complete() const noexcept { return stage_ == stage::complete; }
   /// Empty when it is complete.
@@ -50,10 +51,9 @@ class partition_loader {
 
   const std::string prefix_;
   const queue_spec& spec_;
+  const partition_policy& policy_;
   block_log& blocks_;
   const std::uint32_t rows_per_page_;
-  const bool
-      is_inbox_;  ///< its blocks are read whole, because an index does not name the receivers
   stage stage_ = stage::retries;
   std::string next_key_;  ///< empty: the first of this stage
   contents found_;

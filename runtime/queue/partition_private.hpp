@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/queue/detail/partition.hpp>
+#include <coppice/runtime/queue/partition_policy_private.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -16,7 +17,7 @@
 /// Definitions shared by the source files of `partition`.
 namespace coppice::detail {
 
-/// An event in flight: it is being read from the store, or is with the consumer.
+/// An event in flight: it has been read, and has no outcome yet.
 struct partition::pending_delivery : waiting {
   pending_delivery(partition& of, std::uint64_t n, bool is_probe) noexcept
       : home(of), number(n), probe(is_probe) {
@@ -36,8 +37,7 @@ struct partition::pending_delivery : waiting {
   block_log::taken what;
   retry_record past;
   attempt_timer timer;
-  std::uint64_t receiver = 0;  ///< in an inbox: the hash of its key, never 0
-  std::uint64_t key = 0;  ///< see `delivery_progress`
+  partition_policy::routing route;
   bool is_stalled = false;  ///< it has given up its permit
   std::size_t slot = 0;  ///< in `in_flight_`
 };

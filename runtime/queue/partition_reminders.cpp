@@ -3,20 +3,15 @@
 #include <coppice/runtime/queue/partition_private.hpp>
 
 #include <coppice/actors/log.hpp>
-#include <coppice/runtime/durable/outbox_keys_private.hpp>
-#include <coppice/runtime/queue/outbox/inbox_message_private.hpp>
 #include <coppice/runtime/queue/outbox/reminder_sweep_private.hpp>
 
-#include <algorithm>
-#include <memory>
 #include <utility>
 
 namespace coppice::detail {
 
 /// A retried dead letter is only a copy, and would otherwise double the reminder.
 std::int64_t partition::period_of(const pending_delivery& p) const {
-  return takes_reminders() && !ledger_.origin_of(p.number) ? period_of_message(p.what.event.body)
-                                                           : 0;
+  return ledger_.origin_of(p.number) ? 0 : policy_->period_of(p.what.event.body);
 }
 
 /// The actor writes a reminder's next row only when its handler succeeds. Until then this message
@@ -35,18 +30,18 @@ void partition::give_up(pending_delivery& p, errc code, bool begun, std::string 
 }
 
 void partition::sweep_reminders() {
-  if (!takes_reminders() || closed_) return;
-  if (!sweep_)
-    sweep_ = std::make_unique<reminder_sweep>(reminder_prefix(limiter_->source.receiver));
-  if (auto question = sweep_->question(here_.now(), wall_now()))
+  reminder_sweep* const sweep = policy_->sweep();
+  if (!sweep || closed_) return;
+  if (auto question = sweep->question(here_.now(), wall_now()))
     look(std::move(*question), [this](const store::record& page) { adopt_swept(page); });
-  if (const tick next = sweep_->next_read()) wake_at(next);
+  if (const tick next = sweep->next_read()) wake_at(next);
 }
 
 /// The actor sets a reminder that it finds too far ahead for an earlier period.
 void partition::adopt_swept(const store::record& page) {
-  if (record_.may_suspend() || closed_) return sweep_->discard();  // as in `adopt`
-  const std::vector<store::piece> ahead = sweep_->take(page, here_.now(), wall_now());
+  reminder_sweep* const sweep = policy_->sweep();
+  if (record_.may_suspend() || closed_) return sweep->discard();  // as in `adopt`
+  const std::vector<store::piece> ahead = sweep->take(page, here_.now(), wall_now());
   for (const store::piece& row : ahead) adopt_row(row);
   if (!ahead.empty())
     log(actor_, log_level::warning,

@@ -2,7 +2,6 @@
 // A partition's use of the store: opening, enqueueing, and reading events that are not cached.
 #include <coppice/runtime/queue/partition_private.hpp>
 
-#include <coppice/actors/codec/shape.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
@@ -20,98 +19,37 @@ namespace {
 /// The limit for bytes that wait for the next commit, which must fit into one message. Beyond it,
 /// as during a store outage, events are refused.
 constexpr std::size_t max_uncommitted_bytes = std::size_t{8} << 20;
-/// More than the builds of an event need; a foreign producer may send any number of schemas.
-constexpr std::size_t max_schemas = 600, max_schema_bytes = std::size_t{128} << 10;
 
 }  // namespace
-
-// ---- keys ---------------------------------------------------------------------------------------
-
-std::string partition::key_of(char kind, std::uint64_t number) const {
-  std::string key;
-  key.reserve(base_.size() + 30);
-  (key += base_) += kind;
-  key += '/';
-  append_hex(key, number, 16);
-  return key;
-}
-
-std::string partition::letter_key(std::uint64_t number, std::uint32_t died) const {
-  std::string key = key_of('d', number) + '/';
-  append_hex(key, died, 8);
-  return key;
-}
 
 // ---- opening ------------------------------------------------------------------------------------
 
 std::optional<store::look> partition::next_question() {
   if (auto rows = loader_->next_request()) return rows;
-  if (quota_ && !has_read_sizes_) return sizes_question();
+  if (quota_ && !quota_->is_loaded()) return names_.sizes_question();
   return std::nullopt;
 }
 
 void partition::take_rows(const store::record& found) {
   if (!loader_->is_complete()) return loader_->take(found, here_.now(), wall_now());
   refresh_quota(found);
-  has_read_sizes_ = true;
-}
-
-stored_schema partition::schema_at(std::size_t number) const {
-  const std::vector<std::string>& all = state_.shapes;
-  std::size_t next = number + 1;
-  const auto take = [&](char mark) {
-    if (next == all.size() || !all[next].starts_with(mark)) return std::string_view{};
-    return std::string_view{all[next++]}.substr(1);
-  };
-  return {all[number], take('#'), take('@')};
-}
-
-std::uint32_t partition::shape_number(stored_schema of) {
-  std::vector<std::string>& all = state_.shapes;
-  const auto index_of = [&](const stored_schema& x) {
-    std::size_t at = 0;
-    while (at < all.size() && (all[at] != x.shape || schema_at(at) != x)) ++at;
-    return at;
-  };
-  if (index_of(of) == all.size()) {
-    std::size_t bytes = 3 * of.shape.size() + 2 * of.names.size() + of.event.size();
-    for (const std::string& entry : all) bytes += entry.size();
-    const bool fits =
-        of.shape.starts_with('{') && all.size() < max_schemas && bytes <= max_schema_bytes;
-    if (!fits && of != limiter_->event_schema.as_stored() && of != stored_schema{})
-      return shape_number({});
-    // An older release labels its messages with the first entry that agrees in the parts that it
-    // knows. That entry must not have further parts.
-    for (const stored_schema& x : {stored_schema{of.shape, {}}, {of.shape, of.names}, of}) {
-      if (index_of(x) < all.size()) continue;
-      all.emplace_back(x.shape);
-      if (!x.names.empty()) all.push_back('#' + std::string{x.names});
-      if (!x.event.empty()) all.push_back('@' + std::string{x.event});
-    }
-  }
-  while (verdicts_.size() < all.size()) {
-    const stored_schema theirs = schema_at(verdicts_.size());
-    verdicts_.push_back({theirs.shape.empty() ? "it is not an event of this queue"
-                                              : schema_conflict(theirs, limiter_->event_schema),
-                         has_more_fields(theirs.shape, limiter_->event_schema.shape)});
-  }
-  return static_cast<std::uint32_t>(index_of(of));
+  quota_->on_loaded();
 }
 
 void partition::open() {
   partition_loader::contents found = std::exchange(loader_, nullptr)->release();
   for (const auto& [number, e] : found.messages)
     schedule_.add(number, e.key, e.due, e.born, e.receiver);
-  letters_ = std::move(found.dead_letters);
+  letters_.load(std::move(found.dead_letters));
   limiter_->dead_letters += letters_.size();
   limiter_->messages += schedule_.size();
   record_.will_change();
-  shape_ = shape_number(limiter_->event_schema.as_stored());
-  state_.last = std::max(state_.last, limiter_->last_numbers[lane_].load());
+  schemas_.open();
+  state_.last = std::max(state_.last, limiter_->last_numbers[names_.index()].load());
   take_over();
   for (store::piece& row : found.notes) {
-    const char kind = row.key[base_.size()];
-    const auto number = hex_in<std::uint64_t>(std::string_view{row.key}.substr(base_.size() + 2));
+    const char kind = names_.kind_in(row.key);
+    const std::uint64_t number = names_.number_in(row.key);
     if (kind == 'r') clear_suspicion(number);
     if (kind != 'o') continue;
     // An older release leaves the origin behind when it retries or deletes a dead letter.
@@ -175,7 +113,8 @@ result<done> partition::admit(std::uint32_t key, std::optional<stored_schema> ot
     return refuse(error{errc::limit, "the queue is full: '" + limiter_->spec.id +
                                          "' has reached its `most` of " +
                                          std::to_string(limiter_->spec.most) + " messages"});
-  append(key, other ? shape_number(*other) : shape_, body, current_packed_context());
+  append(key, other ? schemas_.number_of(*other) : schemas_.own_number(), body,
+         current_packed_context());
   watch_quota();
   return done{};
 }
@@ -186,7 +125,7 @@ std::uint64_t partition::append(std::uint32_t key, std::uint32_t shape, std::str
   const std::int64_t now = wall_now();
   const auto milliseconds = static_cast<std::uint32_t>(now % 1'000);
   const event_row e{++state_.last, key, seconds_of(now), shape, body, milliseconds, trace};
-  schedule_.add(e.number, key, 0, e.born, receiver_of(body));
+  schedule_.add(e.number, key, 0, e.born, policy_->receiver_of(body));
   engine_.enqueue(e);
   limiter_->enqueued.add(1);
   return e.number;
@@ -212,21 +151,14 @@ void partition::add(block_log::pieces&& all) {
 
 /// Reads the retry record of an event that awaits a retry, or else a whole block.
 void partition::read_next() {
-  if (reading_) return;
+  if (reads_.is_reading()) return;
+  const std::optional<std::uint64_t> number = reads_.choose_next();
+  const std::uint64_t retried = number && schedule_.find(*number)->due != 0 ? *number : 0;
   std::string key;
-  reads_event_ = 0;
-  if (!wanted_.empty()) {
-    // In turns, because a stream of retries has lower numbers than all other events.
-    const auto next = wanted_.upper_bound(last_read_);
-    const std::uint64_t first = last_read_ =
-        (next == wanted_.end() ? wanted_.begin() : next)->first;
-    if (schedule_.find(first)->due != 0) reads_event_ = first;
-    key = reads_event_ ? key_of('t', first) : engine_.where(first);
-  } else {
-    key = engine_.with_gaps();
-  }
+  if (retried != 0) key = names_.row_key('t', retried);
+  else key = number ? engine_.where(*number) : engine_.with_gaps();
   if (key.empty()) return;
-  reading_ = true;
+  reads_.begin_read(retried);
   look({std::move(key)}, [this](const store::record& found) { have_read(found); });
 }
 
@@ -258,24 +190,20 @@ void partition::hold(deferred_output* x) {
 }
 
 void partition::have_read(const store::record& found) {
-  reading_ = false;
-  if (reads_event_ == 0) {
+  const std::uint64_t retried = reads_.end_read();
+  if (retried == 0) {
     block_log::pieces rewritten;
     engine_.has_read(found.value, rewritten);
     add(std::move(rewritten));
-    for (auto at = wanted_.begin(); at != wanted_.end() && !is_commit_full();) {
-      const auto next = std::next(at);
-      if (schedule_.find(at->first)->due == 0 && engine_.take(at->first, at->second->what)) {
-        std::unique_ptr<pending_delivery> p = std::move(at->second);
-        wanted_.erase(at);
-        deliver(std::move(p));
-      }
-      at = next;
+    for (auto at = reads_.after(0); at && !is_commit_full(); at = reads_.after(*at)) {
+      block_log::taken what;
+      if (schedule_.find(*at)->due != 0 || !engine_.take(*at, what)) continue;
+      auto p = std::make_unique<pending_delivery>(*this, *at, reads_.remove(*at));
+      p->what = std::move(what);
+      deliver(std::move(p));
     }
-  } else if (const auto wanted = wanted_.find(reads_event_);
-             wanted != wanted_.end() && !is_commit_full()) {
-    std::unique_ptr<pending_delivery> p = std::move(wanted->second);
-    wanted_.erase(wanted);
+  } else if (reads_.contains(retried) && !is_commit_full()) {
+    auto p = std::make_unique<pending_delivery>(*this, retried, reads_.remove(retried));
     read_value(found.value, p->past);
     p->what.bytes = std::make_shared<const std::string>(std::exchange(p->past.event, {}));
     if (!block_reader{p->what.bytes}.next(p->what.event)) p->what.event = {p->number};

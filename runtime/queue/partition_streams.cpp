@@ -21,7 +21,7 @@ stream_state partition::sync(const stream_sync& request) {
       const std::uint64_t number = append_record(request.stream, r);
       ledger.open(r.offset, r.key);
       streams_->positions[number] = {stream, r.offset, r.key};
-      write(key_of('p', number), position_row{request.stream, r.offset, r.key});
+      write(names_.row_key('p', number), position_row{request.stream, r.offset, r.key});
     }
     ++accepted;
   }
@@ -34,29 +34,31 @@ stream_state partition::sync(const stream_sync& request) {
 std::uint64_t partition::append_record(const std::string& stream, const moved_record& r) {
   constexpr std::size_t excerpt_bytes = 1'000;
   if (r.fields.size() <= max_foreign_bytes())
-    return append(r.key, shape_number({r.shape, r.names, r.event}), r.fields, r.trace);
+    return append(r.key, schemas_.number_of({r.shape, r.names, r.event}), r.fields, r.trace);
   log(actor_, log_level::error,
       "a record is too large for the store, and becomes a dead letter with only its first bytes",
       {{"queue", limiter_->spec.id},
        {"stream", stream},
        {"offset", r.offset},
        {"bytes", r.fields.size()}});
-  return append(r.key, shape_number({}), row_value(r.fields.substr(0, excerpt_bytes)), r.trace);
+  return append(r.key, schemas_.number_of({}), row_value(r.fields.substr(0, excerpt_bytes)),
+                r.trace);
 }
 
 void partition::write_streams() {
   for (const std::string& name : std::exchange(streams_->changed, {}))
-    record_.add_row_to_commit({base_ + "q/" + name, row_value(streams_->ledgers[name].row())});
+    record_.add_row_to_commit(
+        {names_.prefix() + "q/" + name, row_value(streams_->ledgers[name].row())});
 }
 
 /// Requires the messages and the origins of the dead letters.
 void partition::load_streams(std::vector<store::piece>& rows) {
   for (const store::piece& row : rows)
-    if (stream_row stored; row.key[base_.size()] == 'q' && read_value(row.value, stored))
-      streams_->ledgers.emplace(row.key.substr(base_.size() + 2), stored);
+    if (stream_row stored; names_.kind_in(row.key) == 'q' && read_value(row.value, stored))
+      streams_->ledgers.emplace(row.key.substr(names_.prefix().size() + 2), stored);
   for (store::piece& row : rows) {
-    if (row.key[base_.size()] != 'p') continue;
-    const auto number = hex_in<std::uint64_t>(std::string_view{row.key}.substr(base_.size() + 2));
+    if (names_.kind_in(row.key) != 'p') continue;
+    const std::uint64_t number = names_.number_in(row.key);
     position_row stored;
     // An older release leaves the row behind when it removes the message.
     if (!ledger_.is_open(number) || !read_value(row.value, stored)) {
@@ -77,7 +79,7 @@ void partition::settle_position(std::uint64_t number) {
   const auto found = streams_->positions.extract(ledger_.first_number(number));
   if (!found) return;
   found.mapped().of->second.settle(found.mapped().offset, found.mapped().key);
-  erase(key_of('p', found.key()));
+  erase(names_.row_key('p', found.key()));
 }
 
 void partition::rekey_position(std::uint64_t number, std::uint32_t key) {
@@ -85,7 +87,7 @@ void partition::rekey_position(std::uint64_t number, std::uint32_t key) {
   if (found == streams_->positions.end()) return;
   stream_table::position& own = found->second;
   own.of->second.rekey(std::exchange(own.key, key), key);
-  write(key_of('p', found->first), position_row{own.of->first, own.offset, key});
+  write(names_.row_key('p', found->first), position_row{own.of->first, own.offset, key});
 }
 
 void partition::mark_position(call_mark& mark, delivery_progress& told) {

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// Whether a partition's last owner has died: the shell around `poison_search`.
+// Whether a partition's last owner has died: the shell around `poison_search` and `blame_token`.
 //
 // A new owner often opens the partition before the old one has shut down, and then the old one can
 // no longer write the record. It writes a release note beside the record instead.
 #include <coppice/runtime/queue/partition_private.hpp>
 
-#include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
@@ -15,15 +14,12 @@ namespace coppice::detail {
 
 namespace {
 
-/// How often, and for how long, a new owner looks for a release note that comes late.
-constexpr tick note_poll_ms = 500, note_wait_ms = 15'000;
 constexpr tick token_poll_ms = 100;
 
 }  // namespace
 
 void partition::take_over() {
   owns_ = true;
-  opened_at_ = here_.now();
   const std::uint64_t before = std::exchange(state_.owner, limiter_->incarnation);
   std::erase_if(state_.suspects,
                 [this](const queue_suspect& s) { return !schedule_.find(s.number); });
@@ -32,40 +28,25 @@ void partition::take_over() {
     state_.alone = 0;
     return;
   }
-  predecessor_ = before;
   search_.on_crash(before, state_.last,
-                   std::min<std::size_t>(limiter_->spec.in_hand, schedule_.size()));
+                   std::min<std::size_t>(limiter_->spec.in_hand, schedule_.size()), here_.now());
 }
 
-/// Every partition with a suspect in flight blames it for a crash. So that one crash makes only one
-/// dead letter, a suspect's last chance needs the node's only token.
 bool partition::admit_suspect(std::uint64_t number) {
   if (!search_.admit(number, schedule_.find(number)->receiver)) return false;
-  if (!search_.has_last_chance(number)) return true;
-  if (!queue_registry::of(here_.home()).is_blame_token_taken.exchange(true)) {
-    holds_token_ = number;
-    return true;
-  }
-  await_token_.push_back(number);
+  if (!search_.has_last_chance(number) || token_.acquire(number)) return true;
   wake_at(here_.now() + token_poll_ms);
   return false;
 }
 
 void partition::poll_blame_token() {
-  if (await_token_.empty()) return;
-  if (queue_registry::of(here_.home()).is_blame_token_taken)
-    return wake_at(here_.now() + token_poll_ms);
-  for (const std::uint64_t number : std::exchange(await_token_, {})) schedule_.resume(number);
-}
-
-void partition::release_blame_token(std::uint64_t number) {
-  if (holds_token_ == 0 || number != holds_token_) return;
-  holds_token_ = 0;
-  queue_registry::of(here_.home()).is_blame_token_taken = false;
+  if (!token_.has_waiting()) return;
+  for (const std::uint64_t number : token_.take_waiting()) schedule_.resume(number);
+  if (token_.has_waiting()) wake_at(here_.now() + token_poll_ms);
 }
 
 void partition::end_search(std::uint64_t number, bool is_finished) {
-  release_blame_token(number);
+  token_.release(number);
   if (!search_.is_listed(number)) return;
   touch();
   early_.on_other_change();
@@ -75,37 +56,33 @@ void partition::end_search(std::uint64_t number, bool is_finished) {
 /// The process `life` has left a release note, so it did not die of a message.
 void partition::clear_suspicion(std::uint64_t life) {
   touch();
-  erase(key_of('r', life));
-  for (const std::uint64_t number : search_.on_released(life, life == predecessor_))
-    schedule_.resume(number);
-  if (life == predecessor_) predecessor_ = 0;
+  erase(names_.row_key('r', life));
+  for (const std::uint64_t number : search_.on_released(life)) schedule_.resume(number);
 }
 
-void partition::watch_predecessor() {
-  if (predecessor_ == 0 || !search_.is_active() || closed_) return;
-  const tick now = here_.now();
-  if (now > opened_at_ + note_wait_ms) return;
-  if (now >= check_predecessor_at_) {
-    check_predecessor_at_ = now + note_poll_ms;
-    look({key_of('r', predecessor_)}, [this, life = predecessor_](const store::record& found) {
+void partition::watch_predecessor(tick now) {
+  if (closed_ || !search_.awaits_note(now)) return;
+  if (search_.begin_note_read(now)) {
+    const std::uint64_t life = search_.predecessor();
+    look({names_.row_key('r', life)}, [this, life](const store::record& found) {
       if (found.version != 0) clear_suspicion(life);
     });
   }
-  wake_at(check_predecessor_at_);
+  wake_at(search_.next_note_read());
 }
 
 /// Best effort: without the note the next owner only starts more slowly, and counts one death.
 void partition::release() noexcept {
   if (!std::exchange(owns_, false) || schedule_.size() == 0) return;
-  auto* const change =
-      new request_node<store::change>({key_of('r', limiter_->incarnation), 0, row_value(done{})});
-  change->until = here_.deadline_in(note_wait_ms);
+  auto* const change = new request_node<store::change>(
+      {names_.row_key('r', limiter_->incarnation), 0, row_value(done{})});
+  change->until = here_.deadline_in(poison_search::note_wait_ms);
   detail_ref::get(record_.store_address())->ask(change);
 }
 
 void partition::mark_clean_shutdown() {
   record_.will_change();
-  erase(key_of('r', limiter_->incarnation));
+  erase(names_.row_key('r', limiter_->incarnation));
   state_.owner = 0;
   search_.on_clean_shutdown();
 }

@@ -26,7 +26,10 @@ bool poison_search::is_poison(std::uint64_t number) const noexcept {
 
 // ---- processes ----------------------------------------------------------------------------------
 
-void poison_search::on_crash(std::uint64_t dead, std::uint64_t last, std::size_t deliveries) {
+void poison_search::on_crash(std::uint64_t dead, std::uint64_t last, std::size_t deliveries,
+                             tick now) {
+  predecessor_ = dead;
+  crash_noticed_at_ = now;
   last_ = last;
   left_to_watch_ = deliveries;
   const std::uint64_t blamed = std::exchange(alone_, 0);
@@ -38,9 +41,10 @@ void poison_search::on_crash(std::uint64_t dead, std::uint64_t last, std::size_t
       s.deaths.push_back(dead);
 }
 
-std::vector<std::uint64_t> poison_search::on_released(std::uint64_t incarnation, bool is_last) {
+std::vector<std::uint64_t> poison_search::on_released(std::uint64_t incarnation) {
   for (queue_suspect& s : listed_) std::erase(s.deaths, incarnation);
-  if (!is_last) return {};
+  if (incarnation != predecessor_) return {};
+  predecessor_ = 0;
   watched_.clear();
   std::erase_if(listed_, [](const queue_suspect& s) { return s.deaths.empty(); });
   if (listed_.empty()) left_to_watch_ = 0;
@@ -53,6 +57,16 @@ std::vector<std::uint64_t> poison_search::on_released(std::uint64_t incarnation,
 void poison_search::on_clean_shutdown() {
   alone_ = 0;
   std::erase_if(listed_, [](const queue_suspect& s) { return s.deaths.empty(); });
+}
+
+bool poison_search::awaits_note(tick now) const noexcept {
+  return predecessor_ != 0 && is_active() && now <= crash_noticed_at_ + note_wait_ms;
+}
+
+bool poison_search::begin_note_read(tick now) noexcept {
+  if (now < next_note_read_) return false;
+  next_note_read_ = now + note_poll_ms;
+  return true;
 }
 
 // ---- deliveries ---------------------------------------------------------------------------------

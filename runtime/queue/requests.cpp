@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/queue/partition_private.hpp>
-#include <coppice/supervision/groups/detail/stored_message.hpp>
 
 #include <utility>
 
@@ -11,27 +9,18 @@ namespace {
 
 constexpr std::uint32_t letters_at_once = 100;
 
-std::string inbox_letter_json(std::string_view body) {
-  stored_message x;
-  if (!read_value(body, x)) return as_json(body);
-  const auto quoted = [](const std::string& text) { return as_json(row_value(text)); };
-  return "{\"to\":" + quoted(x.to) +
-         (x.reminder.empty() ? ",\"from\":" + quoted(x.from)
-                             : ",\"reminder\":" + quoted(x.reminder)) +
-         ",\"event\":" + quoted(x.event) + ",\"fields\":" + as_json(x.fields) + '}';
-}
-
 }  // namespace
 
 std::optional<store::look> partition::question(const queue_call& c) {
   using enum queue_call::verb;
   if (c.what == letter || (c.what == retry && c.number != 0)) {
-    const std::string first = key_of('d', c.number);
+    const std::string first = names_.row_key('d', c.number);
     return store::look{{}, 1, first + '/', first + '0'};
   }
   // A letter that fails again at once has a higher number, and is not retried a second time.
   if (c.what == letters || c.what == retry)
-    return store::look{{}, letters_at_once, base_ + "d/", key_of('d', state_.last + 1)};
+    return store::look{
+        {}, letters_at_once, names_.prefix() + "d/", names_.row_key('d', state_.last + 1)};
   return std::nullopt;
 }
 
@@ -40,9 +29,7 @@ std::optional<store::look> partition::read(const queue_call& c, const store::rec
   using enum queue_call::verb;
   for (const store::piece& row : found.rows) {
     dead_event l;
-    if (reader from{std::as_bytes(std::span{row.value}), row.value.size() * 64 + 65'536};
-        !decode(from, l))
-      continue;
+    if (!read_value(row.value, l)) continue;
     if (c.what == retry) {
       rekey_letter(l);
       to.changed += requeue_letter(l);
@@ -51,7 +38,7 @@ std::optional<store::look> partition::read(const queue_call& c, const store::rec
     event_row e;
     if (block_reader event{std::make_shared<const std::string>(std::move(l.event))};
         c.what == letter && event.next(e))
-      l.what.event = limiter_->source.is_inbox ? inbox_letter_json(e.body) : as_json(e.body);
+      l.what.event = policy_->to_json(e.body);
     to.letters.push_back(std::move(l.what));
   }
   if (c.what != retry || c.number != 0 || found.rows.empty()) return std::nullopt;
@@ -75,8 +62,8 @@ void partition::answer(const queue_call& c, queue_report& to) {
   if (const partition_schedule::event* const e = schedule_.oldest())
     to.oldest = std::int64_t{e->born} * 1'000;
   to.paused = state_.paused;
-  to.handled = handled_;
-  to.lately = lately_;
+  to.handled = monitor_.handled();
+  to.lately = monitor_.handled_recently();
 }
 
 }  // namespace coppice::detail

@@ -23,8 +23,10 @@ struct event_type;
 /// The concurrency limit and circuit breaker that the partitions of one queue share on a node.
 namespace coppice::detail {
 
+class delivery_limiter;
 class guard_rules;
 class metric_series;
+class partition_policy;
 struct schema;
 
 /// Tells a partition to continue delivering.
@@ -37,10 +39,14 @@ struct check_partition {
   using runtime_only = void;
 };
 
-/// The outbox rows that a queue's partitions adopt.
+/// The policy for the partition `index` of a queue, which runs in the cell `here`.
+std::unique_ptr<partition_policy> make_queue_policy(delivery_limiter& queue, const cell& here,
+                                                    std::uint32_t index);
+
+/// The outbox rows that a queue's partitions adopt, and the policy for their messages.
 struct outbox_source {
   std::string receiver{};  ///< empty: none
-  bool is_inbox = false;  ///< the queue holds `stored_message`s for a durable group
+  decltype(&make_queue_policy) make_policy = &make_queue_policy;
 };
 
 class delivery_limiter {

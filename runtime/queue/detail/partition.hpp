@@ -1,27 +1,31 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/actors/detail/health.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
+#include <coppice/runtime/queue/detail/blame_token.hpp>
 #include <coppice/runtime/queue/detail/block_log.hpp>
+#include <coppice/runtime/queue/detail/dead_letter_index.hpp>
 #include <coppice/runtime/queue/detail/delivery_ledger.hpp>
 #include <coppice/runtime/queue/detail/delivery_limiter.hpp>
 #include <coppice/runtime/queue/detail/early_delivery.hpp>
+#include <coppice/runtime/queue/detail/outbox_adoption.hpp>
+#include <coppice/runtime/queue/detail/partition_monitor.hpp>
+#include <coppice/runtime/queue/detail/partition_names.hpp>
+#include <coppice/runtime/queue/detail/partition_permits.hpp>
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
+#include <coppice/runtime/queue/detail/pending_reads.hpp>
 #include <coppice/runtime/queue/detail/poison_search.hpp>
 #include <coppice/runtime/queue/detail/quota.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
 #include <coppice/runtime/queue/detail/retry_policy.hpp>
+#include <coppice/runtime/queue/detail/schema_table.hpp>
 #include <coppice/runtime/queue/detail/stream_sync.hpp>
 #include <coppice/supervision/calls.hpp>
 
-#include <array>
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <random>
@@ -33,7 +37,6 @@
 namespace coppice::detail {
 
 class partition_loader;
-class reminder_sweep;
 struct stream_table;
 
 /// The partition's record; its events are in separate rows. Release 6398330 refuses a record with
@@ -109,17 +112,8 @@ class partition final : private persister::commit_hook {
   struct wait : waiting {
     partition* owner = nullptr;
   };
-  /// What this build makes of an entry in `partition_state::shapes`.
-  struct shape_verdict {
-    std::string conflict;  ///< why it cannot be read; empty: it can
-    bool newer = false;  ///< it has more fields
-  };
-  using letter_map = std::map<std::uint64_t, std::uint32_t>;
 
   void before_commit() override;
-  /// The index of a schema in `partition_state::shapes`.
-  std::uint32_t shape_number(stored_schema of);
-  stored_schema schema_at(std::size_t number) const;
   result<done> admit(std::uint32_t key, std::optional<stored_schema> other, std::string_view body);
   /// Whether too many bytes wait for the next commit.
   bool is_congested() const noexcept;
@@ -134,9 +128,8 @@ class partition final : private persister::commit_hook {
             bool after_commit = true);
 
   // Outbox rows: partition_adoption.cpp.
-  bool takes_reminders() const noexcept;
   bool has_room_for_rows() const noexcept;
-  void scan_outbox();
+  void scan_outbox(tick now);
   void adopt(const store::record& found);
   void adopt_row(const store::piece& row);
 
@@ -149,15 +142,11 @@ class partition final : private persister::commit_hook {
   void adopt_swept(const store::record& page);
 
   // Receivers that must not delay each other: partition_fairness.cpp.
-  std::uint32_t receiver_of(std::string_view body) const;
-  bool has_many_receivers() const noexcept;
   std::optional<std::uint64_t> next_message(tick now);
   delivery_limiter::outcome outcome_for_limiter(retry_decision how) const noexcept;
   void on_stalled(pending_delivery& p);
 
   // Messages that another build has stored under another key: partition_keys.cpp.
-  /// Why `message` must not be delivered in the order of its stored key; null: it may.
-  const char* check_key(pending_delivery& p, const request& message) const;
   /// Gives a dead letter that is about to be retried the key that it has in this build.
   void rekey_letter(dead_event& letter);
 
@@ -184,32 +173,26 @@ class partition final : private persister::commit_hook {
 
   // The queue's size limit: partition_limit.cpp.
   bool take_room();
-  store::look sizes_question() const;
   void refresh_quota(const store::record& sizes);
   void watch_quota();
   void publish_size();
 
   // Deliveries that do not wait for a commit: partition_early_delivery.cpp.
-  std::size_t early_window() const;
   void watch_commit();
   bool make_early(const pending_delivery& p, delivery_progress& progress) const;
 
   // Messages that kill their process: poison_messages.cpp.
   void take_over();
   void clear_suspicion(std::uint64_t life);
-  void watch_predecessor();
+  void watch_predecessor(tick now);
   /// False: the message is a suspect that has to wait, and is resumed later.
   bool admit_suspect(std::uint64_t number);
   void poll_blame_token();
-  /// Does nothing unless `number` holds the token.
-  void release_blame_token(std::uint64_t number);
   /// The delivery of `number` has ended. `is_finished`: it is no longer a suspect.
   void end_search(std::uint64_t number, bool is_finished);
   void release() noexcept;
 
   std::int64_t wall_now() const;
-  std::string key_of(char kind, std::uint64_t number) const;
-  std::string letter_key(std::uint64_t number, std::uint32_t died) const;
   template <class T>
   void write(std::string key, const T& what);
   void erase(std::string key) { change_row({std::move(key), {}}); }
@@ -233,7 +216,7 @@ class partition final : private persister::commit_hook {
   void send(std::unique_ptr<pending_delivery> p, request* what);
   void answered(pending_delivery& p);
   std::unique_ptr<pending_delivery> remove_in_flight(pending_delivery& p) noexcept;
-  void give_back(const pending_delivery& p);
+  void give_back(std::uint64_t number);
   bool is_gate_closed() const noexcept;
   /// Acts on the consumer's reply: finishes the event, schedules a retry, or dead-letters it.
   void settle(pending_delivery& p, errc code, bool begun, const cause_ptr& why);
@@ -248,73 +231,51 @@ class partition final : private persister::commit_hook {
   /// Deletes and counts the dead letters that have exceeded their time to live.
   void expire_letters();
   void settle_permanently(std::uint64_t number, std::uint64_t receiver = 0);
-  void remove_letter(letter_map::iterator at);
-  void delete_letter(letter_map::iterator at, const char* why);
+  void remove_letter(std::uint64_t number);
+  void delete_letter(std::uint64_t number, const char* why);
   bool requeue_letter(dead_event& letter);
   void wake_at(tick then);
   void on_alarm();
   void update_gauges();
   void update_health();
-  void count(bool open);
 
   const actor_base& actor_;
   cell& here_;
   persister& record_;
   partition_state& state_;
   const std::shared_ptr<delivery_limiter> limiter_;
-  const std::string name_, base_;  ///< the partition's name; the key prefix of its rows
-  const std::uint32_t lane_;
-  delivery_limiter::waiter waiter_;
+  const partition_names names_;
+  const std::unique_ptr<partition_policy> policy_;
 
+  // The messages.
   partition_schedule schedule_;
   delivery_ledger ledger_{schedule_, state_.last};
-  early_delivery early_{early_window()};
   block_log engine_;
+  schema_table schemas_{state_.shapes, limiter_->event_schema};
+  dead_letter_index letters_;
   std::unique_ptr<partition_loader> loader_;  ///< until the partition is open
-  const std::unique_ptr<stream_table> streams_;
+
+  // Their arrival.
   std::vector<std::byte> blank_;
-  std::map<std::uint64_t, std::unique_ptr<pending_delivery>>
-      wanted_;  ///< in flight, waiting to be read
+  std::optional<queue_quota> quota_;  ///< none: no capacity is shared with other processes
+  outbox_adoption adoption_;
+  const std::unique_ptr<stream_table> streams_;
+
+  // Their delivery.
+  partition_permits permits_;
+  pending_reads reads_;
+  early_delivery early_;
+  std::vector<pending_delivery*> in_flight_;  ///< owned by the cell, which waits for their replies
   std::size_t changed_row_bytes_ = 0;  ///< since the last commit that was full
   std::deque<postponed_failure> postponed_;  ///< they keep their permits
-  letter_map letters_;  ///< with the time of dead-lettering, in seconds
-  std::uint32_t shape_ = 0;  ///< the schema index of this build's events
-  std::vector<shape_verdict> verdicts_;  ///< by shape
-  std::vector<pending_delivery*> in_flight_;  ///< owned by the cell, which waits for their replies
-
-  std::optional<queue_quota> quota_;  ///< none: all partitions are in this process
-  std::uint64_t published_ = 0;  ///< the size that the store has
-  tick full_until_ = 0;  ///< when a full queue reads the sizes again; 0: it is not full
-  bool reading_sizes_ = false, has_read_sizes_ = false;
-
-  enum class outbox_scan : std::uint8_t { idle, wanted, running, running_and_wanted };
-  outbox_scan scan_ = outbox_scan::wanted;
-  std::uint32_t rows_per_scan_ = 0;  ///< beyond the minimum
-  tick next_reminder_ = 0;  ///< 0: none is known
-  std::unique_ptr<reminder_sweep> sweep_;
-  std::size_t stalled_ = 0;  ///< deliveries in flight that have given up their permits
-  bool awaits_permit_ = false;
-
-  std::uint64_t predecessor_ = 0;  ///< the last owner, while it is presumed dead
-  tick check_predecessor_at_ = 0, opened_at_ = 0;
-  bool owns_ = false;  ///< the record names this process, and there is no release note
   poison_search search_{state_.alone, state_.suspects};
-  std::uint64_t holds_token_ = 0;  ///< the suspect that has the node's blame token; 0: none here
-  std::vector<std::uint64_t> await_token_;
-  std::uint64_t handled_ = 0, handled_before_ = 0;  ///< when the last ten seconds began
-  std::uint64_t lately_ = 0;
-  tick lately_since_ = 0;
-  bool closed_ = false, counted_ = false;  ///< in `delivery_limiter::active_partitions`
-  tick expire_at_ = 0;
+  blame_token token_;
+
+  bool owns_ = false;  ///< the record names this process, and there is no release note
+  bool closed_ = false;
   std::minstd_rand random_;
   wait alarm_;
-  bool reading_ = false;
-  std::uint64_t last_read_ = 0;  ///< the event for which the last read was made
-  std::uint64_t reads_event_ = 0;  ///< the event whose retry record is being read; 0: a block is
-  health_signal backlog_;
-  tick next_health_update_ = 0;
-  /// Waiting, awaiting retry, in flight, dead, paused.
-  std::array<std::atomic<double>, 5> gauges_{};
+  partition_monitor monitor_;
 };
 
 }  // namespace coppice::detail

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/wheel.hpp>
+
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -27,19 +29,30 @@ class poison_search {
  public:
   /// A suspect becomes a dead letter after this many deaths.
   static constexpr std::size_t max_deaths = 3;
+  /// For how long a new owner looks for a release note that comes late.
+  static constexpr tick note_wait_ms = 15'000;
 
   /// Both are part of the partition's record, and must outlive the search. `alone`: the suspect in
   /// flight; 0: none.
   poison_search(std::uint64_t& alone, std::vector<queue_suspect>& listed) noexcept
       : alone_(alone), listed_(listed) {}
 
-  /// The process `dead` has crashed. Watches the next `deliveries` of numbers up to `last`.
-  void on_crash(std::uint64_t dead, std::uint64_t last, std::size_t deliveries);
-  /// The process `incarnation` did not die of a message. `is_last`: it was the previous owner.
+  /// The previous owner `dead` seems to have crashed. Watches the next `deliveries` of numbers up
+  /// to `last`.
+  void on_crash(std::uint64_t dead, std::uint64_t last, std::size_t deliveries, tick now);
+  /// The process `incarnation` did not die of a message.
   /// Returns the messages that need not wait any longer.
-  std::vector<std::uint64_t> on_released(std::uint64_t incarnation, bool is_last);
+  std::vector<std::uint64_t> on_released(std::uint64_t incarnation);
   /// Nothing is in flight, and the process has survived it.
   void on_clean_shutdown();
+
+  /// The previous owner while it is presumed dead; otherwise 0.
+  std::uint64_t predecessor() const noexcept { return predecessor_; }
+  /// Whether a release note of the predecessor may still come, and would shorten the search.
+  bool awaits_note(tick now) const noexcept;
+  /// True: the caller must look for that note now.
+  bool begin_note_read(tick now) noexcept;
+  tick next_note_read() const noexcept { return next_note_read_; }
 
   bool is_active() const noexcept { return left_to_watch_ > 0 || !listed_.empty(); }
   /// Whether the message's delivery must wait for the commit of the record.
@@ -59,12 +72,15 @@ class poison_search {
 
  private:
   static constexpr std::size_t max_listed = 8'192;  ///< further messages are not watched
+  static constexpr tick note_poll_ms = 500;
 
   const queue_suspect* find(std::uint64_t number) const noexcept;
 
   std::uint64_t& alone_;
   std::vector<queue_suspect>& listed_;  ///< the suspects, and the watched messages
   std::set<std::uint64_t> watched_;  ///< in flight
+  std::uint64_t predecessor_ = 0;
+  tick crash_noticed_at_ = 0, next_note_read_ = 0;
   std::uint64_t last_ = 0;
   std::size_t left_to_watch_ = 0;
   std::uint64_t chosen_ = 0;  ///< the suspect that may be in flight; 0: any

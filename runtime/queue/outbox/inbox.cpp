@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/runtime/queue/detail/builder.hpp>
+#include <coppice/runtime/queue/outbox/inbox_policy_private.hpp>
 
 #include <memory>
 
@@ -24,7 +25,7 @@ start_child_call start_inbox(const receiver_ptr& of) {
     cell& parent = *detail_ref::get(below.self());
     const auto limiter = std::make_shared<delivery_limiter>(
         parent, of->queue, of->address, event_type_of<stored_message>, schema_of<stored_message>(),
-        outbox_source{of->backlog->id, true});
+        outbox_source{of->backlog->id, &make_inbox_policy});
     const auto made =
         below.keyed<inbox_partition>(partition_group(parent, of->queue, true), limiter);
     queue_registry::of(parent.home())

@@ -155,8 +155,9 @@ class outbox_relay final
   void notify(route& r) {
     if (!r.adopter) return add_inbox(r);
     const auto to = detail_ref::make<ref<adopt_rows>>(r.adopter.get());
-    const bool is_inbox = r.declared->what != receiver::kind::queue;
-    for (std::uint32_t i = 0; i < (is_inbox ? inbox_partitions : queue_lanes); ++i) {
+    const std::uint32_t partitions =
+        r.declared->what == receiver::kind::queue ? queue_lanes : inbox_partitions;
+    for (std::uint32_t i = 0; i < partitions; ++i) {
       if (!r.estimate.begin_notification(i)) continue;
       ask(to, adopt_rows{i}, notification_timeout)
           .then([this, &r, i](const result<partition_backlog>& reply) {
