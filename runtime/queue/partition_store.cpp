@@ -111,7 +111,7 @@ result<done> partition::admit(std::uint32_t key, std::optional<stored_schema> ot
                                               " bytes wait for it"});
   if (!take_room())
     return refuse(error{errc::limit, "the queue is full: '" + limiter_->spec.id +
-                                         "' has reached its `most` of " +
+                                         "' has reached its `capacity` (`most`) of " +
                                          std::to_string(limiter_->spec.most) + " messages"});
   append(key, other ? schemas_.number_of(*other) : schemas_.own_number(), body,
          current_packed_context());

@@ -302,7 +302,7 @@ TEST_CASE("a queue that is full, and an event that is too large, are refused wit
   w.all(verb::pause);
   for (int i = 0; i < 64; ++i) REQUIRE(w.put({i < 60 ? "a" : "b", i}) == "done");
   CHECK(w.put({"a", 64}).starts_with(
-      "limit: the queue is full: 'jobs' has reached its `most` of 64"));
+      "limit: the queue is full: 'jobs' has reached its `capacity` (`most`) of 64"));
   CHECK(w.run.ask(w.queue, paid{"c", 0}, 5s).error().not_executed());
   for (int i = 0; i < 10; ++i) w.run.send(w.queue, paid{"a", i});
   w.run.run_until_idle();
