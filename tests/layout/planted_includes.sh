@@ -6,7 +6,7 @@ check=$(dirname "$(realpath "$0")")/includes.sh
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
 mkdir -p "$root"/actors/{caf,detail} "$root"/supervision/guard "$root"/{docs,tests} \
-  "$root"/runtime/{node,durable,http,unlisted}
+  "$root"/runtime/{node,durable,http,unlisted,queue/{broker,outbox,topic},command/{load,chaos}}
 cp "$(dirname "$check")/../../docs/architecture.md" "$root/docs"
 failed=0
 
@@ -44,6 +44,16 @@ refused runtime/http/a.cpp '#include <coppice/runtime/wire/session.hpp>'
 refused runtime/unlisted/a.cpp '// any source'
 refused supervision/plan.cpp '#include <coppice/supervision/groups/detail/keyed.hpp>'
 refused supervision/guard/a.cpp '#include <coppice/supervision/children.hpp>'
+refused runtime/queue/a.cpp '#include <coppice/runtime/queue/outbox/inbox_message_private.hpp>'
+refused runtime/queue/broker/a.cpp '#include <coppice/runtime/queue/outbox/relay_private.hpp>'
+refused runtime/queue/outbox/a.cpp '#include <coppice/runtime/queue/topic/subscription_private.hpp>'
+refused runtime/queue/topic/a.cpp '#include <coppice/runtime/queue/broker/stream_owner_private.hpp>'
+refused runtime/node/a.cpp '#include <coppice/runtime/queue/broker/stream_owner_private.hpp>'
+refused runtime/command/a.cpp '#include <coppice/runtime/command/load/load_client.hpp>'
+refused runtime/command/load/a.cpp '#include <coppice/runtime/command/chaos/chaos_plan.hpp>'
+refused runtime/command/chaos/a.cpp '#include <coppice/runtime/command/load/load.hpp>'
+plant runtime/queue/outbox/a.cpp '#include <coppice/runtime/queue/detail/partition.hpp>' ||
+  { echo "a listed parent folder is refused: $output"; failed=1; }
 plant runtime/durable/a.cpp '#include <coppice/runtime/store/detail/store.hpp>' ||
   { echo "a listed dependency is refused: $output"; failed=1; }
 exit $failed
