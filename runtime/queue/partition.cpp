@@ -2,6 +2,7 @@
 // Delivery of a partition's events to the consumer, and their outcomes.
 #include <coppice/runtime/queue/partition_private.hpp>
 
+#include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
@@ -204,7 +205,7 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
   if (verdict.newer && schemas_.at(e.shape).names.empty())
     return retry_later(p, {retry_decision::kind::postpone, errc::later}, false,
                        "it has fields that this build does not know, and waits for a newer build");
-  reader from{std::as_bytes(std::span{e.body}), e.body.size() * 64 + 65'536};
+  reader from = bounded_reader(e.body);
   request* const what = decode_delivery(e, from);
   if (!what)
     return make_dead_letter(p, errc::invalid, false,

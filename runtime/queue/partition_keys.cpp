@@ -3,6 +3,7 @@
 // become dead letters (see `partition_policy::route`), and get their new key when they are retried.
 #include <coppice/runtime/queue/partition_private.hpp>
 
+#include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
@@ -21,7 +22,7 @@ void partition::rekey_letter(dead_event& letter) {
   if (!stored.next(e) || !schemas_.contains(e.shape) ||
       !schemas_.verdict_on(e.shape).conflict.empty())
     return;
-  reader from{std::as_bytes(std::span{e.body}), e.body.size() * 64 + 65'536};
+  reader from = bounded_reader(e.body);
   const trace_scope never_sent{nullptr};
   const std::unique_ptr<node, void (*)(node*) noexcept> event{
       limiter_->event.wire->decode_event(from), &destroy};
