@@ -157,7 +157,7 @@ class durable : public actor<Es...> {
   template <class E, class... Rs>
   durable_ask<E> ask(const ref<Rs...>& to, E event, milliseconds deadline) {
     detail::check_accepts<ref<Rs...>, E>();
-    if (to) detail::note_sent_event(keeper_, detail_ref::get(to), event);
+    if (to) detail::note_sent_event(keeper_, detail_ref::get(to), event, detail::sent_by::ask);
     return durable_ask<E>{keeper_, detail_ref::get(to), std::move(event), deadline.count()};
   }
   /// See `actor::send_after`. A request that its handler postpones in this way is not a repeat.

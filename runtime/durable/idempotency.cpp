@@ -25,7 +25,9 @@ constexpr std::string_view key_root = "i/", expiry_root = "x/";
 constexpr std::size_t max_idempotency_key_bytes = 256,
                       max_kept_reply_bytes = std::size_t{512} << 10;
 constexpr std::ptrdiff_t max_deferrals = 1'000;
-/// A key has a further row each time that it has expired and was used again since the last sweep.
+/// The `reply_expiry` of a row that has only deferrals.
+constexpr std::int64_t no_reply = 1;
+/// A key gets a further row when it is used again after its expiry, or deferrals prolong it.
 constexpr std::uint32_t max_rows_of_key = 1'000;
 
 std::string_view as_text(std::span<const std::byte> bytes) {
@@ -49,6 +51,11 @@ deferral deferral_for(const idempotent_event& event, std::span<const std::uint64
           route_hash(std::string{name_of_event(event.type)} + '/' + event.key),
           route_hash(event.own.shape + event.own.names),
           route_hash(content)};
+}
+
+bool is_same_event(const deferral& a, const deferral& b) {
+  return a.receiver == b.receiver && a.identity == b.identity && a.shape == b.shape &&
+         a.content == b.content && a.means == b.means;
 }
 
 }  // namespace
@@ -77,10 +84,8 @@ idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, c
   prefix_ = std::string{key_root} + persister_.record().substr(2) + '/' + key_segment(key_) + '/';
   from_ = key_at_time(prefix_, persister_.wall_now() + 1);
   to_ = end_of_prefix(prefix_);
-  if (!may_expire(persister_.own_group()->address->home())) {
-    from_ = prefix_;
-    rows_to_read_ = max_rows_of_key;
-  }
+  if (!may_expire(persister_.own_group()->address->home())) from_ = prefix_;
+  is_deferred_ = is_periodic();  // no period is a repeat, or leaves a reply
   if (const store::piece* const row = persister_.uncommitted_row(from_, to_)) take_row(*row);
   persister_.outbox().keyed_turn = this;
 }
@@ -91,7 +96,7 @@ idempotent_turn::~idempotent_turn() {
 
 std::optional<store::look> idempotent_turn::question() const {
   if (key_.empty() || stored_) return std::nullopt;
-  return store::look{{}, rows_to_read_, from_, to_};
+  return store::look{{}, max_rows_of_key, from_, to_};
 }
 
 void idempotent_turn::take(const store::record& found) {
@@ -103,13 +108,16 @@ void idempotent_turn::take_row(const store::piece& row) {
     return refuse({errc::invalid, "the stored reply for the idempotency key '" + clipped(key_, 64) +
                                       "' is damaged"});
   stored_expiry_ = time_in_key(row.key, prefix_);
+  has_reply_ = stored_->reply_expiry == 0 || stored_->reply_expiry > persister_.wall_now() ||
+               (stored_->reply_expiry != no_reply && from_ == prefix_);
   const stored_message* const message = persister_.stored_in_turn();
-  is_deferred_ =
-      context_of(*persister_.own_group()->address).rules.separate_deferred_events &&
-      ((message && !message->reminder.empty()) || (is_from_itself() && !stored_->is_from_itself) ||
-       std::any_of(stored_->deferrals.begin(), stored_->deferrals.end(),
-                   [this](const deferral& sent) { return has_returned(sent); }));
-  if (!is_deferred_) check_content();
+  const bool is_own =
+      (message && !message->reminder.empty()) || (is_from_itself() && !stored_->is_from_itself);
+  is_deferred_ = context_of(*persister_.own_group()->address).rules.separate_deferred_events &&
+                 (is_periodic() || (has_reply_ && is_own) ||
+                  std::any_of(stored_->deferrals.begin(), stored_->deferrals.end(),
+                              [this](const deferral& sent) { return has_returned(sent); }));
+  if (!is_new()) check_content();
 }
 
 bool idempotent_turn::is_periodic() const {
@@ -129,8 +137,11 @@ bool idempotent_turn::has_returned(const deferral& sent) const {
       (sent.shape == as_deferral_.shape && sent.content != as_deferral_.content))
     return false;
   const receiver_ptr group = persister_.own_group();
-  if (sent.receiver == group->backlog->id) return is_from_itself() || !is_asked_;
   const call_mark* const mark = persister_.mark();
+  if (sent.receiver == group->backlog->id) {
+    if (sent.means == sent_by::deliver) return is_from_itself();
+    return !(mark && mark->delivery) && is_asked_ == (sent.means == sent_by::ask);
+  }
   if (!mark || persister_.stored_in_turn()) return false;
   // A broker without partitions does not name the queue of a delivery.
   if (mark->lane.empty()) return sent.is_on_broker && mark->delivery;
@@ -166,6 +177,8 @@ void idempotent_turn::check_content() {
 
 void idempotent_turn::refuse(const error& why) {
   stored_ = {{}, static_cast<std::uint8_t>(why.code()), why.why()->what, why.why()->kind};
+  has_reply_ = true;
+  is_deferred_ = false;
 }
 
 std::optional<error> idempotent_turn::stored_error() const {
@@ -185,7 +198,8 @@ error idempotent_turn::unreadable_reply(const std::string& why) {
 
 // ---- in and after the handler -------------------------------------------------------------------
 
-void idempotent_turn::note_sent(persister& from, const cell* to, const idempotent_event& event) {
+void idempotent_turn::note_sent(persister& from, const cell* to, sent_by means,
+                                const idempotent_event& event) {
   if (event.idempotency_key.empty() || event.failure || !from.in_turn()) return;
   idempotent_turn* const turn = from.outbox().keyed_turn;
   if (!turn || turn->key_ != event.idempotency_key) return;
@@ -200,6 +214,7 @@ void idempotent_turn::note_sent(persister& from, const cell* to, const idempoten
       event, canonical_fingerprint(name_of_event(event.type), event.fields, event.own.shape)));
   sent.receiver = target->backlog->id;
   sent.is_on_broker = target->build_broker_inbox != nullptr;
+  sent.means = means;
 }
 
 void idempotent_turn::remember_reply(std::span<const std::byte> bytes, bool is_encoded) {
@@ -218,15 +233,19 @@ void idempotent_turn::remember_error(const error& why) {
   write_new(why.code(), clipped(why.why()->what, max_error_bytes), why.why()->kind);
 }
 
-/// The row keeps the first request's reply and expiry. A delivery that has failed comes again.
+/// The row keeps the first request's reply. A delivery that has failed comes again.
 void idempotent_turn::remember_deferrals(bool has_succeeded) {
-  if (!stored_) return;
+  if (!stored_) stored_.emplace().reply_expiry = no_reply;
   std::vector<deferral>& all = stored_->deferrals;
   const auto own = std::find_if(all.begin(), all.end(),
                                 [this](const deferral& sent) { return has_returned(sent); });
   const bool is_settled = own != all.end() && (has_succeeded || !is_asked_);
-  if (is_settled) all.erase(own);
-  if (is_settled || !sent_.empty()) write(*stored_, stored_expiry_);
+  if (is_settled && own->further-- == 0) all.erase(own);
+  if (!is_settled && sent_.empty()) return;
+  // A deferral is kept for a whole lifetime. Adding two leaves a key with at most two current rows.
+  const bool is_prolonged = !sent_.empty() && stored_expiry_ < expiry_after(1);
+  if (is_prolonged && stored_->reply_expiry == 0) stored_->reply_expiry = stored_expiry_;
+  write(*stored_, is_prolonged ? expiry_after(2) : stored_expiry_);
 }
 
 void idempotent_turn::write_new(errc code, std::string reply, std::uint8_t kind) {
@@ -236,14 +255,26 @@ void idempotent_turn::write_new(errc code, std::string reply, std::uint8_t kind)
                             std::move(canonical_),   event_schema_.shape,
                             event_schema_.names,     reply_schema_.shape,
                             reply_schema_.names,     is_from_itself()};
+  const std::int64_t expiry = expiry_after(1);
+  if (stored_) record.deferrals = std::move(stored_->deferrals);
+  if (stored_expiry_ > expiry) record.reply_expiry = expiry;
+  write(record, std::max(expiry, stored_expiry_));
+}
+
+std::int64_t idempotent_turn::expiry_after(std::int64_t lifetimes) const {
   const receiver_ptr group = persister_.own_group();
-  write(record, persister_.wall_now() + clock_lag_ms(group->address->home()) +
-                    group->idempotency_ttl.count());
+  return persister_.wall_now() + clock_lag_ms(group->address->home()) +
+         lifetimes * group->idempotency_ttl.count();
 }
 
 void idempotent_turn::write(idempotency_record& record, std::int64_t expiry) {
   std::vector<deferral>& all = record.deferrals;
-  all.insert(all.end(), sent_.begin(), sent_.end());
+  for (const deferral& sent : sent_) {
+    const auto equal = std::find_if(all.begin(), all.end(),
+                                    [&sent](const deferral& d) { return is_same_event(d, sent); });
+    if (equal == all.end()) all.push_back(sent);
+    else ++equal->further;
+  }
   // Events for other consumers never come back, so the oldest entries are the ones to drop.
   if (std::ssize(all) > max_deferrals) all.erase(all.begin(), all.end() - max_deferrals);
   persister_.will_add_rows();

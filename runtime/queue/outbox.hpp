@@ -40,7 +40,7 @@ void deliver(durable<State, Es...>& from, const ref<Rs...>& to, const E& event) 
   if constexpr (replies_done && has_name) {
     detail::persister& sender = detail::durable_turns::persister_of(from);
     detail::deliver_encoded(sender, detail_ref::get(to), detail::encoded_event::of(event));
-    detail::note_sent_event(sender, detail_ref::get(to), event);
+    detail::note_sent_event(sender, detail_ref::get(to), event, detail::sent_by::deliver);
   }
 }
 

@@ -40,13 +40,14 @@ enum class detour {
   timer,
   send_to_self,
   ask_queue,
+  ask_own_group,
   poll_then_queue
 };
 constexpr detour stored_detours[] = {detour::reminder, detour::own_group, detour::queue,
                                      detour::topic};
-constexpr detour all_detours[] = {detour::reminder, detour::own_group, detour::queue,
-                                  detour::topic,    detour::timer,     detour::send_to_self,
-                                  detour::ask_queue};
+constexpr detour all_detours[] = {detour::reminder,  detour::own_group,    detour::queue,
+                                  detour::topic,     detour::timer,        detour::send_to_self,
+                                  detour::ask_queue, detour::ask_own_group};
 
 struct till_script {
   detour by = detour::reminder;
@@ -94,6 +95,8 @@ class till : public durable<takings, payment, resume_payment, count_payments> {
         return deliver(*this, script_.queue, p);
       case detour::timer: return void(send_after(1s, p));
       case detour::send_to_self: return send(self(), p);
+      case detour::ask_own_group:
+        return ask(own_group<payment>(*this), p, 1min).then([](const result<done>&) {});
       case detour::ask_queue: return ask(script_.queue, p, 1min).then([](const result<done>&) {});
     }
   }
@@ -207,4 +210,66 @@ TEST_CASE("a request that a periodic reminder passes on to a queue runs its hand
   REQUIRE(s.run.ask(s.tills, payment{"a", "1"}));
   s.run.advance(10s);
   CHECK(s.run.ask(s.tills, count_payments{"a"}).value().payments == 1);
+}
+
+TEST_CASE("a one-way repeat does not take the place of a delivered event") {
+  till_site s{{.by = detour::own_group, .deferrals = 1}};
+  for (int i = 0; i < 2; ++i) s.run.send(s.tills, payment{"a", "r"});
+  CHECK(s.payments() == 1);
+}
+
+namespace {
+
+/// Passes its payment on to the queue in each period of a reminder, until it is asked for the sum.
+class standing_order : public durable<takings, payment, resume_payment, count_payments> {
+ public:
+  explicit standing_order(till_script* script) : script_(*script) {}
+  done on(const resume_payment& r) {
+    remind_every(*this, "order", 1h, r.what);
+    return {};
+  }
+  done on(const payment& p) {
+    if (p.attempt == 0) {
+      ++script_.runs;
+      deliver(*this, script_.queue, payment{p.till, p.request, 1});
+    } else {
+      ++change().payments;
+    }
+    return {};
+  }
+  takings on(const count_payments&) {
+    cancel_reminder(*this, "order");
+    return state();
+  }
+
+ private:
+  till_script& script_;
+};
+
+}  // namespace
+
+TEST_CASE(
+    "each event of a periodic reminder runs, also if they pile up beyond the key's lifetime") {
+  site s;
+  till_script script;
+  keyed_ref<standing_order> orders;
+  s.more = [&](children& top) {
+    orders = top.keyed<standing_order>({.id = "orders", .idempotency_ttl = 2h}, &script);
+    script.queue = top.queue<payment>("postponed", orders);
+  };
+  s.start();
+  s.queue("postponed", verb::pause);
+  REQUIRE(s.run.ask(orders, resume_payment{{"a", "r"}}));
+  s.run.advance(5h + 30min);
+  s.queue("postponed", verb::resume);
+  s.run.advance(1min);
+  CHECK(script.runs == 5);
+  CHECK(s.run.ask(orders, count_payments{"a"}).value().payments == 5);
+
+  // The periods have left no reply, so the first request with their key is new.
+  for (int i = 0; i < 2; ++i) REQUIRE(s.run.ask(orders, payment{"a", "r", 1}));
+  CHECK(s.run.ask(orders, count_payments{"a"}).value().payments == 6);
+  s.run.advance(2h + 1min);
+  REQUIRE(s.run.ask(orders, payment{"a", "r", 1}));
+  CHECK(s.run.ask(orders, count_payments{"a"}).value().payments == 7);
 }

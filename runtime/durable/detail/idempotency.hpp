@@ -64,6 +64,9 @@ struct idempotent_event {
   const char* failure = nullptr;  ///< why it cannot be encoded, or null
 };
 
+/// How a handler has sent an event. Stored: values are appended.
+enum class sent_by : std::uint8_t { send, ask, deliver };
+
 /// An event that a handler has sent with the idempotency key of its own request. If it comes back
 /// from that receiver, the handler has deferred it, so it is not a repeat. Stored: fields are
 /// appended.
@@ -72,6 +75,8 @@ struct deferral {
   /// Hashes of the event's name and `key`, of its shape, and of its fields.
   std::uint64_t identity = 0, shape = 0, content = 0;
   bool is_on_broker = false;
+  sent_by means = sent_by::send;
+  std::uint64_t further = 0;  ///< how many equal events were sent besides
 };
 
 /// A request with its reply. Stored: fields are appended.
@@ -85,6 +90,8 @@ struct idempotency_record {
   std::string event_shape{}, event_names{}, reply_shape{}, reply_names{};
   bool is_from_itself = false;  ///< the actor has delivered the request to itself
   std::vector<deferral> deferrals{};  ///< those that have not come back, oldest first
+  /// When the reply expires, if the deferrals keep the row for longer; 0: with the row.
+  std::int64_t reply_expiry = 0;
 };
 
 /// One turn of a request with an idempotency key.
@@ -107,7 +114,7 @@ class idempotent_turn {
   void take(const store::record& found);
 
   /// Whether the handler is to run. Otherwise the reply is `stored_reply`.
-  bool is_new() const noexcept { return !stored_ || is_deferred_; }
+  bool is_new() const noexcept { return !has_reply_ || is_deferred_; }
   template <class R>
   result<R> stored_reply() const {
     if (std::optional<error> why = stored_error()) return std::move(*why);
@@ -122,7 +129,6 @@ class idempotent_turn {
   void remember(const result<R>& outcome) {
     if (key_.empty()) return;
     if (is_deferred_) return remember_deferrals(static_cast<bool>(outcome));
-    if (is_periodic()) return;  // each period is a new request
     if (!outcome) return remember_error(outcome.error());
     std::vector<std::byte> bytes;
     writer to{bytes};
@@ -131,7 +137,8 @@ class idempotent_turn {
   }
 
   /// See `note_sent_event`.
-  static void note_sent(persister& from, const cell* to, const idempotent_event& event);
+  static void note_sent(persister& from, const cell* to, sent_by means,
+                        const idempotent_event& event);
 
  private:
   /// A handler has built the reply before, so this only bounds the effect of a damaged row.
@@ -150,6 +157,7 @@ class idempotent_turn {
   void remember_error(const error& why);
   void remember_deferrals(bool has_succeeded);
   void write_new(errc code, std::string reply, std::uint8_t kind = 0);
+  std::int64_t expiry_after(std::int64_t lifetimes) const;
   void write(idempotency_record& record, std::int64_t expiry);
 
   persister& persister_;
@@ -157,12 +165,12 @@ class idempotent_turn {
   const bool is_asked_;
   std::string key_;  ///< empty: the request has none
   std::string prefix_, from_, to_;  ///< of the key's rows; the range of those that have not expired
-  std::uint32_t rows_to_read_ = 1;
   std::vector<std::uint64_t> fingerprint_, canonical_;
   deferral as_deferral_;  ///< this turn's event, without a receiver
   std::optional<idempotency_record> stored_;
   std::int64_t stored_expiry_ = 0;
-  bool is_deferred_ = false;  ///< the key has a row, but this event is not a repeat
+  bool has_reply_ = false;  ///< `stored_` has a reply that has not expired
+  bool is_deferred_ = false;  ///< this event is neither a repeat nor a new request
   std::vector<deferral> sent_;  ///< by this turn
 };
 
@@ -170,9 +178,11 @@ class idempotent_turn {
 /// it comes back. A null `to` is the actor itself.
 template <class E>
 void note_sent_event([[maybe_unused]] persister& from, [[maybe_unused]] const cell* to,
-                     [[maybe_unused]] const E& event) {
+                     [[maybe_unused]] const E& event,
+                     [[maybe_unused]] sent_by means = sent_by::send) {
   if constexpr (has_idempotency_key<E>)
-    if constexpr (encodable<E>) idempotent_turn::note_sent(from, to, idempotent_event{event});
+    if constexpr (encodable<E>)
+      idempotent_turn::note_sent(from, to, means, idempotent_event{event});
 }
 
 /// The scan for expired keys, and the changes that delete what it has found. Any node may apply
