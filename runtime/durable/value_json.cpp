@@ -73,10 +73,10 @@ class json_printer {
   /// Without a schema, a map is a flat array of its keys and values.
   void any_value(unsigned level) {
     constexpr unsigned max_level = 32;
-    if (from_.left() == 0 || level > max_level) return scalar(nullptr);
+    if (from_.left() == 0) return scalar(nullptr);
     const auto tag = std::to_integer<unsigned>(from_.rest().front());
     const auto element = [&](std::size_t) { any_value(level + 1); };
-    switch (kind_of(tag)) {
+    switch (level > max_level ? kind::nil : kind_of(tag)) {
       case kind::boolean: return scalar(take(&reader::boolean));
       case kind::integer:
         return tag == 0xcf ? scalar(take(&reader::unsigned_integer))
@@ -104,7 +104,7 @@ class json_printer {
   void value(const schema_node& of) {
     if (of.text.front() == '^') return recurse(of);
     if (of.text.front() == 'f' || (of.parts.empty() && of.text.ends_with(",f>"))) return real();
-    if (of.parts.empty() && !of.is_struct()) return untyped();
+    if (of.parts.empty() && !of.is_struct()) return any_value(0);
     if (!from_.enter()) return;
     switch (of.text.front()) {
       case '{': fields(of); break;
@@ -114,12 +114,6 @@ class json_printer {
       default: sequence(of.parts.front());
     }
     from_.leave();
-  }
-
-  /// Uses a printer of its own, because `any_value` leaves values beyond its depth limit unread.
-  void untyped() {
-    const auto start = from_.rest();
-    if (from_.skip()) out_ += json_printer{start.first(start.size() - from_.left())}.print();
   }
 
   void real() {
@@ -145,7 +139,7 @@ class json_printer {
         out_ +=
             '"' + (known ? std::string{name_of(of.parts[i])} : '#' + std::to_string(i + 1)) + "\":";
       if (known) value(of.parts[i]);
-      else untyped();
+      else any_value(0);
     });
     around_.pop_back();
   }
@@ -154,7 +148,7 @@ class json_printer {
   void recurse(const schema_node& reference) {
     std::size_t up = 0;
     std::from_chars(reference.text.data() + 1, reference.text.data() + reference.text.size(), up);
-    if (up >= around_.size()) return untyped();
+    if (up >= around_.size()) return any_value(0);
     const std::vector<const schema_node*> before = around_;
     around_.resize(before.size() - 1 - up);
     value(*before[around_.size()]);
@@ -178,7 +172,7 @@ class json_printer {
 
   /// A value that may be nil itself is stored in an array of one.
   void optional(const schema_node& held) {
-    if (from_.next_is_nil()) untyped();
+    if (from_.next_is_nil()) any_value(0);
     else if (held.text.front() == '?' || held.text == "r") sequence(held);
     else value(held);
   }

@@ -410,4 +410,6 @@ TEST_CASE("a retry of all dead letters takes more than one commit holds, also in
 TEST_CASE("a letter shows numbers as they are") {
   CHECK(detail::as_json({"\xcf\xff\xff\xff\xff\xff\xff\xff\xff", 9}) == "18446744073709551615");
   CHECK(detail::as_json({"\x92\xcf\x80\0\0\0\0\0\0\0\xff", 11}) == "[9223372036854775808,-1]");
+  // What follows a value that is too deep to be shown keeps its place.
+  CHECK(detail::as_json("\x92" + std::string(40, '\x91') + "\x01\x02").ends_with("]],2]"));
 }
