@@ -4,6 +4,7 @@
 
 #include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/actors/log.hpp>
+#include <coppice/actors/retry.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/early_reminder_private.hpp>
@@ -137,7 +138,7 @@ bool persister::intercept_stored(request_node<stored_message>* x) {
   const std::int64_t now = wall_now(), early_by = found->second.due - now;
   if (early_by <= 0 || !context_.rules.check_reminder_time) return false;
   if (message.period <= 0 || early_by <= 2 * message.period) {
-    answer_stored(x, not_now(early_reminder_text(early_by, context_.node)));
+    answer_stored(x, coppice::retry_later(early_reminder_text(early_by, context_.node)));
     return true;
   }
   // A clock that was ahead has scheduled it. It keeps its phase, and waits at least one period

@@ -18,7 +18,8 @@ void partition::make_dead_letter(pending_delivery& p, errc code, bool begun, std
 void partition::limit_letters() {
   if (limiter_->dead_letters > limiter_->spec.most &&
       letters_.size() > limiter_->spec.most / queue_lanes)
-    delete_letter(letters_.first(), "there are more dead letters than the queue's `most`");
+    delete_letter(letters_.first(),
+                  "there are more dead letters than the queue's `capacity` (`most`)");
 }
 
 void partition::store_letter(std::uint64_t number, const pending_delivery& p, errc code, bool begun,
@@ -102,7 +103,7 @@ void partition::expire_letters() {
   const std::int64_t oldest = wall_now() - limiter_->spec.life.count();
   if (!may_expire(here_.home())) return letters_.postpone_expiry(here_.now());
   for (const std::uint64_t number : letters_.select_expired(oldest, here_.now()))
-    delete_letter(number, "the dead letter is older than the queue's time to live (`life`)");
+    delete_letter(number, "the dead letter is older than the queue's time to live");
 }
 
 }  // namespace coppice::detail

@@ -186,7 +186,7 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
     const clock_trust clock = check_clock(here_.home());
     if (clock == clock_trust::trusted)
       return make_dead_letter(p, errc::expired, false,
-                              "the event is older than the queue's time to live (`life`)");
+                              "the event is older than the queue's time to live");
     if (clock == clock_trust::unverified)
       return retry_later(p, {retry_decision::kind::postpone, errc::expired}, false,
                          "the node has not yet compared its clock with those of its peers");
@@ -291,7 +291,7 @@ void partition::answered(pending_delivery& p) {
     begun = false;
     why = make_cause("the consumer is busy and has not started handling the event");
   } else {
-    why = make_cause("the consumer did not reply within the attempt timeout (`each`)");
+    why = make_cause("the consumer did not reply within the attempt timeout");
   }
   if (code != errc{} && !has_position(p.number)) ledger_.report_again(p.timer.get()->progress);
   in_turn([&] {

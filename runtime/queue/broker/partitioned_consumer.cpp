@@ -303,7 +303,7 @@ void partitioned_consumer::sync(const stream_ptr& s) {
           return report_trouble(waits, known.error().message());
         }
         if (offered > 0 && known->accepted == 0)
-          report_trouble(waits, "the queue is full: it has reached its `most`");
+          report_trouble(waits, "the queue is full: it has reached its `capacity` (`most`)");
         const auto back_to = s->state.synced(std::move(*known), offered, now());
         if (back_to && s->is_owned) rewind(*s, *back_to);
         mark_runnable(s);
