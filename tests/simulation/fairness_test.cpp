@@ -90,6 +90,8 @@ void leave_room(scenario& s) {
   const auto actors = static_cast<std::uint32_t>(s.troubled.size() + healthy_receivers + 1);
   s.receivers.most = std::max(s.receivers.most, actors);
   s.queue.life = std::max<milliseconds>(s.queue.life, 1h);
+  // A healthy receiver would shed its own work while it loads its state.
+  if (s.receivers.max_wait > 0ms) s.receivers.max_wait = std::max(s.receivers.max_wait, 100ms);
 }
 
 scenario generate(std::uint64_t seed) {
