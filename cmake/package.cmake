@@ -26,8 +26,9 @@ set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/coppice)
 configure_package_config_file(
   ${PROJECT_SOURCE_DIR}/cmake/coppice-config.cmake.in ${PROJECT_BINARY_DIR}/coppice-config.cmake
   INSTALL_DESTINATION ${package_dir})
+# Every release builds the programs of all earlier ones.
 write_basic_package_version_file(
-  ${PROJECT_BINARY_DIR}/coppice-config-version.cmake COMPATIBILITY SameMinorVersion)
+  ${PROJECT_BINARY_DIR}/coppice-config-version.cmake COMPATIBILITY AnyNewerVersion)
 install(FILES ${PROJECT_BINARY_DIR}/coppice-config.cmake
               ${PROJECT_BINARY_DIR}/coppice-config-version.cmake
               ${PROJECT_SOURCE_DIR}/cmake/FindCAF.cmake
