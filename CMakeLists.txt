@@ -27,6 +27,7 @@ set(COPPICE_SANITIZE "" CACHE STRING "What -fsanitize= is given; empty for none"
 list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
 include(compile_options)
 include(coppice_library)
+include(precompiled_headers)
 include(check_coroutines)
 
 find_package(Threads REQUIRED)

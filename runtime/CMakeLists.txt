@@ -131,9 +131,25 @@ set_target_properties(coppice_command PROPERTIES OUTPUT_NAME coppice)
 target_link_libraries(coppice_command PRIVATE coppice_command_parts)
 coppice_instrument(coppice_command)
 install(TARGETS coppice_command)
+include(command_help)
 
-# What reads files, command lines and HTTP is nowhere fast or slow, but an optimiser works longest on
-# the libraries that it is made of; where all is tested, with sanitizers, it is left alone.
+set(common_headers <coppice/actors/actor.hpp> <coppice/actors/outside.hpp> <algorithm> <charconv>
+                   <condition_variable> <deque> <filesystem> <fstream> <functional> <future> <map>
+                   <random> <set> <sstream> <thread> <unordered_map>)
+coppice_header_set(library LIBRARY ${common_headers} LINKS coppice_actors)
+foreach(name wire cluster store durable queue single runtime_testing etcd_objects postgresql_objects
+             rabbitmq_objects kafka_objects)
+  if(TARGET coppice_${name})
+    coppice_use_headers(library coppice_${name})
+  endif()
+endforeach()
+
+# These modules are on no hot path of the tests, and the optimiser takes longest over the libraries
+# that they use. Debug builds therefore leave them unoptimised.
+coppice_header_set(unoptimised LIBRARY ${common_headers} LINKS coppice_actors
+                   OPTIONS $<$<CONFIG:Debug>:-O0>)
+coppice_use_headers(unoptimised coppice_base coppice_config coppice_http coppice_trace
+                    coppice_dashboard coppice_node coppice_command_parts)
 foreach(target coppice_base coppice_config coppice_http coppice_trace coppice_dashboard
                coppice_node coppice_command_parts coppice_command)
   target_compile_options(${target} PRIVATE $<$<CONFIG:Debug>:-O0>)

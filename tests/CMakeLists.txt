@@ -49,8 +49,20 @@ function(add_test_or_skip name)
   endif()
 endfunction()
 
-function(coppice_tests layer)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "LINKS;LABELS;PRECOMPILE")
+# The tests of actors and supervisors define names that the headers of higher layers also declare.
+set(test_headers <doctest/doctest.h> <coppice/actors/outside.hpp> <chrono> <filesystem> <fstream>
+                 <functional> <map> <random> <set> <sstream> <thread>)
+coppice_header_set(actor_tests PROGRAM ${test_headers} LINKS coppice_actors)
+list(APPEND test_headers <coppice/supervision/supervised_tree.hpp>)
+coppice_header_set(tree_tests PROGRAM ${test_headers} LINKS coppice_supervision)
+list(APPEND test_headers <coppice/actors/testing/executor.hpp> <coppice/runtime/durable/durable.hpp>)
+coppice_header_set(durable_tests PROGRAM ${test_headers} LINKS coppice_runtime)
+list(APPEND test_headers <coppice/runtime/queue/queue.hpp> <coppice/runtime/testing/simulation.hpp>)
+coppice_header_set(simulation_tests PROGRAM ${test_headers} LINKS coppice_runtime)
+
+# coppice_tests(LAYER HEADER_SET LINKS LIBRARY... [LABELS LABEL...])
+function(coppice_tests layer headers)
+  cmake_parse_arguments(PARSE_ARGV 2 arg "" "" "LINKS;LABELS")
   file(GLOB sources CONFIGURE_DEPENDS ${layer}/*.cpp)
   if(NOT sources)
     return()
@@ -60,17 +72,7 @@ function(coppice_tests layer)
   target_compile_definitions(test_${layer} PRIVATE
     COPPICE_SOURCE_DIR="${PROJECT_SOURCE_DIR}" COPPICE_BUILD_DIR="${PROJECT_BINARY_DIR}")
   coppice_instrument(test_${layer})
-  # What most tests begin with takes clang a second each time. (g++ gains nothing by it.)
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-    target_precompile_headers(test_${layer} PRIVATE
-      <doctest/doctest.h> <coppice/actors/outside.hpp> <chrono> <filesystem> <functional> <thread>)
-    if(NOT layer MATCHES "^(actors|supervision)$")  # whose tests have names of their own for theirs
-      target_precompile_headers(test_${layer} PRIVATE <coppice/supervision/supervised_tree.hpp>)
-    endif()
-    target_precompile_headers(test_${layer} PRIVATE ${arg_PRECOMPILE})
-    # With the time in it a compiler cache would never know it again.
-    target_compile_options(test_${layer} PRIVATE "SHELL:-Xclang -fno-pch-timestamp")
-  endif()
+  coppice_use_headers(${headers}_tests test_${layer})
   foreach(source IN LISTS sources)
     cmake_path(GET source STEM name)
     file(STRINGS ${source} cases REGEX "^TEST_CASE" LIMIT_COUNT 1)
@@ -84,37 +86,40 @@ function(coppice_tests layer)
   endforeach()
 endfunction()
 
-coppice_tests(actors LINKS coppice_actors_testing LABELS concurrency)
-coppice_tests(supervision LINKS coppice_supervision coppice_actors_testing rapidcheck)
-coppice_tests(config LINKS coppice_runtime)
-coppice_tests(wire LINKS coppice_runtime_core coppice_actors_testing)
-coppice_tests(cluster LINKS coppice_runtime_core coppice_actors_testing)
-coppice_tests(http LINKS coppice_runtime_core OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core)
-coppice_tests(store LINKS coppice_runtime_core coppice_actors_testing SQLite::SQLite3
+coppice_tests(actors actor LINKS coppice_actors_testing LABELS concurrency)
+coppice_tests(supervision actor LINKS coppice_supervision coppice_actors_testing rapidcheck)
+coppice_tests(config tree LINKS coppice_runtime)
+coppice_tests(wire tree LINKS coppice_runtime_core coppice_actors_testing)
+coppice_tests(cluster tree LINKS coppice_runtime_core coppice_actors_testing)
+coppice_tests(http tree LINKS coppice_runtime_core OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core)
+coppice_tests(store tree LINKS coppice_runtime_core coppice_actors_testing SQLite::SQLite3
               Boost::headers)
 foreach(layer durable queue single)
-  coppice_tests(${layer} LINKS coppice_runtime coppice_actors_testing SQLite::SQLite3
-                PRECOMPILE <coppice/actors/testing/executor.hpp>
-                           <coppice/runtime/durable/durable.hpp> <fstream> <random>)
+  coppice_tests(${layer} durable LINKS coppice_runtime coppice_actors_testing SQLite::SQLite3)
 endforeach()
-coppice_tests(outbox LINKS coppice_runtime_testing SQLite::SQLite3)
-coppice_tests(routes LINKS coppice_runtime_testing)
-coppice_tests(trace LINKS coppice_runtime_testing)
-coppice_tests(engines LINKS coppice_runtime coppice_actors_testing rabbitmq::rabbitmq
+coppice_tests(outbox simulation LINKS coppice_runtime_testing SQLite::SQLite3)
+coppice_tests(routes simulation LINKS coppice_runtime_testing)
+coppice_tests(trace simulation LINKS coppice_runtime_testing)
+coppice_tests(engines tree LINKS coppice_runtime coppice_actors_testing rabbitmq::rabbitmq
               PostgreSQL::PostgreSQL LABELS servers)
-coppice_tests(command LINKS coppice_runtime coppice_command_parts)
-coppice_tests(runtime LINKS coppice_runtime coppice_actors_testing)
-coppice_tests(dashboard LINKS coppice_runtime_core Boost::headers)
-coppice_tests(simulation LINKS coppice_runtime_testing
-              PRECOMPILE <coppice/runtime/testing/simulation.hpp> <random>)
-coppice_tests(examples LINKS coppice_runtime_testing)
+coppice_tests(command tree LINKS coppice_runtime coppice_command_parts)
+coppice_tests(runtime tree LINKS coppice_runtime coppice_actors_testing)
+coppice_tests(dashboard tree LINKS coppice_runtime_core Boost::headers)
+coppice_tests(simulation simulation LINKS coppice_runtime_testing)
+# Its class `store` is ambiguous with a namespace in the precompiled headers.
+set_source_files_properties(simulation/scenario_test.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
+coppice_tests(examples simulation LINKS coppice_runtime_testing)
+
+# Compiles only if no released header declares a name that a released program may have.
+add_library(released_names OBJECT upgrade/released_names.cpp)
+target_link_libraries(released_names PRIVATE coppice_runtime_testing)
 
 # g++ warns about types from anonymous namespaces in included files, so only clang builds batches.
 if("$CACHE{CMAKE_UNITY_BUILD}" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   include(batches.cmake)
 endif()
 
-# The tests against real servers are not part of `./dev test`, so they are built when one is run.
+# The tests against real servers are built only when one is run.
 set_target_properties(test_engines PROPERTIES EXCLUDE_FROM_ALL ON)
 add_dependencies(test_engines coppice_command)
 add_test(NAME build_server_tests
@@ -176,8 +181,11 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   set_tests_properties(coroutines PROPERTIES TIMEOUT 240 LABELS coroutines)
 endif()
 
-# Scripts that run whole programs: tests/examples/<name>_test.sh BUILD_DIRECTORY.
+# Scripts that run whole programs: tests/examples/<name>_test.sh BUILD_DIRECTORY. `./dev test` builds
+# only the target quick_examples, and leaves the tests with the label `long` to `./dev ci`.
 if(COPPICE_EXAMPLES)
+  add_custom_target(quick_examples)
+  add_dependencies(quick_examples coppice_command auction auction_test first hits sensor tickets)
   file(GLOB scripts CONFIGURE_DEPENDS examples/*_test.sh)
   foreach(script IN LISTS scripts)
     cmake_path(GET script STEM name)
@@ -185,6 +193,9 @@ if(COPPICE_EXAMPLES)
     # Long enough for machines that have much else to do; the scripts end what hangs long before.
     # With a cost they begin first, so that none is waited for alone at the end.
     set_tests_properties(examples.${name} PROPERTIES TIMEOUT 600 COST 100 LABELS examples)
+    if(NOT name MATCHES "^(auction|core_libraries|sensor|tickets)_test$")
+      set_property(TEST examples.${name} APPEND PROPERTY LABELS long)
+    endif()
   endforeach()
 endif()
 

@@ -24,13 +24,13 @@ batch(actors executor lane metric_registry outside pool processors rate_limit re
       load_shedder slice deferred_work search_budget stress timer_queue wheel missing_threads own_thread)
 batch(actors codec_golden codec_peers reader writer)
 batch(actors address ask mailbox metrics timer turn)
-batch(actors exit_order link watch)
+batch(actors exit_order link watch event logging_page shape)
 batch(actors coroutine coroutines_page cycle failure probe ref weight)
 
 batch(supervision backoff_model budget choice decision guard_rules id_index plan spec verdict)
 batch(supervision address arguments auto_shutdown backoff call_order calls children dynamic feed)
 batch(supervision group guard ignore restart shutdown stuck subtree supervision_otp tree)
-batch(supervision mode overload pool_scaling)
+batch(supervision mode overload pending_asks pool_scaling)
 
 batch(config digest formats golden kafka keys mutation ranges read reference rules secret store toml url
       warnings)
@@ -40,7 +40,8 @@ batch(wire frame handle_table peer_session route session watch_table)
 batch(wire backlog golden lanes proxy_table relations)
 
 batch(cluster liveness liveness_doubt liveness_options liveness_questions liveness_simulation
-      cluster_log group_hosts mode_overrides optional_peers permissions phi store_agreement)
+      cluster_log group_hosts mode_overrides optional_peers permissions phi store_agreement clock_rules
+      outcomes)
 batch(cluster cluster configuration liveness_suspended members silent supervisor_calls)
 batch(cluster attacks crowds)
 
@@ -52,12 +53,30 @@ batch(engines engines engine_records etcd)
 
 batch(command chaos_plan cluster groups launcher missing output queues restart_plan rolling)
 batch(command bring_up backup command_line modes pids remote store store_check store_faults up
-      whole_nodes)
+      topics whole_nodes)
 batch(command load load_hosts load_request load_schedule load_statistics)
 
 batch(runtime cluster_setup metrics mode_file node program service_manager signal_rules stuck_handlers
-      two_files)
+      two_files log_file log_format log_writer node_settings strategies)
 
-batch(outbox backlog deliver fairness idempotency record reminder topic)
+batch(store batch_queue engine group_commit killed outage rewind serving store tombstone_sweeper)
+
+batch(durable commit_log commit_state dedup_table delivery_log durable gate keyed outcome refusal
+      rollback safe_transfer schema steps)
+
+batch(queue block_log broker_bridge broker_health early_delivery event_block offset_tracker
+      partition_schedule retry_policy watch_thread)
+batch(queue commit_size crash node_stop overload queue two_processes)
+
+batch(single killed lease single)
+
+batch(outbox backlog deferral deliver fairness idempotency record reminder topic)
+
+batch(routes json routes)
+
+batch(simulation away failure_kind group group_chaos group_troubles keyed keyed_chaos late_commit
+      overlap singleton_start single_chaos store_batching)
+batch(simulation actor_log clocks event_stream mixed_builds modes outbox overload overload_chaos
+      queue_chaos scaling simulation)
 
 batch(trace context export node stored turn wire)

@@ -22,6 +22,9 @@ endif()
 get_directory_property(tests TESTS)
 set_tests_properties(${tests} PROPERTIES
                      TIMEOUT 240 LABELS monitoring ENVIRONMENT "${sanitizer_options}")
+if(COPPICE_EXAMPLES)
+  set_property(TEST monitoring.node_metrics_test APPEND PROPERTY LABELS long)
+endif()
 
 add_test(NAME install.alerts
          COMMAND ${CMAKE_COMMAND} -E compare_files ${PROJECT_SOURCE_DIR}/cmake/monitoring/alerts.yml

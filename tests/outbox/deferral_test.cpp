@@ -258,10 +258,10 @@ TEST_CASE(
     script.queue = top.queue<payment>("postponed", orders);
   };
   s.start();
-  s.queue("postponed", verb::pause);
+  s.queue("postponed", site::verb::pause);
   REQUIRE(s.run.ask(orders, resume_payment{{"a", "r"}}));
   s.run.advance(5h + 30min);
-  s.queue("postponed", verb::resume);
+  s.queue("postponed", site::verb::resume);
   s.run.advance(1min);
   CHECK(script.runs == 5);
   CHECK(s.run.ask(orders, count_payments{"a"}).value().payments == 5);
