@@ -224,14 +224,14 @@ class children {
   /// Adds a group: several actors of one class behind one address. The holder of the ref sends and
   /// asks as if it were a single actor's.
   ///
-  ///     auto stock = shop.replicas<inventory>({.id = "stock", .replicas = 4}, "stock.db");
+  ///     auto stock = shop.replicas<inventory>({.id = "stock", .copies = 4}, "stock.db");
   ///     auto files = shop.replicas<archive>(
-  ///         {.id = "files", .replicas = 4, .max_in_flight = 1, .child = {.own_thread = true}});
+  ///         {.id = "files", .copies = 4, .in_hand = 1, .child = {.own_thread = true}});
   ///
   /// An ask goes to one of the copies. If that goes down before it has begun with it, it goes to
   /// another one; while none is free it waits, within its deadline. An event without an answer goes
-  /// to one copy, or to all if it says `static constexpr bool to_all = true;`. With
-  /// `max_replicas`, the number of replicas follows the load.
+  /// to one copy, or to all if it says `static constexpr bool to_all = true;`. With `max_copies`,
+  /// the number of replicas follows the load.
   template <class T, class... As>
   typename T::address replicas(const group_spec& spec, As&&... arguments) {
     static_assert(T::template events<detail::group_words>::are_right);
@@ -262,7 +262,7 @@ class children {
   ///     coppice::ref<visit> pages = site.keyed<page>("pages");
   ///
   /// The ref takes the events that have a key; others are the actor's own, a timer's say. What one
-  /// of these actors knows is gone when it is put away, see `passivate_after`, or ends: derive it
+  /// of these actors knows is gone when it is put away, see `group_spec::idle`, or ends: derive it
   /// from `coppice::durable` to keep it.
   template <class T, class... As>
   keyed_ref<T> keyed(const group_spec& spec, As&&... arguments) {
@@ -292,12 +292,12 @@ class children {
   /// Adds an actor of which there is one in the whole cluster: it runs on one of the nodes, and on
   /// another one when that is lost or leaves.
   ///
-  ///     top.singleton<nightly>("nightly", bills);
+  ///     top.single<nightly>("nightly", bills);
   ///
   /// The ref takes the events that have a `name`; others are the actor's own. Derived from
   /// `coppice::durable` it keeps its state, and two that take themselves for it for a moment do no
   /// harm. Any other is there once at a time, but what its handler does may happen late: see
-  /// `fencing_token`.
+  /// `single_actor::term`.
   ///
   /// Needs `#include <coppice/runtime/single/single.hpp>`.
   template <class T, class... As>
@@ -334,7 +334,7 @@ class children {
   ///     auto payments = top.queue("payments", top.keyed<account>("accounts"));    // ref<paid>
   ///
   /// Answering acknowledges. After an error or a crash the event comes back after a pause, and
-  /// after `retry.max_attempts` of them it is a dead letter; `retry_later` uses up none. Events
+  /// after `queue_spec::retry.tries` of them it is a dead letter; `not_now` uses up none. Events
   /// with one `key` are handled in their order, one after another. With `ref<E>{}` a node only
   /// puts.
   ///
@@ -412,12 +412,11 @@ class children {
   /// that actor's, and need not know how to try again.
   ///
   ///     auto bank = shop.guard("bank", provider);    // ref<charge> in, ref<charge> out
-  ///     auto bank = shop.guard({.id = "bank", .attempt_timeout = 2s, .max_in_flight = 16},
-  ///     provider);
+  ///     auto bank = shop.guard({.id = "bank", .each = 2s, .in_hand = 16}, provider);
   ///
   /// In this order: as many tries at a time, and in a second, as the spec says; a breaker, which
   /// answers `parked` at once while all fail; the try; a pause; and the next try. An ask is
-  /// repeated that was not executed, or whose handler said `retry_later`. One that may have been
+  /// repeated that was not executed, or whose handler said `not_now`. One that may have been
   /// executed is repeated only if its event says `static constexpr bool idempotent = true;`, or has
   /// a const member function of that name. What a handler answers, `fail` too, is the answer.
   ///
