@@ -73,10 +73,11 @@ class json_printer {
   /// Without a schema, a map is a flat array of its keys and values.
   void any_value(unsigned level) {
     constexpr unsigned max_level = 32;
-    if (from_.left() == 0) return scalar(nullptr);
-    const auto tag = std::to_integer<unsigned>(from_.rest().front());
+    constexpr unsigned nil_tag = 0xc0;
+    const bool is_shown = from_.left() > 0 && level <= max_level;
+    const unsigned tag = is_shown ? std::to_integer<unsigned>(from_.rest().front()) : nil_tag;
     const auto element = [&](std::size_t) { any_value(level + 1); };
-    switch (level > max_level ? kind::nil : kind_of(tag)) {
+    switch (kind_of(tag)) {
       case kind::boolean: return scalar(take(&reader::boolean));
       case kind::integer:
         return tag == 0xcf ? scalar(take(&reader::unsigned_integer))
