@@ -14,6 +14,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
 namespace coppice::detail {
 
@@ -53,9 +54,25 @@ deferral deferral_for(const idempotent_event& event, std::span<const std::uint64
           route_hash(content)};
 }
 
-bool is_same_event(const deferral& a, const deferral& b) {
-  return a.receiver == b.receiver && a.identity == b.identity && a.shape == b.shape &&
-         a.content == b.content && a.means == b.means;
+void count_deferral(std::vector<deferral>& all, const deferral& sent) {
+  const auto equal = std::find_if(all.begin(), all.end(), [&sent](const deferral& d) {
+    return d.receiver == sent.receiver && d.identity == sent.identity && d.shape == sent.shape &&
+           d.content == sent.content && d.means == sent.means;
+  });
+  if (equal == all.end()) all.push_back(sent);
+  else equal->further += sent.further + 1;
+}
+
+void add_deferral(std::vector<deferral>& all, const deferral& sent) {
+  count_deferral(all, sent);
+  if (std::ssize(all) <= max_deferrals) return;
+  // A full list forgets the events' fields, and only counts them.
+  for (deferral& listed : std::exchange(all, {})) {
+    listed.shape = listed.content = 0;
+    count_deferral(all, listed);
+  }
+  // These many receivers and keys are mostly of other consumers, whose events never come back.
+  if (std::ssize(all) > max_deferrals) all.erase(all.begin(), all.begin() + max_deferrals / 2);
 }
 
 }  // namespace
@@ -113,10 +130,10 @@ void idempotent_turn::take_row(const store::piece& row) {
   const stored_message* const message = persister_.stored_in_turn();
   const bool is_own =
       (message && !message->reminder.empty()) || (is_from_itself() && !stored_->is_from_itself);
+  is_listed_ = std::any_of(stored_->deferrals.begin(), stored_->deferrals.end(),
+                           [this](const deferral& sent) { return has_returned(sent); });
   is_deferred_ = context_of(*persister_.own_group()->address).rules.separate_deferred_events &&
-                 (is_periodic() || (has_reply_ && is_own) ||
-                  std::any_of(stored_->deferrals.begin(), stored_->deferrals.end(),
-                              [this](const deferral& sent) { return has_returned(sent); }));
+                 (is_periodic() || (has_reply_ && is_own) || is_listed_);
   if (!is_new()) check_content();
 }
 
@@ -227,21 +244,38 @@ void idempotent_turn::remember_reply(std::span<const std::byte> bytes, bool is_e
 void idempotent_turn::remember_error(const error& why) {
   constexpr std::size_t max_error_bytes = 4'096;
   const call_mark* const mark = persister_.mark();
-  if (why.code() == errc::later || (mark && mark->delivery)) return;
-  if (!is_final(why.code()) && !persister_.has_written()) return;
+  if (why.code() == errc::later || (mark && mark->delivery) ||
+      (!is_final(why.code()) && !persister_.has_written()))
+    return store_deferrals();
   if (!why.why()) return write_new(why.code(), {});
   write_new(why.code(), clipped(why.why()->what, max_error_bytes), why.why()->kind);
 }
 
-/// The row keeps the first request's reply. A delivery that has failed comes again.
-void idempotent_turn::remember_deferrals(bool has_succeeded) {
-  if (!stored_) stored_.emplace().reply_expiry = no_reply;
+/// A delivery that has failed comes again. Entries that match any fields come first, and go last.
+void idempotent_turn::use_up_deferral(bool has_succeeded) {
+  if (!stored_ || !is_listed_ || (!has_succeeded && is_asked_)) return;
   std::vector<deferral>& all = stored_->deferrals;
-  const auto own = std::find_if(all.begin(), all.end(),
+  const auto own = std::find_if(all.rbegin(), all.rend(),
                                 [this](const deferral& sent) { return has_returned(sent); });
-  const bool is_settled = own != all.end() && (has_succeeded || !is_asked_);
-  if (is_settled && own->further-- == 0) all.erase(own);
-  if (!is_settled && sent_.empty()) return;
+  if (own == all.rend()) return;
+  if (own->further-- == 0) all.erase(std::next(own).base());
+  has_used_deferral_ = true;
+}
+
+/// Whether an equal request has deferred this event and left no reply. Its retry gets this one's.
+bool idempotent_turn::completes_request() const {
+  return stored_ && stored_->reply_expiry == no_reply && !is_periodic() &&
+         stored_->fingerprint == fingerprint_;
+}
+
+/// The row keeps the first request's reply, if there is one.
+void idempotent_turn::store_deferrals() {
+  if (!has_used_deferral_ && sent_.empty()) return;
+  if (!stored_) stored_.emplace().reply_expiry = no_reply;
+  if (!is_deferred_) {
+    stored_->reply_expiry = no_reply;
+    stored_->fingerprint = fingerprint_;
+  }
   // A deferral is kept for a whole lifetime. Adding two leaves a key with at most two current rows.
   const bool is_prolonged = !sent_.empty() && stored_expiry_ < expiry_after(1);
   if (is_prolonged && stored_->reply_expiry == 0) stored_->reply_expiry = stored_expiry_;
@@ -268,15 +302,9 @@ std::int64_t idempotent_turn::expiry_after(std::int64_t lifetimes) const {
 }
 
 void idempotent_turn::write(idempotency_record& record, std::int64_t expiry) {
-  std::vector<deferral>& all = record.deferrals;
-  for (const deferral& sent : sent_) {
-    const auto equal = std::find_if(all.begin(), all.end(),
-                                    [&sent](const deferral& d) { return is_same_event(d, sent); });
-    if (equal == all.end()) all.push_back(sent);
-    else ++equal->further;
-  }
-  // Events for other consumers never come back, so the oldest entries are the ones to drop.
-  if (std::ssize(all) > max_deferrals) all.erase(all.begin(), all.end() - max_deferrals);
+  for (const deferral& sent : std::exchange(sent_, {})) add_deferral(record.deferrals, sent);
+  has_used_deferral_ = false;
+  stored_expiry_ = expiry;
   persister_.will_add_rows();
   persister_.add_row({key_at_time(prefix_, expiry), row_value(record)});
   persister_.add_row(

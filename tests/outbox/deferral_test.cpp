@@ -2,6 +2,8 @@
 // A handler may postpone its own request, although the request's idempotency key is then in use.
 #include "bank.hpp"
 
+#include <coppice/actors/retry.hpp>
+#include <coppice/runtime/durable/commit.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 using namespace bank;
@@ -272,4 +274,82 @@ TEST_CASE(
   s.run.advance(2h + 1min);
   REQUIRE(s.run.ask(orders, payment{"a", "r", 1}));
   CHECK(s.run.ask(orders, count_payments{"a"}).value().payments == 7);
+}
+
+namespace {
+
+struct split_state {
+  bool is_split = false;
+  int payments = 0;
+};
+
+/// Passes its first payment on in `deferrals` parts. `failures`: 1: it then returns an error; 2: it
+/// commits and crashes.
+class splitter : public durable<split_state, payment, count_payments> {
+ public:
+  explicit splitter(till_script* script) : script_(*script) {}
+  task<result<done>> on(const payment& p) {
+    if (std::exchange(change().is_split, true)) {
+      change().payments += p.attempt > 0 || !script_.counts_attempts ? 1 : 0;
+      co_return done{};
+    }
+    for (int part = 1; part <= script_.deferrals; ++part)
+      deliver(*this, script_.queue, payment{p.till, p.request, script_.counts_attempts ? part : 0});
+    if (script_.failures == 0) co_return done{};
+    if (script_.failures == 1) co_return retry_later("not yet");
+    auto committed = commit(*this);
+    co_await committed;
+    throw std::runtime_error{"after the commit"};
+  }
+  takings on(const count_payments&) const { return {state().payments}; }
+
+ private:
+  till_script& script_;
+};
+
+struct splitter_site : site {
+  explicit splitter_site(till_script with) : script(std::move(with)) {
+    more = [this](children& top) {
+      splitters = top.keyed<splitter>("splitters", &script);
+      script.queue = top.queue<payment>("postponed", splitters);
+    };
+    start();
+  }
+  int payments() {
+    run.advance(1min);
+    return run.ask(splitters, count_payments{"a"}).value().payments;
+  }
+
+  till_script script;
+  keyed_ref<splitter> splitters;
+};
+
+}  // namespace
+
+TEST_CASE("a deferral is kept if its run then fails, or crashes after a commit") {
+  for (const int failures : {1, 2})
+    for (const bool is_retry_first : {false, true}) {
+      INFO(failures, " ", is_retry_first);
+      splitter_site s{{.deferrals = 1, .failures = failures, .counts_attempts = true}};
+      if (is_retry_first) s.queue("postponed", site::verb::pause);
+      REQUIRE_FALSE(s.run.ask(s.splitters, payment{"a", "r"}));
+      CHECK(s.payments() == (is_retry_first ? 0 : 1));
+      CHECK(s.run.ask(s.splitters, payment{"a", "r"}));
+      s.queue("postponed", site::verb::resume);
+      CHECK(s.payments() == 1);
+    }
+}
+
+TEST_CASE("a deferred event answers the retry of an equal request that has failed") {
+  splitter_site s{{.deferrals = 1, .failures = 1}};
+  REQUIRE_FALSE(s.run.ask(s.splitters, payment{"a", "r"}));
+  CHECK(s.payments() == 1);
+  CHECK(s.run.ask(s.splitters, payment{"a", "r"}));
+  CHECK(s.payments() == 1);
+}
+
+TEST_CASE("a request can be deferred in more parts than its row can list") {
+  splitter_site s{{.deferrals = 1'200, .counts_attempts = true}};
+  REQUIRE(s.run.ask(s.splitters, payment{"a", "r"}));
+  CHECK(s.payments() == 1'200);
 }

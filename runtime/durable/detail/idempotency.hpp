@@ -72,7 +72,8 @@ enum class sent_by : std::uint8_t { send, ask, deliver };
 /// appended.
 struct deferral {
   std::string receiver{};  ///< the id of a queue, a topic or the actor's own group
-  /// Hashes of the event's name and `key`, of its shape, and of its fields.
+  /// Hashes of the event's name and `key`, of its shape, and of its fields. If the shape differs,
+  /// any fields match.
   std::uint64_t identity = 0, shape = 0, content = 0;
   bool is_on_broker = false;
   sent_by means = sent_by::send;
@@ -128,13 +129,17 @@ class idempotent_turn {
   template <class R>
   void remember(const result<R>& outcome) {
     if (key_.empty()) return;
-    if (is_deferred_) return remember_deferrals(static_cast<bool>(outcome));
+    if (is_deferred_) use_up_deferral(static_cast<bool>(outcome));
+    if (is_deferred_ && !completes_request()) return store_deferrals();
     if (!outcome) return remember_error(outcome.error());
     std::vector<std::byte> bytes;
     writer to{bytes};
     encode(to, *outcome);
     remember_reply(bytes, to.ok());
   }
+
+  /// Adds the deferrals so far to the turn, so that they are committed with their events.
+  void store_deferrals();
 
   /// See `note_sent_event`.
   static void note_sent(persister& from, const cell* to, sent_by means,
@@ -155,7 +160,8 @@ class idempotent_turn {
   static error unreadable_reply(const std::string& why);
   void remember_reply(std::span<const std::byte> bytes, bool is_encoded);
   void remember_error(const error& why);
-  void remember_deferrals(bool has_succeeded);
+  void use_up_deferral(bool has_succeeded);
+  bool completes_request() const;
   void write_new(errc code, std::string reply, std::uint8_t kind = 0);
   std::int64_t expiry_after(std::int64_t lifetimes) const;
   void write(idempotency_record& record, std::int64_t expiry);
@@ -171,7 +177,9 @@ class idempotent_turn {
   std::int64_t stored_expiry_ = 0;
   bool has_reply_ = false;  ///< `stored_` has a reply that has not expired
   bool is_deferred_ = false;  ///< this event is neither a repeat nor a new request
-  std::vector<deferral> sent_;  ///< by this turn
+  bool is_listed_ = false;  ///< this event is among the row's deferrals
+  bool has_used_deferral_ = false;  ///< and that is not yet written
+  std::vector<deferral> sent_;  ///< by this turn, and not yet written
 };
 
 /// To be called for each event that a durable actor sends, so that it is not taken for a repeat if
