@@ -45,13 +45,21 @@ std::string_view name_of_event(const event_type& event) {
   return event.wire ? event.wire_name : event.type_name;
 }
 
-deferral deferral_for(const idempotent_event& event, std::span<const std::uint64_t> canonical) {
+std::uint64_t content_hash(std::span<const std::uint64_t> canonical) {
   std::string content;
   for (const std::uint64_t hash : canonical) append_hex(content, hash, 16);
+  return route_hash(content);
+}
+
+const std::vector<std::uint64_t>& canonical_of(const idempotency_record& row) {
+  return row.canonical.empty() ? row.fingerprint : row.canonical;
+}
+
+deferral deferral_for(const idempotent_event& event, std::span<const std::uint64_t> canonical) {
   return {{},
           route_hash(std::string{name_of_event(event.type)} + '/' + event.key),
           route_hash(event.own.shape + event.own.names),
-          route_hash(content)};
+          content_hash(canonical)};
 }
 
 void count_deferral(std::vector<deferral>& all, const deferral& sent) {
@@ -63,12 +71,14 @@ void count_deferral(std::vector<deferral>& all, const deferral& sent) {
   else equal->further += sent.further + 1;
 }
 
-void add_deferral(std::vector<deferral>& all, const deferral& sent) {
+void add_deferral(idempotency_record& row, const deferral& sent) {
+  std::vector<deferral>& all = row.deferrals;
   count_deferral(all, sent);
   if (std::ssize(all) <= max_deferrals) return;
-  // A full list forgets the events' fields, and only counts them.
+  // A full list forgets the fields of events that differ from the request, and only counts them.
+  const std::uint64_t request = content_hash(canonical_of(row));
   for (deferral& listed : std::exchange(all, {})) {
-    listed.shape = listed.content = 0;
+    if (listed.content != request) listed.shape = listed.content = 0;
     count_deferral(all, listed);
   }
   // These many receivers and keys are mostly of other consumers, whose events never come back.
@@ -105,6 +115,7 @@ idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, c
   is_deferred_ = is_periodic();  // no period is a repeat, or leaves a reply
   if (const store::piece* const row = persister_.uncommitted_row(from_, to_)) take_row(*row);
   persister_.outbox().keyed_turn = this;
+  persister_.outbox().has_set_reminder = false;
 }
 
 idempotent_turn::~idempotent_turn() {
@@ -130,10 +141,11 @@ void idempotent_turn::take_row(const store::piece& row) {
   const stored_message* const message = persister_.stored_in_turn();
   const bool is_own =
       (message && !message->reminder.empty()) || (is_from_itself() && !stored_->is_from_itself);
+  const bool is_unfinished = stored_->reply_expiry == no_reply && !stored_->fingerprint.empty();
   is_listed_ = std::any_of(stored_->deferrals.begin(), stored_->deferrals.end(),
                            [this](const deferral& sent) { return has_returned(sent); });
   is_deferred_ = context_of(*persister_.own_group()->address).rules.separate_deferred_events &&
-                 (is_periodic() || (has_reply_ && is_own) || is_listed_);
+                 (is_periodic() || ((has_reply_ || is_unfinished) && is_own) || is_listed_);
   if (!is_new()) check_content();
 }
 
@@ -153,6 +165,15 @@ bool idempotent_turn::has_returned(const deferral& sent) const {
   if (sent.identity != as_deferral_.identity ||
       (sent.shape == as_deferral_.shape && sent.content != as_deferral_.content))
     return false;
+  // Where the fields cannot be compared, the request's own repeats can still be told apart.
+  if (const idempotency_record& first = *stored_;
+      sent.shape != as_deferral_.shape && !first.fingerprint.empty()) {
+    const bool equals_request =
+        first.fingerprint.front() == fingerprint_.front() &&
+        have_equal_fields({fingerprint_, canonical_, event_schema_.shape},
+                          {first.fingerprint, canonical_of(first), first.event_shape});
+    if (equals_request && sent.content != content_hash(canonical_of(first))) return false;
+  }
   const receiver_ptr group = persister_.own_group();
   const call_mark* const mark = persister_.mark();
   if (sent.receiver == group->backlog->id) {
@@ -181,10 +202,8 @@ void idempotent_turn::check_content() {
       return refuse({errc::unanswered,
                      "a request with the idempotency key '" + clipped(key_, 64) +
                          "' was executed, but this build cannot compare its fields: " + conflict});
-    if (have_equal_fields(
-            {fingerprint_, canonical_, event_schema_.shape},
-            {first.fingerprint, first.canonical.empty() ? first.fingerprint : first.canonical,
-             first.event_shape}))
+    if (have_equal_fields({fingerprint_, canonical_, event_schema_.shape},
+                          {first.fingerprint, canonical_of(first), first.event_shape}))
       return;
   }
   refuse(invalid_request(
@@ -227,6 +246,9 @@ void idempotent_turn::note_sent(persister& from, const cell* to, sent_by means,
     return &x == group.get() || x.what == receiver::kind::queue || x.what == receiver::kind::topic;
   };
   if (!target || !may_return(*target)) return;
+  const bool is_for_other_key = !is_itself && group->what == receiver::kind::keyed &&
+                                !event.key.empty() && event.key != from.key();
+  if (is_for_other_key) return;
   deferral& sent = turn->sent_.emplace_back(deferral_for(
       event, canonical_fingerprint(name_of_event(event.type), event.fields, event.own.shape)));
   sent.receiver = target->backlog->id;
@@ -270,14 +292,18 @@ bool idempotent_turn::completes_request() const {
 
 /// The row keeps the first request's reply, if there is one.
 void idempotent_turn::store_deferrals() {
-  if (!has_used_deferral_ && sent_.empty()) return;
+  // A reminder needs no entry, but without a row it would be taken for the key's first request.
+  const bool may_be_reminded = !is_deferred_ && persister_.outbox().has_set_reminder;
+  if (!has_used_deferral_ && sent_.empty() && !may_be_reminded) return;
   if (!stored_) stored_.emplace().reply_expiry = no_reply;
   if (!is_deferred_) {
     stored_->reply_expiry = no_reply;
     stored_->fingerprint = fingerprint_;
+    stored_->canonical = canonical_;
+    stored_->event_shape = event_schema_.shape;
   }
   // A deferral is kept for a whole lifetime. Adding two leaves a key with at most two current rows.
-  const bool is_prolonged = !sent_.empty() && stored_expiry_ < expiry_after(1);
+  const bool is_prolonged = (!sent_.empty() || may_be_reminded) && stored_expiry_ < expiry_after(1);
   if (is_prolonged && stored_->reply_expiry == 0) stored_->reply_expiry = stored_expiry_;
   write(*stored_, is_prolonged ? expiry_after(2) : stored_expiry_);
 }
@@ -302,7 +328,7 @@ std::int64_t idempotent_turn::expiry_after(std::int64_t lifetimes) const {
 }
 
 void idempotent_turn::write(idempotency_record& record, std::int64_t expiry) {
-  for (const deferral& sent : std::exchange(sent_, {})) add_deferral(record.deferrals, sent);
+  for (const deferral& sent : std::exchange(sent_, {})) add_deferral(record, sent);
   has_used_deferral_ = false;
   stored_expiry_ = expiry;
   persister_.will_add_rows();

@@ -83,6 +83,7 @@ bool outbox_buffer::has_same_schema(const stored_message& x) const {
 }
 
 void outbox_buffer::set_reminder(stored_message x, std::int64_t due) {
+  has_set_reminder = true;
   reminder_count_ += !has_reminder(x.reminder);
   turn_bytes_ += x.fields.size() + outbox_overhead;
   std::optional<new_reminder>& slot = turn_reminders_[x.reminder];

@@ -92,6 +92,7 @@ class outbox_buffer {
 
   /// The current turn, if its request has an idempotency key; it records the events that it defers.
   idempotent_turn* keyed_turn = nullptr;
+  bool has_set_reminder = false;  ///< since `keyed_turn` began
 
  private:
   struct new_reminder {

@@ -283,8 +283,8 @@ struct split_state {
   int payments = 0;
 };
 
-/// Passes its first payment on in `deferrals` parts. `failures`: 1: it then returns an error; 2: it
-/// commits and crashes.
+/// Passes its first payment on in `deferrals` parts, or else in a reminder. `failures`: 1: it then
+/// returns an error; 2: it commits and crashes.
 class splitter : public durable<split_state, payment, count_payments> {
  public:
   explicit splitter(till_script* script) : script_(*script) {}
@@ -295,6 +295,12 @@ class splitter : public durable<split_state, payment, count_payments> {
     }
     for (int part = 1; part <= script_.deferrals; ++part)
       deliver(*this, script_.queue, payment{p.till, p.request, script_.counts_attempts ? part : 0});
+    if (script_.is_audited) {
+      for (int other = 0; other < 1'000; ++other)
+        deliver(*this, script_.audit_queue, payment{std::to_string(other), p.request});
+    } else if (script_.deferrals == 0) {
+      remind_after(*this, "part", 1s, payment{p.till, p.request, 1});
+    }
     if (script_.failures == 0) co_return done{};
     if (script_.failures == 1) co_return retry_later("not yet");
     auto committed = commit(*this);
@@ -312,6 +318,7 @@ struct splitter_site : site {
     more = [this](children& top) {
       splitters = top.keyed<splitter>("splitters", &script);
       script.queue = top.queue<payment>("postponed", splitters);
+      script.audit_queue = top.queue<payment>("audit", top.add<payment_auditor>("auditor"));
     };
     start();
   }
@@ -350,6 +357,23 @@ TEST_CASE("a deferred event answers the retry of an equal request that has faile
 
 TEST_CASE("a request can be deferred in more parts than its row can list") {
   splitter_site s{{.deferrals = 1'200, .counts_attempts = true}};
+  s.queue("postponed", site::verb::pause);
+  for (int i = 0; i < 2; ++i) REQUIRE(s.run.ask(s.script.queue, payment{"a", "r"}));
+  s.queue("postponed", site::verb::resume);
+  CHECK(s.payments() == 1'200);  // so the repeat has taken no part's place
+}
+
+TEST_CASE("events for many other keys do not displace a deferral") {
+  splitter_site s{{.deferrals = 1, .is_audited = true}};
   REQUIRE(s.run.ask(s.splitters, payment{"a", "r"}));
-  CHECK(s.payments() == 1'200);
+  CHECK(s.payments() == 1);
+}
+
+TEST_CASE("a reminder does not take the key of a request that has not finished") {
+  for (const int failures : {1, 2}) {
+    splitter_site s{{.failures = failures, .counts_attempts = true}};
+    REQUIRE_FALSE(s.run.ask(s.splitters, payment{"a", "r"}));
+    CHECK(s.payments() == 1);
+    CHECK(s.run.ask(s.splitters, payment{"a", "r"}));
+  }
 }
