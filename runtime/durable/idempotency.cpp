@@ -55,6 +55,27 @@ const std::vector<std::uint64_t>& canonical_of(const idempotency_record& row) {
   return row.canonical.empty() ? row.fingerprint : row.canonical;
 }
 
+std::uint64_t shape_hash(const idempotency_record& row) {
+  return route_hash(row.event_shape + row.event_names);
+}
+
+/// Whether the event certainly equals the row's request: it has all of its fields, unchanged.
+bool is_request_of(const idempotency_record& row, std::span<const std::uint64_t> encoded,
+                   std::span<const std::uint64_t> canonical, std::string_view shape) {
+  if (row.fingerprint.empty() || row.event_shape.empty()) return false;
+  const std::string with_more = row.event_shape.substr(0, row.event_shape.size() - 1) + ',';
+  return (shape == row.event_shape || shape.starts_with(with_more)) &&
+         row.fingerprint.front() == encoded.front() &&
+         have_equal_fields({encoded, canonical, shape},
+                           {row.fingerprint, canonical_of(row), row.event_shape});
+}
+
+/// Whether the deferred event certainly differs from the row's request.
+bool differs_from_request(const idempotency_record& row, const deferral& sent) {
+  return row.fingerprint.empty() || ((sent.shape == 0 || sent.shape == shape_hash(row)) &&
+                                     sent.content != content_hash(canonical_of(row)));
+}
+
 deferral deferral_for(const idempotent_event& event, std::span<const std::uint64_t> canonical) {
   return {{},
           route_hash(std::string{name_of_event(event.type)} + '/' + event.key),
@@ -75,14 +96,13 @@ void add_deferral(idempotency_record& row, const deferral& sent) {
   std::vector<deferral>& all = row.deferrals;
   count_deferral(all, sent);
   if (std::ssize(all) <= max_deferrals) return;
-  // A full list forgets the fields of events that differ from the request, and only counts them.
+  // A full list only counts the events for each receiver, and whether they may equal the request.
   const std::uint64_t request = content_hash(canonical_of(row));
   for (deferral& listed : std::exchange(all, {})) {
-    if (listed.content != request) listed.shape = listed.content = 0;
+    listed.content = differs_from_request(row, listed) ? 0 : request;
+    listed.identity = listed.shape = 0;
     count_deferral(all, listed);
   }
-  // These many receivers and keys are mostly of other consumers, whose events never come back.
-  if (std::ssize(all) > max_deferrals) all.erase(all.begin(), all.begin() + max_deferrals / 2);
 }
 
 }  // namespace
@@ -162,18 +182,13 @@ bool idempotent_turn::is_from_itself() const {
 /// An equal event from another sender may arrive first by the same way. It then takes the place of
 /// the deferred one, which is the repeat, so the handler runs equally often.
 bool idempotent_turn::has_returned(const deferral& sent) const {
-  if (sent.identity != as_deferral_.identity ||
-      (sent.shape == as_deferral_.shape && sent.content != as_deferral_.content))
+  if (sent.identity != 0 && sent.identity != as_deferral_.identity) return false;
+  // If the fields cannot be compared, only a certain repeat is refused, so that no event is lost.
+  if (sent.shape == as_deferral_.shape
+          ? sent.content != as_deferral_.content
+          : differs_from_request(*stored_, sent) &&
+                is_request_of(*stored_, fingerprint_, canonical_, event_schema_.shape))
     return false;
-  // Where the fields cannot be compared, the request's own repeats can still be told apart.
-  if (const idempotency_record& first = *stored_;
-      sent.shape != as_deferral_.shape && !first.fingerprint.empty()) {
-    const bool equals_request =
-        first.fingerprint.front() == fingerprint_.front() &&
-        have_equal_fields({fingerprint_, canonical_, event_schema_.shape},
-                          {first.fingerprint, canonical_of(first), first.event_shape});
-    if (equals_request && sent.content != content_hash(canonical_of(first))) return false;
-  }
   const receiver_ptr group = persister_.own_group();
   const call_mark* const mark = persister_.mark();
   if (sent.receiver == group->backlog->id) {
@@ -287,7 +302,7 @@ void idempotent_turn::use_up_deferral(bool has_succeeded) {
 /// Whether an equal request has deferred this event and left no reply. Its retry gets this one's.
 bool idempotent_turn::completes_request() const {
   return stored_ && stored_->reply_expiry == no_reply && !is_periodic() &&
-         stored_->fingerprint == fingerprint_;
+         is_request_of(*stored_, fingerprint_, canonical_, event_schema_.shape);
 }
 
 /// The row keeps the first request's reply, if there is one.
@@ -301,6 +316,8 @@ void idempotent_turn::store_deferrals() {
     stored_->fingerprint = fingerprint_;
     stored_->canonical = canonical_;
     stored_->event_shape = event_schema_.shape;
+    stored_->event_names = event_schema_.names;
+    stored_->is_from_itself = is_from_itself();
   }
   // A deferral is kept for a whole lifetime. Adding two leaves a key with at most two current rows.
   const bool is_prolonged = (!sent_.empty() || may_be_reminded) && stored_expiry_ < expiry_after(1);
@@ -316,6 +333,7 @@ void idempotent_turn::write_new(errc code, std::string reply, std::uint8_t kind)
                             event_schema_.names,     reply_schema_.shape,
                             reply_schema_.names,     is_from_itself()};
   const std::int64_t expiry = expiry_after(1);
+  if (is_deferred_) record.is_from_itself = stored_->is_from_itself;
   if (stored_) record.deferrals = std::move(stored_->deferrals);
   if (stored_expiry_ > expiry) record.reply_expiry = expiry;
   write(record, std::max(expiry, stored_expiry_));
