@@ -78,7 +78,7 @@ bool differs_from_request(const idempotency_record& row, const deferral& sent) {
 
 deferral deferral_for(const idempotent_event& event, std::span<const std::uint64_t> canonical) {
   return {{},
-          route_hash(std::string{name_of_event(event.type)} + '/' + event.key),
+          route_hash(name_of_event(event.type)),
           route_hash(event.own.shape + event.own.names),
           content_hash(canonical)};
 }
@@ -92,17 +92,20 @@ void count_deferral(std::vector<deferral>& all, const deferral& sent) {
   else equal->further += sent.further + 1;
 }
 
-void add_deferral(idempotency_record& row, const deferral& sent) {
-  std::vector<deferral>& all = row.deferrals;
-  count_deferral(all, sent);
-  if (std::ssize(all) <= max_deferrals) return;
-  // A full list only counts the events for each receiver, and whether they may equal the request.
+/// Keeps two counts for each receiver: of the events that differ from the request, whose `content`
+/// is 0, and of those that may equal it.
+void forget_deferred_fields(idempotency_record& row) {
   const std::uint64_t request = content_hash(canonical_of(row));
-  for (deferral& listed : std::exchange(all, {})) {
+  for (deferral& listed : std::exchange(row.deferrals, {})) {
     listed.content = differs_from_request(row, listed) ? 0 : request;
     listed.identity = listed.shape = 0;
-    count_deferral(all, listed);
+    count_deferral(row.deferrals, listed);
   }
+}
+
+void add_deferral(idempotency_record& row, const deferral& sent) {
+  count_deferral(row.deferrals, sent);
+  if (std::ssize(row.deferrals) > max_deferrals) forget_deferred_fields(row);
 }
 
 }  // namespace
@@ -288,14 +291,25 @@ void idempotent_turn::remember_error(const error& why) {
   write_new(why.code(), clipped(why.why()->what, max_error_bytes), why.why()->kind);
 }
 
-/// A delivery that has failed comes again. Entries that match any fields come first, and go last.
+/// A delivery that has failed comes again.
 void idempotent_turn::use_up_deferral(bool has_succeeded) {
   if (!stored_ || !is_listed_ || (!has_succeeded && is_asked_)) return;
   std::vector<deferral>& all = stored_->deferrals;
-  const auto own = std::find_if(all.rbegin(), all.rend(),
-                                [this](const deferral& sent) { return has_returned(sent); });
-  if (own == all.rend()) return;
-  if (own->further-- == 0) all.erase(std::next(own).base());
+  const auto find = [this, &all](auto is_wanted) {
+    return std::find_if(all.begin(), all.end(), [&](const deferral& sent) {
+      return is_wanted(sent) && has_returned(sent);
+    });
+  };
+  auto own = find([this](const deferral& sent) { return sent.shape == as_deferral_.shape; });
+  if (own == all.end()) {
+    // It may be any of them, so no entry can wait for particular fields any more. An event that
+    // equals the request can use only its own count, which therefore goes last.
+    forget_deferred_fields(*stored_);
+    own = find([](const deferral& sent) { return sent.content == 0; });
+    if (own == all.end()) own = find([](const deferral&) { return true; });
+  }
+  if (own == all.end()) return;
+  if (own->further-- == 0) all.erase(own);
   has_used_deferral_ = true;
 }
 

@@ -4,6 +4,8 @@
 
 #include <coppice/actors/retry.hpp>
 
+#include <climits>
+#include <tuple>
 #include <unordered_set>
 
 using namespace bank;
@@ -46,6 +48,8 @@ struct shop_script {
   int stage_step = 0;  ///< what a deferral adds to its stage
   bool fails = false;  ///< a run that defers returns an error
   int applied = 0;
+  int parts = 0;  ///< a deferral first sends so many events with other stages
+  int parts_per_build = INT_MAX;  ///< further ones fail
 };
 
 template <class Purchase>
@@ -54,10 +58,13 @@ class shop : public durable<history, Purchase> {
   shop(shop_script* script, const ref<Purchase>* queue) : script_(*script), queue_(*queue) {}
   result<done> on(const Purchase& p) {
     if (script_.deferrals == 0) {
+      if (script_.parts_per_build-- <= 0) return retry_later("this build has done its share");
       ++script_.applied;
       return done{};
     }
     --script_.deferrals;
+    for (int part = 1; part <= script_.parts; ++part)
+      deliver(*this, queue_, Purchase{.at = {part}});
     Purchase next = p;
     next.at.number += script_.stage_step;
     deliver(*this, queue_, next);
@@ -125,4 +132,19 @@ TEST_CASE("a deferred event answers its request's retry, whatever the order of a
   s.run.advance(10s);
   CHECK(s.run.ask(shops, request));
   CHECK(s.script.applied == 1);
+}
+
+TEST_CASE("parts and the unchanged request all run, in a full list and across builds") {
+  for (const int parts : {10, 1'000}) {
+    INFO(parts);
+    shop_site s{{.parts = parts, .parts_per_build = 4}};
+    REQUIRE(s.run.ask(s.deploy<purchase_v1>(false), purchase_v1{}));
+    s.deploy<purchase_appended>(true);
+    s.run.advance(10s);
+    REQUIRE(s.script.applied == 4);
+    s.deploy<purchase_v1>(true);
+    s.script.parts_per_build = INT_MAX;
+    s.run.advance(2min);
+    CHECK(s.script.applied == parts + 1);
+  }
 }

@@ -72,7 +72,7 @@ enum class sent_by : std::uint8_t { send, ask, deliver };
 /// appended.
 struct deferral {
   std::string receiver{};  ///< the id of a queue, a topic or the actor's own group
-  /// Hashes of the event's name and `key`, of its shape, and of its fields. If the shape differs,
+  /// Hashes of the event's name, of its shape, and of its fields. If the shape differs,
   /// any fields match.
   std::uint64_t identity = 0, shape = 0, content = 0;
   bool is_on_broker = false;
