@@ -26,6 +26,8 @@ constexpr std::string_view key_root = "i/", expiry_root = "x/";
 constexpr std::size_t max_idempotency_key_bytes = 256,
                       max_kept_reply_bytes = std::size_t{512} << 10;
 constexpr std::ptrdiff_t max_deferrals = 1'000;
+/// The `content` of a deferral without a shape: it differs from the request, or may equal it.
+constexpr std::uint64_t other_content = 0, any_content = 1;
 /// The `reply_expiry` of a row that has only deferrals.
 constexpr std::int64_t no_reply = 1;
 /// A key gets a further row when it is used again after its expiry, or deferrals prolong it.
@@ -59,21 +61,24 @@ std::uint64_t shape_hash(const idempotency_record& row) {
   return route_hash(row.event_shape + row.event_names);
 }
 
+/// Whether the event equals the row's request in the fields that can be compared.
+bool resembles_request(const idempotency_record& row, const fingerprint_view& event) {
+  return !row.fingerprint.empty() && row.fingerprint.front() == event.encoded.front() &&
+         have_equal_fields(event, {row.fingerprint, canonical_of(row), row.event_shape});
+}
+
 /// Whether the event certainly equals the row's request: it has all of its fields, unchanged.
-bool is_request_of(const idempotency_record& row, std::span<const std::uint64_t> encoded,
-                   std::span<const std::uint64_t> canonical, std::string_view shape) {
-  if (row.fingerprint.empty() || row.event_shape.empty()) return false;
+bool is_request_of(const idempotency_record& row, const fingerprint_view& event) {
+  if (row.event_shape.empty()) return false;
   const std::string with_more = row.event_shape.substr(0, row.event_shape.size() - 1) + ',';
-  return (shape == row.event_shape || shape.starts_with(with_more)) &&
-         row.fingerprint.front() == encoded.front() &&
-         have_equal_fields({encoded, canonical, shape},
-                           {row.fingerprint, canonical_of(row), row.event_shape});
+  return (event.shape == row.event_shape || event.shape.starts_with(with_more)) &&
+         resembles_request(row, event);
 }
 
 /// Whether the deferred event certainly differs from the row's request.
 bool differs_from_request(const idempotency_record& row, const deferral& sent) {
-  return row.fingerprint.empty() || ((sent.shape == 0 || sent.shape == shape_hash(row)) &&
-                                     sent.content != content_hash(canonical_of(row)));
+  if (sent.shape == 0) return sent.content == other_content;
+  return sent.shape == shape_hash(row) && sent.content != content_hash(canonical_of(row));
 }
 
 deferral deferral_for(const idempotent_event& event, std::span<const std::uint64_t> canonical) {
@@ -92,12 +97,10 @@ void count_deferral(std::vector<deferral>& all, const deferral& sent) {
   else equal->further += sent.further + 1;
 }
 
-/// Keeps two counts for each receiver: of the events that differ from the request, whose `content`
-/// is 0, and of those that may equal it.
+/// Keeps two counts for each receiver: of the events that differ from the request, and of the rest.
 void forget_deferred_fields(idempotency_record& row) {
-  const std::uint64_t request = content_hash(canonical_of(row));
   for (deferral& listed : std::exchange(row.deferrals, {})) {
-    listed.content = differs_from_request(row, listed) ? 0 : request;
+    listed.content = differs_from_request(row, listed) ? other_content : any_content;
     listed.identity = listed.shape = 0;
     count_deferral(row.deferrals, listed);
   }
@@ -190,7 +193,7 @@ bool idempotent_turn::has_returned(const deferral& sent) const {
   if (sent.shape == as_deferral_.shape
           ? sent.content != as_deferral_.content
           : differs_from_request(*stored_, sent) &&
-                is_request_of(*stored_, fingerprint_, canonical_, event_schema_.shape))
+                is_request_of(*stored_, {fingerprint_, canonical_, event_schema_.shape}))
     return false;
   const receiver_ptr group = persister_.own_group();
   const call_mark* const mark = persister_.mark();
@@ -302,10 +305,13 @@ void idempotent_turn::use_up_deferral(bool has_succeeded) {
   };
   auto own = find([this](const deferral& sent) { return sent.shape == as_deferral_.shape; });
   if (own == all.end()) {
+    // What may be a repeat of the request leaves the entry for the deferred event.
+    const fingerprint_view event{fingerprint_, canonical_, event_schema_.shape};
+    if (resembles_request(*stored_, event) && !is_request_of(*stored_, event)) return;
     // It may be any of them, so no entry can wait for particular fields any more. An event that
     // equals the request can use only its own count, which therefore goes last.
     forget_deferred_fields(*stored_);
-    own = find([](const deferral& sent) { return sent.content == 0; });
+    own = find([](const deferral& sent) { return sent.content == other_content; });
     if (own == all.end()) own = find([](const deferral&) { return true; });
   }
   if (own == all.end()) return;
@@ -316,7 +322,7 @@ void idempotent_turn::use_up_deferral(bool has_succeeded) {
 /// Whether an equal request has deferred this event and left no reply. Its retry gets this one's.
 bool idempotent_turn::completes_request() const {
   return stored_ && stored_->reply_expiry == no_reply && !is_periodic() &&
-         is_request_of(*stored_, fingerprint_, canonical_, event_schema_.shape);
+         is_request_of(*stored_, {fingerprint_, canonical_, event_schema_.shape});
 }
 
 /// The row keeps the first request's reply, if there is one.

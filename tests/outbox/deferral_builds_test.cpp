@@ -148,3 +148,26 @@ TEST_CASE("parts and the unchanged request all run, in a full list and across bu
     CHECK(s.script.applied == parts + 1);
   }
 }
+
+TEST_CASE("a repeat that a new build cannot recognise does not displace the deferred event") {
+  shop_site s{{.stage_step = 1}};
+  const ref<purchase_v1> shops = s.deploy<purchase_v1>(false);
+  REQUIRE(s.run.ask(std::get<ref<purchase_v1>>(s.queues), purchase_v1{}));
+  REQUIRE(s.run.ask(shops, purchase_v1{}));
+  s.deploy<purchase<stage_appended>>(true);
+  s.run.advance(10s);
+  CHECK(s.script.applied == 2);
+}
+
+TEST_CASE("the unchanged request runs after a new build has answered its retry") {
+  shop_site s{{.fails = true, .parts = 10, .parts_per_build = 4}};
+  REQUIRE_FALSE(s.run.ask(s.deploy<purchase_v1>(false), purchase_v1{}));
+  const ref<purchase_appended> shops = s.deploy<purchase_appended>(true);
+  s.run.advance(10s);
+  s.queue("postponed", site::verb::pause);
+  s.script.parts_per_build = INT_MAX;
+  REQUIRE(s.run.ask(shops, purchase_appended{}));
+  s.queue("postponed", site::verb::resume);
+  s.run.advance(2min);
+  CHECK(s.script.applied == 12);  // the parts, the retry and the unchanged request
+}
