@@ -61,18 +61,13 @@ std::uint64_t shape_hash(const idempotency_record& row) {
   return route_hash(row.event_shape + row.event_names);
 }
 
-/// Whether the event equals the row's request in the fields that can be compared.
-bool resembles_request(const idempotency_record& row, const fingerprint_view& event) {
-  return !row.fingerprint.empty() && row.fingerprint.front() == event.encoded.front() &&
-         have_equal_fields(event, {row.fingerprint, canonical_of(row), row.event_shape});
-}
-
 /// Whether the event certainly equals the row's request: it has all of its fields, unchanged.
 bool is_request_of(const idempotency_record& row, const fingerprint_view& event) {
-  if (row.event_shape.empty()) return false;
+  if (row.fingerprint.empty() || row.event_shape.empty()) return false;
   const std::string with_more = row.event_shape.substr(0, row.event_shape.size() - 1) + ',';
   return (event.shape == row.event_shape || event.shape.starts_with(with_more)) &&
-         resembles_request(row, event);
+         row.fingerprint.front() == event.encoded.front() &&
+         have_equal_fields(event, {row.fingerprint, canonical_of(row), row.event_shape});
 }
 
 /// Whether the deferred event certainly differs from the row's request.
@@ -97,18 +92,26 @@ void count_deferral(std::vector<deferral>& all, const deferral& sent) {
   else equal->further += sent.further + 1;
 }
 
-/// Keeps two counts for each receiver: of the events that differ from the request, and of the rest.
-void forget_deferred_fields(idempotency_record& row) {
+/// A full list forgets the fields of its events, except of those that equal the request.
+void add_deferral(idempotency_record& row, const deferral& sent) {
+  count_deferral(row.deferrals, sent);
+  if (std::ssize(row.deferrals) <= max_deferrals) return;
+  const std::uint64_t request_shape = shape_hash(row);
   for (deferral& listed : std::exchange(row.deferrals, {})) {
-    listed.content = differs_from_request(row, listed) ? other_content : any_content;
-    listed.identity = listed.shape = 0;
+    const bool differs = differs_from_request(row, listed);
+    if (differs || listed.shape != request_shape) {
+      listed.content = differs ? other_content : any_content;
+      listed.identity = listed.shape = 0;
+    }
     count_deferral(row.deferrals, listed);
   }
 }
 
-void add_deferral(idempotency_record& row, const deferral& sent) {
-  count_deferral(row.deferrals, sent);
-  if (std::ssize(row.deferrals) > max_deferrals) forget_deferred_fields(row);
+/// To be called before the row gets this request, which forgotten events may equal.
+void prepare_for_request(idempotency_record& row, std::span<const std::uint64_t> canonical) {
+  if (std::ranges::equal(canonical_of(row), canonical)) return;
+  for (deferral& listed : row.deferrals)
+    if (listed.shape == 0) listed.content = any_content;
 }
 
 }  // namespace
@@ -294,27 +297,16 @@ void idempotent_turn::remember_error(const error& why) {
   write_new(why.code(), clipped(why.why()->what, max_error_bytes), why.why()->kind);
 }
 
-/// A delivery that has failed comes again.
+/// Only an identical event uses up an entry. An entry whose fields cannot be compared stays until
+/// the row expires, because an event that takes it might be a repeat, and displace the deferred
+/// one. A delivery that has failed comes again.
 void idempotent_turn::use_up_deferral(bool has_succeeded) {
-  if (!stored_ || !is_listed_ || (!has_succeeded && is_asked_)) return;
+  if (!stored_ || (!has_succeeded && is_asked_)) return;
   std::vector<deferral>& all = stored_->deferrals;
-  const auto find = [this, &all](auto is_wanted) {
-    return std::find_if(all.begin(), all.end(), [&](const deferral& sent) {
-      return is_wanted(sent) && has_returned(sent);
-    });
-  };
-  auto own = find([this](const deferral& sent) { return sent.shape == as_deferral_.shape; });
-  if (own == all.end()) {
-    // What may be a repeat of the request leaves the entry for the deferred event.
-    const fingerprint_view event{fingerprint_, canonical_, event_schema_.shape};
-    if (resembles_request(*stored_, event) && !is_request_of(*stored_, event)) return;
-    // It may be any of them, so no entry can wait for particular fields any more. An event that
-    // equals the request can use only its own count, which therefore goes last.
-    forget_deferred_fields(*stored_);
-    own = find([](const deferral& sent) { return sent.content == other_content; });
-    if (own == all.end()) own = find([](const deferral&) { return true; });
-  }
-  if (own == all.end()) return;
+  const auto own = std::ranges::find_if(all, [this](const deferral& sent) {
+    return sent.shape == as_deferral_.shape && has_returned(sent);
+  });
+  if (!is_listed_ || own == all.end()) return;
   if (own->further-- == 0) all.erase(own);
   has_used_deferral_ = true;
 }
@@ -332,6 +324,12 @@ void idempotent_turn::store_deferrals() {
   if (!has_used_deferral_ && sent_.empty() && !may_be_reminded) return;
   if (!stored_) stored_.emplace().reply_expiry = no_reply;
   if (!is_deferred_) {
+    // The request may come again in the same way as an equal deferral, and is owed its own run.
+    const auto is_like_retry = [this](const deferral& sent) { return has_returned(sent); };
+    if (const auto equal = std::ranges::find_if(sent_, is_like_retry);
+        equal != sent_.end() && !std::exchange(is_listed_, true))
+      ++equal->further;
+    prepare_for_request(*stored_, canonical_);
     stored_->reply_expiry = no_reply;
     stored_->fingerprint = fingerprint_;
     stored_->canonical = canonical_;
@@ -346,6 +344,8 @@ void idempotent_turn::store_deferrals() {
 }
 
 void idempotent_turn::write_new(errc code, std::string reply, std::uint8_t kind) {
+  if (!is_deferred_) use_up_deferral(true);  // the entry for a retry, if a `commit` has added it
+  if (stored_) prepare_for_request(*stored_, canonical_);
   if (canonical_ == fingerprint_) canonical_.clear();
   idempotency_record record{std::move(fingerprint_), static_cast<std::uint8_t>(code),
                             std::move(reply),        kind,

@@ -171,3 +171,11 @@ TEST_CASE("the unchanged request runs after a new build has answered its retry")
   s.run.advance(2min);
   CHECK(s.script.applied == 12);  // the parts, the retry and the unchanged request
 }
+
+TEST_CASE("the redelivery of a failed request does not displace the equal event that it deferred") {
+  shop_site s{{.fails = true, .parts = 3}};
+  s.deploy<purchase_v1>(true);
+  REQUIRE(s.run.ask(std::get<ref<purchase_v1>>(s.queues), purchase_v1{}));
+  s.run.advance(1min);
+  CHECK(s.script.applied == 5);  // the redelivery, the parts and the unchanged request
+}
