@@ -14,7 +14,7 @@
 namespace coppice {
 
 /// `initial_delay`, `max_delay` and `max_attempts`. Converts to and from `backoff`.
-using detail::retry_options;
+using retry_options = detail::retry_options;
 
 /// A handler's reply that it has done nothing and wants the request again later. A guard retries
 /// the request. A queue delivers the message again, and does not count the attempt.

@@ -13,11 +13,11 @@
 /// may use these names themselves, so the headers of those releases must not include this one.
 namespace coppice {
 
-using detail::child_options;
-using detail::dynamic_options;
-using detail::group_options;
-using detail::guard_options;
-using detail::inbox_options;
-using detail::queue_options;
+using child_options = detail::child_options;
+using dynamic_options = detail::dynamic_options;
+using group_options = detail::group_options;
+using guard_options = detail::guard_options;
+using inbox_options = detail::inbox_options;
+using queue_options = detail::queue_options;
 
 }  // namespace coppice
