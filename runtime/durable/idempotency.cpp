@@ -297,16 +297,17 @@ void idempotent_turn::remember_error(const error& why) {
   write_new(why.code(), clipped(why.why()->what, max_error_bytes), why.why()->kind);
 }
 
-/// Only an identical event uses up an entry. An entry whose fields cannot be compared stays until
-/// the row expires, because an event that takes it might be a repeat, and displace the deferred
-/// one. A delivery that has failed comes again.
+/// An event uses up an entry only if it can belong to no other. Otherwise it might displace a
+/// deferred event, so the entries stay until the row expires. A failed delivery comes again.
 void idempotent_turn::use_up_deferral(bool has_succeeded) {
-  if (!stored_ || (!has_succeeded && is_asked_)) return;
+  if (!stored_ || !is_listed_ || (!has_succeeded && is_asked_)) return;
   std::vector<deferral>& all = stored_->deferrals;
-  const auto own = std::ranges::find_if(all, [this](const deferral& sent) {
-    return sent.shape == as_deferral_.shape && has_returned(sent);
-  });
-  if (!is_listed_ || own == all.end()) return;
+  const auto matches = [this](const deferral& sent) { return has_returned(sent); };
+  const auto is_ambiguous = [&](const deferral& sent) {
+    return sent.shape != as_deferral_.shape && matches(sent);
+  };
+  const auto own = std::ranges::find_if(all, matches);
+  if (own == all.end() || std::ranges::any_of(all, is_ambiguous)) return;
   if (own->further-- == 0) all.erase(own);
   has_used_deferral_ = true;
 }

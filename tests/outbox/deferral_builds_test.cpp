@@ -50,6 +50,7 @@ struct shop_script {
   int applied = 0;
   int parts = 0;  ///< a deferral first sends so many events with other stages
   int parts_per_build = INT_MAX;  ///< further ones fail
+  int copies = 1;  ///< of the deferred event, which differ in `discount` if it has one
 };
 
 template <class Purchase>
@@ -67,7 +68,10 @@ class shop : public durable<history, Purchase> {
       deliver(*this, queue_, Purchase{.at = {part}});
     Purchase next = p;
     next.at.number += script_.stage_step;
-    deliver(*this, queue_, next);
+    for (int copy = 0; copy < script_.copies; ++copy) {
+      if constexpr (requires { next.discount; }) next.discount += script_.copies > 1 ? 1 : 0;
+      deliver(*this, queue_, next);
+    }
     if (script_.fails) return retry_later("the shop is closed");
     return done{};
   }
@@ -178,4 +182,17 @@ TEST_CASE("the redelivery of a failed request does not displace the equal event 
   REQUIRE(s.run.ask(std::get<ref<purchase_v1>>(s.queues), purchase_v1{}));
   s.run.advance(1min);
   CHECK(s.script.applied == 5);  // the redelivery, the parts and the unchanged request
+}
+
+TEST_CASE("events of a newer build do not use up the deferrals of the build that has replaced it") {
+  shop_site s{{.deferrals = 1, .copies = 3}};
+  REQUIRE(s.run.ask(s.deploy<purchase_appended>(false), purchase_appended{}));
+  s.script = {.deferrals = 1, .parts_per_build = 2};  // the older build defers the first again
+  s.deploy<purchase_v1>(true);
+  s.run.advance(10s);
+  REQUIRE(s.script.applied == 2);
+  s.deploy<purchase_appended>(true);
+  s.script.parts_per_build = INT_MAX;
+  s.run.advance(2min);
+  CHECK(s.script.applied == 3);
 }
