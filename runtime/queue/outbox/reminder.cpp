@@ -62,16 +62,19 @@ void set_reminder(persister& of, const reminder_time& when, const encoded_event&
                          std::string{when.name},
                          0,
                          when.period};
-  const auto earlier = of.turn_trigger() == persister::trigger::start
-                           ? outbox.due_of_same_reminder(message)
-                           : std::nullopt;
-  const bool keeps_time = earlier && is_unchanged(when, *earlier, of.wall_now());
+  std::int64_t due = when.due;
+  bool keeps_time = false;
+  if (of.turn_trigger() == persister::trigger::start) {
+    const auto earlier = outbox.due_of_same_reminder(message);
+    keeps_time = earlier && is_unchanged(when, *earlier, of.wall_now());
+    if (keeps_time) due = *earlier;
+  }
   // Equal bytes with another schema may be unreadable for this build, so they are written again.
   if (keeps_time && outbox.has_same_schema(message)) return;
   of.will_add_rows();
   if (const auto valid = check_reminder(outbox, when, event); !valid)
     return of.refuse_turn(valid.error());
-  outbox.set_reminder(std::move(message), keeps_time ? *earlier : when.due);
+  outbox.set_reminder(std::move(message), due);
 }
 
 bool cancel_stored_reminder(persister& of, std::string_view name) {
