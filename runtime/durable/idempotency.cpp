@@ -30,7 +30,7 @@ constexpr std::ptrdiff_t max_deferrals = 1'000;
 constexpr std::uint64_t other_content = 0, any_content = 1;
 /// The `reply_expiry` of a row that has only deferrals.
 constexpr std::int64_t no_reply = 1;
-/// A key gets a further row when it is used again after its expiry, or deferrals prolong it.
+/// A key gets a further row when it is used again after its expiry, until the next sweep.
 constexpr std::uint32_t max_rows_of_key = 1'000;
 
 std::string_view as_text(std::span<const std::byte> bytes) {
@@ -188,8 +188,8 @@ bool idempotent_turn::is_from_itself() const {
   return message && message->reminder.empty() && message->from == persister_.record().substr(2);
 }
 
-/// An equal event from another sender may arrive first by the same way. It then takes the place of
-/// the deferred one, which is the repeat, so the handler runs equally often.
+/// Messages do not name their sender, so an equal event that arrives first by the same way takes
+/// the place of the deferred one.
 bool idempotent_turn::has_returned(const deferral& sent) const {
   if (sent.identity != 0 && sent.identity != as_deferral_.identity) return false;
   // If the fields cannot be compared, only a certain repeat is refused, so that no event is lost.
@@ -338,7 +338,7 @@ void idempotent_turn::store_deferrals() {
     stored_->event_names = event_schema_.names;
     stored_->is_from_itself = is_from_itself();
   }
-  // A deferral is kept for a whole lifetime. Adding two leaves a key with at most two current rows.
+  // A deferral is kept for a whole lifetime. Adding two moves the row at most once in that time.
   const bool is_prolonged = (!sent_.empty() || may_be_reminded) && stored_expiry_ < expiry_after(1);
   if (is_prolonged && stored_->reply_expiry == 0) stored_->reply_expiry = stored_expiry_;
   write(*stored_, is_prolonged ? expiry_after(2) : stored_expiry_);
@@ -369,8 +369,11 @@ std::int64_t idempotent_turn::expiry_after(std::int64_t lifetimes) const {
 void idempotent_turn::write(idempotency_record& record, std::int64_t expiry) {
   for (const deferral& sent : std::exchange(sent_, {})) add_deferral(record, sent);
   has_used_deferral_ = false;
-  stored_expiry_ = expiry;
   persister_.will_add_rows();
+  // A scan is limited in bytes, so an earlier row with a large reply would hide this one.
+  if (const std::int64_t earlier = std::exchange(stored_expiry_, expiry);
+      earlier != 0 && earlier != expiry)
+    persister_.add_row({key_at_time(prefix_, earlier), {}});
   persister_.add_row({key_at_time(prefix_, expiry), row_value(record)});
   persister_.add_row(
       {key_at_time(std::string{expiry_root}, expiry) + prefix_.substr(1), row_value(done{})});

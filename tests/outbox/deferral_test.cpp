@@ -377,3 +377,55 @@ TEST_CASE("a reminder does not take the key of a request that has not finished")
     CHECK(s.run.ask(s.splitters, payment{"a", "r"}));
   }
 }
+
+namespace {
+
+struct invoice {
+  std::string text{};
+};
+struct send_invoice {
+  static constexpr std::string_view name = "test.send_invoice";
+  std::string till{}, request{};
+  static constexpr auto key = &send_invoice::till;
+  static constexpr auto idempotency_key = &send_invoice::request;
+  using reply = invoice;
+};
+
+/// Replies with almost as much as a key's row can keep, and defers the payment three times.
+class biller : public durable<takings, send_invoice, payment, count_payments> {
+ public:
+  explicit biller(const ref<payment>* queue) : queue_(*queue) {}
+  invoice on(const send_invoice& i) {
+    deliver(*this, queue_, payment{i.till, i.request, 1});
+    return {std::string((std::size_t{512} << 10) - 16, 'x')};
+  }
+  done on(const payment& p) {
+    if (p.attempt < 3) deliver(*this, queue_, payment{p.till, p.request, p.attempt + 1});
+    else ++change().payments;
+    return {};
+  }
+  takings on(const count_payments&) const { return state(); }
+
+ private:
+  const ref<payment>& queue_;
+};
+
+}  // namespace
+
+TEST_CASE("deferrals that prolong a row are found beside the largest reply") {
+  site s;
+  ref<payment> queue;
+  keyed_ref<biller> billers;
+  s.more = [&](children& top) {
+    billers = top.keyed<biller>("billers", &queue);
+    queue = top.queue<payment>("postponed", billers);
+  };
+  s.start();
+  s.queue("postponed", site::verb::pause);
+  REQUIRE(s.run.ask(billers, send_invoice{"a", "r"}));
+  s.run.advance(1s);
+  s.queue("postponed", site::verb::resume);
+  s.run.advance(1min);
+  CHECK(s.run.ask(billers, count_payments{"a"}).value().payments == 1);
+  CHECK(s.run.ask(billers, send_invoice{"a", "r"}));
+}
