@@ -21,8 +21,10 @@ ACCOUNTS = [f"account-{n}" for n in range(6)]
 class Bank:
     """The requests that were made, and what must follow from them."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, tags: str) -> None:
+        """`tags`: each letter becomes an entry of every payment's unordered map."""
         self.cluster = cluster
+        self.tags = tags
         self.serving: list[Node] = cluster.nodes
         self.payments: list[tuple[str, dict[str, Any], str]] = []  # payer, body, first reply
         self.term = 0
@@ -55,7 +57,7 @@ class Bank:
             require(again == first, f"{node.name} answers a repeat of {body} with {again}, not {first}")
         for (i, payer), node in zip(enumerate(ACCOUNTS), itertools.cycle(self.serving)):
             body = {"request": f"p{len(self.payments)}", "to": ACCOUNTS[i - 1],
-                    "tags": {name: name for name in "cadbe"}}
+                    "tags": {name: name for name in self.tags}}
             self.payments.append((payer, body, self.post(node, payer, body)))
 
     def check_account(self, name: str, ticks_before: int) -> None:
@@ -81,7 +83,8 @@ def roll(versions: list[tuple[Path, Path]]) -> None:
     """Replaces the nodes and the store process one at a time, for each further version."""
     with Cluster("") as cluster:
         cluster.start(*versions[0])
-        bank = Bank(cluster)
+        # Release 0.3 compares a map's entries in their order, which changes between nodes.
+        bank = Bank(cluster, tags="a")
         for coppice, service in versions[1:]:
             for node in cluster.nodes:
                 bank.work()
@@ -100,7 +103,7 @@ def replace_single_process(versions: list[tuple[Path, Path]]) -> None:
     """One process is killed, and the next version opens its store."""
     with Cluster("") as cluster:
         node = cluster.nodes[0]
-        bank = Bank(cluster)
+        bank = Bank(cluster, tags="cadbe")
         bank.serving = [node]
         for _, service in versions:
             node.process.start(service, "--data", cluster.store_file,
