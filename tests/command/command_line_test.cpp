@@ -50,6 +50,7 @@ TEST_CASE("--version tells the version") {
   const auto version = tools::coppice({"--version"});
   CHECK(version.code == 0);
   CHECK(version.out.starts_with("coppice 0."));
+  CHECK(version.out != "coppice 0.1.0\n");  // what the first three releases report
   CHECK(version.out.ends_with("\n"));
 }
 
