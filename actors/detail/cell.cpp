@@ -489,7 +489,7 @@ void cell::time_turn(traced_node& x) {
 [[gnu::noinline]] void cell::call_traced_handler(traced_node* x) {
   const bool handles = !type_->forwards && !type_->proxy;
   if (handles) begin_span(x->trace, *this);
-  const trace_scope scope{handles && x->trace->is_in_trace() ? x->trace.get() : nullptr};
+  const trace_scope scope{handles && x->trace->has_context() ? x->trace.get() : nullptr};
   call_handler(x);
 }
 

@@ -7,6 +7,7 @@
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/detail/deferral_scope.hpp>
 
 namespace coppice::detail {
 
@@ -183,7 +184,7 @@ cell::relation_counts cell::relations() const noexcept {
 
 timer_key cell::arm_timer(std::string_view name, std::int64_t ms, std::int64_t period, node* event,
                           node* (*copy)(const node*)) {
-  static_cast<traced_node*>(event)->trace.end();  // a timer does not continue a trace
+  leave_trace(static_cast<traced_node*>(event)->trace);  // a timer does not continue a trace
   const tick at = deadline_in(ms);
   const timer_key key = more().timers.arm(
       name, at, copy ? std::clamp<tick>(period, 1, longest_wait.count()) : 0, event, copy);

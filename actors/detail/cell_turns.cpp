@@ -134,7 +134,7 @@ namespace {
 
 trace_span* trace_of_turn(const turn& t) noexcept {
   trace_span* const span = t.envelope ? span_of(*t.envelope) : nullptr;
-  return span && span->is_in_trace() ? span : nullptr;
+  return span && span->has_context() ? span : nullptr;
 }
 
 }  // namespace

@@ -11,7 +11,8 @@ namespace coppice::detail {
 
 namespace {
 
-constexpr std::size_t traceparent_size = 55, packed_context_size = 26;
+constexpr std::size_t traceparent_size = 55, packed_context_size = 26, deferral_size = 34;
+constexpr unsigned sampled_flag = 1, untraced_flag = 2;
 
 /// W3C Trace Context allows only lower case.
 std::optional<std::uint64_t> lower_hex_value(std::string_view text) noexcept {
@@ -68,21 +69,43 @@ std::optional<trace_context> parse_traceparent(std::string_view text) noexcept {
   return trace_context{*trace, *parent, (*flags & 1) != 0};
 }
 
+std::string deferral_text(const deferral_tag& x) {
+  if (!x) return {};
+  std::string text = hex_of(x.sender) + hex_of(x.id);
+  append_hex(text, (x.equals_request ? 1U : 0U) | (x.is_asked ? 2U : 0U), 2);
+  return text;
+}
+
+deferral_tag parse_deferral(std::string_view text) noexcept {
+  if (text.size() < deferral_size) return {};
+  const auto sender = lower_hex_value(text.substr(0, 16)),
+             id = lower_hex_value(text.substr(16, 16)), flags = lower_hex_value(text.substr(32, 2));
+  if (!sender || *sender == 0 || !id || !flags) return {};
+  return {*sender, *id, (*flags & 1) != 0, (*flags & 2) != 0};
+}
+
 std::string pack_context(const trace_context& x) {
+  const bool is_untraced = x.trace == trace_id{};
   std::string bytes;
+  if (is_untraced && !x.deferral) return bytes;
   bytes.reserve(packed_context_size);
-  for (const std::uint64_t word : {x.trace.high, x.trace.low, x.parent})
+  // Release 0.3 takes a message with the trace id 0 for malformed.
+  for (const std::uint64_t word : {x.trace.high, is_untraced ? 1 : x.trace.low, x.parent})
     append_big_endian(bytes, word);
-  bytes += x.sampled ? '\1' : '\0';
-  return bytes += static_cast<char>(x.depth);
+  bytes += static_cast<char>((x.sampled ? sampled_flag : 0) | (is_untraced ? untraced_flag : 0));
+  bytes += static_cast<char>(x.depth);
+  return bytes += deferral_text(x.deferral);
 }
 
 std::optional<trace_context> unpack_context(std::string_view bytes) noexcept {
   if (bytes.size() < packed_context_size) return std::nullopt;
   const trace_id trace{big_endian_at(bytes, 0), big_endian_at(bytes, 8)};
   if (trace == trace_id{}) return std::nullopt;
-  return trace_context{trace, big_endian_at(bytes, 16), (bytes[24] & 1) != 0,
-                       static_cast<std::uint8_t>(bytes[25])};
+  const unsigned flags = static_cast<unsigned char>(bytes[24]);
+  const deferral_tag tag = parse_deferral(bytes.substr(packed_context_size));
+  if (tag && (flags & untraced_flag) != 0) return trace_context{.deferral = tag};
+  return trace_context{trace, big_endian_at(bytes, 16), (flags & sampled_flag) != 0,
+                       static_cast<std::uint8_t>(bytes[25]), tag};
 }
 
 }  // namespace coppice::detail

@@ -17,11 +17,23 @@ struct trace_id {
 /// A trace ends after this many turns in a row, so that actors that loop do not record forever.
 inline constexpr std::uint8_t max_trace_depth = 200;
 
+/// Identifies an event that a durable actor has sent with the idempotency key of the request that
+/// it was handling. It travels with the trace context, but only up to the program's next handler.
+struct deferral_tag {
+  std::uint64_t sender = 0;  ///< a hash of its record's key; 0: there is no tag
+  std::uint64_t id = 0;
+  bool equals_request = false;
+  bool is_asked = false;  ///< each run of the handler gives it the same id
+  explicit operator bool() const noexcept { return sender != 0; }
+  bool operator==(const deferral_tag&) const = default;
+};
+
 struct trace_context {
-  trace_id trace{};
+  trace_id trace{};  ///< 0: the message is in no trace
   std::uint64_t parent = 0;  ///< the sender's span; 0: the trace begins with this message
   bool sampled = false;  ///< false: the context is passed on, and no span is recorded
   std::uint8_t depth = 0;
+  deferral_tag deferral{};
   bool operator==(const trace_context&) const = default;
 };
 
@@ -34,7 +46,12 @@ std::optional<trace_id> parse_trace_id(std::string_view text) noexcept;
 std::string to_traceparent(const trace_context& x);
 std::optional<trace_context> parse_traceparent(std::string_view text) noexcept;
 
-/// The binary form, for the wire and the store. Later releases may append bytes.
+/// A tag in hexadecimal digits, or the empty text for none. An invalid text gives none.
+std::string deferral_text(const deferral_tag& x);
+deferral_tag parse_deferral(std::string_view text) noexcept;
+
+/// The binary form, for the wire and the store; empty without a trace and a tag. Later releases may
+/// append bytes.
 std::string pack_context(const trace_context& x);
 std::optional<trace_context> unpack_context(std::string_view bytes) noexcept;
 

@@ -27,8 +27,10 @@ trace_span::trace_span(std::shared_ptr<tracer> by, const trace_context& from) no
 }
 
 trace_context trace_span::context() const noexcept {
+  const deferral_tag tag = begun ? deferral_tag{} : origin.deferral;
+  if (!is_in_trace()) return {.deferral = tag};
   const auto depth = static_cast<std::uint8_t>(origin.depth + (begun ? 1 : 0));
-  return {origin.trace, id != 0 ? id : origin.parent, origin.sampled, depth};
+  return {origin.trace, id != 0 ? id : origin.parent, origin.sampled, depth, tag};
 }
 
 void trace_span::fail(std::string_view outcome, const cause_ptr& why, const cell* at) {
@@ -63,8 +65,9 @@ void release_span(trace_span* x) noexcept {
 }
 
 trace_span* make_child_span(const trace_span& parent, const event_type& event) noexcept {
-  const trace_context from = parent.context();
-  if (!parent.is_in_trace() || from.depth >= max_trace_depth) return nullptr;
+  trace_context from = parent.context();
+  if (from.depth >= max_trace_depth) from = {.deferral = from.deferral};
+  if (from == trace_context{}) return nullptr;
   parent.children.fetch_add(1, std::memory_order_relaxed);
   auto* const x = new trace_span{parent.owner, from};
   x->record.kind = x->entry_kind = parent.begun ? span_kind::internal : parent.entry_kind;
@@ -99,10 +102,10 @@ std::optional<trace_context> current_context() noexcept {
 }
 
 std::string current_packed_context() {
-  const auto context = current_context();
-  if (!context) return {};
+  if (!current_span) return {};
+  const trace_context context = current_span->context();
   current_span->children.fetch_add(1, std::memory_order_relaxed);
-  return pack_context(*context);
+  return pack_context(context);
 }
 
 std::string current_trace_id() {

@@ -33,8 +33,9 @@ struct trace_span {
   bool is_in_trace() const noexcept {
     return origin.trace != trace_id{} && children.load(std::memory_order_relaxed) < max_children;
   }
+  bool has_context() const noexcept { return is_in_trace() || origin.deferral; }
   /// The context for the messages that are sent in this span. A span that has not begun passes on
-  /// its own origin, so groups and unsampled traces add no level.
+  /// its own origin with its tag, so groups and unsampled traces add no level.
   trace_context context() const noexcept;
   /// The first failure counts. `outcome` must be a literal.
   void fail(std::string_view outcome, const cause_ptr& why, const cell* at = nullptr);
@@ -65,7 +66,8 @@ void begin_span(owned_span& x, const cell& at);
 
 /// The context for a message that leaves the process now; nothing: there is no trace.
 std::optional<trace_context> current_context() noexcept;
-/// The same in its two encodings; empty: there is no trace. A stored one counts as a child.
+/// The same in its two encodings; empty: there is none. A stored one counts as a child, and also
+/// holds the outgoing tag.
 std::string current_packed_context();
 std::string current_traceparent();
 /// In hexadecimal digits; empty: there is no trace.

@@ -43,7 +43,7 @@ bool tracer::admit_forced() noexcept {
 }
 
 owned_span tracer::enter(const std::optional<trace_context>& caller, span_kind kind) {
-  if (!caller) return resume(std::nullopt, kind);
+  if (!caller || caller->trace == trace_id{}) return resume(caller, kind);
   trace_context from = *caller;
   from.sampled = draw_sample() || (caller->sampled && admit_forced());
   if (caller->sampled && !from.sampled) from.parent = new_id();  // W3C Trace Context, 3.4
@@ -51,9 +51,12 @@ owned_span tracer::enter(const std::optional<trace_context>& caller, span_kind k
 }
 
 owned_span tracer::resume(const std::optional<trace_context>& sender, span_kind kind) {
-  if (!sender && !draw_sample()) return {};
-  owned_span x{new trace_span{shared_from_this(),
-                              sender ? *sender : trace_context{{new_id(), new_id()}, 0, true}}};
+  trace_context from = sender.value_or(trace_context{});
+  if (from.trace == trace_id{}) {
+    if (draw_sample()) from = {{new_id(), new_id()}, 0, true, 0, from.deferral};
+    else if (!from.deferral) return {};
+  }
+  owned_span x{new trace_span{shared_from_this(), from}};
   x->entry_kind = x->record.kind = kind;
   return x;
 }

@@ -35,7 +35,7 @@ class tracer : public std::enable_shared_from_this<tracer> {
   /// For a message from outside the cluster, whose `caller` is not trusted. Null: the message has
   /// no context and is not sampled.
   owned_span enter(const std::optional<trace_context>& caller, span_kind kind);
-  /// For a message from the cluster, whose sender has decided. Without a context, it is sampled
+  /// For a message from the cluster, whose sender has decided. Without a trace, it is sampled
   /// like a new one.
   owned_span resume(const std::optional<trace_context>& sender, span_kind kind);
   /// For `coppice_turn_seconds` only.

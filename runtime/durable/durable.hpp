@@ -51,12 +51,15 @@ class [[nodiscard]] durable_ask {
   /// `f` runs.
   template <class F>
   void then(F f) && {
-    std::move(asked_).then([by = by_, f = std::move(f)](result<reply> answer) mutable {
-      if (by->in_turn()) return f(std::move(answer));
-      by->begin(false);
+    auto in_turn = [by = by_, of = by_->keyed(), f = std::move(f)](result<reply> answer) mutable {
+      const bool is_own_turn = !by->in_turn();
+      if (is_own_turn) by->begin(false);
+      std::swap(by->keyed(), of);
       f(std::move(answer));
-      by->end(nullptr);
-    });
+      std::swap(by->keyed(), of);
+      if (is_own_turn) by->end(nullptr);
+    };
+    std::move(asked_).then(std::move(in_turn));
   }
 
  private:
@@ -143,7 +146,7 @@ class durable : public actor<Es...> {
     detail::cell* const x = detail_ref::get(to);
     if (!x) return actor_base::send(to, std::move(event));
     if (x->type().durable) keeper_.hint_at_deliver(*x);
-    detail::note_sent_event(keeper_, x, event);
+    [[maybe_unused]] const auto tagged = detail::tag_if_deferred(keeper_, event);
     keeper_.defer(new detail::deferred_send{detail::cell_ptr{x},
                                             new detail::event_node<E>(std::move(event))});
   }
@@ -157,7 +160,8 @@ class durable : public actor<Es...> {
   template <class E, class... Rs>
   durable_ask<E> ask(const ref<Rs...>& to, E event, milliseconds deadline) {
     detail::check_accepts<ref<Rs...>, E>();
-    if (to) detail::note_sent_event(keeper_, detail_ref::get(to), event, detail::sent_by::ask);
+    [[maybe_unused]] const auto tagged =
+        detail::tag_if_deferred(keeper_, event, detail::leaves::at_once);
     return durable_ask<E>{keeper_, detail_ref::get(to), std::move(event), deadline.count()};
   }
   /// See `actor::send_after`. A request that its handler postpones in this way is not a repeat.
@@ -167,7 +171,7 @@ class durable : public actor<Es...> {
   }
   template <class E>
   detail::timer_key send_after(std::string_view name, milliseconds delay, E event) {
-    detail::note_sent_event(keeper_, nullptr, event);
+    [[maybe_unused]] const auto tagged = detail::tag_if_deferred(keeper_, event);
     return actor<Es...>::send_after(name, delay, std::move(event));
   }
 

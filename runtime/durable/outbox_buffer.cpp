@@ -82,12 +82,11 @@ bool outbox_buffer::has_same_schema(const stored_message& x) const {
   return found != ledger_.reminders.end() && found->second.schema == schema_hash_of(x);
 }
 
-void outbox_buffer::set_reminder(stored_message x, std::int64_t due) {
-  has_set_reminder = true;
+void outbox_buffer::set_reminder(stored_message x, std::int64_t due, std::string context) {
   reminder_count_ += !has_reminder(x.reminder);
   turn_bytes_ += x.fields.size() + outbox_overhead;
   std::optional<new_reminder>& slot = turn_reminders_[x.reminder];
-  slot = new_reminder{std::move(x), due};
+  slot = new_reminder{std::move(x), due, std::move(context)};
 }
 
 void outbox_buffer::cancel_reminder(std::string_view name) {
@@ -161,8 +160,9 @@ void outbox_buffer::stage_reminder(const std::string& name, std::optional<new_re
   x->message.nonce = next_counter(now);
   ledger_.reminders[name] = {x->due, x->message.nonce, fingerprint_of(x->message),
                              schema_hash_of(x->message)};
-  staged_.rows.push_back({reminder_key(group, x->due, x->message.nonce, sender_),
-                          row_value(outbox_row{.messages = {{0, row_value(x->message)}}})});
+  staged_.rows.push_back(
+      {reminder_key(group, x->due, x->message.nonce, sender_),
+       row_value(outbox_row{.messages = {{0, row_value(x->message), x->context}}})});
   earliest_due_ = earliest_due_ == 0 ? x->due : std::min(earliest_due_, x->due);
 }
 

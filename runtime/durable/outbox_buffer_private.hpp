@@ -18,8 +18,6 @@
 
 namespace coppice::detail {
 
-class idempotent_turn;
-
 /// An inbox has this many partitions. It is part of the stored keys, so it must never change.
 inline constexpr std::uint32_t inbox_partitions = 8;
 /// The partition of an inbox that takes reminders, and no messages.
@@ -64,8 +62,8 @@ class outbox_buffer {
 
   // The current turn.
   void add(outgoing_message x);
-  /// Replaces the reminder with the name `x.reminder`.
-  void set_reminder(stored_message x, std::int64_t due);
+  /// Replaces the reminder with the name `x.reminder`. `context`: see `pack_context`.
+  void set_reminder(stored_message x, std::int64_t due, std::string context = {});
   void cancel_reminder(std::string_view name);
   void cancel_all_reminders();
   /// The handler of `fired` has succeeded. Unless the turn has replaced or cancelled it, removes
@@ -89,15 +87,14 @@ class outbox_buffer {
   std::size_t staged_bytes() const noexcept { return staged_bytes_; }
   /// The rows of all staged turns. Updates the ledger, so it precedes the encoding of the record.
   commit take(std::uint64_t now);
-
-  /// The current turn, if its request has an idempotency key; it records the events that it defers.
-  idempotent_turn* keyed_turn = nullptr;
-  bool has_set_reminder = false;  ///< since `keyed_turn` began
+  /// A number that no other committed turn of this actor has had. `now`: as for `stage_turn`.
+  std::uint64_t next_counter(std::uint64_t now) noexcept;
 
  private:
   struct new_reminder {
     stored_message message;
     std::int64_t due;
+    std::string context;
   };
   struct open_row {
     rows_written notice;
@@ -105,7 +102,6 @@ class outbox_buffer {
     std::size_t bytes = 0;
   };
 
-  std::uint64_t next_counter(std::uint64_t now) noexcept;
   void stage_message(outgoing_message&& x, std::uint64_t now);
   void stage_reminder(const std::string& name, std::optional<new_reminder>&& x, std::uint64_t now);
   void close(const std::string& prefix, open_row& x, std::uint64_t now);

@@ -76,6 +76,8 @@ std::uint64_t persister::counter_floor() {
   return now;
 }
 
+std::uint64_t persister::unique_number() { return outbox().next_counter(counter_floor()); }
+
 void persister::stage_outbox() {
   if (!outbox_->has_turn_changes()) return;
   outbox_->stage_turn(counter_floor());

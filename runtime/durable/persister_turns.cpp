@@ -3,7 +3,6 @@
 #include <coppice/runtime/durable/detail/persister.hpp>
 
 #include <coppice/actors/log.hpp>
-#include <coppice/runtime/durable/detail/idempotency.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -198,7 +197,6 @@ task<> persister::save() {
     here_.expect(never, 0);
     co_await never;
   }
-  if (outbox_ && outbox().keyed_turn) outbox().keyed_turn->store_deferrals();
   detect_changes();
   watch_state();
   stage_turn(nullptr);

@@ -39,8 +39,8 @@ void deliver(durable<State, Es...>& from, const ref<Rs...>& to, const E& event) 
                 "std::string_view name`");
   if constexpr (replies_done && has_name) {
     detail::persister& sender = detail::durable_turns::persister_of(from);
+    [[maybe_unused]] const auto tagged = detail::tag_if_deferred(sender, event);
     detail::deliver_encoded(sender, detail_ref::get(to), detail::encoded_event::of(event));
-    detail::note_sent_event(sender, detail_ref::get(to), event, detail::sent_by::deliver);
   }
 }
 

@@ -3,6 +3,7 @@
 #include <coppice/runtime/queue/partition_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/deferral_scope.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/admission_private.hpp>
@@ -113,6 +114,7 @@ result<done> partition::admit(std::uint32_t key, std::optional<stored_schema> ot
     return refuse(error{errc::limit, "the queue is full: '" + limiter_->spec.id +
                                          "' has reached its `capacity` (`most`) of " +
                                          std::to_string(limiter_->spec.most) + " messages"});
+  const deferral_scope forwarded;
   append(key, other ? schemas_.number_of(*other) : schemas_.own_number(), body,
          current_packed_context());
   watch_quota();

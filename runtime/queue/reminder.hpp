@@ -31,8 +31,11 @@ void remind(durable<State, Es...>& actor, const reminder_time& when, const E& ev
   static_assert(storable_event<E> || !is_own || !has_name,
                 "coppice: nobody gets the reply to a reminder: its event must have no reply, or "
                 "`using reply = coppice::done;`");
-  if constexpr (is_own && storable_event<E>)
-    set_reminder(durable_turns::persister_of(actor), when, encoded_event::of(event));
+  if constexpr (is_own && storable_event<E>) {
+    persister& of = durable_turns::persister_of(actor);
+    [[maybe_unused]] const auto tagged = tag_if_deferred(of, event);
+    set_reminder(of, when, encoded_event::of(event));
+  }
 }
 
 }  // namespace detail

@@ -237,13 +237,16 @@ void proxy::put_event(draft& to, const node& x, const way_for& w) const {
 
 /// A request gets a span here, which includes the network.
 std::optional<detail::trace_context> proxy::trace_for_peer(detail::traced_node& x) const {
-  if (!x.trace || !x.trace->is_in_trace()) [[likely]]
+  if (!x.trace || !x.trace->has_context()) [[likely]]
     return std::nullopt;
   if (x.type->kind == node_kind::request) {
     detail::begin_span(x.trace, *cell_);
     x.trace->record.kind = detail::span_kind::client;
   }
-  return with_->takes_traces() ? std::optional{x.trace->context()} : std::nullopt;
+  if (!with_->takes_traces()) return std::nullopt;
+  detail::trace_context context = x.trace->context();
+  context.deferral = x.trace->origin.deferral;
+  return context;
 }
 
 bool proxy::forward_event(node* x) {
@@ -306,7 +309,7 @@ bool proxy::forward_event(node* x) {
     return true;
   }
   auto outcome = to.ok() ? try_send(to.bytes()) : outlet::outcome::too_large;
-  if (outcome == outlet::outcome::too_large && to.ok() && context)
+  if (outcome == outlet::outcome::too_large && to.ok() && context && !context->deferral)
     outcome = try_send(to.bytes_without_trace());
   if (outcome == outlet::outcome::taken) {
     auto& counted = asks ? at_->peer->counts.asks_sent : at_->peer->counts.events_sent;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/guard/dispatcher_private.hpp>
 
+#include <coppice/actors/detail/deferral_scope.hpp>
 #include <coppice/actors/log.hpp>
 
 #include <algorithm>
@@ -71,6 +72,7 @@ void guard::dispatcher::ask(guarded_ask& x) {
   x.complete = false;
   x.asked = here().now();
   const trace_scope scope{x.what->trace};
+  const deferral_scope forwarded;
   request* const event = x.type.copy(*x.what);
   if (!event) {
     record_outcome(x, false, name(errc::failed));

@@ -96,7 +96,7 @@ TEST_CASE("a message's names, trace context and enqueue time pass through Rabbit
   const std::string names{"\0\xff", 2};
   broker->attach_names(names);
   REQUIRE(broker->open(1));
-  REQUIRE(broker->publish(1, "body", {"00-trace", 1'700'000'000'123, {}, "shop.job"}));
+  REQUIRE(broker->publish(1, "body", {"00-trace", 1'700'000'000'123, {}, "shop.job", "tag"}));
   std::vector<coppice::detail::event_broker::taken> taken;
   const auto deadline = std::chrono::steady_clock::now() + 60s;
   while (taken.empty() && std::chrono::steady_clock::now() < deadline)
@@ -105,6 +105,7 @@ TEST_CASE("a message's names, trace context and enqueue time pass through Rabbit
   CHECK(taken[0].body == "body");
   CHECK(taken[0].names == names);
   CHECK(taken[0].with.event == "shop.job");
+  CHECK(taken[0].with.deferral == "tag");
   CHECK(taken[0].with.traceparent == "00-trace");
   CHECK(taken[0].with.enqueued_ms == 1'700'000'000'123);
 }

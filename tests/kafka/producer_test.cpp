@@ -13,7 +13,11 @@ TEST_CASE("a record keeps its key, value, headers and timestamp, and empty is no
   const std::int64_t now = std::chrono::system_clock::now().time_since_epoch() / 1ms - 5'000;
   const std::string names{"\0\xff", 2};
   c.broker->attach_names(names);
-  c.publish("first", {.traceparent = "00-ab-cd-01", .enqueued_ms = now, .key = "k", .event = "e"});
+  c.publish("first", {.traceparent = "00-ab-cd-01",
+                      .enqueued_ms = now,
+                      .key = "k",
+                      .event = "e",
+                      .deferral = "tag"});
   c.publish("", {.key = ""});
   c.publish("no key");
   REQUIRE(c.flush().empty());
@@ -23,6 +27,7 @@ TEST_CASE("a record keeps its key, value, headers and timestamp, and empty is no
   CHECK(c.records[0].names == names);
   CHECK(c.records[0].with.key == "k");
   CHECK(c.records[0].with.event == "e");
+  CHECK(c.records[0].with.deferral == "tag");
   CHECK(c.records[0].with.traceparent == "00-ab-cd-01");
   CHECK(c.records[0].with.enqueued_ms == now);
   CHECK(c.records[1].value == "");

@@ -138,7 +138,7 @@ TEST_CASE("a deferred event answers its request's retry, whatever the order of a
   CHECK(s.script.applied == 1);
 }
 
-TEST_CASE("parts and the unchanged request all run, in a full list and across builds") {
+TEST_CASE("parts and the unchanged request all run across builds") {
   for (const int parts : {10, 1'000}) {
     INFO(parts);
     shop_site s{{.parts = parts, .parts_per_build = 4}};
@@ -153,14 +153,14 @@ TEST_CASE("parts and the unchanged request all run, in a full list and across bu
   }
 }
 
-TEST_CASE("a repeat that a new build cannot recognise does not displace the deferred event") {
+TEST_CASE("a new build tells a queued repeat from the deferred event") {
   shop_site s{{.stage_step = 1}};
   const ref<purchase_v1> shops = s.deploy<purchase_v1>(false);
   REQUIRE(s.run.ask(std::get<ref<purchase_v1>>(s.queues), purchase_v1{}));
   REQUIRE(s.run.ask(shops, purchase_v1{}));
   s.deploy<purchase<stage_appended>>(true);
   s.run.advance(10s);
-  CHECK(s.script.applied == 2);
+  CHECK(s.script.applied == 1);
 }
 
 TEST_CASE("the unchanged request runs after a new build has answered its retry") {
@@ -184,7 +184,7 @@ TEST_CASE("the redelivery of a failed request does not displace the equal event 
   CHECK(s.script.applied == 5);  // the redelivery, the parts and the unchanged request
 }
 
-TEST_CASE("events of a newer build do not use up the deferrals of the build that has replaced it") {
+TEST_CASE("deferred events that an older build cannot tell apart all run") {
   shop_site s{{.deferrals = 1, .copies = 3}};
   REQUIRE(s.run.ask(s.deploy<purchase_appended>(false), purchase_appended{}));
   s.script = {.deferrals = 1, .parts_per_build = 2};  // the older build defers the first again

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A handler may postpone its own request, although the request's idempotency key is then in use.
 #include "bank.hpp"
+#include "trace/spans.hpp"
 
 #include <coppice/actors/retry.hpp>
 #include <coppice/runtime/durable/commit.hpp>
+#include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 using namespace bank;
@@ -43,13 +45,17 @@ enum class detour {
   send_to_self,
   ask_queue,
   ask_own_group,
-  poll_then_queue
+  poll_then_queue,
+  continuation,
+  guard,
+  volatile_topic
 };
 constexpr detour stored_detours[] = {detour::reminder, detour::own_group, detour::queue,
                                      detour::topic};
-constexpr detour all_detours[] = {detour::reminder,  detour::own_group,    detour::queue,
-                                  detour::topic,     detour::timer,        detour::send_to_self,
-                                  detour::ask_queue, detour::ask_own_group};
+constexpr detour all_detours[] = {detour::reminder,  detour::own_group,     detour::queue,
+                                  detour::topic,     detour::timer,         detour::send_to_self,
+                                  detour::ask_queue, detour::ask_own_group, detour::continuation,
+                                  detour::guard,     detour::volatile_topic};
 
 struct till_script {
   detour by = detour::reminder;
@@ -57,7 +63,7 @@ struct till_script {
   int failures = 0;  ///< the runs after those fail
   bool counts_attempts = false, is_audited = false;
   int runs = 0;
-  ref<payment> queue{}, topic{}, audit_queue{}, audit_topic{};
+  ref<payment> queue{}, topic{}, audit_queue{}, audit_topic{}, guarded{}, volatile_topic{};
 };
 
 class till : public durable<takings, payment, resume_payment, count_payments> {
@@ -95,6 +101,12 @@ class till : public durable<takings, payment, resume_payment, count_payments> {
       case detour::poll_then_queue:
         if (!cancel_reminder(*this, "poll")) return remind_every(*this, "poll", 1s, p);
         return deliver(*this, script_.queue, p);
+      case detour::continuation:
+        return ask(self(), count_payments{p.till}, 1min).then([this, p](const result<takings>&) {
+          deliver(*this, script_.queue, p);
+        });
+      case detour::guard: return send(script_.guarded, p);
+      case detour::volatile_topic: return deliver(*this, script_.volatile_topic, p);
       case detour::timer: return void(send_after(1s, p));
       case detour::send_to_self: return send(self(), p);
       case detour::ask_own_group:
@@ -120,6 +132,9 @@ struct till_site : site {
       script.topic = top.topic<payment>("payments");
       script.audit_queue = top.queue<payment>("audit", auditor);
       script.audit_topic = top.topic<payment>("audits");
+      script.guarded = top.guard("guard", top.queue<payment>("outer", script.queue));
+      script.volatile_topic = top.topic<payment>("live");
+      top.subscribe_volatile("listener", script.volatile_topic, tills);
       top.subscribe("first", script.topic, tills);
       top.subscribe("second", script.topic, tills);
       top.subscribe("audited", script.audit_topic, auditor);
@@ -212,6 +227,38 @@ TEST_CASE("a request that a periodic reminder passes on to a queue runs its hand
   REQUIRE(s.run.ask(s.tills, payment{"a", "1"}));
   s.run.advance(10s);
   CHECK(s.run.ask(s.tills, count_payments{"a"}).value().payments == 1);
+}
+
+TEST_CASE("a request can be deferred more often than a trace can be deep") {
+  till_site s{{.by = detour::queue, .deferrals = 300}};
+  const auto seen = traced::record(s.run.system(), 1);
+  REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
+  CHECK(s.payments() == 1);
+}
+
+TEST_CASE("a deferred event outlives its key, and its row expires") {
+  till_site s{{.by = detour::queue, .deferrals = 1, .counts_attempts = true}};
+  s.queue("postponed", site::verb::pause);
+  REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
+  s.run.advance(25h);
+  REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
+  s.queue("postponed", site::verb::resume);
+  CHECK(s.payments() == 2);
+  s.run.advance(25h);
+  CHECK(s.rows("i/") == 0);
+}
+
+TEST_CASE("an event without a tag runs if its key's row lists it") {
+  till_site s{{}};
+  REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
+  const auto [key, stored] = *s.store.records().all().lower_bound("i/");
+  detail::idempotency_record row;
+  REQUIRE(detail::read_value(stored.value, row));
+  row.deferrals.push_back({"postponed"});
+  s.store.records().write(store::change{"x", 0, {}, false, {{key, detail::row_value(row)}}});
+  REQUIRE(s.run.ask(s.script.queue, payment{"a", "r", 1}));
+  CHECK(s.run.ask(s.tills, payment{"a", "r"}));
+  CHECK(s.payments() == 2);
 }
 
 TEST_CASE("a one-way repeat does not take the place of a delivered event") {
@@ -355,7 +402,7 @@ TEST_CASE("a deferred event answers the retry of an equal request that has faile
   CHECK(s.payments() == 1);
 }
 
-TEST_CASE("a request can be deferred in more parts than its row can list") {
+TEST_CASE("a request can be deferred in more parts than a span can have children") {
   splitter_site s{{.deferrals = 1'200, .counts_attempts = true}};
   s.queue("postponed", site::verb::pause);
   for (int i = 0; i < 2; ++i) REQUIRE(s.run.ask(s.script.queue, payment{"a", "r"}));
@@ -412,7 +459,7 @@ class biller : public durable<takings, send_invoice, payment, count_payments> {
 
 }  // namespace
 
-TEST_CASE("deferrals that prolong a row are found beside the largest reply") {
+TEST_CASE("deferred events run beside the largest reply") {
   site s;
   ref<payment> queue;
   keyed_ref<biller> billers;

@@ -216,14 +216,14 @@ TEST_CASE("the row for an idempotency key is read with its deferred events") {
   REQUIRE(detail::read_value(golden_key_row("with-deferral"), row));
   CHECK(row.is_from_itself);
   REQUIRE(row.deferrals.size() == 1);
-  const detail::deferral& sent = row.deferrals.front();
+  const detail::listed_deferral& sent = row.deferrals.front();
   CHECK(sent.receiver == "q");
   CHECK((sent.identity == 1 && sent.shape == 2 && sent.content == 3 && sent.is_on_broker));
   CHECK((sent.further == 0 && row.reply_expiry == 0));
 
   REQUIRE(detail::read_value(golden_key_row("with-counted-deferral"), row));
   REQUIRE(row.deferrals.size() == 1);
-  CHECK(row.deferrals.front().means == detail::sent_by::deliver);
+  CHECK(row.deferrals.front().means == 2);
   CHECK((row.deferrals.front().further == 4 && row.reply_expiry == 5));
   CHECK(detail::row_value(row) == golden_key_row("with-counted-deferral"));
 }

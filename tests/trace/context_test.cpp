@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "spans.hpp"
 
+#include <coppice/actors/detail/hex_private.hpp>
 #include <coppice/actors/testing/executor.hpp>
 
+#include <fstream>
 #include <random>
 
 using namespace coppice::detail;
@@ -49,6 +51,19 @@ TEST_CASE("the binary form of a context is fixed, and may grow") {
   CHECK((unpack_context(bytes + "later") == context));
   CHECK_FALSE(unpack_context(bytes.substr(0, 25)));
   CHECK_FALSE(unpack_context(std::string(26, '\0')));
+}
+
+TEST_CASE("the stored form of a deferral tag is fixed, and release 0.3 accepts it") {
+  std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/deferral-tag.txt"};
+  std::string golden, digits;
+  REQUIRE(static_cast<bool>(file >> golden >> golden));
+  const trace_context context{.deferral = {0xab, 0xcd, true, true}};
+  const std::string bytes = pack_context(context);
+  for (const char c : bytes) append_hex(digits, static_cast<unsigned char>(c), 2);
+  CHECK(digits == golden);
+  CHECK((unpack_context(bytes + "later") == context));
+  CHECK(unpack_context(bytes.substr(0, 26)));
+  CHECK_FALSE(parse_deferral(std::string(34, 'x')));
 }
 
 TEST_CASE("callers can force only 100 traces per second, and the rest keep their trace id") {

@@ -105,7 +105,7 @@ struct durable_turns {
         requires { object.on(event); },
         "coppice: a durable actor needs a public `on(const E&)` for each event, which replies with "
         "its return value, because the event may be handled again");
-    using returned = decltype(run(object, event, true));
+    using returned = decltype(run(object, event));
     persister& k = object.keeper_;
     if (!k.is_readable()) [[unlikely]]
       return k.refuse_unreadable(x);
@@ -124,7 +124,7 @@ struct durable_turns {
     if (asked_for && k.intercept(static_cast<request*>(x))) return dispatch_result::kept;
     k.begin(is_task<returned>, persister::trigger::event);
     if constexpr (is_task<returned>) {
-      auto t = run(object, event, asked_for);
+      auto t = run(object, event);
       return here.begin_turn(t.release(), x, &finish<T, E, typename task_value<returned>::type>);
     } else if constexpr (std::is_void_v<returned>) {
       object.on(event);
@@ -150,24 +150,24 @@ struct durable_turns {
 
   /// Calls the handler. Queues and topics leave idempotency keys to their consumers.
   template <class T, class E>
-  static auto run(T& object, const E& event, [[maybe_unused]] bool is_asked) {
+  static auto run(T& object, const E& event) {
     if constexpr (has_idempotency_key<E> && !allows_stale_read<E>() && !is_queue_partition<T> &&
                   !is_topic_partition<T>) {
       static_assert(request_event<E>,
                     "coppice: an event with an idempotency key must be a request: give it a `using "
                     "reply = coppice::done;`");
-      return itself().run_once(object, event, is_asked);
+      return itself().run_once(object, event);
     } else {
       return object.on(event);
     }
   }
 
   template <class T, class E>
-  task<result<typename E::reply>> run_once(T& object, const E& event, bool is_asked) const {
+  task<result<typename E::reply>> run_once(T& object, const E& event) const {
     using reply = typename E::reply;
     persister& k = object.keeper_;
-    idempotent_turn once{k, event, is_asked};
-    if (auto question = once.question()) {
+    idempotent_turn once{k, event};
+    while (auto question = once.question()) {
       auto asked = object.actor_base::ask(k.store_address(), std::move(*question), longest_wait);
       const auto found = co_await asked;
       once.take(found.value());
@@ -224,7 +224,7 @@ struct durable_turns {
 
   template <class T, class E>
   static void run_stored(T& object, const E& event, stored_request* x, cell& here) {
-    using returned = decltype(run(object, event, true));
+    using returned = decltype(run(object, event));
     persister& k = object.keeper_;
     k.begin(is_task<returned>, persister::trigger::event);
     if constexpr (is_task<returned>) {
@@ -247,7 +247,7 @@ struct durable_turns {
   task<result<done>> await_stored(T& object, const E& event) const {
     result<done> outcome = done{};
     try {
-      auto own = run(object, event, true);
+      auto own = run(object, event);
       if constexpr (request_event<E>) {
         auto returned = co_await own;
         outcome = std::move(returned);

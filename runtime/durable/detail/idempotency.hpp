@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/deferral_scope.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
@@ -50,7 +51,6 @@ struct idempotent_event {
         own(schema_of<E>()),
         idempotency_key(idempotency_key_text(event.*E::idempotency_key)) {
     if (idempotency_key.empty()) return;
-    if constexpr (keyed_event<E>) key = key_of(event);
     writer to{fields};
     encode(to, event);
     failure = to.failure();
@@ -59,24 +59,16 @@ struct idempotent_event {
   const event_type& type;
   const schema& own;
   std::string idempotency_key;  ///< empty: it has none, and the members below are not filled
-  std::string key;
   std::vector<std::byte> fields;
   const char* failure = nullptr;  ///< why it cannot be encoded, or null
 };
 
-/// How a handler has sent an event. Stored: values are appended.
-enum class sent_by : std::uint8_t { send, ask, deliver };
-
-/// An event that a handler has sent with the idempotency key of its own request. If it comes back
-/// from that receiver, the handler has deferred it, so it is not a repeat. Stored: fields are
-/// appended.
-struct deferral {
-  std::string receiver{};  ///< the id of a queue, a topic or the actor's own group
-  /// Hashes of the event's name, of its shape, and of its fields. If the shape differs,
-  /// any fields match.
-  std::uint64_t identity = 0, shape = 0, content = 0;
+/// A deferred event without a tag, as early builds of release 0.4 listed it in its key's row.
+struct listed_deferral {
+  std::string receiver{};
+  std::uint64_t identity = 0, shape = 0, content = 0;  ///< hashes of its name, schema and fields
   bool is_on_broker = false;
-  sent_by means = sent_by::send;
+  std::uint8_t means = 0;
   std::uint64_t further = 0;  ///< how many equal events were sent besides
 };
 
@@ -90,18 +82,17 @@ struct idempotency_record {
   /// The schemas of the event and of the reply; empty: the writer recorded none.
   std::string event_shape{}, event_names{}, reply_shape{}, reply_names{};
   bool is_from_itself = false;  ///< the actor has delivered the request to itself
-  std::vector<deferral> deferrals{};  ///< those that have not come back, oldest first
-  /// When the reply expires, if the deferrals keep the row for longer; 0: with the row.
-  std::int64_t reply_expiry = 0;
+  // Only early builds of release 0.4 have set these two.
+  std::vector<listed_deferral> deferrals{};
+  std::int64_t reply_expiry = 0;  ///< 0: the reply expires with the row
 };
 
 /// One turn of a request with an idempotency key.
 class idempotent_turn {
  public:
-  /// `is_asked`: the sender waits for a reply.
   template <has_idempotency_key E>
-  idempotent_turn(persister& of, const E& event, bool is_asked)
-      : idempotent_turn(of, idempotent_event{event}, schema_of<typename E::reply>(), is_asked) {
+  idempotent_turn(persister& of, const E& event)
+      : idempotent_turn(of, idempotent_event{event}, schema_of<typename E::reply>()) {
     static_assert(encodable<E> && encodable<typename E::reply>,
                   "coppice: a request with an idempotency key is stored with its reply, but a "
                   "field cannot be: see docs/internals/codec.md for what can");
@@ -110,12 +101,12 @@ class idempotent_turn {
   idempotent_turn(const idempotent_turn&) = delete;
   idempotent_turn& operator=(const idempotent_turn&) = delete;
 
-  /// The read that has to precede the handler, if any. Its result goes to `take`.
+  /// The next read that has to precede the handler, if any. Its result goes to `take`.
   std::optional<store::look> question() const;
   void take(const store::record& found);
 
   /// Whether the handler is to run. Otherwise the reply is `stored_reply`.
-  bool is_new() const noexcept { return !has_reply_ || is_deferred_; }
+  bool is_new() const noexcept { return !stored_; }
   template <class R>
   result<R> stored_reply() const {
     if (std::optional<error> why = stored_error()) return std::move(*why);
@@ -128,9 +119,7 @@ class idempotent_turn {
   /// Adds the handler's outcome to the turn.
   template <class R>
   void remember(const result<R>& outcome) {
-    if (key_.empty()) return;
-    if (is_deferred_) use_up_deferral(static_cast<bool>(outcome));
-    if (is_deferred_ && !completes_request()) return store_deferrals();
+    if (unanswered_.empty()) return;
     if (!outcome) return remember_error(outcome.error());
     std::vector<std::byte> bytes;
     writer to{bytes};
@@ -138,59 +127,55 @@ class idempotent_turn {
     remember_reply(bytes, to.ok());
   }
 
-  /// Adds the deferrals so far to the turn, so that they are committed with their events.
-  void store_deferrals();
-
-  /// See `note_sent_event`.
-  static void note_sent(persister& from, const cell* to, sent_by means,
-                        const idempotent_event& event);
-
  private:
   /// A handler has built the reply before, so this only bounds the effect of a damaged row.
   static constexpr std::size_t max_reply_memory = std::size_t{1} << 30;
 
-  idempotent_turn(persister& of, const idempotent_event& event, const schema& reply, bool is_asked);
-  void take_row(const store::piece& row);
-  bool is_periodic() const;
+  idempotent_turn(persister& of, const idempotent_event& event, const schema& reply);
+  void look_up(std::string prefix);
+  void take_row(const store::piece* row);
+  void take_request_row(std::int64_t expiry);
+  void look_up_deferred();
   bool is_from_itself() const;
-  bool has_returned(const deferral& sent) const;
   void check_content();
   void refuse(const error& why);
   std::optional<error> stored_error() const;
   static error unreadable_reply(const std::string& why);
   void remember_reply(std::span<const std::byte> bytes, bool is_encoded);
   void remember_error(const error& why);
-  void use_up_deferral(bool has_succeeded);
-  bool completes_request() const;
-  void write_new(errc code, std::string reply, std::uint8_t kind = 0);
-  std::int64_t expiry_after(std::int64_t lifetimes) const;
-  void write(idempotency_record& record, std::int64_t expiry);
+  void write(errc code, std::string reply, std::uint8_t kind = 0);
+
+  /// A row that is to get this turn's reply.
+  struct missing_row {
+    std::string prefix;
+    std::int64_t expiry = 0;  ///< 0: after the group's `idempotency_ttl`
+  };
 
   persister& persister_;
   const schema &event_schema_, &reply_schema_;
-  const bool is_asked_;
-  std::string key_;  ///< empty: the request has none
-  std::string prefix_, from_, to_;  ///< of the key's rows; the range of those that have not expired
+  std::string key_;
+  std::string request_prefix_;  ///< of the rows for the caller's request
   std::vector<std::uint64_t> fingerprint_, canonical_;
-  deferral as_deferral_;  ///< this turn's event, without a receiver
+  deferral_tag tag_;  ///< empty: this actor has not deferred the event
+  std::string reading_;  ///< the prefix of the rows to read next; empty: there are none
+  std::int64_t request_expiry_ = 0;  ///< 0: the request has no row
   std::optional<idempotency_record> stored_;
-  std::int64_t stored_expiry_ = 0;
-  bool has_reply_ = false;  ///< `stored_` has a reply that has not expired
-  bool is_deferred_ = false;  ///< this event is neither a repeat nor a new request
-  bool is_listed_ = false;  ///< this event is among the row's deferrals
-  bool has_used_deferral_ = false;  ///< and that is not yet written
-  std::vector<deferral> sent_;  ///< by this turn, and not yet written
+  std::vector<missing_row> unanswered_;
 };
 
-/// To be called for each event that a durable actor sends, so that it is not taken for a repeat if
-/// it comes back. A null `to` is the actor itself.
+/// When an event leaves its sender.
+enum class leaves : std::uint8_t { with_commit, at_once };
+
+deferral_scope tag_deferred_event(persister& from, const idempotent_event& event, leaves when);
+
+/// A durable actor keeps the result while it sends `event`, so that the event is not taken for a
+/// repeat if it comes back.
 template <class E>
-void note_sent_event([[maybe_unused]] persister& from, [[maybe_unused]] const cell* to,
-                     [[maybe_unused]] const E& event,
-                     [[maybe_unused]] sent_by means = sent_by::send) {
-  if constexpr (has_idempotency_key<E>)
-    if constexpr (encodable<E>)
-      idempotent_turn::note_sent(from, to, means, idempotent_event{event});
+auto tag_if_deferred([[maybe_unused]] persister& from, [[maybe_unused]] const E& event,
+                     [[maybe_unused]] leaves when = leaves::with_commit) {
+  if constexpr (requires { requires has_idempotency_key<E> && encodable<E>; })
+    return tag_deferred_event(from, idempotent_event{event}, when);
+  else return nullptr;
 }
 
 /// The scan for expired keys, and the changes that delete what it has found. Any node may apply

@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/durable/detail/commit_state.hpp>
 #include <coppice/runtime/durable/detail/dedup_table.hpp>
+#include <coppice/runtime/durable/detail/keyed_request.hpp>
 #include <coppice/runtime/durable/detail/output_gate.hpp>
 #include <coppice/runtime/durable/detail/record_format.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
@@ -84,6 +85,7 @@ class persister {
   const std::string& key() const noexcept { return place_->key; }
   const std::string& record() const noexcept { return place_->record; }
   const store::address& store_address() const noexcept { return place_->at; }
+  cell& here() const noexcept { return here_; }
 
   // ---- loading ----------------------------------------------------------------------------------
   store::look load_request() const { return {place_->record}; }
@@ -99,6 +101,7 @@ class persister {
   bool intercept(request* x);
   /// The mark of the current turn's request; null: it has none.
   const call_mark* mark() const noexcept { return mark_; }
+  keyed_request& keyed() noexcept { return keyed_; }
   /// A handler of the runtime may refuse a one-way event, whose sender cannot be told.
   void count_refused_send(const node& x, const error& why) noexcept;
   /// Leaves further events in the mailbox.
@@ -159,6 +162,8 @@ class persister {
   /// In milliseconds since 1970.
   std::int64_t wall_now() const noexcept;
   outbox_buffer& outbox();
+  /// See `outbox_buffer::next_counter`.
+  std::uint64_t unique_number();
   /// The newest row from `from` to before `to` whose commit is not acknowledged; null: there is
   /// none.
   const store::piece* uncommitted_row(std::string_view from, std::string_view to) const noexcept;
@@ -308,6 +313,7 @@ class persister {
   // The current turn.
   turn_state turn_;
   const call_mark* mark_ = nullptr;
+  keyed_request keyed_;
   bool replays_read_ = false;  ///< its request was executed before, and changed nothing
   output_list turn_output_;
   std::vector<store::piece> turn_rows_;

@@ -88,5 +88,6 @@ class notifier {
 inline constexpr const char* names_header = "coppice-fields";
 inline constexpr const char* event_header = "coppice-event";
 inline constexpr const char* trace_header = "traceparent";
+inline constexpr const char* deferral_header = "coppice-deferral";
 
 }  // namespace coppice::detail::kafka

@@ -121,6 +121,7 @@ void consumer::read_record(const rd_kafka_message_t& message, fetched& into) {
     record.names = header_value(headers, names_header);
     record.with.event = header_value(headers, event_header);
     record.with.traceparent = header_value(headers, trace_header);
+    record.with.deferral = header_value(headers, deferral_header);
   }
 }
 

@@ -88,6 +88,7 @@ result<void> producer::publish(std::uint64_t number, const std::string& body,
   record.add_header(names_header, names);
   record.add_header(event_header, with.event);
   record.add_header(trace_header, with.traceparent);
+  record.add_header(deferral_header, with.deferral);
   if (const auto refused = record.produce(client_.get()))
     return failure(rd_kafka_error_code(refused.get()), false);
   ++pending_;

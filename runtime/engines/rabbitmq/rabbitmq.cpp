@@ -54,6 +54,7 @@ std::string text_of(const amqp_bytes_t& bytes) {
 constexpr const char* names_header = "coppice-fields";
 constexpr const char* event_header = "coppice-event";
 constexpr const char* trace_header = "traceparent";
+constexpr const char* deferral_header = "coppice-deferral";
 /// When a message was enqueued, in milliseconds since 1970. AMQP's `timestamp` has only seconds.
 constexpr const char* enqueued_header = "coppice-enqueued";
 
@@ -73,6 +74,7 @@ event_broker::headers headers_in(const amqp_basic_properties_t& about) {
   if (!(about._flags & AMQP_BASIC_HEADERS_FLAG)) return {};
   event_broker::headers found{text_in(about.headers, trace_header, AMQP_FIELD_KIND_UTF8)};
   found.event = text_in(about.headers, event_header, AMQP_FIELD_KIND_UTF8);
+  found.deferral = text_in(about.headers, deferral_header, AMQP_FIELD_KIND_UTF8);
   for (int i = 0; i < about.headers.num_entries; ++i) {
     const amqp_table_entry_t& field = about.headers.entries[i];
     if (field.value.kind == AMQP_FIELD_KIND_I64 && text_of(field.key) == enqueued_header)
@@ -393,7 +395,7 @@ result<void> rabbitmq::publish(std::uint64_t number, const std::string& body, co
   about.delivery_mode = AMQP_DELIVERY_PERSISTENT;
   const std::string name = sender_ + std::to_string(number);
   about.message_id = bytes_of(name);
-  std::array<amqp_table_entry_t, 4> entries{};
+  std::array<amqp_table_entry_t, 5> entries{};
   about.headers = {0, entries.data()};
   const auto add = [&about](const char* key, amqp_field_value_kind_t kind) -> auto& {
     about._flags |= AMQP_BASIC_HEADERS_FLAG;
@@ -405,6 +407,8 @@ result<void> rabbitmq::publish(std::uint64_t number, const std::string& body, co
   if (!with.event.empty()) add(event_header, AMQP_FIELD_KIND_UTF8).bytes = bytes_of(with.event);
   if (!with.traceparent.empty())
     add(trace_header, AMQP_FIELD_KIND_UTF8).bytes = bytes_of(with.traceparent);
+  if (!with.deferral.empty())
+    add(deferral_header, AMQP_FIELD_KIND_UTF8).bytes = bytes_of(with.deferral);
   if (with.enqueued_ms != 0) add(enqueued_header, AMQP_FIELD_KIND_I64).i64 = with.enqueued_ms;
   const int how = amqp_basic_publish(to_, out, amqp_empty_bytes, bytes_of(queue_), 1, 0, &about,
                                      bytes_of(body));

@@ -99,7 +99,7 @@ void acknowledging_consumer::log_suspension() {
 }
 
 void acknowledging_consumer::deliver(broker_intake::message&& m) {
-  const trace_scope scope{bridge_.trace_origin(m.with.traceparent)};
+  const trace_scope scope{bridge_.trace_origin(m.with)};
   request* const event = bridge_.codec.decode(message_in(m));
   if (!event) return move_undecodable_to_store(std::move(m));
   // It may have killed its last consumer, and the partitions detect poison messages.
@@ -135,7 +135,7 @@ void acknowledging_consumer::move_to_store(broker_intake::message&& m) {
   if (!intake_.begin_write(m)) return;
   ++in_flight_;
   const std::string body = m.body;
-  const trace_scope scope{bridge_.trace_origin(m.with.traceparent)};
+  const trace_scope scope{bridge_.trace_origin(m.with)};
   bridge_.codec.store(bridge_.here, bridge_.partitions.get(), body, longest_wait.count(),
                       [this, m = std::move(m)](const result<done>& stored) mutable {
                         --in_flight_;
@@ -153,6 +153,7 @@ void acknowledging_consumer::move_undecodable_to_store(broker_intake::message&& 
   if (!intake_.begin_write(m)) return;
   ++in_flight_;
   queue_stray message = stray_in(message_in(m));
+  const trace_scope scope{bridge_.trace_origin(m.with)};
   bridge_.store_undecoded(std::move(message), longest_wait.count(),
                           [this, m = std::move(m)](const result<done>& stored) mutable {
                             --in_flight_;

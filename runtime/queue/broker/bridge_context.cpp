@@ -69,9 +69,9 @@ bool bridge_context::is_gate_closed() const noexcept {
 }
 
 /// Other programs publish bare messages, so their wish to be sampled is limited like a caller's.
-owned_span bridge_context::trace_origin(const std::string& traceparent) const {
+owned_span bridge_context::trace_origin(const event_broker::headers& with) const {
   tracer& traces = *here.home().traces;
-  const auto context = parse_traceparent(traceparent);
+  const auto context = context_in(with);
   return codec.bare ? traces.enter(context, span_kind::consumer)
                     : traces.resume(context, span_kind::consumer);
 }
@@ -95,6 +95,12 @@ std::shared_ptr<attempt> bridge_context::deliver(request* event, call_mark mark,
 void bridge_context::store_undecoded(queue_stray message, std::int64_t timeout_ms,
                                      broker_codec::on_stored then) const {
   detail_asked::make(here, partitions.get(), std::move(message), timeout_ms).then(std::move(then));
+}
+
+std::optional<trace_context> context_in(const event_broker::headers& with) noexcept {
+  trace_context context = parse_traceparent(with.traceparent).value_or(trace_context{});
+  context.deferral = parse_deferral(with.deferral);
+  return context == trace_context{} ? std::nullopt : std::optional{context};
 }
 
 queue_stray stray_in(const broker_message& message) {

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/deferral_scope.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
@@ -112,6 +113,7 @@ void broker_bridge::update_lag() {
 
 void broker_bridge::enqueue(std::string body, std::optional<std::string> key,
                             const char* encoding_failure, reply_slot<done> slot) {
+  const deferral_scope forwarded;
   if (const original_message* const m = original_in(slot); m && !ordered_) {
     queue_stray newer{m->shape, m->fields, std::string{names_of(*m)},
                       std::string{queue_.event_schema.event}};
@@ -129,6 +131,7 @@ void broker_bridge::enqueue(std::string body, std::optional<std::string> key,
                                                                     std::to_string(unconfirmed()) +
                                                                     " events wait for it"}));
   event_broker::headers with{current_traceparent(), context_->wall_ms(), std::move(key)};
+  with.deferral = deferral_text(outgoing_deferral());
   // Other programs share a bare queue, and have their own names for its event.
   if (!context_->codec.bare) with.event = queue_.event_schema.event;
   if (unordered_) unordered_->add(std::move(body), std::move(slot), std::move(with));
@@ -178,7 +181,7 @@ void broker_bridge::publish() {
   queue_.enqueued.add(static_cast<double>(next.kept.size()));
   for (auto& [slot, why] : next.failed) refuse(slot, why);
   for (broker_window::message& p : next.to_store) {
-    const auto own = parse_traceparent(p.with.traceparent);
+    const auto own = context_in(p.with);
     const trace_scope scope{own ? here.home().traces->resume(own, span_kind::internal)
                                 : owned_span{}};
     context_->codec.store(here, context_->partitions.get(), p.body, enqueue_timeout_ms,

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/detail/attempt.hpp>
+#include <coppice/actors/detail/trace_context.hpp>
 #include <coppice/runtime/queue/detail/broker_codec.hpp>
 #include <coppice/runtime/queue/detail/delivery_limiter.hpp>
 #include <coppice/runtime/queue/detail/partitioned_broker.hpp>
@@ -34,7 +35,7 @@ struct bridge_context {
   bool is_active() const noexcept;
   /// Whether the node is stopping, and starts no more deliveries.
   bool is_gate_closed() const noexcept;
-  owned_span trace_origin(const std::string& traceparent) const;
+  owned_span trace_origin(const event_broker::headers& with) const;
 
   /// Asks the consumer. The attempt timeout starts with its handler. `mark` identifies the message
   /// to durable consumers, unless its `lane` is empty.
@@ -46,6 +47,8 @@ struct bridge_context {
 
 /// A message as the store keeps it, whether or not this build can decode it.
 queue_stray stray_in(const broker_message& message);
+/// Nothing: the message has neither a trace nor a deferral tag.
+std::optional<trace_context> context_in(const event_broker::headers& with) noexcept;
 
 /// The consuming half of a `broker_bridge`.
 class broker_consumer {

@@ -14,7 +14,7 @@ constexpr std::size_t record_overhead = 320;
 
 std::size_t payload_bytes(const offset_tracker::record& r) {
   return (r.value ? r.value->size() : 0) + (r.with.key ? r.with.key->size() : 0) + r.names.size() +
-         r.with.traceparent.size();
+         r.with.traceparent.size() + r.with.deferral.size();
 }
 
 }  // namespace

@@ -237,7 +237,7 @@ void partitioned_consumer::dispatch() {
 void partitioned_consumer::deliver(delivery_iterator d) {
   const offset_tracker& records = d->of->state.records;
   const partitioned_broker::record& r = records.at(d->which).what;
-  const trace_scope scope{bridge_.trace_origin(r.with.traceparent)};
+  const trace_scope scope{bridge_.trace_origin(r.with)};
   request* const event = bridge_.codec.decode(message_in(r));
   if (!event) return end(d, &offset_tracker::failed);
   d->current = bridge_.deliver(
@@ -340,7 +340,7 @@ moved_record partitioned_consumer::as_moved(stream& s, const offset_tracker::ent
   } else {
     stored = stray_in(m);
   }
-  const trace_scope scope{bridge_.trace_origin(e.what.with.traceparent)};
+  const trace_scope scope{bridge_.trace_origin(e.what.with)};
   return {e.what.offset,
           e.key,
           std::move(stored.shape),

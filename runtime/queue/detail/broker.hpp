@@ -24,6 +24,7 @@ class event_broker {
     std::int64_t enqueued_ms = 0;  ///< since 1970; 0: the producer has not set it
     std::optional<std::string> key{};  ///< selects the partition of a `partitioned_broker`
     std::string event{};  ///< its name; empty: it is bare, or the producer has sent none
+    std::string deferral{};  ///< see `deferral_text`
   };
   struct taken {
     std::uint64_t tag = 0;  ///< for `acknowledge`

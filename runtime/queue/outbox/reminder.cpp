@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/queue/outbox/outgoing_private.hpp>
 
+#include <coppice/actors/detail/deferral_scope.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/queue/admission_private.hpp>
 
@@ -74,7 +75,7 @@ void set_reminder(persister& of, const reminder_time& when, const encoded_event&
   of.will_add_rows();
   if (const auto valid = check_reminder(outbox, when, event); !valid)
     return of.refuse_turn(valid.error());
-  outbox.set_reminder(std::move(message), due);
+  outbox.set_reminder(std::move(message), due, pack_context({.deferral = outgoing_deferral()}));
 }
 
 bool cancel_stored_reminder(persister& of, std::string_view name) {

@@ -2,6 +2,7 @@
 #include <coppice/runtime/queue/detail/topic_feed.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/deferral_scope.hpp>
 
 namespace coppice::detail {
 
@@ -39,7 +40,10 @@ void feed_fanout::update_listeners() {
 void feed_fanout::publish(const void* event, std::uint32_t kib,
                           node* (*copy)(const void* event)) const {
   if (may_have_overflowed(here_, kib)) report_missed();
-  for (const cell_ptr& listener : listeners_) listener->send(copy(event));
+  for (const cell_ptr& listener : listeners_) {
+    const deferral_scope forwarded;
+    listener->send(copy(event));
+  }
   for (const topic_context::observer& call : observers_) call(event);
 }
 

@@ -2,6 +2,7 @@
 #include <coppice/runtime/queue/detail/topic_partition.hpp>
 
 #include <coppice/actors/detail/bounded_reader.hpp>
+#include <coppice/actors/detail/deferral_scope.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/admission_private.hpp>
 #include <coppice/runtime/queue/outbox/outgoing_private.hpp>
@@ -60,6 +61,7 @@ result<done> topic_publisher::publish(const encoded_event& event) {
   for (const subscriber& s : subscribers_)
     if (s.backlog->size() >= s.most) return backlog_is_full(*s.backlog, s.most);
   record_.will_add_rows();
+  const deferral_scope forwarded;
   for (const subscriber& s : subscribers_)
     outbox.add(message_for_queue(s.backlog, outbox.sender(), event.key, schema, fields));
   send_to_feeds(event);

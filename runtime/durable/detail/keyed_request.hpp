@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <cstdint>
+
+namespace coppice::detail {
+
+/// The event with an idempotency key whose handler, or one of its continuations, is running. The
+/// events that it sends with the same key are deferred; see docs/internals/outbox.md.
+struct keyed_request {
+  std::uint64_t key = 0;  ///< a hash; 0: there is no such event
+  std::uint64_t id = 0;  ///< tells it from the key's other events; 0: it is the caller's request
+  std::uint64_t content = 0;  ///< a hash; 0: it differs from the caller's request
+};
+
+}  // namespace coppice::detail
