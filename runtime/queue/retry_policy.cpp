@@ -19,6 +19,19 @@ std::int64_t delay_of_periodic(std::int64_t period, std::int64_t age, std::int64
   return has_attempts ? std::min(backoff, until_next_period) : until_next_period;
 }
 
+/// A full consumer is retried often, so its refusals are counted apart from `failures`. Otherwise a
+/// few seconds of them would give the message's next failure the longest backoff.
+bool is_refusal_when_full(const queue_cause& cause) {
+  return static_cast<errc>(cause.code) == errc::limit && !cause.begun;
+}
+
+std::uint32_t refusals_in(const retry_record& record) {
+  std::uint32_t count = 0;
+  for (const queue_cause& cause : record.causes)
+    if (is_refusal_when_full(cause)) count += cause.times;
+  return count;
+}
+
 }  // namespace
 
 bool is_consumer_unavailable(errc code) {
@@ -74,12 +87,14 @@ std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_
   const std::int64_t now = cause.at;
   const auto code = static_cast<errc>(cause.code);
   const bool only_waited = (code == errc::expired || code == errc::overloaded) && !cause.begun;
-  record.failures += !only_waited && reminder.early_by <= 0;
+  const bool was_refused = is_refusal_when_full(cause);
+  record.failures += !only_waited && !was_refused && reminder.early_by <= 0;
   record.tries += how.what == retry_decision::kind::retry;
   add_cause(record, std::move(cause));
-  std::int64_t backoff =
-      only_waited ? std::min<std::int64_t>(busy_consumer_delay, spec.retry.most.count())
-                  : pause_after(spec.retry, std::max(record.failures, 1u), random).count();
+  const std::uint32_t failures = record.failures + (was_refused ? refusals_in(record) : 0);
+  std::int64_t backoff = only_waited
+                             ? std::min<std::int64_t>(busy_consumer_delay, spec.retry.most.count())
+                             : pause_after(spec.retry, std::max(failures, 1u), random).count();
   if (reminder.early_by > 0) backoff = std::min(reminder.early_by, longest_clock_wait);
   else if (how.kills_process) backoff = std::max(reminder.period, poison_delay);
   else if (reminder.period > 0)

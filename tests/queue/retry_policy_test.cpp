@@ -48,6 +48,18 @@ TEST_CASE("waiting for a busy consumer does not lengthen the backoff") {
   CHECK(record.tries == 1);
 }
 
+TEST_CASE("refusals by a full consumer lengthen only the delay after another refusal") {
+  retry_record record;
+  const auto delay_after = [&record](kind what, errc code, bool executed) {
+    return schedule_retry(three_attempts(), record, {what}, cause_at(5, code, executed), 0, 0);
+  };
+  for (int i = 0; i < 8; ++i)
+    CHECK(delay_after(kind::consumer_unavailable, errc::limit, false) == 5'000 << i);
+  CHECK(delay_after(kind::retry, errc::failed, true) == 5'000);
+  CHECK(delay_after(kind::postpone, errc::later, false) == 10'000);
+  CHECK(delay_after(kind::consumer_unavailable, errc::unreachable, false) == 20'000);
+}
+
 TEST_CASE("no retry is scheduled long after the time to live") {
   retry_record record;
   schedule_retry(three_attempts(), record, {kind::retry}, cause_at(3'599'000, errc::failed, true),
