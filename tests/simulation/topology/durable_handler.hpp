@@ -206,11 +206,19 @@ class durable_handler
       return false;
     }
     // A periodic reminder is rescheduled if a clock has put it more than one period ahead.
-    if (found->second.period > 0 && planned().clock_skew > 0ms) return true;
+    if (found->second.period > 0 && has_wrong_clock()) return true;
     if (const std::int64_t early = found->second.due - since_1970() / 1ms; early > 0)
       report(violation_kind::early_reminder, w.reminder,
              "has fired " + std::to_string(early) + " ms early");
     return true;
+  }
+
+  /// A simulated node replays the time of a pause when it resumes. Until it has caught up, its
+  /// clock is behind the times that other nodes have stored.
+  bool has_wrong_clock() const {
+    constexpr std::chrono::sys_days start_of_run = std::chrono::year{2020} / 1 / 1;
+    const auto lag = start_of_run + options_.shared->run->now() - wall_time(*this);
+    return planned().clock_skew > 0ms || (planned().has(fault_kind::pause) && lag > 2ms);
   }
 
   /// A periodic reminder skips the periods that it has missed.
@@ -218,7 +226,8 @@ class durable_handler
     expected_reminder& expected = change().reminders.at(name);
     if (--expected.firings_left > 0) {
       const std::int64_t late = since_1970() / 1ms - expected.due;
-      expected.due += (late / expected.period + 1) * expected.period;
+      const std::int64_t phase = (late % expected.period + expected.period) % expected.period;
+      expected.due += late - phase + expected.period;
       return;
     }
     if (expected.period > 0) cancel_reminder(*this, name);
