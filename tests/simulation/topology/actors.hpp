@@ -101,6 +101,8 @@ struct context {
   bool misbehaving = true;  ///< false: handlers no longer fail or overrun on purpose
   std::map<std::size_t, int> failures{};  ///< deliberate ones, by message
   int overruns = 0;
+  std::map<std::size_t, int> timeouts_in_a_row{};  ///< calls that outlasted their attempt, by stage
+  bool skips_work = false;  ///< the last stage replies at once
 };
 
 struct produce {
@@ -185,6 +187,10 @@ class handler_call {
   ~handler_call() {
     const milliseconds limit = shared_.planned.shortest_timeout();
     if (shared_.run->now() - began_ > limit / 2) shared_.seen.handlers_healthy = false;
+    const std::size_t stage = record().stage;
+    const auto timeout = shared_.planned.queue_timeout_of(stage);
+    int& timeouts = shared_.timeouts_in_a_row[stage];
+    timeouts = timeout && shared_.run->now() - began_ > *timeout ? timeouts + 1 : 0;
   }
   handler_call(const handler_call&) = delete;
   handler_call& operator=(const handler_call&) = delete;
@@ -214,7 +220,7 @@ class handler_call {
       ++shared_.overruns;
       return p.attempt_timeout + 200ms;
     }
-    return relays ? 0ms : p.handlers.work;
+    return relays || shared_.skips_work ? 0ms : p.handlers.work;
   }
 
   execution& record() const { return shared_.seen.executions[id]; }

@@ -145,6 +145,30 @@ class liveness_checker {
     return {};
   }
 
+  /// Concurrent relays wait for each other in a slow stage behind them, so every attempt can time
+  /// out. Only a durable relay recognises the retry, so no other one is then promised progress.
+  bool has_relay_that_always_times_out() const {
+    constexpr int conclusive = 100;
+    for (const auto& [at, timeouts] : target_.shared.timeouts_in_a_row) {
+      const stage& s = plan_.stages[at];
+      if (timeouts < conclusive || s.is_durable() || at + 1 == plan_.stages.size()) continue;
+      target_.run.note(s.id + ": " + std::to_string(timeouts) + " calls in a row have timed out");
+      return true;
+    }
+    return false;
+  }
+
+  /// If the last stage is too slow for the attempt timeout, the queue must drain once it is fast.
+  void drain(const queue_info& q, std::uint64_t& dead) {
+    eventually(violation_kind::backlog, backlog_time(), [&] { return backlog_in(q, dead); });
+    if (found_.empty() || found_.back().kind != violation_kind::backlog ||
+        target_.shared.skips_work || !has_relay_that_always_times_out())
+      return;
+    found_.pop_back();
+    target_.shared.skips_work = true;
+    drain(q, dead);
+  }
+
   /// Returns the number of dead letters. Messages and reminders that a stage sends to itself return
   /// to a queue that was empty before, so the last pass must see no handler run.
   std::uint64_t drain_queues() {
@@ -152,8 +176,7 @@ class liveness_checker {
       const std::size_t before = seen_.activity();
       std::uint64_t dead = 0;
       for (const queue_info& q : queues_)
-        if (found_.empty())
-          eventually(violation_kind::backlog, backlog_time(), [&] { return backlog_in(q, dead); });
+        if (found_.empty()) drain(q, dead);
       const bool is_blocked = plan_.handlers.has_poison && target_.shared.misbehaving;
       if (!plan_.uses_outbox() || is_blocked || !found_.empty() || seen_.activity() == before)
         return dead;

@@ -140,6 +140,12 @@ struct plan : environment {
     }
     return shortest;
   }
+  /// The attempt timeout of the queue whose consumer is this stage. Empty: there is no such queue.
+  std::optional<milliseconds> queue_timeout_of(std::size_t at) const {
+    while (at > 0 && !stages[--at].has_handler())
+      if (stages[at].has_queue()) return stages[at].queue.each;
+    return std::nullopt;
+  }
 };
 
 inline void describe_options(std::ostream& out, const stage& s) {
