@@ -76,6 +76,45 @@ TEST_CASE("an actor that sheds deliveries gets them all, at its own pace") {
   CHECK(s.seen_by("slow0").size() == 100);
 }
 
+TEST_CASE("a stored message runs although its actor's mailbox stays half an hour deep") {
+  crowded_site s;
+  s.spec.inbox.retry.tries = 1;
+  ref<note> receiver;
+  s.more = [&](children&) { receiver = s.accounts; };
+  SUBCASE("from an inbox") {}
+  SUBCASE("from a queue, through a guard") {
+    s.more = [&](children& top) {
+      receiver = top.queue<note>({.id = "notes", .retry = s.spec.inbox.retry},
+                                 top.guard({.id = "guard"}, ref<note>{s.accounts}));
+    };
+  }
+  s.start();
+  const slow_note one_minute{"bob", "slow", 60'000};
+  for (int i = 0; i < 30; ++i) s.run.send(s.accounts, one_minute);
+  REQUIRE(s.in_turn("ann", [&](account& a) { deliver(a, receiver, note{"bob", "quick"}); }));
+  for (int minute = 0; minute < 10 + 20 + 40; ++minute) {
+    s.run.send(s.accounts, one_minute);
+    s.run.advance(1min);
+  }
+  CHECK(s.quick == 1);
+}
+
+TEST_CASE("the growing wait for an actor that hangs ends with the message's time to live") {
+  site s;
+  ref<note> queue;
+  s.more = [&](children& top) {
+    queue = top.queue<note>({.id = "notes", .life = 90min}, s.accounts);
+  };
+  s.start();
+  s.run.send(s.accounts, slow_note{"bob", "slow", forever_ms});
+  REQUIRE(s.run.ask(queue, note{"bob", "waits"}));
+  s.run.advance(91min);
+  const auto letters = s.queue("notes", site::verb::letters).letters;
+  REQUIRE(letters.size() == 1);
+  const auto whole = s.queue("notes", site::verb::letter, letters[0].number).letters.at(0);
+  CHECK(whole.causes.front().times == 4);  // after 10, 30, 70 and 90 minutes
+}
+
 TEST_CASE("slow and parked keys do not starve the other keys of a queue") {
   crowded_site s;
   ref<slow_note> queue;
