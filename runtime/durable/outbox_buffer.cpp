@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/trace_span.hpp>
 #include <coppice/runtime/durable/detail/order_hash.hpp>
+#include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
@@ -19,10 +20,41 @@ std::uint64_t fingerprint_of(const stored_message& x) {
   return route_hash(x.event + '/' + std::to_string(x.period) + '/' + x.fields);
 }
 
+constexpr std::size_t schema_hash_digits = 8;
+
+/// A hash of the event's schema, followed by one of what a change of its fields preserves.
 std::string schema_hash_of(const stored_message& x) {
   std::string hash;
-  append_hex(hash, route_hash(x.shape + x.names), 8);
+  append_hex(hash, route_hash(x.shape + x.names), schema_hash_digits);
+  append_hex(hash, route_hash(x.event + '/' + std::to_string(x.period)), schema_hash_digits);
   return hash;
+}
+
+/// Whether `x` has this fingerprint without some of its last fields.
+bool has_appended_fields(const stored_message& x, std::uint64_t fingerprint) {
+  reader from = bounded_reader(x.fields);
+  std::size_t count = 0;
+  if (!from.array(count)) return false;
+  const std::span<const std::byte> fields = from.rest();
+  stored_message shorter = x;
+  for (std::size_t kept = 0; kept < count; ++kept, from.skip()) {
+    std::vector<std::byte> bytes;
+    writer to{bytes};
+    to.array(kept);
+    to.raw(fields.first(fields.size() - from.left()));
+    shorter.fields.assign(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+    if (fingerprint_of(shorter) == fingerprint) return true;
+  }
+  return false;
+}
+
+/// Values that two builds encode with different schemas cannot be compared by their hashes, so the
+/// event's name and the period decide then. An entry of release 0.3 has only the fingerprint.
+bool is_same_reminder(const outbox_ledger::reminder& stored, const stored_message& x) {
+  if (stored.fingerprint == fingerprint_of(x)) return true;
+  const std::string own = schema_hash_of(x);
+  if (stored.schema.size() != own.size()) return has_appended_fields(x, stored.fingerprint);
+  return stored.schema != own && stored.schema.ends_with(own.substr(schema_hash_digits));
 }
 
 }  // namespace
@@ -72,7 +104,7 @@ bool outbox_buffer::has_reminder(std::string_view name) const {
 std::optional<std::int64_t> outbox_buffer::due_of_same_reminder(const stored_message& x) const {
   const auto found = ledger_.reminders.find(x.reminder);
   if (turn_reminders_.contains(x.reminder) || found == ledger_.reminders.end() ||
-      found->second.fingerprint != fingerprint_of(x))
+      !is_same_reminder(found->second, x))
     return std::nullopt;
   return found->second.due;
 }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "bank.hpp"
 
+#include <coppice/runtime/durable/row_codec_private.hpp>
+
 using namespace bank;
 using namespace coppice;
 
@@ -402,25 +404,104 @@ struct swapped_fee {
   int tax = 0, cents = 0;
 };
 
+struct longer_fee {
+  static constexpr std::string_view name = "test.fee";
+  int cents = 0, tax = 0;
+  std::string currency = "EUR";
+};
+template <class Fee>
+struct invoice {
+  static constexpr std::string_view name = "test.invoice";
+  Fee item{};
+  int count = 1;
+};
+
 template <class Fee>
 class payer : public durable<history, get_history, Fee> {
  public:
-  void started() { remind_every(*this, "fee", 1min, Fee{}); }
+  payer(std::chrono::seconds period, Fee event) : period_(period), event_(std::move(event)) {}
+  void started() {
+    if (period_ > 0s) remind_every(*this, "fee", period_, event_);
+    else remind_after(*this, "fee", 1min, event_);
+  }
   void on(const Fee&) { this->change().seen.emplace_back("fee"); }
   history on(const get_history&) const { return this->state(); }
+
+ private:
+  std::chrono::seconds period_;  ///< 0: the reminder fires once
+  Fee event_;
+};
+
+struct payer_site : site {
+  template <class Fee>
+  void deploy(Fee event, std::chrono::seconds period = 1min) {
+    more = [=, this](children& top) { payers = top.keyed<payer<Fee>>("payers", period, event); };
+    if (tree) crash();
+    start();
+  }
+  /// Activates the actor.
+  std::size_t fees() { return run.ask(payers, get_history{"ann"}).value().seen.size(); }
+
+  /// Rewrites the actor's record as release 0.3 does.
+  void drop_schema_hash() {
+    const store::record record = store.records().read({"s/payers/ann"});
+    detail::reader from = detail::bounded_reader(std::string_view{record.value}.substr(1));
+    detail::dedup_table table;
+    std::string names;
+    REQUIRE(table.read(from, names));
+    const std::string hash = detail::row_value(table.outbox.reminders.at("fee").schema);
+    std::string value = record.value;
+    value.replace(value.find(hash), hash.size(), detail::row_value(std::string{}));
+    store.records().write({"s/payers/ann", record.version, value});
+  }
+
+  ref<get_history> payers;
 };
 
 }  // namespace
 
 TEST_CASE("a periodic reminder keeps its schedule when a build moves its event's fields") {
-  site s;
-  ref<get_history> payers;
-  s.more = [&](children& top) { payers = top.keyed<payer<fee>>("payers"); };
-  s.start();
-  REQUIRE(s.run.ask(payers, get_history{"ann"}));
+  payer_site s;
+  s.deploy(fee{});
+  s.fees();
   s.run.advance(150s);
-  s.more = [&](children& top) { payers = top.keyed<payer<swapped_fee>>("payers"); };
-  s.crash_and_start();
+  s.deploy(swapped_fee{});
   s.run.advance(155s);
-  CHECK(s.run.ask(payers, get_history{"ann"}).value().seen.size() == 5);
+  CHECK(s.fees() == 5);
+}
+
+TEST_CASE("a reminder that is due fires after a build has appended a field to its event") {
+  const auto check = [](auto before, auto after, bool has_schema_hash = true) {
+    for (const std::chrono::seconds period : {0s, 60s}) {
+      CAPTURE(period.count());
+      payer_site s;
+      s.deploy(before, period);
+      s.fees();
+      s.run.advance(30s);
+      if (!has_schema_hash) s.drop_schema_hash();
+      s.deploy(after, period);
+      s.run.advance(35s);
+      CHECK(s.fees() == 1);
+      s.run.advance(1min);
+      CHECK(s.fees() == (period > 0s ? 2 : 1));
+    }
+  };
+  SUBCASE("at the end") { check(fee{}, longer_fee{}); }
+  SUBCASE("in a nested struct") { check(invoice<fee>{}, invoice<longer_fee>{}); }
+  SUBCASE("and is rolled back") { check(longer_fee{}, fee{}); }
+  SUBCASE("which release 0.3 has stored") { check(fee{}, longer_fee{}, false); }
+}
+
+TEST_CASE("`started` replaces a reminder that is due if its value, event or period differs") {
+  payer_site s;
+  s.deploy(fee{});
+  s.fees();
+  s.run.advance(30s);
+  SUBCASE("value") { s.deploy(fee{.cents = 1}); }
+  SUBCASE("event") { s.deploy(invoice<fee>{}); }
+  SUBCASE("period") { s.deploy(longer_fee{}, 50s); }
+  s.run.advance(35s);
+  CHECK(s.fees() == 0);
+  s.run.advance(1min);
+  CHECK(s.fees() == 1);
 }

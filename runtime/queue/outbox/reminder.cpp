@@ -69,7 +69,7 @@ void set_reminder(persister& of, const reminder_time& when, const encoded_event&
     keeps_time = earlier && is_unchanged(when, *earlier, of.wall_now());
     if (keeps_time) due = *earlier;
   }
-  // Equal bytes with another schema may be unreadable for this build, so they are written again.
+  // An event with another schema may be unreadable for this build, so it is written again.
   if (keeps_time && outbox.has_same_schema(message)) return;
   of.will_add_rows();
   if (const auto valid = check_reminder(outbox, when, event); !valid)
