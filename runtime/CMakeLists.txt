@@ -98,6 +98,7 @@ set_source_files_properties(trace/http_collector.cpp PROPERTIES SKIP_UNITY_BUILD
 # Of a file that is included g++ wants no base with a type of its own, and no parameter that is named
 # like a type of its neighbours. For json.cpp see there.
 set_source_files_properties(cluster/group_hosts.cpp config/liveness_options.cpp base/json.cpp
+                            wire/association.cpp
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(NOT "$CACHE{CMAKE_UNITY_BUILD}" STREQUAL "OFF")  # clang-tidy needs each file's own options
   set_target_properties(coppice_wire coppice_http PROPERTIES
