@@ -11,7 +11,7 @@ namespace coppice::detail {
 
 namespace {
 
-constexpr std::size_t traceparent_size = 55, packed_context_size = 26, deferral_size = 34;
+constexpr std::size_t traceparent_size = 55, packed_context_size = 26, deferral_size = 46;
 constexpr unsigned sampled_flag = 1, untraced_flag = 2;
 
 /// W3C Trace Context allows only lower case.
@@ -72,16 +72,19 @@ std::optional<trace_context> parse_traceparent(std::string_view text) noexcept {
 std::string deferral_text(const deferral_tag& x) {
   if (!x) return {};
   std::string text = hex_of(x.sender) + hex_of(x.id);
-  append_hex(text, (x.equals_request ? 1U : 0U) | (x.is_asked ? 2U : 0U), 2);
+  append_hex(text, static_cast<std::uint64_t>(x.requested_at), 12);
+  append_hex(text, x.equals_request ? 1 : 0, 2);
   return text;
 }
 
 deferral_tag parse_deferral(std::string_view text) noexcept {
   if (text.size() < deferral_size) return {};
-  const auto sender = lower_hex_value(text.substr(0, 16)),
-             id = lower_hex_value(text.substr(16, 16)), flags = lower_hex_value(text.substr(32, 2));
-  if (!sender || *sender == 0 || !id || !flags) return {};
-  return {*sender, *id, (*flags & 1) != 0, (*flags & 2) != 0};
+  const auto sender = lower_hex_value(text.substr(0, 16));
+  const auto id = lower_hex_value(text.substr(16, 16));
+  const auto time = lower_hex_value(text.substr(32, 12));
+  const auto flags = lower_hex_value(text.substr(44, 2));
+  if (!sender || *sender == 0 || !id || !time || !flags) return {};
+  return {*sender, *id, static_cast<std::int64_t>(*time), (*flags & 1) != 0};
 }
 
 std::string pack_context(const trace_context& x) {

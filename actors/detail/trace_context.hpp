@@ -22,8 +22,8 @@ inline constexpr std::uint8_t max_trace_depth = 200;
 struct deferral_tag {
   std::uint64_t sender = 0;  ///< a hash of its record's key; 0: there is no tag
   std::uint64_t id = 0;
+  std::int64_t requested_at = 0;  ///< when the caller's request ran, in milliseconds since 1970
   bool equals_request = false;
-  bool is_asked = false;  ///< each run of the handler gives it the same id
   explicit operator bool() const noexcept { return sender != 0; }
   bool operator==(const deferral_tag&) const = default;
 };

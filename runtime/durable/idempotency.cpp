@@ -11,7 +11,7 @@
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
-#include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 namespace coppice::detail {
@@ -70,7 +70,7 @@ deferral_tag listed_tag(const idempotency_record& row, const schema& own, std::u
 idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, const schema& reply)
     : persister_(of), event_schema_(event.own), reply_schema_(reply), key_(event.idempotency_key) {
   if (key_.empty()) return;
-  keyed_request& handled = persister_.keyed() = {nonzero_hash(key_)};
+  keyed_request& handled = persister_.keyed() = {nonzero_hash(key_), persister_.wall_now()};
   if (const stored_message* const message = persister_.stored_in_turn();
       message && message->period > 0) {  // no period is a repeat, or leaves a reply
     handled.id = message->nonce;
@@ -125,18 +125,19 @@ void idempotent_turn::take_row(const store::piece* row) {
                                       "' is damaged"});
   if (prefix == request_prefix_) return take_request_row(row ? time_in_key(row->key, prefix) : 0);
   // A request that uses the key again after its expiry gives its asks the same ids.
-  if (!row) unanswered_.push_back({std::move(prefix), tag_.is_asked ? request_expiry_ : 0});
+  if (stored_ && !is_same_use(stored_->requested_at)) stored_.reset();
+  if (!stored_) unanswered_.push_back({std::move(prefix)});
 }
 
 void idempotent_turn::take_request_row(std::int64_t expiry) {
-  request_expiry_ = expiry;
   const call_mark* const mark = persister_.mark();
   const std::uint64_t delivery = mark ? mark->event : 0;
   if (stored_ && !stored_->deferrals.empty() && !tag_ && mark && mark->delivery)
     tag_ = listed_tag(*stored_, event_schema_, content_hash(canonical_), delivery);
   if (stored_ && stored_->reply_expiry != 0 && stored_->reply_expiry <= persister_.wall_now())
     stored_.reset();
-  if (!stored_ && (!tag_ || tag_.equals_request)) unanswered_.push_back({request_prefix_, expiry});
+  if (!stored_ && (!tag_ || (tag_.equals_request && is_same_use(persister_.wall_now()))))
+    unanswered_.push_back({request_prefix_, expiry});
   if (tag_) return look_up_deferred();
   if (!stored_) return;
   const stored_message* const message = persister_.stored_in_turn();
@@ -145,7 +146,8 @@ void idempotent_turn::take_request_row(std::int64_t expiry) {
   if (!is_own || !context_of(persister_.here()).rules.separate_deferred_events)
     return check_content();
   stored_.reset();
-  persister_.keyed() = {nonzero_hash(key_), message->nonce != 0 ? message->nonce : delivery};
+  persister_.keyed() = {nonzero_hash(key_), persister_.wall_now(),
+                        message->nonce != 0 ? message->nonce : delivery};
 }
 
 /// A deferred event has a row of its own, because it can arrive twice: from a broker, or through
@@ -153,10 +155,16 @@ void idempotent_turn::take_request_row(std::int64_t expiry) {
 void idempotent_turn::look_up_deferred() {
   stored_.reset();
   persister_.keyed().id = tag_.id;
+  persister_.keyed().requested_at = tag_.requested_at;
   const stored_message* const message = persister_.stored_in_turn();
   if (message && !message->reminder.empty()) return;
   // No escaped key contains "%-".
   look_up(request_prefix_.substr(0, request_prefix_.size() - 1) + "%-" + hex_of(tag_.id) + '/');
+}
+
+/// Whether a request with this key at `time` is a repeat of the one that has deferred the event.
+bool idempotent_turn::is_same_use(std::int64_t time) const {
+  return std::abs(time - tag_.requested_at) < persister_.own_group()->idempotency_ttl.count();
 }
 
 bool idempotent_turn::is_from_itself() const {
@@ -220,8 +228,8 @@ deferral_scope tag_deferred_event(persister& from, const idempotent_event& event
   return {traces,
           {.sender = nonzero_hash(from.record()),
            .id = is_asked ? route_hash(hex_of(handled.id) + hex_of(content)) : from.unique_number(),
-           .equals_request = content == handled.content,
-           .is_asked = is_asked}};
+           .requested_at = handled.requested_at,
+           .equals_request = content == handled.content}};
 }
 
 void idempotent_turn::remember_reply(std::span<const std::byte> bytes, bool is_encoded) {
@@ -243,10 +251,13 @@ void idempotent_turn::remember_error(const error& why) {
 
 void idempotent_turn::write(errc code, std::string reply, std::uint8_t kind) {
   if (canonical_ == fingerprint_) canonical_.clear();
-  const std::string value = row_value(
-      idempotency_record{std::move(fingerprint_), static_cast<std::uint8_t>(code), std::move(reply),
-                         kind, std::move(canonical_), event_schema_.shape, event_schema_.names,
-                         reply_schema_.shape, reply_schema_.names, !tag_ && is_from_itself()});
+  idempotency_record record{std::move(fingerprint_), static_cast<std::uint8_t>(code),
+                            std::move(reply),        kind,
+                            std::move(canonical_),   event_schema_.shape,
+                            event_schema_.names,     reply_schema_.shape,
+                            reply_schema_.names,     !tag_ && is_from_itself()};
+  record.requested_at = tag_.requested_at;
+  const std::string value = row_value(record);
   const std::int64_t usual_expiry = persister_.wall_now() + clock_lag_ms(persister_.here().home()) +
                                     persister_.own_group()->idempotency_ttl.count();
   persister_.will_add_rows();

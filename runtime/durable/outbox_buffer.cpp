@@ -48,13 +48,15 @@ bool has_appended_fields(const stored_message& x, std::uint64_t fingerprint) {
   return false;
 }
 
-/// Values that two builds encode with different schemas cannot be compared by their hashes, so the
-/// event's name and the period decide then. An entry of release 0.3 has only the fingerprint.
+/// After other changes of the schema, the values cannot be compared. The event's name and the
+/// period then identify a periodic reminder. A one-time reminder might fire early with another's
+/// time.
 bool is_same_reminder(const outbox_ledger::reminder& stored, const stored_message& x) {
   if (stored.fingerprint == fingerprint_of(x)) return true;
   const std::string own = schema_hash_of(x);
-  if (stored.schema.size() != own.size()) return has_appended_fields(x, stored.fingerprint);
-  return stored.schema != own && stored.schema.ends_with(own.substr(schema_hash_digits));
+  return stored.schema != own &&
+         (has_appended_fields(x, stored.fingerprint) ||
+          (x.period > 0 && stored.schema.ends_with(own.substr(schema_hash_digits))));
 }
 
 }  // namespace

@@ -19,10 +19,6 @@ namespace coppice::detail {
 
 namespace {
 
-/// A delivery that has not started by then gives up its permit for a moment.
-constexpr tick first_start_wait = 600'000;
-/// The cause of such a delivery. Retry records store it, and `start_wait` counts it there.
-constexpr const char* not_started = "the consumer did not start handling the event in time";
 /// A partition that waits for a permit polls at this interval, in case the notification is lost.
 constexpr tick permit_poll_ms = 1'000;
 /// A node that stops opens this queue again if it has to wait for another one.
@@ -36,19 +32,6 @@ queue_spec for_full_consumer(queue_spec spec, std::size_t awaiting_retry) {
       std::clamp(per_message * static_cast<tick>(awaiting_retry), shortest, longest)};
   spec.retry.most = std::min(spec.retry.most, delay);
   return spec;
-}
-
-/// How long a delivery may wait for its handler to start. The next delivery joins the end of the
-/// mailbox, so the wait doubles until it outlasts the mailbox, but does not grow beyond `limit`.
-tick start_wait(const queue_spec& spec, const retry_record& past, tick limit) {
-  tick wait =
-      std::max<tick>(std::min<tick>(first_start_wait, spec.life.count()), spec.each.count());
-  for (const queue_cause& cause : past.causes) {
-    if (cause.why.find(not_started) == std::string::npos) continue;
-    for (std::uint32_t i = 0; i < cause.times && wait < limit; ++i)
-      wait += std::min(wait, limit - wait);
-  }
-  return wait;
 }
 
 /// Makes a node that stops wait until the outcome of a delivery is committed.
@@ -269,10 +252,10 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
         original_message{std::string{of.shape}, std::string{of.names}, std::string{e.body}});
   }
   // The wait of a suspected poison message does not grow, because it blocks the other suspects.
-  const bool may_grow = !p.past.causes.empty() && !search_.is_listed(p.number);
-  const tick limit = may_grow ? ms_of(e.born) + limiter_->spec.life.count() - wall_now() : 0;
+  const std::int64_t age =
+      p.past.causes.empty() || search_.is_listed(p.number) ? 0 : wall_now() - ms_of(e.born);
   const tick may_wait = context_of(here_).rules.waiting_is_no_attempt
-                            ? start_wait(limiter_->spec, p.past, limit)
+                            ? start_wait(limiter_->spec, p.past, age)
                             : timeout;
   request* const ready =
       p.timer.prepare(here_, limiter_->consumer.get(), what, p, mark, here_.deadline_in(may_wait));
@@ -307,10 +290,10 @@ void partition::answered(pending_delivery& p) {
   } else if (p.timer.expired_waiting()) {
     code = errc::expired;
     begun = false;
+    why = make_cause("the consumer is busy and has not started handling the event");
   } else {
     why = make_cause("the consumer did not reply within the attempt timeout");
   }
-  if (code == errc::expired && !begun) why = make_cause(not_started, {}, 0, std::move(why));
   if (code != errc{} && !has_position(p.number)) ledger_.report_again(p.timer.get()->progress);
   in_turn([&] {
     if (is_gate_closed()) hold(new deferred_outcome{here_.home().attempts, limiter_->gate_slot});

@@ -25,6 +25,11 @@ bool is_refusal_when_full(const queue_cause& cause) {
   return static_cast<errc>(cause.code) == errc::limit && !cause.begun;
 }
 
+bool has_only_waited(const queue_cause& cause) {
+  const auto code = static_cast<errc>(cause.code);
+  return (code == errc::expired || code == errc::overloaded) && !cause.begun;
+}
+
 std::uint32_t refusals_in(const retry_record& record) {
   std::uint32_t count = 0;
   for (const queue_cause& cause : record.causes)
@@ -85,8 +90,7 @@ std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_
   constexpr std::int64_t busy_consumer_delay = 1'000, past_expiry = 1'000;
   constexpr std::int64_t longest_clock_wait = 60'000, poison_delay = 3'600'000;
   const std::int64_t now = cause.at;
-  const auto code = static_cast<errc>(cause.code);
-  const bool only_waited = (code == errc::expired || code == errc::overloaded) && !cause.begun;
+  const bool only_waited = has_only_waited(cause);
   const bool was_refused = is_refusal_when_full(cause);
   record.failures += !only_waited && !was_refused && reminder.early_by <= 0;
   record.tries += how.what == retry_decision::kind::retry;
@@ -114,6 +118,14 @@ std::int64_t remaining_delay(const queue_spec& spec, const retry_record& record,
   // Only a periodic reminder outlasts its attempts, and its period then replaces the backoff.
   if (record.tries > spec.retry.tries) return left;
   return std::min<std::int64_t>(left, longest_pause_after(spec.retry, record.failures).count());
+}
+
+std::int64_t start_wait(const queue_spec& spec, const retry_record& record, std::int64_t age) {
+  constexpr std::int64_t first_wait = 600'000;
+  const std::int64_t life = spec.life.count();
+  const std::int64_t usual = std::max(std::min(first_wait, life), spec.each.count());
+  if (age <= usual || std::ranges::none_of(record.causes, has_only_waited)) return usual;
+  return std::max(usual, std::min(age, life - age));
 }
 
 }  // namespace coppice::detail

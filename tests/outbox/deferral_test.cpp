@@ -248,6 +248,21 @@ TEST_CASE("a deferred event outlives its key, and its row expires") {
   CHECK(s.rows("i/") == 0);
 }
 
+TEST_CASE(
+    "a deferred event that runs after its key has expired does not affect the key's next use") {
+  for (const detour by : {detour::queue, detour::ask_queue}) {
+    till_site s{{.by = by, .deferrals = 1}};
+    s.queue("postponed", site::verb::pause);
+    REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
+    s.run.advance(25h);
+    s.queue("postponed", site::verb::resume);
+    REQUIRE(s.payments() == 1);
+    s.script.runs = 0;
+    REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
+    CHECK(s.payments() == 2);
+  }
+}
+
 TEST_CASE("an event without a tag runs if its key's row lists it") {
   till_site s{{}};
   REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));

@@ -76,7 +76,7 @@ TEST_CASE("an actor that sheds deliveries gets them all, at its own pace") {
   CHECK(s.seen_by("slow0").size() == 100);
 }
 
-TEST_CASE("a stored message runs although its actor's mailbox stays half an hour deep") {
+TEST_CASE("stored messages run although their actor's mailbox stays half an hour deep") {
   crowded_site s;
   s.spec.inbox.retry.tries = 1;
   ref<note> receiver;
@@ -91,12 +91,14 @@ TEST_CASE("a stored message runs although its actor's mailbox stays half an hour
   s.start();
   const slow_note one_minute{"bob", "slow", 60'000};
   for (int i = 0; i < 30; ++i) s.run.send(s.accounts, one_minute);
-  REQUIRE(s.in_turn("ann", [&](account& a) { deliver(a, receiver, note{"bob", "quick"}); }));
-  for (int minute = 0; minute < 10 + 20 + 40; ++minute) {
+  REQUIRE(s.in_turn("ann", [&](account& a) {
+    for (int i = 0; i < 3; ++i) deliver(a, receiver, note{"bob", "quick"});
+  }));
+  for (int minute = 0; minute < 180; ++minute) {
     s.run.send(s.accounts, one_minute);
     s.run.advance(1min);
   }
-  CHECK(s.quick == 1);
+  CHECK(s.quick == 3);  // the first has started load shedding
 }
 
 TEST_CASE("the growing wait for an actor that hangs ends with the message's time to live") {
@@ -112,7 +114,7 @@ TEST_CASE("the growing wait for an actor that hangs ends with the message's time
   const auto letters = s.queue("notes", site::verb::letters).letters;
   REQUIRE(letters.size() == 1);
   const auto whole = s.queue("notes", site::verb::letter, letters[0].number).letters.at(0);
-  CHECK(whole.causes.front().times == 4);  // after 10, 30, 70 and 90 minutes
+  CHECK(whole.causes.front().times == 5);  // after 10, 20, 40, 80 and 90 minutes
 }
 
 TEST_CASE("slow and parked keys do not starve the other keys of a queue") {

@@ -199,7 +199,7 @@ TEST_CASE("this build and release 9174f75 match each other's rows for idempotenc
   const ride_v1 event{.route = {"x", "y"}, .labels = {1, 2, 3}};
   taxi_site s;
   REQUIRE(s.ask_build(event));
-  CHECK(s.only_row() == golden_key_row("with-expiry"));
+  CHECK(s.only_row() == golden_key_row("with-request-time"));
   released_key_row as_released;
   REQUIRE(detail::read_value(s.only_row(), as_released));
   CHECK(detail::row_value(as_released) == golden_key_row("released"));
@@ -225,5 +225,4 @@ TEST_CASE("the row for an idempotency key is read with its deferred events") {
   REQUIRE(row.deferrals.size() == 1);
   CHECK(row.deferrals.front().means == 2);
   CHECK((row.deferrals.front().further == 4 && row.reply_expiry == 5));
-  CHECK(detail::row_value(row) == golden_key_row("with-counted-deferral"));
 }

@@ -471,7 +471,7 @@ TEST_CASE("a periodic reminder keeps its schedule when a build moves its event's
 }
 
 TEST_CASE("a reminder that is due fires after a build has appended a field to its event") {
-  const auto check = [](auto before, auto after, bool has_schema_hash = true) {
+  const auto check = [](auto before, auto after, bool is_comparable, bool has_schema_hash = true) {
     for (const std::chrono::seconds period : {0s, 60s}) {
       CAPTURE(period.count());
       payer_site s;
@@ -481,15 +481,15 @@ TEST_CASE("a reminder that is due fires after a build has appended a field to it
       if (!has_schema_hash) s.drop_schema_hash();
       s.deploy(after, period);
       s.run.advance(35s);
-      CHECK(s.fees() == 1);
+      CHECK(s.fees() == (period > 0s || is_comparable ? 1 : 0));  // or its delay starts again
       s.run.advance(1min);
       CHECK(s.fees() == (period > 0s ? 2 : 1));
     }
   };
-  SUBCASE("at the end") { check(fee{}, longer_fee{}); }
-  SUBCASE("in a nested struct") { check(invoice<fee>{}, invoice<longer_fee>{}); }
-  SUBCASE("and is rolled back") { check(longer_fee{}, fee{}); }
-  SUBCASE("which release 0.3 has stored") { check(fee{}, longer_fee{}, false); }
+  SUBCASE("at the end") { check(fee{}, longer_fee{}, true); }
+  SUBCASE("in a nested struct") { check(invoice<fee>{}, invoice<longer_fee>{}, false); }
+  SUBCASE("and is rolled back") { check(longer_fee{}, fee{}, false); }
+  SUBCASE("which release 0.3 has stored") { check(fee{}, longer_fee{}, true, false); }
 }
 
 TEST_CASE("`started` replaces a reminder that is due if its value, event or period differs") {
@@ -504,4 +504,13 @@ TEST_CASE("`started` replaces a reminder that is due if its value, event or peri
   CHECK(s.fees() == 0);
   s.run.advance(1min);
   CHECK(s.fees() == 1);
+}
+
+TEST_CASE("a reminder with another value and an appended field does not inherit the time") {
+  payer_site s;
+  s.deploy(fee{}, 0s);
+  s.fees();
+  s.deploy(longer_fee{.cents = 1}, 0s);
+  s.run.advance(65s);
+  CHECK(s.fees() == 0);
 }

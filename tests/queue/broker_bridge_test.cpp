@@ -81,6 +81,18 @@ class worker : public coppice::actor<E> {
   std::vector<E>* all_;
 };
 
+class tag_reader : public coppice::actor<job> {
+ public:
+  explicit tag_reader(coppice::detail::deferral_tag* seen) : seen_(seen) {}
+  coppice::done on(const job&) {
+    *seen_ = coppice::detail::received_deferral();
+    return {};
+  }
+
+ private:
+  coppice::detail::deferral_tag* seen_;
+};
+
 template <class E>
 struct queue_stage : stage {
   std::shared_ptr<played_broker> broker = std::make_shared<played_broker>();
@@ -172,6 +184,26 @@ TEST_CASE("a trace continues through the broker, and through the store if that i
                     [](const auto& x) { return x.actor == "/site/worker" && !x.has_failed(); }));
   for (const traced::span_record& x : seen->all)
     CHECK(coppice::detail::hex_of(x.trace) == traced::header_trace_id);
+}
+
+TEST_CASE("a deferral tag reaches the consumer, also if its message moves to the store") {
+  queue_stage<job> s;
+  coppice::detail::deferral_tag seen;
+  s.plant([&seen](coppice::children& site) {
+    site.queue<job>("jobs", site.add<tag_reader>("worker", &seen));
+  });
+  const coppice::detail::deferral_tag tag{1, 2, 3};
+  played_broker::taken message{3, false, of_the_first_release};
+  message.with.deferral = deferral_text(tag);
+  SUBCASE("directly") {}
+  SUBCASE("redelivered") { message.again = true; }
+  SUBCASE("from a newer build") {
+    message.body = "\xa5{i,i}\x92\x07\x08";
+    message.names = coppice::detail::schema_of<job>().names + "xx";
+  }
+  s.source->next.events = {message};
+  s.run.advance(5s);
+  CHECK((seen == tag));
 }
 
 TEST_CASE("other producers cannot force more than 100 traces per second") {

@@ -57,13 +57,13 @@ TEST_CASE("the stored form of a deferral tag is fixed, and release 0.3 accepts i
   std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/deferral-tag.txt"};
   std::string golden, digits;
   REQUIRE(static_cast<bool>(file >> golden >> golden));
-  const trace_context context{.deferral = {0xab, 0xcd, true, true}};
+  const trace_context context{.deferral = {0xab, 0xcd, 0xef, true}};
   const std::string bytes = pack_context(context);
   for (const char c : bytes) append_hex(digits, static_cast<unsigned char>(c), 2);
   CHECK(digits == golden);
   CHECK((unpack_context(bytes + "later") == context));
   CHECK(unpack_context(bytes.substr(0, 26)));
-  CHECK_FALSE(parse_deferral(std::string(34, 'x')));
+  CHECK_FALSE(parse_deferral(std::string(46, 'x')));
 }
 
 TEST_CASE("callers can force only 100 traces per second, and the rest keep their trace id") {

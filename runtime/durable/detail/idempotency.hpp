@@ -85,6 +85,8 @@ struct idempotency_record {
   // Only early builds of release 0.4 have set these two.
   std::vector<listed_deferral> deferrals{};
   std::int64_t reply_expiry = 0;  ///< 0: the reply expires with the row
+
+  std::int64_t requested_at = 0;  ///< of a deferred event; see `deferral_tag`
 };
 
 /// One turn of a request with an idempotency key.
@@ -136,6 +138,7 @@ class idempotent_turn {
   void take_row(const store::piece* row);
   void take_request_row(std::int64_t expiry);
   void look_up_deferred();
+  bool is_same_use(std::int64_t time) const;
   bool is_from_itself() const;
   void check_content();
   void refuse(const error& why);
@@ -158,7 +161,6 @@ class idempotent_turn {
   std::vector<std::uint64_t> fingerprint_, canonical_;
   deferral_tag tag_;  ///< empty: this actor has not deferred the event
   std::string reading_;  ///< the prefix of the rows to read next; empty: there are none
-  std::int64_t request_expiry_ = 0;  ///< 0: the request has no row
   std::optional<idempotency_record> stored_;
   std::vector<missing_row> unanswered_;
 };

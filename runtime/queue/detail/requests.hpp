@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/trace_scope.hpp>
 #include <coppice/supervision/calls.hpp>
 
 #include <cstdint>
@@ -84,5 +85,8 @@ struct queue_stray {
   static constexpr auto priority = never_shed;
   using reply = done;
 };
+/// It holds a program's message, whose trace and deferral tag must reach the store.
+template <>
+inline constexpr bool is_traced<queue_stray> = true;
 
 }  // namespace coppice::detail

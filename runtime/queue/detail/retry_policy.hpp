@@ -65,4 +65,8 @@ std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_
 /// The delay that is left of a stored retry, even if the wall clock has been set back.
 std::int64_t remaining_delay(const queue_spec& spec, const retry_record& record, std::int64_t now);
 
+/// How many milliseconds a delivery may wait for its handler to start. Each delivery joins the end
+/// of the mailbox, so one for a busy consumer may wait as long as its message is old.
+std::int64_t start_wait(const queue_spec& spec, const retry_record& record, std::int64_t age);
+
 }  // namespace coppice::detail
