@@ -160,8 +160,7 @@ class durable : public actor<Es...> {
   template <class E, class... Rs>
   durable_ask<E> ask(const ref<Rs...>& to, E event, milliseconds deadline) {
     detail::check_accepts<ref<Rs...>, E>();
-    [[maybe_unused]] const auto tagged =
-        detail::tag_if_deferred(keeper_, event, detail::leaves::at_once);
+    [[maybe_unused]] const auto tagged = detail::tag_if_deferred(keeper_, event, 0);
     return durable_ask<E>{keeper_, detail_ref::get(to), std::move(event), deadline.count()};
   }
   /// See `actor::send_after`. A request that its handler postpones in this way is not a repeat.
@@ -171,7 +170,7 @@ class durable : public actor<Es...> {
   }
   template <class E>
   detail::timer_key send_after(std::string_view name, milliseconds delay, E event) {
-    [[maybe_unused]] const auto tagged = detail::tag_if_deferred(keeper_, event);
+    [[maybe_unused]] const auto tagged = detail::tag_if_deferred(keeper_, event, delay.count());
     return actor<Es...>::send_after(name, delay, std::move(event));
   }
 

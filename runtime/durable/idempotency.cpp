@@ -101,7 +101,8 @@ idempotent_turn::~idempotent_turn() { persister_.keyed() = {}; }
 void idempotent_turn::look_up(std::string prefix) {
   reading_ = std::move(prefix);
   const store::look rows = *question();
-  if (const store::piece* const row = persister_.uncommitted_row(rows.from, rows.to)) take_row(row);
+  for (const store::piece* const row : persister_.uncommitted_rows(rows.from, rows.to))
+    if (!is_of_other_use(*row)) return take_row(row);
 }
 
 std::optional<store::look> idempotent_turn::question() const {
@@ -115,7 +116,16 @@ std::optional<store::look> idempotent_turn::question() const {
 }
 
 void idempotent_turn::take(const store::record& found) {
-  take_row(found.rows.empty() ? nullptr : &found.rows.back());
+  for (auto row = found.rows.rbegin(); row != found.rows.rend(); ++row)
+    if (!is_of_other_use(*row)) return take_row(&*row);
+  take_row(nullptr);
+}
+
+/// A request that uses the key again after its expiry gives its asks and timers the same ids.
+bool idempotent_turn::is_of_other_use(const store::piece& row) const {
+  idempotency_record stored;
+  return reading_ != request_prefix_ && read_value(row.value, stored) &&
+         !is_same_use(stored.requested_at);
 }
 
 void idempotent_turn::take_row(const store::piece* row) {
@@ -124,8 +134,6 @@ void idempotent_turn::take_row(const store::piece* row) {
     return refuse({errc::invalid, "the stored reply for the idempotency key '" + clipped(key_, 64) +
                                       "' is damaged"});
   if (prefix == request_prefix_) return take_request_row(row ? time_in_key(row->key, prefix) : 0);
-  // A request that uses the key again after its expiry gives its asks the same ids.
-  if (stored_ && !is_same_use(stored_->requested_at)) stored_.reset();
   if (!stored_) unanswered_.push_back({std::move(prefix)});
 }
 
@@ -214,8 +222,10 @@ error idempotent_turn::unreadable_reply(const std::string& why) {
 
 // ---- in and after the handler -------------------------------------------------------------------
 
-/// An ask leaves even if its turn is never committed, so the next run must give it the same id.
-deferral_scope tag_deferred_event(persister& from, const idempotent_event& event, leaves when) {
+/// An ask or a timer may leave although its turn is never committed, so the next run must give it
+/// the same id.
+deferral_scope tag_deferred_event(persister& from, const idempotent_event& event,
+                                  std::optional<std::int64_t> delay) {
   tracer& traces = *from.here().home().traces;
   const keyed_request& handled = from.keyed();
   if (event.idempotency_key.empty() || event.failure ||
@@ -224,10 +234,12 @@ deferral_scope tag_deferred_event(persister& from, const idempotent_event& event
     return {traces, {}};
   const std::uint64_t content =
       content_hash(canonical_fingerprint(name_of_event(event.type), event.fields, event.own.shape));
-  const bool is_asked = when == leaves::at_once;
+  const std::uint64_t id =
+      delay ? route_hash(hex_of(handled.id) + hex_of(content) + std::to_string(*delay))
+            : from.unique_number();
   return {traces,
           {.sender = nonzero_hash(from.record()),
-           .id = is_asked ? route_hash(hex_of(handled.id) + hex_of(content)) : from.unique_number(),
+           .id = id,
            .requested_at = handled.requested_at,
            .equals_request = content == handled.content}};
 }

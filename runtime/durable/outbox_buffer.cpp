@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/trace_span.hpp>
 #include <coppice/runtime/durable/detail/order_hash.hpp>
+#include <coppice/runtime/durable/reminder_identity_private.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
@@ -15,49 +16,6 @@ namespace {
 
 /// Counted for each message and reminder, so that empty ones are bounded too.
 constexpr std::size_t outbox_overhead = 64;
-
-std::uint64_t fingerprint_of(const stored_message& x) {
-  return route_hash(x.event + '/' + std::to_string(x.period) + '/' + x.fields);
-}
-
-constexpr std::size_t schema_hash_digits = 8;
-
-/// A hash of the event's schema, followed by one of what a change of its fields preserves.
-std::string schema_hash_of(const stored_message& x) {
-  std::string hash;
-  append_hex(hash, route_hash(x.shape + x.names), schema_hash_digits);
-  append_hex(hash, route_hash(x.event + '/' + std::to_string(x.period)), schema_hash_digits);
-  return hash;
-}
-
-/// Whether `x` has this fingerprint without some of its last fields.
-bool has_appended_fields(const stored_message& x, std::uint64_t fingerprint) {
-  reader from = bounded_reader(x.fields);
-  std::size_t count = 0;
-  if (!from.array(count)) return false;
-  const std::span<const std::byte> fields = from.rest();
-  stored_message shorter = x;
-  for (std::size_t kept = 0; kept < count; ++kept, from.skip()) {
-    std::vector<std::byte> bytes;
-    writer to{bytes};
-    to.array(kept);
-    to.raw(fields.first(fields.size() - from.left()));
-    shorter.fields.assign(reinterpret_cast<const char*>(bytes.data()), bytes.size());
-    if (fingerprint_of(shorter) == fingerprint) return true;
-  }
-  return false;
-}
-
-/// After other changes of the schema, the values cannot be compared. The event's name and the
-/// period then identify a periodic reminder. A one-time reminder might fire early with another's
-/// time.
-bool is_same_reminder(const outbox_ledger::reminder& stored, const stored_message& x) {
-  if (stored.fingerprint == fingerprint_of(x)) return true;
-  const std::string own = schema_hash_of(x);
-  return stored.schema != own &&
-         (has_appended_fields(x, stored.fingerprint) ||
-          (x.period > 0 && stored.schema.ends_with(own.substr(schema_hash_digits))));
-}
 
 }  // namespace
 
@@ -113,7 +71,7 @@ std::optional<std::int64_t> outbox_buffer::due_of_same_reminder(const stored_mes
 
 bool outbox_buffer::has_same_schema(const stored_message& x) const {
   const auto found = ledger_.reminders.find(x.reminder);
-  return found != ledger_.reminders.end() && found->second.schema == schema_hash_of(x);
+  return found != ledger_.reminders.end() && found->second.schema == reminder_hashes(x);
 }
 
 void outbox_buffer::set_reminder(stored_message x, std::int64_t due, std::string context) {
@@ -192,8 +150,8 @@ void outbox_buffer::stage_reminder(const std::string& name, std::optional<new_re
         {reminder_key(group, old.mapped().due, old.mapped().nonce, sender_), {}});
   if (!x) return;
   x->message.nonce = next_counter(now);
-  ledger_.reminders[name] = {x->due, x->message.nonce, fingerprint_of(x->message),
-                             schema_hash_of(x->message)};
+  ledger_.reminders[name] = {x->due, x->message.nonce, reminder_fingerprint(x->message),
+                             reminder_hashes(x->message)};
   staged_.rows.push_back(
       {reminder_key(group, x->due, x->message.nonce, sender_),
        row_value(outbox_row{.messages = {{0, row_value(x->message), x->context}}})});

@@ -95,13 +95,14 @@ void persister::add_outbox_to_commit() {
   }
 }
 
-const store::piece* persister::uncommitted_row(std::string_view from,
-                                               std::string_view to) const noexcept {
-  if (!context_.rules.see_uncommitted_keys) return nullptr;
+std::vector<const store::piece*> persister::uncommitted_rows(std::string_view from,
+                                                             std::string_view to) const {
+  std::vector<const store::piece*> found;
+  if (!context_.rules.see_uncommitted_keys) return found;
   for (const std::vector<store::piece>* const rows : {&rows_, &sent_rows_})
     for (auto row = rows->rbegin(); row != rows->rend(); ++row)
-      if (row->key >= from && row->key < to) return &*row;
-  return nullptr;
+      if (row->key >= from && row->key < to) found.push_back(&*row);
+  return found;
 }
 
 void persister::hint_at_deliver(const cell& to) {

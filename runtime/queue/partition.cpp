@@ -252,11 +252,10 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
         original_message{std::string{of.shape}, std::string{of.names}, std::string{e.body}});
   }
   // The wait of a suspected poison message does not grow, because it blocks the other suspects.
-  const std::int64_t age =
-      p.past.causes.empty() || search_.is_listed(p.number) ? 0 : wall_now() - ms_of(e.born);
-  const tick may_wait = context_of(here_).rules.waiting_is_no_attempt
-                            ? start_wait(limiter_->spec, p.past, age)
-                            : timeout;
+  const tick longest = p.past.causes.empty() || search_.is_listed(p.number)
+                           ? start_wait(limiter_->spec, {}, 0)
+                           : start_wait(limiter_->spec, p.past, wall_now() - ms_of(e.born));
+  const tick may_wait = context_of(here_).rules.waiting_is_no_attempt ? longest : timeout;
   request* const ready =
       p.timer.prepare(here_, limiter_->consumer.get(), what, p, mark, here_.deadline_in(may_wait));
   if (!ready) return;  // its answer is on the way

@@ -11,6 +11,8 @@ namespace coppice::detail {
 
 namespace {
 
+constexpr std::int64_t busy_consumer_delay = 1'000;
+
 /// A periodic reminder is tried at least once in each period. After its last attempt it is tried
 /// only that often. `age`: the time since it was first due.
 std::int64_t delay_of_periodic(std::int64_t period, std::int64_t age, std::int64_t backoff,
@@ -87,7 +89,7 @@ void add_cause(retry_record& to, queue_cause cause) {
 std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_decision how,
                             queue_cause cause, std::int64_t enqueued_at, std::uint64_t random,
                             reminder_timing reminder) {
-  constexpr std::int64_t busy_consumer_delay = 1'000, past_expiry = 1'000;
+  constexpr std::int64_t past_expiry = 1'000;
   constexpr std::int64_t longest_clock_wait = 60'000, poison_delay = 3'600'000;
   const std::int64_t now = cause.at;
   const bool only_waited = has_only_waited(cause);
@@ -124,7 +126,13 @@ std::int64_t start_wait(const queue_spec& spec, const retry_record& record, std:
   constexpr std::int64_t first_wait = 600'000;
   const std::int64_t life = spec.life.count();
   const std::int64_t usual = std::max(std::min(first_wait, life), spec.each.count());
-  if (age <= usual || std::ranges::none_of(record.causes, has_only_waited)) return usual;
+  std::int64_t waited = 0;  // at least; the age is too low after the clock was set back
+  for (const queue_cause& cause : record.causes)
+    if (has_only_waited(cause))
+      waited += cause.times *
+                (static_cast<errc>(cause.code) == errc::expired ? first_wait : busy_consumer_delay);
+  if (waited == 0) return usual;
+  age = std::max(age, std::min(waited, life / 2));
   return std::max(usual, std::min(age, life - age));
 }
 

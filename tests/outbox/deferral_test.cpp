@@ -48,7 +48,8 @@ enum class detour {
   poll_then_queue,
   continuation,
   guard,
-  volatile_topic
+  volatile_topic,
+  ask_topic
 };
 constexpr detour stored_detours[] = {detour::reminder, detour::own_group, detour::queue,
                                      detour::topic};
@@ -61,7 +62,7 @@ struct till_script {
   detour by = detour::reminder;
   int deferrals = 0;  ///< the first runs defer the event
   int failures = 0;  ///< the runs after those fail
-  bool counts_attempts = false, is_audited = false;
+  bool counts_attempts = false, is_audited = false, fails_after_deferring = false;
   int runs = 0;
   ref<payment> queue{}, topic{}, audit_queue{}, audit_topic{}, guarded{}, volatile_topic{};
 };
@@ -73,6 +74,7 @@ class till : public durable<takings, payment, resume_payment, count_payments> {
   result<done> on(const payment& p) {
     if (++script_.runs <= script_.deferrals) {
       defer({p.till, p.request, p.attempt + (script_.counts_attempts ? 1 : 0)});
+      if (script_.fails_after_deferring) return retry_later("not yet");
       return done{};
     }
     if (script_.runs <= script_.deferrals + script_.failures) return fail("the bank is down");
@@ -105,6 +107,7 @@ class till : public durable<takings, payment, resume_payment, count_payments> {
         return ask(self(), count_payments{p.till}, 1min).then([this, p](const result<takings>&) {
           deliver(*this, script_.queue, p);
         });
+      case detour::ask_topic: return ask(script_.topic, p, 1min).then([](const result<done>&) {});
       case detour::guard: return send(script_.guarded, p);
       case detour::volatile_topic: return deliver(*this, script_.volatile_topic, p);
       case detour::timer: return void(send_after(1s, p));
@@ -261,6 +264,24 @@ TEST_CASE(
     REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
     CHECK(s.payments() == 2);
   }
+}
+
+TEST_CASE("copies of the asks from two uses of a key are recognised in any order") {
+  till_site s{{.by = detour::ask_topic, .deferrals = 2}};
+  for (const char* const id : {"first", "second"}) s.queue(id, site::verb::pause);
+  REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
+  s.run.advance(25h);
+  REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
+  for (const char* const id : {"first", "second"}) {
+    s.queue(id, site::verb::resume);
+    CHECK(s.payments() == 2);
+  }
+}
+
+TEST_CASE("a second run of a handler repeats the timer of the first") {
+  till_site s{{.by = detour::timer, .deferrals = 2, .fails_after_deferring = true}};
+  for (int i = 0; i < 2; ++i) REQUIRE_FALSE(s.run.ask(s.tills, payment{"a", "r"}));
+  CHECK(s.payments() == 1);
 }
 
 TEST_CASE("an event without a tag runs if its key's row lists it") {

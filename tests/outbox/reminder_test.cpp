@@ -3,6 +3,8 @@
 
 #include <coppice/runtime/durable/row_codec_private.hpp>
 
+#include <unordered_set>
+
 using namespace bank;
 using namespace coppice;
 
@@ -513,4 +515,14 @@ TEST_CASE("a reminder with another value and an appended field does not inherit 
   s.deploy(longer_fee{.cents = 1}, 0s);
   s.run.advance(65s);
   CHECK(s.fees() == 0);
+}
+
+TEST_CASE("`started` keeps a reminder whose unordered container has another order") {
+  using labelled = invoice<std::unordered_set<int>>;
+  payer_site s;
+  s.deploy(labelled{{1, 2, 3}});
+  s.fees();
+  s.deploy(labelled{{3, 2, 1}});
+  s.run.advance(65s);
+  CHECK(s.fees() == 1);
 }

@@ -76,3 +76,9 @@ TEST_CASE("equal causes are counted, and the first and the latest ones are kept"
   CHECK(record.causes.back().why == "29");
   CHECK(record.causes.back().times == 2);
 }
+
+TEST_CASE("the wait for a busy consumer grows after the clock was set back") {
+  const coppice::detail::retry_record past{
+      .causes = {{0, 3, static_cast<std::uint8_t>(coppice::errc::expired), false, {}}}};
+  CHECK(start_wait(coppice::queue_spec{}, past, -86'400'000) == 1'800'000);
+}

@@ -138,6 +138,7 @@ class idempotent_turn {
   void take_row(const store::piece* row);
   void take_request_row(std::int64_t expiry);
   void look_up_deferred();
+  bool is_of_other_use(const store::piece& row) const;
   bool is_same_use(std::int64_t time) const;
   bool is_from_itself() const;
   void check_content();
@@ -165,18 +166,16 @@ class idempotent_turn {
   std::vector<missing_row> unanswered_;
 };
 
-/// When an event leaves its sender.
-enum class leaves : std::uint8_t { with_commit, at_once };
-
-deferral_scope tag_deferred_event(persister& from, const idempotent_event& event, leaves when);
+deferral_scope tag_deferred_event(persister& from, const idempotent_event& event,
+                                  std::optional<std::int64_t> delay);
 
 /// A durable actor keeps the result while it sends `event`, so that the event is not taken for a
-/// repeat if it comes back.
+/// repeat if it comes back. `delay`: it leaves after so many milliseconds, and not with the commit.
 template <class E>
 auto tag_if_deferred([[maybe_unused]] persister& from, [[maybe_unused]] const E& event,
-                     [[maybe_unused]] leaves when = leaves::with_commit) {
+                     [[maybe_unused]] std::optional<std::int64_t> delay = {}) {
   if constexpr (requires { requires has_idempotency_key<E> && encodable<E>; })
-    return tag_deferred_event(from, idempotent_event{event}, when);
+    return tag_deferred_event(from, idempotent_event{event}, delay);
   else return nullptr;
 }
 

@@ -14,7 +14,7 @@ struct outbox_ledger {
     std::int64_t due = 0;  ///< in milliseconds since 1970
     std::uint64_t nonce = 0;
     std::uint64_t fingerprint = 0;  ///< of its period and its event
-    std::string schema{};  ///< a hash of its event's schema; empty: an earlier release wrote it
+    std::string schema{};  ///< see `reminder_hashes`; empty: an earlier release wrote it
   };
 
   /// The number of the last row. It is at least the wall time in microseconds, so it still rises

@@ -164,9 +164,9 @@ class persister {
   outbox_buffer& outbox();
   /// See `outbox_buffer::next_counter`.
   std::uint64_t unique_number();
-  /// The newest row from `from` to before `to` whose commit is not acknowledged; null: there is
-  /// none.
-  const store::piece* uncommitted_row(std::string_view from, std::string_view to) const noexcept;
+  /// The rows from `from` to before `to` whose commit is not acknowledged, newest first.
+  std::vector<const store::piece*> uncommitted_rows(std::string_view from,
+                                                    std::string_view to) const;
   /// As `intercept`. Also true for a reminder that is not to fire.
   bool intercept_stored(request_node<stored_message>* x);
   /// The event in `x`, which lives until the turn ends. Null: it cannot be read, and `x` is
