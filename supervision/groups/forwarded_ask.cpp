@@ -68,9 +68,11 @@ class forwarded_request final : public answer_sink {
   bool takes_back(request* x, errc code, const cause_ptr& because) noexcept override {
     const bool lost = x->stage == request_stage::lost && sends_again(*x);
     // A refusal is never the final reply to a request that may have been executed. The exception is
-    // `later`: the delivery returns to its queue, which deduplicates the next one.
-    const bool open = may_go_elsewhere(code, call_ != nullptr) ||
-                      (call_ && call_->is_uncertain() && code != errc::later);
+    // a delivery, which returns to its queue. Sent again from here, one that a full backlog refuses
+    // would block this node's later requests for the key, also those that work off that backlog.
+    const bool open =
+        may_go_elsewhere(code, call_ != nullptr) ||
+        (call_ && call_->is_uncertain() && code != errc::later && !is_refused_delivery(code));
     const bool unanswered =
         x->stage == request_stage::waiting || (twice_ && x->stage == request_stage::replayed);
     if (!lost && (!unanswered || !open)) return false;
@@ -109,9 +111,13 @@ class forwarded_request final : public answer_sink {
   const call_mark* mark() const noexcept override { return mark_; }
 
  private:
+  bool is_refused_delivery(errc code) const noexcept {
+    return code == errc::limit && twice_ && mark_ && mark_->delivery;
+  }
   /// A refusal says nothing about an earlier attempt whose outcome is unknown.
   void preserve_uncertainty(request& x) const noexcept {
     if (x.may_have_run() || (losses_ == 0 && !(call_ && call_->is_uncertain()))) return;
+    if (is_refused_delivery(x.status)) return;  // it must not use an attempt
     x.stage = request_stage::begun;
     if (x.status == errc::overloaded) x.status = errc::disconnected;
   }

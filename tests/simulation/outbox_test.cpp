@@ -138,6 +138,22 @@ class listener : public actor<E> {
   amounts* const handled_;
 };
 
+/// Counts each event and refuses it, as an actor does whose backlog is full. Null: it hangs
+/// instead.
+class full_account : public durable<tally, credit> {
+ public:
+  explicit full_account(int* refusals) : refusals_(refusals) {}
+  task<result<done>> on(const credit&) {
+    auto waited = pause(refusals_ ? 1ms : 1h);
+    co_await waited;
+    ++*refusals_;
+    co_return detail::error_access::refusal(error{errc::limit, "the backlog is full"});
+  }
+
+ private:
+  int* const refusals_;
+};
+
 /// Three nodes. Each has the role of its name, and "left" and "right" also have the role "back".
 class bank {
  public:
@@ -267,6 +283,24 @@ TEST_CASE("a delivery arrives although the sender's node notifies nobody and nev
   nodes.run.advance(10s);
 
   CHECK(sorted(handled) == from_1_to(5));
+}
+
+TEST_CASE("a delivery that is refused after a failover waits in its queue, and uses no attempt") {
+  int refusals = 0;
+  bank nodes{[&](children& top, testing::simulated_node& n) {
+    const auto accounts = top.keyed<full_account>({.id = "accounts", .role = "back"},
+                                                  n.index() == bank::left ? nullptr : &refusals);
+    return add_payers(
+        top, top.queue<credit>({.id = "credits", .role = "front", .retry = {1s, 1s, 1}}, accounts));
+  }};
+  nodes.pay_each(bank::front, 1, 10);
+  nodes.run.advance(1s);
+  nodes.run.end(bank::left, testing::crash::killed);
+  nodes.run.advance(10s);
+
+  CHECK(refusals > 50);
+  CHECK(refusals < 300);
+  CHECK(nodes.queue(bank::front, "credits").dead == 0);
 }
 
 TEST_CASE("a sender's counter keeps its deliveries in order when its clock is set back") {
