@@ -423,7 +423,7 @@ class children {
   /// Events without an answer are passed on once.
   template <class... Es>
   ref<Es...> guard(const guard_spec& spec, const ref<Es...>& to) {
-    return detail_ref::make<ref<Es...>>(add_guard(detail::guard_type_of<Es...>, spec, to, {}));
+    return detail_ref::make<ref<Es...>>(add_guard(detail::guard_type_for(to), spec, to, {}));
   }
   template <class... Es>
   ref<Es...> guard(std::string_view id, const ref<Es...>& to) {
@@ -440,9 +440,8 @@ class children {
   ///     });
   template <class F, class... Es>
   ref<Es...> guard(const guard_spec& spec, const ref<Es...>& to, F is_failure) {
-    return detail_ref::make<ref<Es...>>(
-        add_guard(detail::guard_type_of<Es...>, spec, to,
-                  detail::check_replies<Es...>(std::move(is_failure))));
+    return detail_ref::make<ref<Es...>>(add_guard(
+        detail::guard_type_for(to), spec, to, detail::check_replies<Es...>(std::move(is_failure))));
   }
 
   /// Adds a degraded mode: a flag that is on while something that the service depends on is

@@ -78,6 +78,7 @@ struct actor_type {
   bool forwards;  ///< a group or a guard: taking a request is not the start of its handler
   bool durable;  ///< a group of durable actors, a queue or a topic
   bool keyed;  ///< a group with an actor for each key, which can fail independently
+  bool guards_keys;  ///< a guard in front of such a group
 };
 
 /// One constant per actor class and constructor signature: how an incarnation is made, afresh

@@ -24,7 +24,9 @@ delivery_limiter::outcome partition::outcome_for_limiter(retry_decision how) con
 /// `p` has waited for a whole attempt timeout, perhaps behind a handler that never returns. It
 /// stays in flight, because a delivery on another node cannot be withdrawn.
 void partition::on_stalled(pending_delivery& p) {
-  if (!policy_->has_many_receivers() || p.is_stalled || !permits_.release_stalled()) return;
+  const bool others_may_run =
+      policy_->has_many_receivers() || limiter_->consumer->type().guards_keys;
+  if (!others_may_run || p.is_stalled || !permits_.release_stalled()) return;
   p.is_stalled = true;
 }
 

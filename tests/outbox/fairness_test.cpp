@@ -139,6 +139,23 @@ TEST_CASE("slow and parked keys do not starve the other keys of a queue") {
   CHECK(s.until([&] { return s.quick == 20; }, 90s));  // the backlogs take 1,250 s
 }
 
+TEST_CASE("keys that hang behind a guard do not keep the permits of their queue") {
+  crowded_site s;
+  ref<note> queue;
+  s.more = [&](children& top) {
+    queue = top.queue<note>({.id = "notes", .each = 5s, .in_hand = 2},
+                            top.guard({.id = "guard"}, ref<note>{s.accounts}));
+  };
+  s.start();
+  for (const std::string& who : numbered(4, "slow")) {
+    s.run.send(s.accounts, slow_note{who, "slow", forever_ms});
+    REQUIRE(s.run.ask(queue, note{who, "waits"}));
+  }
+  s.run.advance(3h);
+  REQUIRE(s.run.ask(queue, note{"ann", "quick"}));
+  CHECK(s.until([&] { return s.quick == 1; }, 30s));
+}
+
 TEST_CASE("the search for a poison message does not delay other reminders") {
   crowded_site s;
   s.start();

@@ -130,15 +130,23 @@ struct guard_events {
 };
 
 template <class... Es>
-constexpr actor_type describe_guard() {
+constexpr actor_type describe_guard(bool guards_keys) {
   actor_type t = actor_type_of<guard>;
   t.dispatch = &guard_events<Es...>::dispatch;
   t.events = guard_events<Es...>::table;
   t.forwards = true;
+  t.guards_keys = guards_keys;
   t.is_interleaved = [](const event_type*) noexcept { return true; };  // no handler suspends
   return t;
 }
 template <class... Es>
-inline constexpr actor_type guard_type_of = describe_guard<Es...>();
+inline constexpr std::array<actor_type, 2> guard_types{describe_guard<Es...>(false),
+                                                       describe_guard<Es...>(true)};
+
+template <class... Es>
+const actor_type& guard_type_for(const ref<Es...>& to) noexcept {
+  const cell* const target = detail_ref::get(to);
+  return guard_types<Es...>[target && (target->type().keyed || target->type().guards_keys)];
+}
 
 }  // namespace coppice::detail
