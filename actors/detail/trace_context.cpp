@@ -73,7 +73,7 @@ std::string deferral_text(const deferral_tag& x) {
   if (!x) return {};
   std::string text = hex_of(x.sender) + hex_of(x.id);
   append_hex(text, static_cast<std::uint64_t>(x.requested_at), 12);
-  append_hex(text, x.equals_request ? 1 : 0, 2);
+  append_hex(text, (x.equals_request ? 1 : 0) | (x.is_own_request ? 2 : 0), 2);
   return text;
 }
 
@@ -84,7 +84,7 @@ deferral_tag parse_deferral(std::string_view text) noexcept {
   const auto time = lower_hex_value(text.substr(32, 12));
   const auto flags = lower_hex_value(text.substr(44, 2));
   if (!sender || *sender == 0 || !id || !time || !flags) return {};
-  return {*sender, *id, static_cast<std::int64_t>(*time), (*flags & 1) != 0};
+  return {*sender, *id, static_cast<std::int64_t>(*time), (*flags & 1) != 0, (*flags & 2) != 0};
 }
 
 std::string pack_context(const trace_context& x) {

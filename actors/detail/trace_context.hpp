@@ -24,6 +24,7 @@ struct deferral_tag {
   std::uint64_t id = 0;
   std::int64_t requested_at = 0;  ///< when the caller's request ran, in milliseconds since 1970
   bool equals_request = false;
+  bool is_own_request = false;  ///< the actor had delivered the request to itself
   explicit operator bool() const noexcept { return sender != 0; }
   bool operator==(const deferral_tag&) const = default;
 };

@@ -91,6 +91,7 @@ idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, c
   if (const deferral_tag tag = received_deferral(); tag.sender == nonzero_hash(persister_.record()))
     tag_ = tag;
   if (!tag_ || tag_.equals_request) handled.content = content_hash(canonical_);
+  handled.is_own_request = is_own_request();
   request_prefix_ =
       std::string{key_root} + persister_.record().substr(2) + '/' + key_segment(key_) + '/';
   look_up(request_prefix_);
@@ -150,7 +151,7 @@ void idempotent_turn::take_request_row(std::int64_t expiry) {
   if (!stored_) return;
   const stored_message* const message = persister_.stored_in_turn();
   const bool is_own =
-      (message && !message->reminder.empty()) || (is_from_itself() && !stored_->is_from_itself);
+      (message && !message->reminder.empty()) || (is_own_request() && !stored_->is_from_itself);
   if (!is_own || !context_of(persister_.here()).rules.separate_deferred_events)
     return check_content();
   stored_.reset();
@@ -175,7 +176,9 @@ bool idempotent_turn::is_same_use(std::int64_t time) const {
   return std::abs(time - tag_.requested_at) < persister_.own_group()->idempotency_ttl.count();
 }
 
-bool idempotent_turn::is_from_itself() const {
+/// Whether the actor has delivered the request to itself.
+bool idempotent_turn::is_own_request() const {
+  if (tag_) return tag_.is_own_request;
   const stored_message* const message = persister_.stored_in_turn();
   return message && message->reminder.empty() && message->from == persister_.record().substr(2);
 }
@@ -241,7 +244,8 @@ deferral_scope tag_deferred_event(persister& from, const idempotent_event& event
           {.sender = nonzero_hash(from.record()),
            .id = id,
            .requested_at = handled.requested_at,
-           .equals_request = content == handled.content}};
+           .equals_request = content == handled.content,
+           .is_own_request = handled.is_own_request}};
 }
 
 void idempotent_turn::remember_reply(std::span<const std::byte> bytes, bool is_encoded) {
@@ -267,7 +271,7 @@ void idempotent_turn::write(errc code, std::string reply, std::uint8_t kind) {
                             std::move(reply),        kind,
                             std::move(canonical_),   event_schema_.shape,
                             event_schema_.names,     reply_schema_.shape,
-                            reply_schema_.names,     !tag_ && is_from_itself()};
+                            reply_schema_.names,     is_own_request()};
   record.requested_at = tag_.requested_at;
   const std::string value = row_value(record);
   const std::int64_t usual_expiry = persister_.wall_now() + clock_lag_ms(persister_.here().home()) +

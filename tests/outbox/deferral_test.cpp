@@ -216,6 +216,12 @@ TEST_CASE("what an actor delivers to itself repeats only its own earlier deliver
   CHECK(s.payments() == 3);
 }
 
+TEST_CASE("an actor's own delivery that defers itself and fails is applied once") {
+  till_site s{{.by = detour::queue, .deferrals = 1, .fails_after_deferring = true}};
+  REQUIRE(s.run.ask(s.tills, resume_payment{{"a", "r"}}));
+  CHECK(s.payments() == 1);
+}
+
 TEST_CASE("without the rule for deferred events, the stored reply answers them") {
   for (const detour by : all_detours) {
     till_site s{{.by = by, .deferrals = 1}};

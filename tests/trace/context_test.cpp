@@ -63,6 +63,9 @@ TEST_CASE("the stored form of a deferral tag is fixed, and release 0.3 accepts i
   CHECK(digits == golden);
   CHECK((unpack_context(bytes + "later") == context));
   CHECK(unpack_context(bytes.substr(0, 26)));
+  const deferral_tag own{.sender = 1, .is_own_request = true};
+  CHECK(deferral_text(own).ends_with("02"));
+  CHECK(parse_deferral(deferral_text(own)) == own);
   CHECK_FALSE(parse_deferral(std::string(46, 'x')));
 }
 

@@ -140,7 +140,7 @@ class idempotent_turn {
   void look_up_deferred();
   bool is_of_other_use(const store::piece& row) const;
   bool is_same_use(std::int64_t time) const;
-  bool is_from_itself() const;
+  bool is_own_request() const;
   void check_content();
   void refuse(const error& why);
   std::optional<error> stored_error() const;

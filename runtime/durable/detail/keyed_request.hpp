@@ -12,6 +12,7 @@ struct keyed_request {
   std::int64_t requested_at = 0;  ///< see `deferral_tag`
   std::uint64_t id = 0;  ///< tells it from the key's other events; 0: it is the caller's request
   std::uint64_t content = 0;  ///< a hash; 0: it differs from the caller's request
+  bool is_own_request = false;  ///< see `deferral_tag`
 };
 
 }  // namespace coppice::detail
