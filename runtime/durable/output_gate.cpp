@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/detail/output_gate.hpp>
 
+#include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/supervision/calls.hpp>
@@ -23,6 +24,18 @@ std::string stored_reply_conflict(reader from, const schema* own) {
 }
 
 }  // namespace
+
+output_list output_list::left_behind() noexcept {
+  output_list kept;
+  while (deferred_output* const x = pop()) {
+    if (const node* const event = x->event(); event && event->type->kind == node_kind::request)
+      if (attempt* const delivery = attempt_of(static_cast<const request&>(*event)))
+        delivery->enter(attempt::phase::waiting);
+    if (x->outlives()) kept.add(x);
+    else delete x;
+  }
+  return kept;
+}
 
 deferred_event::~deferred_event() {
   if (!event_) return;

@@ -147,7 +147,9 @@ class full_account : public durable<tally, credit> {
     auto waited = pause(refusals_ ? 1ms : 1h);
     co_await waited;
     ++*refusals_;
-    co_return detail::error_access::refusal(error{errc::limit, "the backlog is full"});
+    durable_turns::persister_of(*this).refuse_turn(
+        detail::error_access::refusal(error{errc::limit, "the backlog is full"}));
+    co_return done{};
   }
 
  private:

@@ -27,6 +27,8 @@ class deferred_output {
   virtual void release() noexcept = 0;
   /// Called if the state was not committed. Returns the event to handle again, or null.
   virtual node* take_back() noexcept { return nullptr; }
+  /// What `take_back` would return.
+  virtual const node* event() const noexcept { return asked(); }
   /// For a reply: its request, and its encoding for the deduplication table. A value is encoded as
   /// 0, the value, and the shape and names of its schema.
   virtual const request* asked() const noexcept { return nullptr; }
@@ -78,15 +80,9 @@ class output_list {
     if (x && !(first_ = x->next)) last_ = nullptr;
     return x;
   }
-  /// Empties the list, and returns the items that outlive their incarnation.
-  output_list left_behind() noexcept {
-    output_list kept;
-    while (deferred_output* x = pop()) {
-      if (x->outlives()) kept.add(x);
-      else delete x;
-    }
-    return kept;
-  }
+  /// Empties the list, and returns the items that outlive their incarnation. The attempt timeouts
+  /// of their deliveries do not run while they wait for the next one.
+  output_list left_behind() noexcept;
   void release_all() noexcept {
     while (deferred_output* x = pop()) {
       x->release();
@@ -106,6 +102,7 @@ class deferred_event final : public deferred_output {
   ~deferred_event() override;
   void release() noexcept override { destroy(std::exchange(event_, nullptr)); }
   node* take_back() noexcept override { return std::exchange(event_, nullptr); }
+  const node* event() const noexcept override { return event_; }
 
  private:
   core& home_;
@@ -185,6 +182,7 @@ class deferred_stored_reply final : public deferred_output {
   ~deferred_stored_reply() override;
   void release() noexcept override;
   node* take_back() noexcept override { return std::exchange(x_, nullptr); }
+  const node* event() const noexcept override { return x_; }
 
  private:
   request* x_;
