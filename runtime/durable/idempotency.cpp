@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/detail/idempotency.hpp>
 
+#include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/failure_kind.hpp>
@@ -51,6 +52,12 @@ const std::vector<std::uint64_t>& canonical_of(const idempotency_record& row) {
 }
 
 std::uint64_t nonzero_hash(std::string_view text) { return route_hash(text) | 1; }
+
+/// A dead letter gets another number when it is retried.
+std::uint64_t first_number_of(const call_mark& delivered) {
+  const std::uint64_t origin = delivered.delivery ? delivered.delivery->progress.origin : 0;
+  return origin != 0 ? origin : delivered.event;
+}
 
 /// The tag for the delivery with this number if the row lists its event; otherwise none.
 deferral_tag listed_tag(const idempotency_record& row, const schema& own, std::uint64_t content,
@@ -140,7 +147,7 @@ void idempotent_turn::take_row(const store::piece* row) {
 
 void idempotent_turn::take_request_row(std::int64_t expiry) {
   const call_mark* const mark = persister_.mark();
-  const std::uint64_t delivery = mark ? mark->event : 0;
+  const std::uint64_t delivery = mark ? first_number_of(*mark) : 0;
   if (stored_ && !stored_->deferrals.empty() && !tag_ && mark && mark->delivery)
     tag_ = listed_tag(*stored_, event_schema_, content_hash(canonical_), delivery);
   if (stored_ && stored_->reply_expiry != 0 && stored_->reply_expiry <= persister_.wall_now())
@@ -148,15 +155,17 @@ void idempotent_turn::take_request_row(std::int64_t expiry) {
   if (!stored_ && (!tag_ || (tag_.equals_request && is_same_use(persister_.wall_now()))))
     unanswered_.push_back({request_prefix_, expiry});
   if (tag_) return look_up_deferred();
-  if (!stored_) return;
   const stored_message* const message = persister_.stored_in_turn();
-  const bool is_own =
-      (message && !message->reminder.empty()) || (is_own_request() && !stored_->is_from_itself);
+  const bool is_reminder = message && !message->reminder.empty();
+  keyed_request& handled = persister_.keyed();
+  if (is_reminder) handled.id = message->nonce;
+  else if (is_own_request()) handled.id = delivery;
+  if (!stored_) return;
+  const bool is_own = is_reminder || (is_own_request() && !stored_->is_from_itself);
   if (!is_own || !context_of(persister_.here()).rules.separate_deferred_events)
     return check_content();
   stored_.reset();
-  persister_.keyed() = {nonzero_hash(key_), persister_.wall_now(),
-                        message->nonce != 0 ? message->nonce : delivery};
+  handled = {handled.key, handled.requested_at, handled.id};
 }
 
 /// A deferred event has a row of its own, because it can arrive twice: from a broker, or through

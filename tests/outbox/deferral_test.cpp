@@ -63,6 +63,7 @@ struct till_script {
   int deferrals = 0;  ///< the first runs defer the event
   int failures = 0;  ///< the runs after those fail
   bool counts_attempts = false, is_audited = false, fails_after_deferring = false;
+  bool uses_attempt = false;  ///< a run that defers then returns an error
   int runs = 0;
   ref<payment> queue{}, topic{}, audit_queue{}, audit_topic{}, guarded{}, volatile_topic{};
 };
@@ -74,6 +75,7 @@ class till : public durable<takings, payment, resume_payment, count_payments> {
   result<done> on(const payment& p) {
     if (++script_.runs <= script_.deferrals) {
       defer({p.till, p.request, p.attempt + (script_.counts_attempts ? 1 : 0)});
+      if (script_.uses_attempt) return fail("not yet");
       if (script_.fails_after_deferring) return retry_later("not yet");
       return done{};
     }
@@ -127,9 +129,9 @@ class payment_auditor : public actor<payment> {
 };
 
 struct till_site : site {
-  explicit till_site(till_script with) : script(std::move(with)) {
-    more = [this](children& top) {
-      tills = top.keyed<till>("tills", &script);
+  explicit till_site(till_script with, std::uint32_t attempts = 20) : script(std::move(with)) {
+    more = [this, attempts](children& top) {
+      tills = top.keyed<till>({.id = "tills", .inbox = {.retry = {1s, 1h, attempts}}}, &script);
       const auto auditor = top.add<payment_auditor>("auditor");
       script.queue = top.queue<payment>("postponed", tills);
       script.topic = top.topic<payment>("payments");
@@ -220,6 +222,25 @@ TEST_CASE("an actor's own delivery that defers itself and fails is applied once"
   till_site s{{.by = detour::queue, .deferrals = 1, .fails_after_deferring = true}};
   REQUIRE(s.run.ask(s.tills, resume_payment{{"a", "r"}}));
   CHECK(s.payments() == 1);
+}
+
+TEST_CASE("the ask of an actor's own delivery is applied once, whatever happens before its retry") {
+  till_site s{{.by = detour::ask_queue, .counts_attempts = true}, 1};
+  bool is_key_used_before = false;
+  SUBCASE("a caller has used the key before") { is_key_used_before = true; }
+  SUBCASE("a caller uses the key in between") {}
+  const auto run_and_fail = [&s](const std::function<void()>& trigger) {
+    s.script.deferrals = s.script.runs + 1;
+    s.script.uses_attempt = true;
+    trigger();
+    return s.payments();
+  };
+  if (is_key_used_before) REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
+  run_and_fail([&s] { REQUIRE(s.run.ask(s.tills, resume_payment{{"a", "r"}})); });
+  REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
+  REQUIRE(s.payments() == 2);
+  REQUIRE(s.queue("tills.inbox").dead == 1);
+  CHECK(run_and_fail([&s] { s.queue("tills.inbox", site::verb::retry); }) == 2);
 }
 
 TEST_CASE("without the rule for deferred events, the stored reply answers them") {
