@@ -71,6 +71,8 @@ class attempt {
   /// The sender has ended. A node that stops still waits for a handler that is running.
   void abandon() noexcept;
   bool has_started() const noexcept { return started_; }
+  /// False again after a failover, or while the message waits for a restart of its actor.
+  bool is_running() const noexcept { return deadline() != 0; }
   /// When the running handler times out. 0: no handler is running.
   tick deadline() const noexcept;
 

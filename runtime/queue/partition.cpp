@@ -275,7 +275,7 @@ std::unique_ptr<partition::pending_delivery> partition::remove_in_flight(
 
 void partition::answered(pending_delivery& p) {
   if (context_of(here_).rules.waiting_is_no_attempt && p.timer.extend(p)) {
-    if (!p.timer.get()->has_started()) on_stalled(p);
+    if (!p.timer.get()->is_running()) on_stalled(p);
     return;
   }
   std::unique_ptr<pending_delivery> owned = remove_in_flight(p);
@@ -397,7 +397,7 @@ void partition::update_health() {
     };
     if (ready) consider(*ready);
     for (const pending_delivery* const p : in_flight_)
-      if (!p->timer.get()->has_started()) consider(p->number);
+      if (!p->timer.get()->is_running()) consider(p->number);
     monitor_.report_backlog(oldest, now);
   }
   wake_at(monitor_.next_backlog_report());

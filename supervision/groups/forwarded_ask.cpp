@@ -112,7 +112,9 @@ class forwarded_request final : public answer_sink {
 
  private:
   bool is_refused_delivery(errc code) const noexcept {
-    return code == errc::limit && twice_ && mark_ && mark_->delivery;
+    const bool is_refusal = code == errc::limit || code == errc::parked ||
+                            code == errc::restarting || code == errc::overloaded;
+    return is_refusal && twice_ && mark_ && mark_->delivery;
   }
   /// A refusal says nothing about an earlier attempt whose outcome is unknown.
   void preserve_uncertainty(request& x) const noexcept {

@@ -101,22 +101,27 @@ TEST_CASE("stored messages run although their actor's mailbox stays half an hour
   CHECK(s.quick == 3);  // the first has started load shedding
 }
 
-TEST_CASE("a delivery uses no attempt while its uncommitted turn waits for a restart") {
+TEST_CASE("a delivery uses no attempt or permit while its uncommitted turn waits for a restart") {
   site s;
   s.spec.child.backoff = {20s, 20s, 10};
   ref<note> queue;
   s.more = [&](children& top) {
-    queue = top.queue<note>({.id = "notes", .retry = {1s, 1s, 1}, .each = 1s}, s.accounts);
+    queue = top.queue<note>({.id = "notes", .retry = {1s, 1s, 1}, .each = 1s, .in_hand = 1},
+                            s.accounts);
   };
   int runs = 0;
   s.how.before = [&](account&, const std::string& text) {
     if (text == "throws") throw std::runtime_error{"on purpose"};
-    if (++runs <= 2) s.run.send(s.accounts, note{"bob", "throws"});
+    if (text == "healthy" && ++runs <= 2) s.run.send(s.accounts, note{"bob", "throws"});
     return done{};
   };
   s.start();
   s.run.send(s.accounts, note{"bob", "throws"});
   REQUIRE(s.run.ask(queue, note{"bob", "healthy"}));
+  REQUIRE(s.until([&] { return runs > 0; }, 1min));
+  REQUIRE(s.run.ask(queue, note{"ann", "other"}));
+  s.run.advance(3s);
+  CHECK(s.seen_by("ann") == texts{"other"});
   s.run.advance(2min);
   CHECK(s.seen_by("bob") == texts{"healthy"});
   CHECK(s.queue("notes").dead == 0);

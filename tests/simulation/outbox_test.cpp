@@ -142,18 +142,19 @@ class listener : public actor<E> {
 /// instead.
 class full_account : public durable<tally, credit> {
  public:
-  explicit full_account(int* refusals) : refusals_(refusals) {}
+  full_account(int* refusals, errc code) : refusals_(refusals), code_(code) {}
   task<result<done>> on(const credit&) {
     auto waited = pause(refusals_ ? 1ms : 1h);
     co_await waited;
     ++*refusals_;
     durable_turns::persister_of(*this).refuse_turn(
-        detail::error_access::refusal(error{errc::limit, "the backlog is full"}));
+        detail::error_access::refusal(error{code_, "on purpose"}));
     co_return done{};
   }
 
  private:
   int* const refusals_;
+  const errc code_;
 };
 
 /// Three nodes. Each has the role of its name, and "left" and "right" also have the role "back".
@@ -289,9 +290,14 @@ TEST_CASE("a delivery arrives although the sender's node notifies nobody and nev
 
 TEST_CASE("a delivery that is refused after a failover waits in its queue, and uses no attempt") {
   int refusals = 0;
+  errc code = errc::limit;
+  SUBCASE("a full backlog") {}
+  SUBCASE("parked") { code = errc::parked; }
+  SUBCASE("restarting") { code = errc::restarting; }
+  SUBCASE("overloaded") { code = errc::overloaded; }
   bank nodes{[&](children& top, testing::simulated_node& n) {
-    const auto accounts = top.keyed<full_account>({.id = "accounts", .role = "back"},
-                                                  n.index() == bank::left ? nullptr : &refusals);
+    const auto accounts = top.keyed<full_account>(
+        {.id = "accounts", .role = "back"}, n.index() == bank::left ? nullptr : &refusals, code);
     return add_payers(
         top, top.queue<credit>({.id = "credits", .role = "front", .retry = {1s, 1s, 1}}, accounts));
   }};
