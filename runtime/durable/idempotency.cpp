@@ -152,8 +152,9 @@ void idempotent_turn::take_request_row(std::int64_t expiry) {
     tag_ = listed_tag(*stored_, event_schema_, content_hash(canonical_), delivery);
   if (stored_ && stored_->reply_expiry != 0 && stored_->reply_expiry <= persister_.wall_now())
     stored_.reset();
-  if (!stored_ && (!tag_ || (tag_.equals_request && is_same_use(persister_.wall_now()))))
-    unanswered_.push_back({request_prefix_, expiry});
+  const bool answers_request = tag_.equals_request && (is_same_use(persister_.wall_now()) ||
+                                                       !may_expire(persister_.here().home()));
+  if (!stored_ && (!tag_ || answers_request)) unanswered_.push_back({request_prefix_, expiry});
   if (tag_) return look_up_deferred();
   const stored_message* const message = persister_.stored_in_turn();
   const bool is_reminder = message && !message->reminder.empty();

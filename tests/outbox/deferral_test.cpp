@@ -243,6 +243,18 @@ TEST_CASE("the ask of an actor's own delivery is applied once, whatever happens 
   CHECK(run_and_fail([&s] { s.queue("tills.inbox", site::verb::retry); }) == 2);
 }
 
+TEST_CASE("a deferred event supplies its request's reply although the clock has jumped") {
+  till_site s{{.by = detour::queue, .deferrals = 1, .fails_after_deferring = true}};
+  s.run.advance(2s);
+  REQUIRE_FALSE(s.run.ask(s.tills, payment{"a", "r"}));
+  s.run.wall_time(s.run.wall_time() + 25h);
+  s.run.advance(5s);
+  s.run.wall_time(s.run.wall_time() - 25h);
+  s.run.advance(130s);
+  CHECK(s.run.ask(s.tills, payment{"a", "r"}));
+  CHECK(s.payments() == 1);
+}
+
 TEST_CASE("without the rule for deferred events, the stored reply answers them") {
   for (const detour by : all_detours) {
     till_site s{{.by = by, .deferrals = 1}};
