@@ -263,8 +263,32 @@ struct task_value<task<R>> {
   using type = R;
 };
 
+template <class E, class R, class T>
+void as_reading_handler(R (T::*)(const E&));
+template <class E, class R, class T>
+void as_reading_handler(R (T::*)(const E&) const);
+/// Whether a crash in the handler finds the payload unchanged in its envelope.
+template <class T, class E>
+concept keeps_payload =
+    requires { typename T::durable_turns; } ||
+    (!takes_slot<T, E> &&
+     (std::is_trivially_copyable_v<E> || requires { detail::as_reading_handler<E>(&T::on); }));
+
+/// Keeps the identity of a message whose handler takes it over.
+template <bool IsNeeded>
+struct moved_message {
+  explicit moved_message(const node& x) : before(before_move(x)) {}
+  const running_message before;
+  const message_scope scope{before};
+};
+template <>
+struct moved_message<false> {
+  explicit moved_message(const node&) noexcept {}
+};
+
 template <class T, class E>
 dispatch_result handle(T& object, node* x, E& value, bool asked_for, cell& here) {
+  [[maybe_unused]] const moved_message<has_payload_hash<E> && !keeps_payload<T, E>> blamed{*x};
   if constexpr (requires { typename T::durable_turns; }) {
     return T::durable_turns::template handle<T, E>(object, x, value, asked_for, here);
   } else if constexpr (takes_slot<T, E>) {

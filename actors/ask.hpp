@@ -40,7 +40,8 @@ result<reply_of<E>> take_answer(waiting& w) {
 
 template <class E, class F>
 struct continuation final : waiting {
-  explicit continuation(F&& f) : body(std::move(f)) {
+  continuation(F&& f, const cell& of) : body(std::move(f)), origin(of.current_message()) {
+    origin.envelope = nullptr;
     span = trace.get();
     resume = &run;
     discard = &drop;
@@ -49,12 +50,14 @@ struct continuation final : waiting {
 
   static void run(waiting& w) {
     const scoped_delete<continuation> self{static_cast<continuation*>(&w)};
+    const message_scope blamed{self.object->origin};
     self.object->body(take_answer<E>(w));
   }
   static void drop(waiting& w) noexcept { delete static_cast<continuation*>(&w); }
 
   F body;
   const parent_span trace{current_span};
+  running_message origin;  ///< whose handler has asked
 };
 
 }  // namespace detail
@@ -82,7 +85,7 @@ class [[nodiscard]] asked : private detail::waiting {
       f(detail::take_answer<E>(*this));
       return;
     }
-    auto* next_step = new detail::continuation<E, F>(std::move(f));
+    auto* next_step = new detail::continuation<E, F>(std::move(f), *here);
     detail::hand_over(*this, *next_step);
   }
 

@@ -29,6 +29,7 @@ std::string_view name(errc code) noexcept {
     case errc::already_started: return "already_started";
     case errc::simple_one_for_one: return "simple_one_for_one";
     case errc::later: return "later";
+    case errc::quarantined: return "quarantined";
   }
   return "unknown";
 }

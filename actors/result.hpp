@@ -21,8 +21,8 @@ namespace coppice {
 
 /// How an ask, an offer or an administrative call can fail.
 ///
-/// The runtime uses the codes up to `moved`, `limit` and `later` for an event that was **not
-/// executed**. A handler may pass such a code on, so ask `error::not_executed` before a retry.
+/// The runtime uses the codes up to `moved`, `limit`, `later` and `quarantined` for an event that
+/// was **not executed**. A handler may pass such a code on, so ask `error::not_executed` first.
 /// From `crashed` on the outcome is unknown, except `failed`, which is the handler's own answer.
 ///
 /// The numbers travel between nodes: none ever changes, and a new code stands at the end.
@@ -51,9 +51,10 @@ enum class errc : std::uint8_t {
   already_started = 22,  ///< a supervisor: the id is taken by a child that runs
   simple_one_for_one = 23,  ///< a supervisor: not of a dynamic one
   later = 24,  ///< the handler has done nothing, and asks to be asked again
+  quarantined = 25,  ///< refused, because such a message has crashed a process or blocks a replica
 };
 /// The code with the largest number: a larger one comes from a newer build.
-inline constexpr errc last_errc = errc::later;
+inline constexpr errc last_errc = errc::quarantined;
 
 /// The code's name as it stands in logs, e.g. `overloaded`.
 std::string_view name(errc code) noexcept;
@@ -107,7 +108,7 @@ class [[nodiscard]] error {
   bool not_executed() const noexcept {
     if (code_ == errc::later) return true;
     return execution_ != detail::execution::possible &&
-           (code_ <= errc::moved || code_ == errc::limit);
+           (code_ <= errc::moved || code_ == errc::limit || code_ == errc::quarantined);
   }
 
   /// One line: the code's name, then the chain.

@@ -57,6 +57,14 @@ endfunction()
 coppice_module(base Boost::headers)
 coppice_module(config tomlplusplus::tomlplusplus)
 coppice_module(wire Boost::headers OpenSSL::SSL OpenSSL::Crypto)
+coppice_module(crash)
+# libbacktrace comes with g++. Its header lies among the compiler's own, which clang must not see.
+execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libbacktrace.a
+                OUTPUT_VARIABLE backtrace_library OUTPUT_STRIP_TRAILING_WHITESPACE)
+cmake_path(GET backtrace_library PARENT_PATH backtrace_folder)
+find_file(COPPICE_BACKTRACE_HEADER backtrace.h HINTS ${backtrace_folder}/include REQUIRED)
+target_compile_definitions(coppice_crash
+                           PRIVATE COPPICE_BACKTRACE_HEADER="${COPPICE_BACKTRACE_HEADER}")
 coppice_module(cluster)
 coppice_module(http Boost::headers OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core CURL::libcurl)
 target_compile_definitions(coppice_http PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
@@ -109,7 +117,7 @@ endif()
 foreach(library coppice_runtime coppice_runtime_core)
   target_link_libraries(${library} PRIVATE
                         spdlog::spdlog OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core
-                        SQLite::SQLite3 CURL::libcurl
+                        SQLite::SQLite3 CURL::libcurl backtrace
                         $<BUILD_INTERFACE:CLI11::CLI11>
                         $<BUILD_INTERFACE:tomlplusplus::tomlplusplus>)
 endforeach()
@@ -138,8 +146,8 @@ set(common_headers <coppice/actors/actor.hpp> <coppice/actors/outside.hpp> <algo
                    <condition_variable> <deque> <filesystem> <fstream> <functional> <future> <map>
                    <random> <set> <sstream> <thread> <unordered_map>)
 coppice_header_set(library LIBRARY ${common_headers} LINKS coppice_actors)
-foreach(name wire cluster store durable queue single runtime_testing etcd_objects postgresql_objects
-             rabbitmq_objects kafka_objects)
+foreach(name wire crash cluster store durable queue single runtime_testing etcd_objects
+             postgresql_objects rabbitmq_objects kafka_objects)
   if(TARGET coppice_${name})
     coppice_use_headers(library coppice_${name})
   endif()

@@ -41,7 +41,7 @@ batch(wire backlog golden lanes proxy_table relations)
 
 batch(cluster liveness liveness_doubt liveness_options liveness_questions liveness_simulation
       cluster_log group_hosts mode_overrides optional_peers permissions phi store_agreement clock_rules
-      outcomes)
+      outcomes crash_rules)
 batch(cluster cluster configuration liveness_suspended members silent supervisor_calls)
 batch(cluster attacks crowds)
 
@@ -78,5 +78,6 @@ batch(simulation away failure_kind group group_chaos group_troubles keyed keyed_
       overlap singleton_start single_chaos store_batching deferral_chaos)
 batch(simulation actor_log clocks event_stream mixed_builds modes outbox overload overload_chaos
       queue_chaos scaling simulation)
+batch(simulation contested_queue quarantine)
 
 batch(trace context export node stored turn wire)

@@ -4,6 +4,8 @@
 #include <coppice/actors/caf/handler_times_private.hpp>
 #include <coppice/actors/caf/scheduler_private.hpp>
 
+#include <unistd.h>
+
 #include <array>
 #include <cstddef>
 #include <utility>
@@ -26,6 +28,7 @@ class delivery::unit final : public caf::execution_unit {
         times_(home),
         to_(*home.scheduler),
         ours_(dynamic_cast<scheduler*>(home.scheduler)) {
+    guest_.mark.thread = ::gettid();
     if (ours_) (guests_ = ours_->guests())->enter(guest_);
   }
   ~unit() override {

@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/processors.hpp>
 
 #include <sched.h>
+#include <unistd.h>
 
 #include <caf/detail/set_thread_name.hpp>
 
@@ -38,6 +39,7 @@ result<void> scheduler::own_thread::begin() {
     this_worker.home = &owner_.home_;
     this_worker.unit = this;
     this_worker.mark = &mark;
+    mark.thread = ::gettid();
     run();
     this_worker = {};
     owner_.system().thread_terminates();

@@ -20,6 +20,7 @@
 #include <coppice/actors/caf/threads_private.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/run_queue.hpp>
+#include <coppice/actors/detail/stalled_handler_private.hpp>
 #include <coppice/actors/system.hpp>
 
 namespace coppice::detail {
@@ -101,6 +102,7 @@ class scheduler final : public caf::scheduler::abstract_coordinator {
 
   /// The handlers that have been running for longer than the stall limit.
   std::vector<stall> stalls();
+  std::vector<stalled_handler> stalled_handlers();
   /// The paths of the cells that run at the moment.
   std::vector<std::string> running();
 

@@ -11,7 +11,7 @@ namespace {
 
 /// The cell in a slice, its step count, and whether it was already seen in this slice.
 struct slice_sample {
-  const cell* in;
+  cell* in;
   std::uint64_t steps;
   bool same;
 
@@ -25,6 +25,17 @@ stall stall_of(const slice_mark& mark, const cell& in, tick running, bool on_wor
   const event_type* event = mark.event.load(std::memory_order_relaxed);
   return {in.path(), event ? std::string{event->type_name} : std::string{},
           std::chrono::milliseconds{running}, on_worker};
+}
+
+/// A handler counts a little early, so that all nodes know of it when its caller retries. One
+/// without a request counts after a minute, unless its actor has a thread for blocking.
+bool has_outlived_request(const slice_mark& mark, const cell& in, tick since, tick now,
+                          bool owns_thread) {
+  constexpr tick lead = 50, shortest = 250, without_request = 60'000;
+  const event_type* const event = mark.event.load(std::memory_order_relaxed);
+  const tick deadline = event && event->request ? mark.deadline_of(in.handled()) : 0;
+  if (deadline == 0) return !owns_thread && now - since >= without_request;
+  return now - since >= shortest && now >= deadline - lead;
 }
 
 }  // namespace
@@ -59,9 +70,11 @@ void scheduler::look_for_stalls() {
     const slice_sample seen{mark, slice, watched};
     if (!seen.same) {
       watched = {seen.in, slice, seen.steps, home_.clock.read(), false};
-    } else if (by != runner::own_thread && now - watched.since >= options_.stall_limit.count() &&
-               !std::exchange(watched.reported, true) && options_.watch) {
-      late.push_back(stall_of(mark, *seen.in, now - watched.since, by == runner::worker));
+    } else if (now - watched.since >= options_.stall_limit.count()) {
+      seen.in->note_stall(
+          has_outlived_request(mark, *seen.in, watched.since, now, by == runner::own_thread));
+      if (by != runner::own_thread && !std::exchange(watched.reported, true) && options_.watch)
+        late.push_back(stall_of(mark, *seen.in, now - watched.since, by == runner::worker));
     }
   });
   for (const stall& each : late) options_.watch->on_stall(each);
@@ -77,6 +90,28 @@ std::vector<stall> scheduler::stalls() {
           found.push_back(stall_of(mark, *seen.in, now - watched.since, by == runner::worker));
       });
   return found;
+}
+
+std::vector<stalled_handler> scheduler::stalled_handlers() {
+  std::vector<stalled_handler> found;
+  const tick now = home_.clock.read();
+  each_slice(
+      [&](runner by, const slice_mark& mark, std::uint64_t slice, const handler_watch& watched) {
+        const slice_sample seen{mark, slice, watched};
+        const bool owns_thread = by == runner::own_thread;
+        if (!seen.same || now - watched.since < options_.stall_limit.count() ||
+            (owns_thread && is_library_type(seen.in->type().name)))
+          return;
+        found.push_back({stall_of(mark, *seen.in, now - watched.since, by == runner::worker),
+                         mark.thread, seen.in, seen.in->handled(),
+                         has_outlived_request(mark, *seen.in, watched.since, now, owns_thread)});
+      });
+  return found;
+}
+
+std::vector<stalled_handler> stalled_handlers(core& home) {
+  auto* const threads = dynamic_cast<scheduler*>(home.scheduler);
+  return threads ? threads->stalled_handlers() : std::vector<stalled_handler>{};
 }
 
 std::vector<std::string> scheduler::running() {

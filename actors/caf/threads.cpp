@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/caf/threads_private.hpp>
 
+#include <coppice/actors/detail/signal_stack_private.hpp>
+
 #include <linux/futex.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -38,7 +40,10 @@ void parker::wake() noexcept {
 
 result<void> start_thread(std::thread& into, std::function<void()> body) {
   try {
-    into = std::thread{std::move(body)};
+    into = std::thread{[run = std::move(body)] {
+      const signal_stack for_overflows;
+      run();
+    }};
     return {};
   } catch (const std::exception& e) {
     return error{errc::limit,

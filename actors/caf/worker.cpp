@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include <unistd.h>
+
 #include <caf/detail/set_thread_name.hpp>
 
 namespace coppice::detail {
@@ -38,6 +40,7 @@ result<void> scheduler::worker::begin() {
     this_worker.home = &owner_.home_;
     this_worker.unit = this;
     this_worker.mark = &mark;
+    mark.thread = ::gettid();
     this_worker.shard = static_cast<std::uint32_t>(id_);
     run();
     this_worker = {};

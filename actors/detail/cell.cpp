@@ -429,6 +429,7 @@ bool cell::not_for_us(node* x) noexcept {
 
 /// False: it is a delivery that may not start any more, and has been answered.
 bool cell::begin_request(request& r) noexcept {
+  tick deadline = r.until;
   if (attempt* const a = r.sink() && !type_->forwards ? attempt_of(r) : nullptr) [[unlikely]] {
     if (home().attempts.is_closed(a->queue) || !a->enter(attempt::phase::running)) {
       leaves_mailbox(r);
@@ -436,7 +437,9 @@ bool cell::begin_request(request& r) noexcept {
                     make_cause("the node is stopping, or the delivery was withdrawn", path()));
       return false;
     }
+    deadline = a->deadline();
   }
+  if (this_worker.mark) this_worker.mark->set_deadline(deadline, handled() + 1);
   r.stage = request_stage::begun;
   return true;
 }
@@ -464,18 +467,20 @@ void cell::dispatch(node* x) {
       if (!x->type->counted()) return call_uncounted_handler(x);
       leaves_mailbox(*x);
     }
-    if (screening_.load(std::memory_order_relaxed) & times_turn) [[unlikely]]
-      time_turn(*static_cast<traced_node*>(x));
+    if (screening_.load(std::memory_order_relaxed) & (times_turn | stalls)) [[unlikely]]
+      if (screening_.fetch_and(evicts_oldest | sheds, std::memory_order_relaxed) & times_turn)
+        time_turn(*static_cast<traced_node*>(x));
   } else {
     leaves_mailbox(*x);
   }
+  if (home().is_screening.load(std::memory_order_acquire)) [[unlikely]]
+    return call_screened_handler(static_cast<traced_node*>(x));
   if (auto* const message = static_cast<traced_node*>(x); message->trace) [[unlikely]]
     return call_traced_handler(message);
   call_handler(x);
 }
 
 void cell::time_turn(traced_node& x) {
-  screening_.fetch_and(static_cast<std::uint8_t>(~times_turn), std::memory_order_relaxed);
   if (!x.trace) x.trace = home().traces->stopwatch();
   if (x.trace->begun) return;  // it is handled again
   x.trace->turn_times = &home().metrics.own(

@@ -11,6 +11,7 @@
 
 #include <coppice/actors/detail/envelope.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
+#include <coppice/actors/detail/running_message.hpp>
 #include <coppice/actors/exit_reason.hpp>
 #include <coppice/actors/mailbox_policy.hpp>
 #include <coppice/actors/observer.hpp>
@@ -79,6 +80,7 @@ struct actor_type {
   bool durable;  ///< a group of durable actors, a queue or a topic
   bool keyed;  ///< a group with an actor for each key, which can fail independently
   bool guards_keys;  ///< a guard in front of such a group
+  bool routes_keys;  ///< a keyed group of any kind, also that of a singleton or a queue
 };
 
 /// One constant per actor class and constructor signature: how an incarnation is made, afresh
@@ -209,6 +211,8 @@ struct turn {
   void (*finish)(turn& t) = nullptr;  ///< takes the root's value and answers with it
   turn* next = nullptr;
   turn_kind kind = turn_kind::event;
+  running_message message;  ///< empty: it is the envelope
+  tick deadline = 0;  ///< see `slice_mark`
 };
 
 /// Something a turn, or a continuation, waits for until a deadline. Lives in the frame that
@@ -304,6 +308,18 @@ class cell {
   void show_to_caf() noexcept;
   /// Nobody runs it, and nothing waits for it.
   bool is_idle() const noexcept { return lane_.is_parked(); }
+  /// Its handler has kept its thread for longer than the stall limit. A hint.
+  bool is_stalled() const noexcept {
+    return (screening_.load(std::memory_order_relaxed) & stalls) && !is_idle();
+  }
+  /// That handler has also outlived its request.
+  bool is_blocked() const noexcept {
+    return (screening_.load(std::memory_order_relaxed) & overruns) && !is_idle();
+  }
+  /// Holds until the next message.
+  void note_stall(bool overdue) noexcept {
+    screening_.fetch_or(overdue ? stalls | overruns : stalls, std::memory_order_relaxed);
+  }
   /// Answers, pauses and room that it waits for. A momentary figure.
   std::uint32_t waits() const noexcept { return waiting_count_.load(std::memory_order_relaxed); }
   std::uint64_t handled() const noexcept { return handled_.load(std::memory_order_relaxed); }
@@ -329,6 +345,8 @@ class cell {
   void begin_phase(frame* root, turn_kind kind);
 
   void* object() const noexcept { return object_; }
+  /// Also for a signal handler.
+  running_message current_message() const noexcept;
   void request_stop(exit_reason why) noexcept;
   /// While it starts: it declines to run, which is no failure.
   void ignore() noexcept { ignores_ = true; }
@@ -444,6 +462,7 @@ class cell {
 
   // Load shedding: cell_shedding.cpp.
   static constexpr std::uint8_t evicts_oldest = 1, sheds = 2, times_turn = 4;  // of `screening_`
+  static constexpr std::uint8_t stalls = 8, overruns = 16;
   bool is_shedding() const noexcept { return screening_.load(std::memory_order_acquire) & sheds; }
   mailbox_shedding& start_shedding(std::uint32_t max_wait_ms = 0);
   lane::outcome push_or_shed(node* x) noexcept;
@@ -467,6 +486,8 @@ class cell {
   void dispatch(node* x);
   void time_turn(traced_node& x);
   void call_traced_handler(traced_node* x);
+  void call_screened_handler(traced_node* x);
+  bool is_start_refused();
   void call_uncounted_handler(node* x);
   [[gnu::always_inline]] inline void call_handler(node* x);
   bool not_for_us(node* x) noexcept;

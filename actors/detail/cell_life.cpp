@@ -37,6 +37,7 @@ void cell::make_incarnation(bool fresh_mailbox) {
   traps_.store(false, std::memory_order_relaxed);
   incarnation_.store(incarnation() + 1, std::memory_order_relaxed);
   state_.store(cell_state::starting, std::memory_order_relaxed);
+  if (home().is_screening && is_start_refused()) return;
   try {
     {
       const construction here{*this};

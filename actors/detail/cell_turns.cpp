@@ -123,6 +123,8 @@ dispatch_result cell::begin_turn(frame* root, node* envelope, void (*at_end)(tur
   turn& t = add_turn(root, turn_kind::event);
   t.envelope = envelope;
   t.finish = at_end;
+  if (message_scope::current) t.message = *message_scope::current;
+  if (this_worker.mark) t.deadline = this_worker.mark->deadline_of(handled());
   in_hand_ = nullptr;
   resume_turn(t);
   return dispatch_result::kept;
@@ -152,9 +154,10 @@ void cell::resume_turn(turn& t) {
 
 inline void cell::run_frames(turn& t) {
   turn_ = &t;
-  if (this_worker.mark)
-    this_worker.mark->event.store(t.envelope ? t.envelope->type->event : nullptr,
-                                  std::memory_order_relaxed);
+  if (slice_mark* const marks = this_worker.mark) {
+    marks->event.store(t.envelope ? t.envelope->type->event : nullptr, std::memory_order_relaxed);
+    marks->set_deadline(t.deadline, handled());
+  }
   while (frame* f = std::exchange(t.ready, nullptr)) {
     f->handle.resume();
     if (!f->handle.done()) continue;

@@ -18,6 +18,7 @@
 #include <coppice/actors/detail/attempt_gate.hpp>
 #include <coppice/actors/detail/cell.hpp>
 #include <coppice/actors/detail/health.hpp>
+#include <coppice/actors/detail/message_screen.hpp>
 #include <coppice/actors/detail/metric_registry.hpp>
 #include <coppice/actors/detail/overload_log.hpp>
 #include <coppice/actors/detail/tracer.hpp>
@@ -40,6 +41,21 @@ struct slice_mark {
   /// System events that were taken up. With the cell's count of events it tells whether a handler
   /// has returned.
   std::atomic<std::uint32_t> signals{0};
+  /// When the request times out that is the running cell's message number `deadline_for`.
+  std::atomic<tick> deadline{0};
+  std::atomic<std::uint64_t> deadline_for{0};
+  std::atomic<int> thread{0};  ///< its kernel id
+
+  void set_deadline(tick at, std::uint64_t message) noexcept {
+    deadline.store(at, std::memory_order_relaxed);
+    deadline_for.store(message, std::memory_order_relaxed);
+  }
+  /// 0: that message is not a request.
+  tick deadline_of(std::uint64_t message) const noexcept {
+    return deadline_for.load(std::memory_order_relaxed) == message
+               ? deadline.load(std::memory_order_relaxed)
+               : 0;
+  }
 
   void next_signal() noexcept {
     event.store(nullptr, std::memory_order_relaxed);
@@ -205,6 +221,8 @@ struct core {
   /// Where jobs from outside of its workers go. CAF's own way to it is a few cold cache lines
   /// long, which the thread that wakes an idle system would wait for.
   caf::scheduler::abstract_coordinator* scheduler = nullptr;
+  std::atomic<bool> is_screening{false};  ///< `screen` may refuse something
+  std::shared_ptr<message_screen> screen;  ///< set before the tree starts; null without a node
   clockwork clock;
   dead_letter_office letters;
   metric_registry metrics;

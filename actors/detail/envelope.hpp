@@ -10,6 +10,7 @@
 #include <utility>
 
 #include <coppice/actors/detail/lane.hpp>
+#include <coppice/actors/detail/payload_hash.hpp>
 #include <coppice/actors/detail/pool.hpp>
 #include <coppice/actors/detail/trace_scope.hpp>
 #include <coppice/actors/detail/weight.hpp>
@@ -83,9 +84,20 @@ struct node_type {
   /// Of an event with a key: its record once a group has sent it on to the same one on another
   /// node, where it stays. That record names itself.
   const node_type* sent_on = nullptr;
+  std::uint64_t (*hash)(const node*) = nullptr;  ///< see `payload_hash`; null: it has none
 
   bool counted() const noexcept { return kind <= node_kind::request; }
 };
+
+template <class Node>
+std::uint64_t hash_value_in(const node* x) {
+  return payload_hash(static_cast<const Node*>(x)->value);
+}
+template <class E, class Node>
+constexpr auto hasher_for() -> std::uint64_t (*)(const node*) {
+  if constexpr (has_payload_hash<E>) return &hash_value_in<Node>;
+  else return nullptr;
+}
 
 inline void destroy(node* x) noexcept { x->type->destroy(x); }
 
@@ -130,9 +142,14 @@ struct event_node : traced_node, pool_allocated {
     else return nullptr;
   }
 
-  static constexpr node_type type_record{
-      &discard, &event_type_of<E>, node_kind::event, nullptr, can_weigh<E>() ? &kept : nullptr,
-      copier(), sent_on()};
+  static constexpr node_type type_record{&discard,
+                                         &event_type_of<E>,
+                                         node_kind::event,
+                                         nullptr,
+                                         can_weigh<E>() ? &kept : nullptr,
+                                         copier(),
+                                         sent_on(),
+                                         hasher_for<E, event_node>()};
   E value;
   [[no_unique_address]] kept_weight<E> weight;
 };
@@ -322,8 +339,14 @@ struct request_node : request, pool_allocated {
     return static_cast<const request_node*>(x)->weight.kib;
   }
 
-  static constexpr node_type as_request{&discard, &event_type_of<E>, node_kind::request, &fail_with,
-                                        can_weigh<E>() ? &kept : nullptr};
+  static constexpr node_type as_request{&discard,
+                                        &event_type_of<E>,
+                                        node_kind::request,
+                                        &fail_with,
+                                        can_weigh<E>() ? &kept : nullptr,
+                                        nullptr,
+                                        nullptr,
+                                        hasher_for<E, request_node>()};
   static constexpr node_type as_reply{&discard, &event_type_of<E>, node_kind::reply, nullptr};
 
   union {

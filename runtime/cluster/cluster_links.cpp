@@ -212,6 +212,7 @@ void cluster_shell::carry_out(peer& p) {
   }
   if (!any) return;
   p.session->flush();
+  share_crashes(p);
   if (!p.tell_config || !p.machine->link()) return;
   p.tell_config = false;
   gossip g;
@@ -253,6 +254,8 @@ void cluster_shell::carry_out(peer& p, association_action& a) {
         return std::find(all.begin(), all.end(), feature) != all.end();
       };
       p.compares_clocks = shares(clock_feature);
+      p.shares_crashes = shares(crash_feature);
+      crashes_->on_session(p.index);
       actors_->began(*p.actors, p.session->begin(bounds), reborn, shares(wire::trace_feature));
       break;
     }

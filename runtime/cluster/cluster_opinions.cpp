@@ -93,7 +93,7 @@ void cluster_shell::track_optional_peers(time_point at) {
 
 void cluster_shell::on_gossip(peer& p, std::span<const std::byte> payload) {
   gossip g;
-  detail::reader from{payload, 4 * payload.size() + 1'024};
+  detail::reader from{payload, 4 * payload.size() + 16'384};
   if (!detail::decode(from, g)) {
     log_violation(p, std::string{"gossip that cannot be read: "} + from.failure());
     return;
@@ -103,6 +103,7 @@ void cluster_shell::on_gossip(peer& p, std::span<const std::byte> payload) {
   if (g.answer) liveness_->answered(p.index, *g.answer, now(), todo);
   carry_out(todo);
   on_clock_gossip(p, g);
+  if (g.crashes) on_crash_gossip(p, std::move(*g.crashes));
   if (g.running && optional_peers_) {
     std::vector<detail::peer_index> running;
     for (const auto& other : peers_)

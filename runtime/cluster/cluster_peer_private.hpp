@@ -51,6 +51,7 @@ struct cluster_shell::peer {
 
   const std::shared_ptr<wire::peer_session> session = std::make_shared<wire::peer_session>();
 
+  std::atomic<bool> shares_crashes{false};  ///< it has `crash_feature`
   std::atomic<bool> absent{entry.optional};  ///< see `optional_peers`
   bool was_given_up = false;  ///< its proxies were told that it is absent
   std::atomic<time_point> cut_until{time_point::min()};

@@ -10,6 +10,7 @@
 #include <coppice/runtime/cluster/mode_sync_private.hpp>
 #include <coppice/runtime/cluster/optional_peers_private.hpp>
 #include <coppice/runtime/cluster/permissions.hpp>
+#include <coppice/runtime/crash/crash_registry_private.hpp>
 #include <coppice/runtime/wire/association.hpp>
 #include <coppice/runtime/wire/exchange.hpp>
 #include <coppice/runtime/wire/link.hpp>
@@ -31,6 +32,8 @@ class clock_monitor;
 
 /// The handshake feature of nodes that compare their wall clocks.
 inline constexpr std::string_view clock_feature = "clock";
+/// The same for nodes that exchange crash reports.
+inline constexpr std::string_view crash_feature = "crashes";
 
 struct cluster_options {
   struct entry {
@@ -69,6 +72,7 @@ struct cluster_options {
   std::vector<detail::mode_override> saved_mode_overrides{};
   /// Gets all mode overrides after each change, on any thread. It must not block.
   std::function<void(const std::vector<detail::mode_override>&)> save_mode_overrides{};
+  std::uint64_t build = 0;  ///< see `build_id`
 };
 
 /// What rides in gossip frames. Fields may be appended.
@@ -81,6 +85,7 @@ struct gossip {
   std::optional<std::vector<std::string>> running{};
   std::optional<detail::clock_question> clock_question{};
   std::optional<detail::clock_answer> clock_answer{};
+  std::optional<detail::crash_gossip> crashes{};
 };
 
 class cluster_shell final : public wire::link_events {
@@ -104,6 +109,11 @@ class cluster_shell final : public wire::link_events {
   wire::exchange& actors() noexcept { return *actors_; }
   group_hosts& hosts() noexcept { return *hosts_; }
   detail::mode_sync& modes() noexcept { return *modes_; }
+  detail::crash_registry& crashes() noexcept { return *crashes_; }
+  /// Sends the peers what they lack of `crashes()`. Any thread.
+  void share_crashes();
+  /// Whether all connected peers have the report of this process's own crash. Any thread.
+  bool is_own_death_known();
   system& home() noexcept { return home_; }
   const node_incarnation& incarnation() const noexcept { return incarnation_; }
   std::string listens_at() const { return carrier_ ? carrier_->listens_at() : std::string{}; }
@@ -148,6 +158,9 @@ class cluster_shell final : public wire::link_events {
   /// Asks the peer for its wall clock, if that is due.
   void ask_for_clock(peer& p, time_point at);
   void on_clock_gossip(peer& p, const gossip& g);
+  void open_crash_registry();
+  void share_crashes(peer& p);
+  void on_crash_gossip(peer& p, detail::crash_gossip news);
   /// Dials the optional peers that are expected to run, and reports those that do.
   void track_optional_peers(time_point at);
   /// Whether the link is cut. Once it has lost data, it stays so until it is closed.
@@ -175,6 +188,7 @@ class cluster_shell final : public wire::link_events {
   tree_directory directory_;
   permissions permissions_;
   detail::clock_monitor& clocks_;
+  std::shared_ptr<detail::crash_registry> crashes_;
   std::optional<wire::exchange> actors_;
   std::optional<group_hosts> hosts_;
   std::optional<detail::mode_sync> modes_;

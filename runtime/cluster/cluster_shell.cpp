@@ -60,6 +60,7 @@ cluster_shell::cluster_shell(system& home, cluster_options options,
   me.digest = options_.digest;
   me.features.emplace_back(wire::trace_feature);
   me.features.emplace_back(clock_feature);
+  me.features.emplace_back(crash_feature);
 
   wire::exchange_options exchange;
   exchange.node = options_.node;
@@ -93,6 +94,7 @@ cluster_shell::cluster_shell(system& home, cluster_options options,
     names.push_back(e.name);
   }
   detail::require(own_, "the node is not a member of its cluster");
+  open_crash_registry();
   actors_.emplace(home, directory_, std::move(exchange));
   for (const auto& p : peers_) {
     p->actors = actors_->peer(p->entry.name);
@@ -211,6 +213,7 @@ void cluster_shell::on_time() {
     carry_out(*p);
     acknowledge_if_due(*p, at);
     ask_for_clock(*p, at);
+    share_crashes(*p);
   }
   for (const auto& late : reception_->time(at)) {
     counts_.refused.fetch_add(1, std::memory_order_relaxed);

@@ -5,6 +5,7 @@
 #include <coppice/runtime/command/certificates.hpp>
 #include <coppice/runtime/command/chaos/chaos_flags.hpp>
 #include <coppice/runtime/command/command_line.hpp>
+#include <coppice/runtime/command/crashes.hpp>
 #include <coppice/runtime/command/groups.hpp>
 #include <coppice/runtime/command/health.hpp>
 #include <coppice/runtime/command/help/bash_completion.hpp>
@@ -90,6 +91,7 @@ class command_line {
   void queue_commands();
   void topic_commands();
   void state_commands();
+  void crash_commands();
   void store_commands();
   void config_commands();
   void certificate_commands();
@@ -123,6 +125,7 @@ command_line::command_line(const terminal& to) : to_(to) {
   queue_commands();
   topic_commands();
   state_commands();
+  crash_commands();
   store_commands();
   config_commands();
   certificate_commands();
@@ -341,6 +344,33 @@ void command_line::state_commands() {
   below("get", "Prints the committed state of a key as JSON.", &get_state)
       ->add_option("actor-key", o_.what, "as `list` prints it; 0 for a singleton")
       ->required();
+}
+
+void command_line::crash_commands() {
+  CLI::App* const crashes = command(
+      app_, "crashes", "Shows the reports of crashed processes, with their stack traces.", [this] {
+        return with_present([this](const auto& c) { return show_crashes(c, o_.json, to_); });
+      });
+  CLI::App* const quarantine =
+      app_.add_subcommand("quarantine", "Shows what is refused because it has crashed a process.");
+  quarantine->final_callback([this, quarantine] {
+    if (!quarantine->get_subcommands().empty()) return;
+    chosen_ = [this] {
+      return with_present([this](const auto& c) { return show_quarantine(c, o_.json, to_); });
+    };
+  });
+  CLI::App* const release =
+      command(*quarantine, "release", "Lets quarantined messages and actors run again.", [this] {
+        return with_present(
+            [this](const auto& c) { return release_quarantine(c, o_.what, o_.order.all, to_); });
+      });
+  release->add_option("report", o_.what, "as listed by `coppice quarantine`");
+  release->add_flag("--all", o_.order.all, "release all entries");
+  for (CLI::App* const each : {crashes, quarantine, release}) {
+    takes_file(each, false);
+    takes_certificate(each);
+    if (each != release) each->add_flag("--json", o_.json, "print JSON");
+  }
 }
 
 void command_line::queue_commands() {

@@ -127,7 +127,9 @@ result<node_row> read_members(std::string_view text) {
     // An older node does not tell.
     for (const auto& [name, into] : {std::pair{"missing", &row.missing},
                                      {"degraded", &row.degraded},
-                                     {"warnings", &row.warnings}})
+                                     {"warnings", &row.warnings},
+                                     {"last_crashes", &row.warnings},
+                                     {"incidents", &row.warnings}})
       if (const auto* list = body.as_object().if_contains(name))
         for (const auto& line : list->as_array()) into->push_back(as_text(line));
     if (const auto* config = body.as_object().if_contains("config")) {

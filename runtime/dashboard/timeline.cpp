@@ -10,8 +10,8 @@ namespace coppice::dashboard {
 
 std::string_view name_of(event_kind kind) noexcept {
   constexpr std::array<std::string_view, event_kinds> names{
-      "crash",    "restart",  "parked", "gave_up", "member",
-      "failover", "overload", "mode",   "action",  "dependency"};
+      "crash",    "restart", "parked", "gave_up",    "member",        "failover",
+      "overload", "mode",    "action", "dependency", "process_crash", "hang"};
   return names[static_cast<std::size_t>(kind)];
 }
 

@@ -21,9 +21,11 @@ enum class event_kind : std::uint8_t {
   overload,
   mode,
   action,
-  dependency
+  dependency,
+  process_crash,
+  hang
 };
-inline constexpr std::size_t event_kinds = 10;
+inline constexpr std::size_t event_kinds = 12;
 std::string_view name_of(event_kind kind) noexcept;
 
 struct timeline_event {

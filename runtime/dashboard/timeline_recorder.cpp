@@ -59,6 +59,16 @@ void timeline_recorder::on_log(const log_record& r) noexcept {
     keep({*kind, r.path(), detail::to_string(detail::written(r))});
 }
 
+void timeline_recorder::on_death(const detail::death_report& r, const std::string& node) noexcept {
+  constexpr std::size_t frames_shown = 5;
+  if (r.node != node || r.signal.empty()) return;
+  const std::lock_guard lock{mutex_};
+  events_.add({.kind = event_kind::process_crash,
+               .subject = "crash report " + detail::report_name(r.id),
+               .text = headline_of(r) + detail::short_stack(stack_of(r), "\n", frames_shown),
+               .at_ms = r.at_ms});
+}
+
 void timeline_recorder::on_audit(const http::audit_record& a) noexcept {
   // Reads change nothing, and their records name keys to users who may not list them.
   if (!a.allowed || a.action.starts_with("state/")) return;

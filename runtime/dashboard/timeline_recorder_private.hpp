@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/log.hpp>
+#include <coppice/runtime/crash/death_report_private.hpp>
 #include <coppice/runtime/dashboard/timeline_private.hpp>
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/supervision/report.hpp>
@@ -24,6 +25,8 @@ class timeline_recorder {
   void on_crash(const crash_report& c) noexcept;
   /// Not for a termination that `on_crash` has covered.
   void on_report(const supervisor_report& r) noexcept;
+  /// Keeps the report with its own time, if it is of this `node`.
+  void on_death(const detail::death_report& r, const std::string& node) noexcept;
   void on_parked(const missing_child& child) noexcept;
   /// Keeps the runtime's records of overloads, modes and failovers, which have the level `info` or
   /// a higher one.

@@ -154,8 +154,8 @@ bool persister::intercept_stored(request_node<stored_message>* x) {
   return true;
 }
 
-const node* persister::unpack(request_node<stored_message>* x, const event_type& event,
-                              const schema& own) {
+running_message persister::unpack(request_node<stored_message>* x, const event_type& event,
+                                  const schema& own) {
   const stored_message& message = x->value;
   if (x->trace) x->trace->record.name = message.event;
   std::string why;
@@ -173,16 +173,23 @@ const node* persister::unpack(request_node<stored_message>* x, const event_type&
           here_.detach_in_hand();
           begin(false);
           end(new deferred_reply<stored_message>{x, readdress(*this, *x, now)});
-          return nullptr;
+          return {};
+        }
+      running_message inner{&event, unpacked_.get()};
+      if (here_.home().is_screening)
+        if (const auto refusal = here_.home().screen->refusal_of(here_, inner)) {
+          mark_ = nullptr;
+          refuse_screened(here_, here_.detach_in_hand(), *refusal);
+          return {};
         }
       stored_ = &message;
-      return unpacked_.get();
+      return inner;
     }
     why = from.failure() ? from.failure() : "it is damaged";
   }
   answer_stored(x, error{errc::invalid, "the event '" + message.event + "' cannot be read: " + why,
                          here_.path()});
-  return nullptr;
+  return {};
 }
 
 void persister::refuse_unknown(request_node<stored_message>* x) {

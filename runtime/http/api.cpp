@@ -23,8 +23,8 @@ namespace {
 constexpr std::string_view all_paths =
     "/health/live, /health/ready, /metrics, /api/tree, /api/tree/follow, /api/members, "
     "/api/groups, /api/queues, /api/letters, /api/queue, /api/kill, /api/stop, /api/restart, "
-    "/api/topics, /api/topic, /api/state/list, /api/state/get, /api/mode, /api/cut, /api/drain and "
-    "/api/undrain";
+    "/api/topics, /api/topic, /api/state/list, /api/state/get, /api/mode, /api/cut, /api/crashes, "
+    "/api/quarantine, /api/drain and /api/undrain";
 
 response as_json(const json::value& body, unsigned status = 200) {
   return {.status = status, .body = json::serialize(body) + '\n'};
@@ -148,6 +148,8 @@ struct api::implementation {
   response get_state(const request& asked);
   response set_mode(const request& asked);
   response cut(const request& asked);
+  response crashes();
+  response change_quarantine(const request& asked);
   /// What is done to this node itself. `doing`: the answer's key.
   response steer(const request& asked, const char* action, const char* doing,
                  result<void> (node_view::*how)());
@@ -184,6 +186,9 @@ response api::operator()(const request& asked) {
       {"POST", "/api/topic", false, [](auto& me, const auto& r) { return me.change_topic(r); }},
       {"POST", "/api/mode", false, [](auto& me, const auto& r) { return me.set_mode(r); }},
       {"POST", "/api/cut", false, [](auto& me, const auto& r) { return me.cut(r); }},
+      {"GET", "/api/crashes", false, [](auto& me, const auto&) { return me.crashes(); }},
+      {"POST", "/api/quarantine", false,
+       [](auto& me, const auto& r) { return me.change_quarantine(r); }},
       // They change nothing, but only a POST requires an admin.
       {"POST", "/api/state/list", false, [](auto& me, const auto& r) { return me.list_state(r); }},
       {"POST", "/api/state/get", false, [](auto& me, const auto& r) { return me.get_state(r); }},
@@ -286,6 +291,8 @@ response api::implementation::members() {
   std::vector<std::string> warnings = node.queue_warnings();
   warnings.insert(warnings.end(), me.warnings.begin(), me.warnings.end());
   if (!warnings.empty()) body["warnings"] = as_array(warnings);
+  if (!me.last_crashes.empty()) body["last_crashes"] = as_array(me.last_crashes);
+  if (!me.incidents.empty()) body["incidents"] = as_array(me.incidents);
   if (const auto modes = node.modes()) add_modes(*modes, body);
   return as_json(body);
 }
@@ -533,6 +540,48 @@ response api::implementation::cut(const request& asked) {
   return as_json({{"cut", from}});
 }
 
+response api::implementation::crashes() {
+  const crash_listing all = node.crashes();
+  json::array reports, entries;
+  for (const crash_listing::report& r : all.reports)
+    reports.push_back(json::object{{"id", r.id},
+                                   {"node", to_utf8(r.node)},
+                                   {"at_ms", r.at_ms},
+                                   {"signal", to_utf8(r.signal)},
+                                   {"actor", to_utf8(r.actor)},
+                                   {"key", to_utf8(r.key)},
+                                   {"event", to_utf8(r.event)},
+                                   {"text", to_utf8(r.text)},
+                                   {"resolved", r.resolved},
+                                   {"stack", as_array(r.stack)}});
+  for (const crash_listing::entry& e : all.quarantine)
+    entries.push_back(
+        json::object{{"report", e.report},
+                     {"scope", e.scope},
+                     {"group", to_utf8(e.group)},
+                     {"key", to_utf8(e.key)},
+                     {"event", to_utf8(e.event)},
+                     {"crashes", e.crashes},
+                     {"trial_in_ms", e.trial_in_ms ? json::value(*e.trial_in_ms) : json::value{}}});
+  return as_json({{"crashes", std::move(reports)}, {"quarantine", std::move(entries)}});
+}
+
+response api::implementation::change_quarantine(const request& asked) {
+  std::string why;
+  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
+  const std::string report = value_of(texts, "report");
+  if (why.empty() && (report.empty() || value_of(texts, "action") != "release"))
+    why = "the body needs the action `release`, and a report's id or `all`";
+  if (!why.empty()) {
+    tell({"quarantine", report, who(asked), true, why});
+    return refusal(400, why, R"({"action":"release","report":"all"})");
+  }
+  const auto ended = node.release_quarantine(report == "all" ? "" : report);
+  tell({"release", report, who(asked), true, ended ? "done" : ended.error().message()});
+  if (!ended) return refusal_of(ended.error());
+  return as_json({{"released", *ended}});
+}
+
 response api::implementation::steer(const request& asked, const char* action, const char* doing,
                                     result<void> (node_view::*how)()) {
   const std::string me = node.status().name;
@@ -581,6 +630,7 @@ result<std::string> node_view::state_json(const std::string&, const std::string&
 result<removal_step> node_view::unsubscribe(const std::string&, const std::string&) {
   return cannot().error();
 }
+result<std::uint64_t> node_view::release_quarantine(const std::string&) { return cannot().error(); }
 result<void> node_view::cut(const std::string&, std::chrono::milliseconds) { return cannot(); }
 result<override_outcome> node_view::set_mode(const override_row&) { return cannot().error(); }
 

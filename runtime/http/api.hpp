@@ -87,6 +87,9 @@ struct node_status {
   bool allows_faults = false;
   std::vector<std::string> cut_from{};  ///< the peers whose data it discards
   std::vector<std::string> warnings{};  ///< about the clocks of the cluster
+  /// Texts with stack traces: each node's crash of the last day; the quarantine and overdue
+  /// handlers.
+  std::vector<std::string> last_crashes{}, incidents{};
 };
 
 /// Another node as this one sees it.
@@ -204,6 +207,22 @@ struct override_outcome {
   std::string not_saved{};  ///< why it will not survive a restart; empty: it will
 };
 
+struct crash_listing {
+  struct report {
+    std::string id, node, signal, actor, key, event, text;
+    std::int64_t at_ms = 0;
+    bool resolved = false;  ///< the crashed node has put names to the stack, as far as it can
+    std::vector<std::string> stack{};
+  };
+  struct entry {
+    std::string report, scope, group, key, event;
+    std::uint64_t crashes = 0;
+    std::optional<std::int64_t> trial_in_ms{};  ///< none: it lasts until it is released
+  };
+  std::vector<report> reports{};
+  std::vector<entry> quarantine{};
+};
+
 /// What the API needs of a node. Called by one thread at a time, but for `health`.
 class node_view {
  public:
@@ -259,6 +278,10 @@ class node_view {
 
   /// Discards the peer's data for `time`. `denied`: the cluster file does not allow faults.
   virtual result<void> cut(const std::string& from, std::chrono::milliseconds time);
+
+  virtual crash_listing crashes() { return {}; }
+  /// Ends the entries of this report, or all if it is empty. Returns their number.
+  virtual result<std::uint64_t> release_quarantine(const std::string& report);
 };
 
 /// Of each attempt to change something.

@@ -35,6 +35,12 @@ error_status status_for(const actor_base& reporter, const error& why) {
             why.why() ? why.why()->what : "the request was refused"};
   if (detail::is_invalid_request(why)) return {400, why.why()->what};
   if (code == errc::timeout || code == errc::expired) return {504, "there was no answer in time"};
+  if (code == errc::quarantined && why.why()) {
+    log(reporter, log_level::warning, "a request is quarantined", {{"why", why}});
+    const cause* refusal = why.why().get();  // its causes are for operators
+    while (!refusal->where.empty() && refusal->because) refusal = refusal->because.get();
+    return {503, refusal->what};
+  }
   // These codes indicate a bug in the service, so a retry would not help.
   const bool is_wrong = code == errc::unknown_event || code == errc::gone || code == errc::denied ||
                         code == errc::cycle;

@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -51,6 +52,9 @@ struct request {
   std::map<std::string, std::string> headers{};
   std::string target{};  ///< path and query as they were sent
   using reply = response;
+
+  /// For the quarantine: a client's retry has another port, and may have other headers.
+  friend auto identifying_fields(const request& r) { return std::tie(r.method, r.target, r.body); }
 };
 
 struct response {

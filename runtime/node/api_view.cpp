@@ -196,6 +196,7 @@ http::node_status api_view::status() {
       s.missing.push_back("THE QUEUE " + id + " IS PAUSED: run `coppice queue resume " + id +
                           "` to resume it");
   add_dependencies(s);
+  add_crashes(s);
   s.warnings = detail::clock_monitor::of(detail::core_of(*of_.home)).warnings();
   s.allows_faults = of_.options.config->cluster.allow_faults;
   s.cut_from = shell.cut_peers();
@@ -260,6 +261,7 @@ std::vector<metric> api_view::metrics() {
   if (!absent.samples.empty()) all.push_back(std::move(absent));
   append(cluster_shell_access::of(*of_.nodes).hosts().views(timeout), all);
   add_dependencies(all);
+  add_crashes(all);
   of_.traces->add_metrics(all);
   std::vector<metric> process = process_metrics();
   std::move(process.begin(), process.end(), std::back_inserter(all));

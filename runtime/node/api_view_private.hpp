@@ -46,7 +46,13 @@ class api_view final : public http::node_view {
   result<http::override_outcome> set_mode(const http::override_row& wanted) override;
   result<void> cut(const std::string& from, std::chrono::milliseconds time) override;
 
+  http::crash_listing crashes() override;
+  result<std::uint64_t> release_quarantine(const std::string& report) override;
+
  private:
+  detail::crash_registry& crash_registry() const;
+  void add_crashes(http::node_status& to) const;
+  void add_crashes(std::vector<http::metric>& to) const;
   // What concerns the store and the brokers.
   void add_dependencies(http::health_report& to) const;
   void add_dependencies(http::node_status& to) const;

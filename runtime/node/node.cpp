@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/apart.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/runtime/crash/stack_trace_private.hpp>
 #include <coppice/runtime/dashboard/service_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
@@ -107,8 +108,12 @@ node::implementation::implementation(node_options given, children::builder to_bu
   };
   const bool has_peers = part.nodes.size() > 1;
   if (has_peers) part.store = &*store;
+  part.build = detail::build_id();
+  const auto files = detail::mode_file_path(store_file(options), part.cluster, part.node);
   nodes = cluster_shell_access::make(*home, std::move(part), std::move(carrier));
   if (has_peers) store->peers = &cluster_shell_access::of(*nodes).hosts();
+  crashes = std::make_unique<detail::crash_monitor>(cluster_shell_access::of(*nodes), log, files,
+                                                    [this] { return store->is_open(); });
 }
 
 node::implementation::~implementation() = default;
@@ -253,6 +258,7 @@ result<void> node::stop(milliseconds deadline) {
       (void)cluster_shell_access::of(*impl_->nodes).hosts().leave(std::min(left() / 2, drain_time));
     impl_->tree->stop(std::max(milliseconds{1}, left() - thread_time));
   }
+  impl_->crashes->stop();
   cluster_shell_access::of(*impl_->nodes).stop(std::min(left() / 2, farewell_time));
   if (impl_->dashboard_service) impl_->dashboard_service->stop();
   if (impl_->server) impl_->server->stop();

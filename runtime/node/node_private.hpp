@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/http/api.hpp>
+#include <coppice/runtime/node/crash_monitor_private.hpp>
 #include <coppice/runtime/node/memory_keeper_private.hpp>
 #include <coppice/runtime/node/mode_file_private.hpp>
 #include <coppice/runtime/node/node.hpp>
@@ -53,6 +54,7 @@ struct node::implementation {
   detail::queue_audit audit{*this};
   std::optional<detail::mode_file> saved_modes;  ///< only with a cluster file
   std::unique_ptr<coppice::cluster> nodes;
+  std::unique_ptr<detail::crash_monitor> crashes;
   std::optional<supervised_tree> tree;
   const std::chrono::steady_clock::time_point since = std::chrono::steady_clock::now();
   /// `true`: to be started again by the supervisor of the process.

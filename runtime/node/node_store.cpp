@@ -2,10 +2,10 @@
 #include <coppice/runtime/node/node_store_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/base/last_words_private.hpp>
 #include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/config/formats.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
-#include <coppice/runtime/node/last_words_private.hpp>
 #include <coppice/runtime/node/node_log_private.hpp>
 #include <coppice/runtime/single/detail/lease_manager.hpp>
 #include <coppice/runtime/store/batcher_private.hpp>

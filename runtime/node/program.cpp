@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/detail/signal_stack_private.hpp>
 #include <coppice/runtime/base/exit_codes_private.hpp>
-#include <coppice/runtime/node/last_words_private.hpp>
+#include <coppice/runtime/base/last_words_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
 #include <coppice/runtime/node/service_manager_private.hpp>
 #include <coppice/runtime/node/signals_private.hpp>
@@ -308,7 +309,9 @@ struct program::implementation {
 
   /// The node from its start to its end. Returns the exit code.
   int run(const signals& arriving, const service_manager& manager, children::builder build) {
+    const detail::signal_stack for_overflows;
     coppice::node home{options, std::move(build)};
+    home.impl_->crashes->use_signals();
     const service_manager::watchdog beats{manager,
                                           [&home] { return home.impl_->why_stuck().empty(); }};
     running = &home;

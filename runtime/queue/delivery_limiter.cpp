@@ -24,6 +24,14 @@ guard_spec breaker_of(const queue_spec& q) {
   return g;
 }
 
+/// Begins with the id that the process would have in a crash report.
+std::uint64_t new_owner_id(core& home) {
+  const std::uint64_t id = new_incarnation_id(home);
+  return home.screen ? std::uint64_t{home.screen->process_id()} << 32 |
+                           static_cast<std::uint32_t>(id ^ id >> 32)
+                     : id;
+}
+
 metric_series& series(cell& group, const queue_spec& q, metric_kind kind, const char* name,
                       const char* help) {
   return group.home().metrics.own(kind, name, help, {{"queue", q.id}});
@@ -39,7 +47,7 @@ delivery_limiter::delivery_limiter(cell& group, const queue_spec& how, cell_ptr 
       consumer(std::move(to)),
       event(what),
       event_schema(fields),
-      incarnation(new_incarnation_id(group.home())),
+      incarnation(new_owner_id(group.home())),
       source(std::move(rows)),
       waiting(series(group, how, metric_kind::gauge, "coppice_queue_waiting",
                      "Events waiting in the queue's partitions on this node.")),

@@ -12,6 +12,7 @@
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/partition_loader_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
+#include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
 
@@ -130,6 +131,7 @@ void partition::dispatch() {
   const tick now = here_.now();
   if (!letters_.empty()) wake_at(std::max(letters_.next_expiry(), now + 1));
   watch_quota();
+  forget_explained_deaths();
   watch_predecessor(now);
   scan_outbox(now);
   sweep_reminders();
@@ -259,6 +261,11 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
   request* const ready =
       p.timer.prepare(here_, limiter_->consumer.get(), what, p, mark, here_.deadline_in(may_wait));
   if (!ready) return;  // its answer is on the way
+  if (outcome_memory& earlier = limiter_->outcomes;
+      earlier.is_active(here_.now()) &&
+      earlier.answer_or_watch(*ready, {names_.index(), p.number, route_hash(e.body) + e.born},
+                              p.past.failures, here_.now()))
+    return;
   if (waits) hold(new deferred_send{limiter_->consumer, ready});
   else limiter_->consumer->ask(ready);
 }
@@ -311,7 +318,8 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
   code = policy_->classify_failure(code, begun);
   if (code == errc::later && !begun && is_gate_closed()) return give_back(p.number);
   const bool killed_nodes =
-      code == errc::crashed && p.answer && p.answer->stage == request_stage::lost;
+      p.answer && ((code == errc::crashed && p.answer->stage == request_stage::lost) ||
+                   (code == errc::quarantined && p.answer->stage == request_stage::declined));
   const retry_decision next = decide_retry(limiter_->spec, p.past,
                                            {.code = code,
                                             .executed = begun,
@@ -346,7 +354,7 @@ void partition::finish(const pending_delivery& p) {
 
 void partition::retry_later(pending_delivery& p, retry_decision how, bool begun, std::string why) {
   retry_record& t = p.past;
-  const bool was_refused = how.code == errc::limit && !begun;
+  const bool was_refused = is_polled_refusal(how.code) && !begun;
   const reminder_timing reminder{period_of(p), policy_->early_by(why)};
   const std::int64_t pause = schedule_retry(
       was_refused ? for_full_consumer(limiter_->spec, schedule_.awaiting_retry()) : limiter_->spec,

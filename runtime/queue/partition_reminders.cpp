@@ -18,6 +18,8 @@ std::int64_t partition::period_of(const pending_delivery& p) const {
 /// serves all later periods, and a copy of it shows the failure.
 void partition::give_up(pending_delivery& p, errc code, bool begun, std::string why,
                         bool kills_process) {
+  if (kills_process && code == errc::crashed && here_.home().screen)
+    why.insert(0, here_.home().screen->recent_stalls());
   if (period_of(p) == 0) return make_dead_letter(p, code, begun, std::move(why));
   if (p.past.tries < limiter_->spec.retry.tries) {
     touch();

@@ -21,6 +21,8 @@ constexpr tick token_poll_ms = 100;
 void partition::take_over() {
   owns_ = true;
   const std::uint64_t before = std::exchange(state_.owner, limiter_->incarnation);
+  limiter_->outcomes.on_open(names_.index(), before != 0 && before != limiter_->incarnation,
+                             here_.now(), limiter_->spec.each.count());
   std::erase_if(state_.suspects,
                 [this](const queue_suspect& s) { return !schedule_.find(s.number); });
   if (before == 0 || before == limiter_->incarnation ||
@@ -58,6 +60,15 @@ void partition::clear_suspicion(std::uint64_t life) {
   touch();
   erase(names_.row_key('r', life));
   for (const std::uint64_t number : search_.on_released(life)) schedule_.resume(number);
+}
+
+/// A crash report has named the message that is to blame, and the quarantine refuses that one.
+void partition::forget_explained_deaths() {
+  core& home = here_.home();
+  if (closed_ || !search_.is_active() || !home.screen) return;
+  for (const std::uint64_t process : search_.dead_processes())
+    if (home.screen->explains_death(static_cast<std::uint32_t>(process >> 32)))
+      clear_suspicion(process);
 }
 
 void partition::watch_predecessor(tick now) {

@@ -54,6 +54,13 @@ std::vector<std::uint64_t> poison_search::on_released(std::uint64_t incarnation)
   return resumed;
 }
 
+std::set<std::uint64_t> poison_search::dead_processes() const {
+  std::set<std::uint64_t> all;
+  if (predecessor_ != 0) all.insert(predecessor_);
+  for (const queue_suspect& s : listed_) all.insert(s.deaths.begin(), s.deaths.end());
+  return all;
+}
+
 void poison_search::on_clean_shutdown() {
   alone_ = 0;
   std::erase_if(listed_, [](const queue_suspect& s) { return s.deaths.empty(); });

@@ -24,7 +24,7 @@ std::int64_t delay_of_periodic(std::int64_t period, std::int64_t age, std::int64
 /// A full consumer is retried often, so its refusals are counted apart from `failures`. Otherwise a
 /// few seconds of them would give the message's next failure the longest backoff.
 bool is_refusal_when_full(const queue_cause& cause) {
-  return static_cast<errc>(cause.code) == errc::limit && !cause.begun;
+  return is_polled_refusal(static_cast<errc>(cause.code)) && !cause.begun;
 }
 
 bool has_only_waited(const queue_cause& cause) {
@@ -62,7 +62,8 @@ retry_decision decide_retry(const queue_spec& spec, const retry_record& past,
   errc code = failure.code;
   // A node that stops has refused it, which must not lengthen its retry delay.
   if (code == errc::later && !failure.executed && !failure.started) code = errc::expired;
-  if (code == errc::later || (code == errc::expired && !failure.executed))
+  if (code == errc::later ||
+      ((code == errc::expired || code == errc::quarantined) && !failure.executed))
     return {kind::postpone, code};
   // It is set aside, so that the next probe uses another message: its key alone may be at fault.
   if (!failure.executed && is_consumer_unavailable(code)) return {kind::consumer_unavailable, code};
@@ -71,8 +72,10 @@ retry_decision decide_retry(const queue_spec& spec, const retry_record& past,
 }
 
 void add_cause(retry_record& to, queue_cause cause) {
-  constexpr std::size_t max_causes = 20, max_reason_bytes = 500;
-  cause.why = clipped(cause.why, max_reason_bytes);
+  constexpr std::size_t max_causes = 20, max_reason_bytes = 500, max_bytes_with_stack = 2'000;
+  cause.why =
+      clipped(cause.why, static_cast<errc>(cause.code) == errc::quarantined ? max_bytes_with_stack
+                                                                            : max_reason_bytes);
   if (!to.causes.empty() && to.causes.back().code == cause.code &&
       to.causes.back().why == cause.why) {
     queue_cause& last = to.causes.back();

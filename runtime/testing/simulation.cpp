@@ -175,6 +175,7 @@ struct simulated_node::implementation {
 
   std::vector<std::uint64_t> sessions_ended;
   std::vector<coppice::detail::mode_override> saved_mode_overrides;  ///< outlive the process
+  std::vector<coppice::detail::death_report> saved_reports;  ///< likewise
 };
 
 simulated_node::simulated_node(std::unique_ptr<implementation> impl) : impl_(std::move(impl)) {}
@@ -312,6 +313,8 @@ struct simulation::implementation {
     n.cluster = cluster_shell_access::make(
         n.executor->system(), std::move(o),
         std::make_unique<simulated_node::implementation::carrier>(n, *net));
+    for (const auto& report : n.saved_reports)
+      cluster_shell_access::of(*n.cluster).crashes().add(report, true);
     if (options.on_start) options.on_start(*nodes[i]);
     n.executor->run_until_idle();
     cluster_shell_access::of(*n.cluster).start().value();
@@ -343,6 +346,7 @@ struct simulation::implementation {
     n.events = nullptr;
     n.actors.listen({});
     n.top = {};
+    n.saved_reports = cluster_shell_access::of(*n.cluster).crashes().read().reports;
     if (options.on_end) options.on_end(*nodes[i]);
     cluster_shell_access::of(*n.cluster).stop(0ms);
     (void)n.executor->system().stop(0ms);

@@ -122,6 +122,8 @@ class simulated_node {
   /// Overrides a degraded mode like `coppice mode`; `std::nullopt` is `auto`. The override spreads
   /// to the other nodes, and survives restarts. Call it in `simulation::run_on`.
   result<void> set_mode(const std::string& mode, std::optional<bool> on);
+  /// Like `coppice quarantine release --all`. Call it in `simulation::run_on`.
+  void release_quarantine();
 
   /// What it thinks of another node, and whether it has a session with it.
   opinion opinion_of(std::size_t other) const;
@@ -187,6 +189,9 @@ class simulation {
   /// Leaves the cluster and ends within the deadline, without draining or stopping actors first.
   void stop(std::size_t node, std::chrono::milliseconds deadline);
   void end(std::size_t node, crash how);
+  /// For a handler or `started()` of that node: its process leaves a crash report, and is killed
+  /// 2 ms later. The handler must be a coroutine that then waits. `place`: the code address.
+  void segfault(std::size_t node, std::uint64_t place = 1);
   /// Nothing of it runs and no time passes for it, but its machine takes connections and, as long
   /// as there is room, bytes. `go_on` ends that before its time.
   void stall(std::size_t node, span time);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/processors.hpp>
+#include <coppice/actors/detail/signal_stack_private.hpp>
 #include <coppice/runtime/wire/poller_private.hpp>
 
 #include <pthread.h>
@@ -78,6 +79,7 @@ void poller::start(detail::core* actors, busy_wait::duration longest) {
     try {
       threads_[i] = std::thread{[with = shared_, i] {
         ::pthread_setname_np(::pthread_self(), "coppice-wire");
+        const detail::signal_stack for_overflows;
         serve(with, i);
         std::lock_guard lock{with->guard};
         with->ended[i] = true;

@@ -70,12 +70,16 @@ class forwarded_request final : public answer_sink {
     // A refusal is never the final reply to a request that may have been executed. The exception is
     // a delivery, which returns to its queue. Sent again from here, one that a full backlog refuses
     // would block this node's later requests for the key, also those that work off that backlog.
-    const bool open =
-        may_go_elsewhere(code, call_ != nullptr) ||
-        (call_ && call_->is_uncertain() && code != errc::later && !is_refused_delivery(code));
+    const bool open = may_go_elsewhere(code, call_ != nullptr) ||
+                      (call_ && call_->is_uncertain() && code != errc::later &&
+                       code != errc::quarantined && !is_refused_delivery(code));
     const bool unanswered =
         x->stage == request_stage::waiting || (twice_ && x->stage == request_stage::replayed);
     if (!lost && (!unanswered || !open)) return false;
+    // The quarantine deals with the cause of such a death, and this request may be innocent.
+    if (const auto& screen = ledger_->group->home().screen;
+        lost && screen && screen->explains_recent_death())
+      losses_ = 0;
     if (attempt* const a = attempt_of(*x)) {
       // A delivery may wait for minutes. Losses that far apart cost it one attempt, and do not
       // make it a poison message.
@@ -114,7 +118,7 @@ class forwarded_request final : public answer_sink {
   bool is_refused_delivery(errc code) const noexcept {
     const bool is_refusal = code == errc::limit || code == errc::parked ||
                             code == errc::restarting || code == errc::overloaded;
-    return is_refusal && twice_ && mark_ && mark_->delivery;
+    return ((is_refusal && twice_) || code == errc::quarantined) && mark_ && mark_->delivery;
   }
   /// A refusal says nothing about an earlier attempt whose outcome is unknown.
   void preserve_uncertainty(request& x) const noexcept {

@@ -125,6 +125,9 @@ bool keyed_group::arrives_in_order(entry& e, const call_mark& which) {
 }
 
 void keyed_group::give(entry& to, node* x) const {
+  if (core& home = cell_->home(); home.is_screening && to.actor->state() == cell_state::down)
+    if (const std::optional<error> why = home.screen->refusal_of_start(*to.actor, false))
+      return refuse_screened(*to.actor, x, *why);
   if (x->type->kind != node_kind::request) return to.actor->send(x);
   auto* const r = static_cast<request*>(x);
   const call_mark* const which = r->mark();

@@ -58,9 +58,10 @@ void group::router::refresh_candidates() {
   for (std::size_t i = 0; i < copies(); ++i) {
     const cell* x = replicas_.at(i);
     const condition how = !x || x->state() != cell_state::running ? condition::out
-                          : leaving_ || ledger_->is_shedding(i)   ? condition::degraded
-                                                                  : condition::healthy;
-    all_.push_back({locality::home, how, ledger_->in_hand[i], in_hand_});
+                          : leaving_ || ledger_->is_shedding(i) || x->is_stalled()
+                              ? condition::degraded
+                              : condition::healthy;
+    all_.push_back({locality::home, how, ledger_->in_hand[i], in_hand_, x && x->is_blocked()});
   }
   for (const remote_group& r : elsewhere_) all_.push_back(as_candidate(r));
 }
@@ -91,6 +92,13 @@ std::size_t group::router::choose_for(bool forwardable) {
 bool group::router::any_runs() const {
   return std::any_of(all_.begin(), all_.begin() + static_cast<std::ptrdiff_t>(copies()),
                      [](const candidate& c) { return c.how != condition::out; });
+}
+
+/// Whether no local replica will be free soon. A pool that can grow adds one.
+bool group::router::are_all_blocked() const {
+  return copies() == max_copies_ &&
+         std::all_of(all_.begin(), all_.begin() + static_cast<std::ptrdiff_t>(copies()),
+                     [](const candidate& c) { return c.is_blocked || c.how == condition::out; });
 }
 
 void group::router::update_nodes(group_peers&& elsewhere) {
@@ -219,7 +227,7 @@ bool group::router::try_route(const routed_request& x) {
            "a cycle of asks: every replica of the group is waiting for this reply");
     return true;
   }
-  if (!x.what->remote || any_runs()) return false;
+  if (!x.what->remote || (any_runs() && !are_all_blocked())) return false;
   refuse(x.what, errc::restarting, "no replica is running on this node");
   return true;
 }

@@ -54,6 +54,7 @@ class group::router {
   candidate as_candidate(const remote_group& r) const;
   std::size_t choose_for(bool forwardable);
   bool any_runs() const;
+  bool are_all_blocked() const;
   bool all_wait(const request& x, const group_peer& there) const;
   bool try_route(const routed_request& x);
   void refuse(request* x, errc code, std::string why) const;

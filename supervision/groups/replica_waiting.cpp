@@ -17,6 +17,8 @@ namespace {
 constexpr std::size_t max_queued_requests = 10'000, critical_queue_reserve = 1'000;
 /// How often a pool checks whether its surplus replicas can be stopped, or have stopped.
 constexpr tick retirement_poll_interval = 100;
+/// A replica does not report that it is no longer blocked.
+constexpr tick blocked_poll_interval = 10;
 
 priority_level priority_in_queue(const routed_request& x) {
   return x.losses > 0 ? never_shed : shedding_priority(*x.what);
@@ -132,6 +134,8 @@ void group::router::set_alarm() {
   if (replicas_.is_shrinking()) consider(resized_at_ + retirement_poll_interval);
   if (!wait_queue_.empty()) {
     consider(wait_queue_.first_due()->second.due);
+    if (std::any_of(all_.begin(), all_.end(), [](const candidate& c) { return c.is_blocked; }))
+      consider(now + blocked_poll_interval);
     for (const remote_group& r : elsewhere_) {
       if (r.backoff_until > now) consider(r.backoff_until);
       const tick shed_at = ledger_->shed_at[place_of(r)];

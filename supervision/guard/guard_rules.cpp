@@ -30,6 +30,7 @@ outcome_verdict judge_outcome(errc code, bool begun, bool idempotent) noexcept {
       return {begun, !begun || idempotent};
     case errc::gone:
     case errc::parked: return {begun, false};
+    case errc::quarantined: return {begun, false, !begun};
     case errc::later: return {true, true};
     default: return {true, false};
   }

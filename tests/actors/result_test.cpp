@@ -148,6 +148,7 @@ TEST_CASE("other nodes know errors by these numbers") {
       {errc::already_started, 22, "already_started"},
       {errc::simple_one_for_one, 23, "simple_one_for_one"},
       {errc::later, 24, "later"},
+      {errc::quarantined, 25, "quarantined"},
   };
   int last = 0;
   for (const auto& each : all) {

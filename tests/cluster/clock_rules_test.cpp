@@ -152,7 +152,7 @@ TEST_CASE("clock gossip keeps its bytes, and the gossip of earlier releases has 
   using namespace std::string_literals;
   const coppice::gossip both{.clock_question = clock_question{1},
                              .clock_answer = clock_answer{2, 3, true}};
-  CHECK(coppice::detail::row_value(both) == "\x97\xc0\xc0\xa0\0\xc0\x91\x01\x93\x02\x03\xc3"s);
+  CHECK(coppice::detail::row_value(both) == "\x98\xc0\xc0\xa0\0\xc0\x91\x01\x93\x02\x03\xc3\xc0"s);
   coppice::gossip earlier;
   REQUIRE(coppice::detail::read_value("\x95\xc0\xc0\xa0\0\xc0"s, earlier));
   CHECK_FALSE(earlier.clock_question);

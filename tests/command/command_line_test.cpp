@@ -64,7 +64,8 @@ TEST_CASE("a wrong command line exits with 2 and says what is wrong") {
         "coppice: there is no command 'kil'; there are up run status tree kill stop start scale "
         "health groups "
         "drain "
-        "undrain restart mode queue topic state store config cert load chaos help\n"
+        "undrain restart mode queue topic state crashes quarantine "
+        "store config cert load chaos help\n"
         "Try 'coppice --help'.\n");
   const auto below = tools::coppice({"config", "chek"});
   CHECK(below.err ==

@@ -47,6 +47,7 @@ outcome play(const plan& p, bool verbose = false) {
   chain.run.advance(2'500ms);  // ownership settles, so that nothing moves in a run without faults
   fault_injector{chain.nodes}.play();
   if (p.repeats_requests) chain.run.advance(deployment::longest_repeat_delay);
+  if (p.handlers.segfaults) chain.outlast_segfaults();
   violations found = liveness_checker{chain}.check();
   const history& seen = chain.shared.seen;
   for (const violations& unsafe : {safety_checker{p, seen}.check(found.empty()),
@@ -128,6 +129,12 @@ TEST_CASE("without one of the outbox's rules, a generated topology breaks a guar
   CHECK(finds(&fault_switches::poll_outbox, stranded_row, reminds));
   CHECK(finds(&fault_switches::check_reminder_nonce, stale_reminder, reminds));
   CHECK(finds(&fault_switches::see_uncommitted_keys, different_reply, repeats));
+}
+
+TEST_CASE("without the quarantine, a poison message keeps crashing processes" *
+          doctest::skip(seeds::replaying())) {
+  CHECK(finds(&detail::fault_switches::quarantine_suspects, violation_kind::needless_death,
+              [](const plan& p) { return p.handlers.segfaults && !p.has_abrupt_faults(); }));
 }
 
 TEST_CASE("without commit ids, two processes of a one-node service lose acknowledged work" *

@@ -49,7 +49,7 @@ std::vector<fault_kind> kinds_in(const std::vector<std::string>& names,
     const std::optional<fault_kind> kind = fault_named(name);
     if (!kind)
       reject("--faults: there is no '" + name +
-             "'; choose from kill, pause, cut, restart, actor and store");
+             "'; choose from kill, pause, cut, restart, actor, store and segv");
     if (kind == fault_kind::cut && !config.cluster.allow_faults)
       reject(
           "--faults: `cut` needs `allow_faults = true` in [cluster]; add it and restart the nodes");
@@ -162,8 +162,8 @@ void declare(CLI::App& command, flags& into) {
   option("--for", into.duration, "DURATION", "the length of the schedule");
   command
       .add_option("--faults", into.faults,
-                  "any of kill,pause,cut,restart,actor,store; default: all but store, and cut only "
-                  "with cluster.allow_faults")
+                  "any of kill,pause,cut,restart,actor,store,segv; default: all but store and "
+                  "segv, and cut only with cluster.allow_faults")
       ->delimiter(',');
   command.add_option("--node", into.nodes, "the nodes or ranges that get faults; default: all")
       ->delimiter(',');

@@ -13,8 +13,8 @@ namespace coppice::command::chaos {
 
 namespace {
 
-constexpr std::array<std::string_view, 6> fault_names{"kill",    "pause", "cut",
-                                                      "restart", "actor", "store"};
+constexpr std::array<std::string_view, 7> fault_names{"kill",  "pause", "cut", "restart",
+                                                      "actor", "store", "segv"};
 
 /// Draws without replacement, and refills when it is empty. The standard's distributions and
 /// `shuffle` differ between libraries, so they are not used.

@@ -12,7 +12,7 @@
 /// The schedule of `coppice chaos`. Pure: equal options give an equal schedule on every machine.
 namespace coppice::command::chaos {
 
-enum class fault_kind : std::uint8_t { kill, pause, cut, restart, actor, store };
+enum class fault_kind : std::uint8_t { kill, pause, cut, restart, actor, store, segv };
 
 std::string_view name_of(fault_kind kind) noexcept;
 std::optional<fault_kind> fault_named(std::string_view name) noexcept;

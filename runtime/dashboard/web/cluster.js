@@ -106,6 +106,7 @@ export function problems(cluster) {
       found.push({tone: 'warning', text: `${text} (${nodesOf(rows)})`, view});
   };
   report(s => s.degraded);
+  report(s => s.incidents ?? [], 'timeline');
   report(s => s.missing, 'tree');
   report(s => s.overloaded.map(path => `${path} is overloaded and sheds requests`), 'groups');
   report(s => s.modes.filter(mode => mode.on).map(mode => `Degraded mode ${mode.name} is on`));

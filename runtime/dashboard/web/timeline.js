@@ -10,6 +10,8 @@ import * as ui from './widgets.js';
 
 const kinds = new Map([
   ['crash', {label: 'crash', tone: 'bad', aboutActor: true}],
+  ['process_crash', {label: 'process crash', tone: 'bad'}],
+  ['hang', {label: 'overdue handler', tone: 'bad', aboutActor: true}],
   ['restart', {label: 'restart', tone: 'info', aboutActor: true}],
   ['parked', {label: 'parked', tone: 'bad', aboutActor: true}],
   ['gave_up', {label: 'restart limit', tone: 'bad', aboutActor: true}],

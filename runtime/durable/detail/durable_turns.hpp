@@ -216,8 +216,10 @@ struct durable_turns {
     if constexpr (storable_event<E>) {
       if (x->value.event != wire_name<E>()) return false;
       persister& k = object.keeper_;
-      if (const node* const inner = k.unpack(x, event_type_of<E>, schema_of<E>()))
-        run_stored(object, static_cast<const event_node<E>*>(inner)->value, x, here);
+      const running_message inner = k.unpack(x, event_type_of<E>, schema_of<E>());
+      const message_scope blamed{inner};
+      if (inner.envelope)
+        run_stored(object, static_cast<const event_node<E>*>(inner.envelope)->value, x, here);
     }
     return storable_event<E>;
   }

@@ -169,9 +169,10 @@ class persister {
                                                     std::string_view to) const;
   /// As `intercept`. Also true for a reminder that is not to fire.
   bool intercept_stored(request_node<stored_message>* x);
-  /// The event in `x`, which lives until the turn ends. Null: it cannot be read, and `x` is
-  /// answered.
-  const node* unpack(request_node<stored_message>* x, const event_type& event, const schema& own);
+  /// The event in `x`, which lives until the turn ends. Empty: it cannot be read or is
+  /// quarantined, and `x` is answered.
+  running_message unpack(request_node<stored_message>* x, const event_type& event,
+                         const schema& own);
   /// The actor does not accept the event in `x`.
   void refuse_unknown(request_node<stored_message>* x);
   /// The handler of a stored message has thrown. To be called in the `catch` block.

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/attempt_gate.hpp>
 #include <coppice/actors/detail/envelope.hpp>
 #include <coppice/runtime/queue/detail/delivery_window.hpp>
+#include <coppice/runtime/queue/detail/outcome_memory.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
 #include <coppice/supervision/spec.hpp>
 
@@ -62,6 +63,7 @@ class delivery_limiter {
   const event_type& event;
   const schema& event_schema;  ///< the event's schema in this build
   const std::uint64_t incarnation;  ///< the incarnation id of this process
+  outcome_memory outcomes;
   const outbox_source source;
 
   /// One partition's state in the limiter.

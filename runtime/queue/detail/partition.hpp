@@ -184,6 +184,7 @@ class partition final : private persister::commit_hook {
   // Messages that kill their process: poison_messages.cpp.
   void take_over();
   void clear_suspicion(std::uint64_t life);
+  void forget_explained_deaths();
   void watch_predecessor(tick now);
   /// False: the message is a suspect that has to wait, and is resumed later.
   bool admit_suspect(std::uint64_t number);

@@ -48,6 +48,8 @@ class poison_search {
 
   /// The previous owner while it is presumed dead; otherwise 0.
   std::uint64_t predecessor() const noexcept { return predecessor_; }
+  /// The predecessor, and the processes whose deaths count against a suspect.
+  std::set<std::uint64_t> dead_processes() const;
   /// Whether a release note of the predecessor may still come, and would shorten the search.
   bool awaits_note(tick now) const noexcept;
   /// True: the caller must look for that note now.

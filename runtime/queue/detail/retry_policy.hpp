@@ -49,6 +49,10 @@ struct reminder_timing {
 
 /// Whether the error says that no consumer took the message, so that the message is not to blame.
 bool is_consumer_unavailable(errc code);
+/// Whether the refusal may end at any time, so that the message is retried at short intervals.
+constexpr bool is_polled_refusal(errc code) {
+  return code == errc::limit || code == errc::quarantined;
+}
 
 retry_decision decide_retry(const queue_spec& spec, const retry_record& past,
                             const failed_delivery& failure);

@@ -12,7 +12,7 @@ namespace coppice::detail {
 enum class locality : std::uint8_t { home, zone, away };
 enum class condition : std::uint8_t {
   healthy,
-  degraded,  ///< it sheds load, or its node is suspect, not ready, or the caller's and drained
+  degraded,  ///< it sheds or stalls, or its node is suspect, not ready or this drained one
   out  ///< it is not running, has just refused a request, or its node is drained
 };
 
@@ -22,9 +22,10 @@ struct candidate {
   condition how = condition::healthy;
   std::uint32_t in_hand = 0;  ///< requests in flight
   std::uint32_t most = 0;  ///< the limit for `in_hand`; 0: unlimited
+  bool is_blocked = false;  ///< by a handler that has outlived its request
 
   constexpr bool free() const noexcept {
-    return how != condition::out && (most == 0 || in_hand < most);
+    return how != condition::out && !is_blocked && (most == 0 || in_hand < most);
   }
   constexpr bool like(const candidate& other) const noexcept {
     return how == other.how && where == other.where;

@@ -31,6 +31,8 @@ struct fault_switches {
   bool check_reminder_time = true;  ///< the actor's own clock decides that a reminder is due
   bool see_uncommitted_keys = true;  ///< an idempotency key counts before it is committed
   bool separate_deferred_events = true;  ///< an event that a handler defers is not a repeat
+  // Crashes:
+  bool quarantine_suspects = true;  ///< a message that has crashed a process is refused
   // Singletons:
   bool end_with_lease = true;  ///< no turn begins after the lease has expired
 };

@@ -315,6 +315,7 @@ constexpr actor_type describe_keyed() {
   t.events = table::table;
   t.forwards = true;
   t.durable = requires { typename T::durable_turns; };
+  t.routes_keys = true;
   t.keyed = !requires { Group::actor_class::always; };
   return t;
 }

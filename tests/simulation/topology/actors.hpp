@@ -103,6 +103,7 @@ struct context {
   int overruns = 0;
   std::map<std::size_t, int> timeouts_in_a_row{};  ///< calls that outlasted their attempt, by stage
   bool skips_work = false;  ///< the last stage replies at once
+  bool is_fixed = false;  ///< no handler segfaults any more
 };
 
 struct produce {
@@ -162,6 +163,7 @@ struct handler_options {
   std::size_t node, stage;
   inlet next;
   ref<receipt> receipts;
+  std::size_t machine;
 };
 
 /// Records one call of a handler, and decides how the handler behaves in it.
@@ -223,6 +225,21 @@ class handler_call {
     return relays || shared_.skips_work ? 0ms : p.handlers.work;
   }
 
+  /// Crashes the process for the poison message, and restarts it. The handler must then wait.
+  bool segfaults(std::size_t machine) const {
+    if (!shared_.planned.handlers.segfaults || shared_.is_fixed || relays ||
+        message != poison_message)
+      return false;
+    testing::simulation& run = *shared_.run;
+    shared_.seen.deaths[std::to_string(record().forward) + '/' + std::to_string(record().delivery)]
+        .insert(node_name(machine) + '/' + std::to_string(run[machine].life()));
+    shared_.seen.handlers_healthy = false;
+    run.segfault(machine);
+    if (machine < run.size())
+      run.after(milliseconds{100 + run.any(3'000)}, [&run, machine] { run.start(machine); });
+    return true;
+  }
+
   execution& record() const { return shared_.seen.executions[id]; }
 
   const std::size_t id, message;
@@ -242,7 +259,7 @@ class handler : public Base {
  protected:
   /// Works on the message and, in a relay that asks, returns the next stage's reply.
   task<result<done>> process(const handler_call& call) {
-    if (const milliseconds time = call.work(); time > 0ms) {
+    if (const milliseconds time = call.segfaults(options_.machine) ? 1h : call.work(); time > 0ms) {
       auto working = this->pause(time);
       co_await working;
     }

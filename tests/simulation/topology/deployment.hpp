@@ -44,6 +44,16 @@ class deployment {
     });
   }
 
+  /// Lets the poison message be retried for a while, and then removes its cause.
+  void outlast_segfaults() {
+    run.advance(40s);
+    shared.is_fixed = true;
+    run.advance(4s);
+    nodes.start_all();
+    run.advance(1s);
+    run.run_on(0, [](testing::simulated_node& n) { n.release_quarantine(); });
+  }
+
   std::string producer_on(std::size_t machine) {
     return node_name(machine) + '/' + std::to_string(run[machine].life());
   }
@@ -83,7 +93,7 @@ class deployment {
     const std::size_t node = n.index() % shared.planned.nodes;
     inlet next;
     for (std::size_t i = here.stages.size(); i-- > 0;)
-      next = here.stages[i] = add_stage(tree, {&shared, node, i, next, here.client});
+      next = here.stages[i] = add_stage(tree, {&shared, node, i, next, here.client, n.index()});
   }
 };
 

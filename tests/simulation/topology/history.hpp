@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -75,6 +76,7 @@ enum class violation_kind : std::uint8_t {
   backlog,  ///< after healing, a queue does not drain
   in_flight,  ///< after healing, a request never ends
   wrong_trace,
+  needless_death,  ///< one message has crashed more than two processes
 };
 inline const char* name_of(violation_kind kind) {
   constexpr const char* names[] = {"lost",
@@ -92,7 +94,8 @@ inline const char* name_of(violation_kind kind) {
                                    "unreachable",
                                    "backlog",
                                    "in_flight",
-                                   "wrong_trace"};
+                                   "wrong_trace",
+                                   "needless_death"};
   return names[static_cast<int>(kind)];
 }
 
@@ -108,6 +111,7 @@ struct history {
   std::vector<delivery_record> deliveries;
   std::vector<dead_letter_record> dead_letters;
   std::map<std::string, std::vector<received_message>> received;  ///< by subscription
+  std::map<std::string, std::set<std::string>> deaths;  ///< the processes, by payload
   violations seen_by_actors;
   std::size_t reminder_events = 0;  ///< how many were set, and how many have fired
   bool handlers_healthy = true;  ///< none has failed or come close to a timeout

@@ -68,6 +68,7 @@ struct handler_plan {
   bool overruns = false;  ///< succeeds only after the attempt timeout
   bool erases = false, saves = false;  ///< durable handlers call `erase()`, `save_so_far()`
   bool has_poison = false;  ///< the consumer fails `poison_message` until the rest has drained
+  bool segfaults = false;  ///< that message crashes the consumer's process instead
 };
 inline constexpr std::size_t poison_message = 4;
 
@@ -179,7 +180,8 @@ inline std::string describe(const plan& p) {
   out << "\nhandlers: take " << h.work.count() << " ms" << (h.fails ? ", fail" : "")
       << (h.defers ? ", not_now" : "") << (h.throws ? ", throw" : "")
       << (h.overruns ? ", overrun" : "") << (h.erases ? ", erase" : "")
-      << (h.saves ? ", save_so_far" : "") << (h.has_poison ? ", poison" : "");
+      << (h.saves ? ", save_so_far" : "") << (h.has_poison ? ", poison" : "")
+      << (h.segfaults ? ", segfault" : "");
   describe_environment(out, p);
   return out.str();
 }

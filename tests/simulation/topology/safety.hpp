@@ -26,6 +26,7 @@ class safety_checker {
     check_repeats();
     check_refusals();
     check_dead_letters();
+    check_deaths();
     return found_;
   }
 
@@ -125,15 +126,23 @@ class safety_checker {
     });
   }
 
+  /// Without batches the store takes 4 ms for each request. When the partitions of a topic and its
+  /// subscriptions move, one commit can then wait for over a second.
+  bool is_store_slow() const {
+    return plan_.has_slow_store() ||
+           (!plan_.batching && !plan_.subscriptions.empty() && !plan_.faults.empty());
+  }
+
   /// A dead letter has used up its attempts after real failures, is a suspected poison message, or
   /// has outlived its time to live.
   void check_dead_letters() {
     const bool abrupt = plan_.has_abrupt_faults();
     for (const auto& [queue, allowed_attempts, message, letter] : seen_.dead_letters) {
       const auto code = static_cast<errc>(letter.causes.back().code);
+      if (code == errc::quarantined && message == poison_message) continue;
       const bool may_fail =
           abrupt || !seen_.handlers_healthy ||
-          (code == errc::timeout && plan_.has_slow_store() && plan_.shortest_timeout() <= 1s);
+          (code == errc::timeout && is_store_slow() && plan_.shortest_timeout() <= 1s);
       if (may_fail && letter.tries >= allowed_attempts) continue;
       if (abrupt && code == errc::crashed) continue;
       if (code == errc::expired && may_expire(queue, letter)) continue;
@@ -141,6 +150,15 @@ class safety_checker {
              "in " + queue + " after " + std::to_string(letter.tries) +
                  " attempt(s): " + std::string{name(code)} + ": " + letter.causes.back().why);
     }
+  }
+
+  /// Another abrupt fault can keep a report from the peers, and each machine may then crash twice.
+  void check_deaths() {
+    const std::size_t allowed = plan_.has_abrupt_faults() ? 2 * (plan_.nodes + 1) : 2;
+    for (const auto& [payload, processes] : seen_.deaths)
+      if (processes.size() > allowed)
+        report(violation_kind::needless_death, poison_message,
+               "has crashed " + std::to_string(processes.size()) + " processes");
   }
 
   const plan& plan_;

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// Which message a cell is running, and the refusal of messages and starts that have crashed.
+#include <coppice/actors/detail/cell_private.hpp>
+
+namespace coppice::detail {
+
+running_message before_move(const node& x) {
+  running_message now =
+      message_scope::current ? *message_scope::current : running_message{x.type->event, &x};
+  if (weight_of(x) == 0) now.known_hash = now.hash();
+  now.envelope = nullptr;
+  return now;
+}
+
+void refuse_screened(const cell& receiver, node* x, const error& why) noexcept {
+  if (x->type->kind != node_kind::request) {
+    receiver.home().dead(dead_letter_reason::parked, *x, &receiver);
+    return destroy(x);
+  }
+  auto* const asked = static_cast<request*>(x);
+  if (asked->stage == request_stage::begun) asked->stage = request_stage::waiting;
+  asked->note_error(why);
+  answer_failed(asked, why.code(), why.why());
+}
+
+running_message cell::current_message() const noexcept {
+  if (message_scope::current) return *message_scope::current;
+  if (turn_ && turn_->message.event) return turn_->message;
+  const node* const x = turn_ ? turn_->envelope : in_hand_;
+  return x && x->type->counted() ? running_message{x->type->event, x} : running_message{};
+}
+
+void cell::call_screened_handler(traced_node* x) {
+  running_message message{x->type->event, x};
+  if (const std::optional<error> why = home().screen->refusal_of(*this, message))
+    return refuse_screened(*this, x, *why);
+  const message_scope scope{message};
+  if (x->trace) call_traced_handler(x);
+  else call_uncounted_handler(x);
+}
+
+bool cell::is_start_refused() {
+  const std::optional<error> why = home().screen->refusal_of_start(*this, true);
+  if (!why) return false;
+  remove_requests([this, &refusal = *why](request* r, const arrival_node*, std::uint32_t) {
+    refuse_screened(*this, r, refusal);
+    return true;
+  });
+  finish_incarnation(exit_reason{exit_reason::kind::start_failed, why->why()});
+  return true;
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/core.hpp>
+
+#include <cstdint>
+#include <vector>
+
+namespace coppice::detail {
+
+/// A handler of the program that has kept its thread for longer than the stall limit.
+struct stalled_handler {
+  stall what;
+  int thread = 0;  ///< its kernel id
+  const cell* actor = nullptr;  ///< only for comparisons, because it may have ended
+  std::uint64_t message = 0;  ///< the actor's `handled()`
+  bool is_overdue = false;  ///< it has outlived its request
+};
+
+/// Any thread. Empty under the deterministic executor.
+std::vector<stalled_handler> stalled_handlers(core& home);
+
+}  // namespace coppice::detail

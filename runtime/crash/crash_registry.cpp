@@ -1,0 +1,248 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/crash/crash_registry_private.hpp>
+
+#include <coppice/runtime/crash/culprit_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
+
+#include <algorithm>
+#include <functional>
+#include <thread>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+constexpr tick gossip_interval_ms = 250, blocking_expiry_ms = 2'000, stagger_ms = 500;
+constexpr std::size_t stagger_steps = 8;
+
+std::uint64_t filter_bit(std::string_view event) noexcept {
+  return std::uint64_t{1} << std::hash<std::string_view>{}(event) % 64;
+}
+
+bool can_be_refused(const death_report& r) {
+  return r.has_suspect() && (r.blamed.event.empty() || r.blamed.payload != 0);
+}
+
+}  // namespace
+
+crash_registry::crash_registry(core& home, identity own)
+    : home_(home),
+      own_(std::move(own)),
+      rules_(own_.build, stagger_ms * static_cast<tick>(own_.position % stagger_steps)),
+      peers_(own_.peers) {}
+
+// ---- changes ------------------------------------------------------------------------------------
+
+void crash_registry::add(death_report report, bool is_saved) {
+  const std::int64_t wall = home_.wall_time().time_since_epoch() / std::chrono::milliseconds{1};
+  const tick age = is_saved ? std::max<tick>(wall - report.at_ms, 0) : 0;
+  const std::lock_guard lock{mutex_};
+  if (rules_.merge(std::move(report), home_.clock.now() - age)) on_change();
+}
+
+std::size_t crash_registry::release(std::optional<std::uint32_t> report) {
+  const std::lock_guard lock{mutex_};
+  const std::size_t ended = rules_.release(report);
+  on_change();
+  return ended;
+}
+
+void crash_registry::set_blocking(std::vector<suspect> messages) {
+  messages.resize(std::min(messages.size(), max_blocking));
+  const std::lock_guard lock{mutex_};
+  if (messages == blocking_) return;
+  blocking_ = std::move(messages);
+  for (peer_state& p : peers_) p.is_current = false, p.next_gossip = 0;
+  update_filter();
+}
+
+void crash_registry::halt(std::chrono::milliseconds longest) noexcept {
+  halted_until_ = home_.clock.read() + longest.count();
+  home_.is_screening = true;
+}
+
+void crash_registry::advance() {
+  const tick now = home_.clock.now();
+  if (rules_.finish_trials(now)) on_change();
+  for (peer_state& p : peers_) {
+    if (p.blocking.empty() || now < p.blocking_until) continue;
+    p.blocking.clear();
+    update_filter();
+  }
+}
+
+void crash_registry::on_change() {
+  ++version_;
+  for (peer_state& p : peers_) p.is_current = false, p.next_gossip = 0;
+  update_filter();
+}
+
+void crash_registry::update_filter() {
+  std::uint64_t bits = 0;
+  for (const quarantine::entry& e : rules_.entries()) bits |= filter_bit(e.what.event);
+  for (const suspect& x : blocking_) bits |= filter_bit(x.event);
+  for (const peer_state& p : peers_)
+    for (const suspect& x : p.blocking) bits |= filter_bit(x.event);
+  filter_ = bits;
+  home_.is_screening = bits != 0 || halted_until_ != 0;
+}
+
+crash_registry::snapshot crash_registry::read() {
+  const std::lock_guard lock{mutex_};
+  advance();
+  return {rules_.reports(), rules_.entries(), home_.clock.now()};
+}
+
+std::uint64_t crash_registry::version() {
+  const std::lock_guard lock{mutex_};
+  advance();
+  return version_;
+}
+
+// ---- peers --------------------------------------------------------------------------------------
+
+crash_gossip crash_registry::own_gossip() const {
+  crash_gossip news{.blocking = blocking_};
+  for (const death_report& r : rules_.reports()) news.known[r.id] = r.progress;
+  return news;
+}
+
+void crash_registry::on_session(std::size_t peer) {
+  const std::lock_guard lock{mutex_};
+  peers_[peer] = {};
+  peers_[peer].is_current = rules_.reports().empty();
+  update_filter();
+}
+
+std::optional<crash_gossip> crash_registry::gossip_for(std::size_t peer) {
+  const std::lock_guard lock{mutex_};
+  peer_state& p = peers_[peer];
+  const tick now = home_.clock.now();
+  if ((p.is_current && blocking_.empty()) || now < p.next_gossip) return std::nullopt;
+  p.next_gossip = now + gossip_interval_ms;
+  crash_gossip news = own_gossip();
+  const std::vector<death_report>& all = rules_.reports();
+  const auto newest = std::find_if(all.rbegin(), all.rend(), [&p](const death_report& r) {
+    const auto theirs = p.known.find(r.id);
+    return theirs == p.known.end() || (r.progress & ~theirs->second) != 0;
+  });
+  p.is_current = newest == all.rend();
+  if (!p.is_current) news.report = *newest;
+  return news;
+}
+
+std::optional<crash_gossip> crash_registry::on_gossip(std::size_t peer, crash_gossip news) {
+  if (news.report) add(std::move(*news.report), false);
+  const std::lock_guard lock{mutex_};
+  peer_state& p = peers_[peer];
+  if (news.known != p.known) p.next_gossip = 0;
+  p.known = std::move(news.known);
+  news.blocking.resize(std::min(news.blocking.size(), max_blocking));
+  p.blocking = std::move(news.blocking);
+  p.blocking_until = home_.clock.now() + blocking_expiry_ms;
+  update_filter();
+  if (news.is_reply) return std::nullopt;
+  crash_gossip reply = own_gossip();
+  reply.is_reply = true;
+  return reply;
+}
+
+bool crash_registry::knows_own_death(std::size_t peer) {
+  const std::lock_guard lock{mutex_};
+  return peers_[peer].known.contains(own_.process);
+}
+
+// ---- screening ----------------------------------------------------------------------------------
+
+bool crash_registry::may_refuse(std::string_view event) const noexcept {
+  // The crash may have damaged memory, which must not reach the store.
+  while (halted_until_ != 0 && home_.clock.read() < halted_until_)
+    std::this_thread::sleep_for(std::chrono::milliseconds{10});
+  return (filter_.load(std::memory_order_relaxed) & filter_bit(event)) != 0;
+}
+
+std::optional<error> crash_registry::refusal_of(const cell& receiver, running_message& x) {
+  if (!may_refuse(suspect_name(*x.event)) || !x.envelope->type->hash) return std::nullopt;
+  culprit who;
+  who.identify(receiver, x.event, false);
+  if (who.group.view().empty()) return std::nullopt;
+  who.payload = x.known_hash = x.hash();
+  return refusal_of(who.as_suspect(), true);
+}
+
+std::optional<error> crash_registry::refusal_of_start(const cell& actor, bool begins) {
+  if (!may_refuse({})) return std::nullopt;
+  culprit who;
+  who.identify(actor, nullptr, true);
+  return refusal_of(who.as_suspect(), begins);
+}
+
+std::optional<error> crash_registry::refusal_of(const suspect& x, bool begins) {
+  const std::lock_guard lock{mutex_};
+  advance();
+  const auto has_it = [&x](const std::vector<suspect>& all) {
+    return std::find(all.begin(), all.end(), x) != all.end();
+  };
+  const bool blocks =
+      has_it(blocking_) || std::any_of(peers_.begin(), peers_.end(),
+                                       [&](const peer_state& p) { return has_it(p.blocking); });
+  const quarantine::entry* const e = rules_.refusal_of(x, home_.clock.now(), begins && !blocks);
+  if ((!e && !blocks) || !context_of(home_).rules.quarantine_suspects) return std::nullopt;
+  ++refusals_;
+  if (e) return error_for(*e);
+  return error{
+      errc::quarantined,
+      "the message is quarantined while an equal one blocks a replica; see `coppice status`"};
+}
+
+/// The first cause is for clients, and says nothing about the service's internals.
+error crash_registry::error_for(const quarantine::entry& e) const {
+  using enum quarantine::entry::scope;
+  constexpr std::size_t frames_in_error = 5;
+  const death_report& last = *rules_.find(e.reports.back());
+  const bool is_final = e.until == quarantine::forever;
+  const std::string what = e.of == type    ? "messages of this type are"
+                           : e.of == start ? "the actor is"
+                                           : "the message is";
+  cause_ptr stack;
+  if (is_final) {
+    const death_report& named = last.stack.empty() ? *rules_.find(e.reports.front()) : last;
+    stack = make_cause("it was in " + stack_in_one_line(stack_of(named), frames_in_error));
+  }
+  const error why{errc::quarantined,
+                  what + (is_final ? " quarantined" : " quarantined for now") +
+                      " by crash report " + report_name(last.id),
+                  {},
+                  make_cause(headline_of(last), {}, 0, std::move(stack))};
+  return is_final ? error_access::declined(why) : why;
+}
+
+// ---- other messages that were in flight ---------------------------------------------------------
+
+bool crash_registry::explains_death(std::uint32_t process) {
+  const std::lock_guard lock{mutex_};
+  const death_report* const r = rules_.find(process);
+  return r && can_be_refused(*r);
+}
+
+bool crash_registry::explains_recent_death() {
+  constexpr tick recent_ms = 5'000;
+  const std::lock_guard lock{mutex_};
+  return std::any_of(
+      rules_.reports().begin(), rules_.reports().end(), [this](const death_report& r) {
+        return can_be_refused(r) && home_.clock.now() - rules_.time_of(r.id) < recent_ms;
+      });
+}
+
+std::string crash_registry::recent_stalls() {
+  constexpr tick recent_ms = 600'000;
+  const std::lock_guard lock{mutex_};
+  std::string text;
+  for (const death_report& r : rules_.reports())
+    if (r.signal.empty() && home_.clock.now() - rules_.time_of(r.id) < recent_ms)
+      text = headline_of(r) + "; ";
+  return text;
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/crash/quarantine_private.hpp>
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace coppice::detail {
+
+/// What a node tells a peer about deaths and hangs. Fields may be appended.
+struct crash_gossip {
+  std::map<std::uint32_t, std::uint8_t> known{};  ///< the progress of each report that it has
+  std::optional<death_report> report{};  ///< one that the peer lacks
+  std::vector<suspect> blocking{};  ///< the messages that block its replicas
+  bool is_reply = false;
+};
+
+/// The shell around `quarantine`: it screens the node's messages, and exchanges the reports with
+/// the peers. Thread-safe.
+class crash_registry final : public message_screen {
+ public:
+  static constexpr std::size_t max_blocking = 16;
+
+  struct identity {
+    std::string node;
+    std::uint32_t process = 0;
+    std::uint64_t build = 0;
+    std::size_t position = 0;  ///< among the nodes
+    std::size_t peers = 0;
+  };
+  struct snapshot {
+    std::vector<death_report> reports;
+    std::vector<quarantine::entry> entries;
+    tick now = 0;
+  };
+
+  crash_registry(core& home, identity own);
+  const identity& own() const noexcept { return own_; }
+
+  /// Adds a report, or its progress. `is_saved`: it is from a file, and as old as its time says.
+  void add(death_report report, bool is_saved);
+  /// See `quarantine::release`.
+  std::size_t release(std::optional<std::uint32_t> report);
+  /// The messages that block replicas of this node.
+  void set_blocking(std::vector<suspect> messages);
+  /// The process has crashed, so no further handler starts. That has a limit, because a program
+  /// may survive its own SIGABRT. Safe in a signal handler.
+  void halt(std::chrono::milliseconds longest) noexcept;
+
+  snapshot read();
+  /// Rises whenever a report changes.
+  std::uint64_t version();
+  std::uint64_t refusals() const noexcept { return refusals_; }
+
+  /// The peer has a new session, and may know nothing.
+  void on_session(std::size_t peer);
+  /// What to send now, if anything.
+  std::optional<crash_gossip> gossip_for(std::size_t peer);
+  /// Returns the reply, if one is due.
+  std::optional<crash_gossip> on_gossip(std::size_t peer, crash_gossip news);
+  bool knows_own_death(std::size_t peer);
+
+  std::optional<error> refusal_of(const cell& receiver, running_message& x) override;
+  std::optional<error> refusal_of_start(const cell& actor, bool begins) override;
+  std::uint32_t process_id() const noexcept override { return own_.process; }
+  bool explains_death(std::uint32_t process) override;
+  bool explains_recent_death() override;
+  std::string recent_stalls() override;
+
+ private:
+  struct peer_state {
+    std::map<std::uint32_t, std::uint8_t> known;
+    bool is_current = false;  ///< it lacks nothing
+    tick next_gossip = 0;
+    std::vector<suspect> blocking;
+    tick blocking_until = 0;
+  };
+
+  bool may_refuse(std::string_view event) const noexcept;
+  std::optional<error> refusal_of(const suspect& x, bool begins);
+  // These require the mutex.
+  void advance();
+  void on_change();
+  void update_filter();
+  error error_for(const quarantine::entry& e) const;
+  crash_gossip own_gossip() const;
+
+  core& home_;
+  const identity own_;
+  std::atomic<tick> halted_until_{0};
+  std::atomic<std::uint64_t> filter_{0};  ///< one bit for each event name that may be refused
+  std::atomic<std::uint64_t> refusals_{0};
+
+  std::mutex mutex_;
+  quarantine rules_;
+  std::uint64_t version_ = 0;
+  std::vector<suspect> blocking_;
+  std::vector<peer_state> peers_;
+};
+
+}  // namespace coppice::detail

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/crash/culprit_private.hpp>
+
+#include <coppice/actors/detail/core.hpp>
+
+namespace coppice::detail {
+
+namespace {
+
+void append_path(culprit::text& to, const cell& x) noexcept {
+  if (x.parent()) append_path(to, *x.parent());
+  if (to.view() != "/") to << "/";
+  to << x.id();
+}
+
+/// Replicas and the children of a dynamic supervisor have numbers, and are interchangeable.
+bool is_numbered(const cell& x) noexcept {
+  return x.id().find_first_not_of("0123456789") == std::string_view::npos;
+}
+
+}  // namespace
+
+void culprit::identify(const cell& running, const event_type* message, bool is_starting) noexcept {
+  if (running.type().proxy) return;
+  append_path(actor, running);
+  if (message) event << suspect_name(*message);
+  const cell* const parent = running.parent();
+  const bool has_key = parent && parent->type().routes_keys;
+  // Without any other actor, the tree could not start at all.
+  const bool may_refuse_start = is_starting && has_key && !is_library_type(running.type().name);
+  if (running.type().forwards || (!message && !may_refuse_start)) return;
+  append_path(group, parent && (has_key || is_numbered(running)) ? *parent : running);
+  if (has_key && parent->type().keyed) key << running.id();
+  is_replica = parent && parent->type().forwards && !has_key;
+}
+
+void culprit::identify_running() noexcept {
+  const cell* const running = this_worker.running;
+  if (!running) return;
+  const running_message message = running->current_message();
+  identify(*running, message.event, running->state() == cell_state::starting);
+  const bool is_internal = message.event && is_library_type(message.event->type_name);
+  const text receiver = is_internal ? std::exchange(group, {}) : group;
+  payload = message.hash();
+  if (payload != 0) group = receiver;
+}
+
+suspect culprit::as_suspect() const {
+  return {std::string{group.view()}, std::string{key.view()}, std::string{event.view()}, payload};
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/crash/stack_trace_private.hpp>
+
+#include COPPICE_BACKTRACE_HEADER
+#include <cxxabi.h>
+#include <dlfcn.h>
+#include <link.h>
+#include <unwind.h>
+
+#include <cstdlib>
+#include <cstring>
+#include <functional>
+#include <memory>
+#include <mutex>
+
+// Code addresses are numbers in the interfaces of the unwinder and the loader.
+// NOLINTBEGIN(performance-no-int-to-ptr)
+namespace coppice::detail {
+
+namespace {
+
+bool is_system_module(std::string_view path) noexcept {
+  return path.starts_with("/lib") || path.starts_with("/usr/lib") || path.starts_with("linux-");
+}
+
+std::string_view module_name(std::string_view path) noexcept {
+  return path.substr(path.rfind('/') + 1, death_report::max_module_bytes);
+}
+
+const link_map* module_at(std::uintptr_t address) noexcept {
+#ifdef DLFO_STRUCT_HAS_EH_DBASE
+  dl_find_object found{};
+  return ::_dl_find_object(reinterpret_cast<void*>(address), &found) == 0 ? found.dlfo_link_map
+                                                                          : nullptr;
+#else  // before glibc 2.35, only with the loader's lock
+  Dl_info info{};
+  void* map = nullptr;
+  ::dladdr1(reinterpret_cast<void*>(address), &info, &map, RTLD_DL_LINKMAP);
+  return static_cast<const link_map*>(map);
+#endif
+}
+
+struct stack_walk {
+  raw_stack& into;
+  std::uintptr_t first = 0, previous = 0;
+  bool has_begun = false;
+  int steps_left = 100'000;
+};
+
+_Unwind_Reason_Code visit_frame(_Unwind_Context* context, void* state) {
+  auto& walk = *static_cast<stack_walk*>(state);
+  int is_interrupted = 0;
+  const std::uintptr_t at = _Unwind_GetIPInfo(context, &is_interrupted);
+  if (!walk.has_begun && (is_interrupted != 0 || (at != 0 && at == walk.first))) {
+    walk.has_begun = true;
+    walk.into.size = walk.into.place = 0;  // the frames so far belong to the capture
+  }
+  const link_map* const in = module_at(at);
+  if (in && std::exchange(walk.previous, at) != at) {
+    raw_stack::frame next{.module = {}, .offset = at - in->l_addr - (is_interrupted != 0 ? 0 : 1)};
+    next.module << module_name(in->l_name);
+    if (walk.into.place == 0 && !is_system_module(in->l_name)) walk.into.place = next.offset;
+    walk.into.all[walk.into.size++] = next;
+  }
+  return walk.into.size < walk.into.all.size() && --walk.steps_left > 0 ? _URC_NO_REASON
+                                                                        : _URC_END_OF_STACK;
+}
+
+void for_each_module(std::function<void(const dl_phdr_info&)> visit) {
+  ::dl_iterate_phdr(
+      [](dl_phdr_info* info, std::size_t, void* f) {
+        (*static_cast<decltype(visit)*>(f))(*info);
+        return 0;
+      },
+      &visit);
+}
+
+std::string function_text(const char* mangled) {
+  constexpr std::size_t longest = 110;
+  const std::unique_ptr<char, void (*)(void*)> plain{
+      std::string_view{mangled}.starts_with("_Z")
+          ? abi::__cxa_demangle(mangled, nullptr, nullptr, nullptr)
+          : nullptr,
+      std::free};
+  std::string name = plain ? plain.get() : mangled;
+  constexpr std::string_view spelled_out =
+      "std::__cxx11::basic_string<char, std::char_traits<char>, std::allocator<char> >";
+  for (std::size_t at = name.find(spelled_out); at != std::string::npos;
+       at = name.find(spelled_out))
+    name.replace(at, spelled_out.size(), "std::string");
+  return name.size() <= longest ? name : name.substr(0, longest - 3) + "...";
+}
+
+void ignore_backtrace_error(void*, const char*, int) {}
+
+struct source_line {
+  std::string function, place;
+};
+
+/// One for each function that is inlined at the address, and one for their caller.
+std::vector<source_line> lines_at(backtrace_state* state, std::uintptr_t address) {
+  std::vector<source_line> lines;
+  ::backtrace_pcinfo(
+      state, address,
+      [](void* to, std::uintptr_t, const char* file, int line, const char* function) {
+        constexpr std::size_t longest_file = 60;
+        if (!file) return 0;
+        const std::size_t size = std::strlen(file);
+        static_cast<std::vector<source_line>*>(to)->push_back(
+            {function ? function_text(function) : "",
+             std::string{file + size - std::min(size, longest_file)} + ':' + std::to_string(line)});
+        return 0;
+      },
+      &ignore_backtrace_error, &lines);
+  return lines;
+}
+
+std::string symbol_at(backtrace_state* state, std::uintptr_t address) {
+  std::string name;
+  ::backtrace_syminfo(
+      state, address,
+      [](void* to, std::uintptr_t, const char* symbol, std::uintptr_t, std::uintptr_t) {
+        if (symbol) *static_cast<std::string*>(to) = function_text(symbol);
+      },
+      &ignore_backtrace_error, &name);
+  return name;
+}
+
+/// A hash of the linker's build id, or else of the code.
+std::uint64_t hash_of_module(const dl_phdr_info& info) {
+  const std::array<std::uint32_t, 1> note_type{NT_GNU_BUILD_ID};
+  const std::string marker =
+      std::string{reinterpret_cast<const char*>(note_type.data()), sizeof note_type} + "GNU";
+  std::string_view chosen;
+  for (const auto& header : std::span{info.dlpi_phdr, info.dlpi_phnum}) {
+    const std::string_view bytes{reinterpret_cast<const char*>(info.dlpi_addr + header.p_vaddr),
+                                 header.p_filesz};
+    const bool has_id = header.p_type == PT_NOTE && bytes.find(marker) != std::string_view::npos;
+    if (has_id || (header.p_type == PT_LOAD && header.p_flags == (PF_R | PF_X))) chosen = bytes;
+    if (has_id) break;
+  }
+  return std::hash<std::string_view>{}(chosen);
+}
+
+}  // namespace
+
+void raw_stack::capture(const void* return_address) noexcept {
+  size = place = 0;
+  stack_walk walk{*this, reinterpret_cast<std::uintptr_t>(return_address)};
+  _Unwind_Backtrace(&visit_frame, &walk);
+}
+
+std::vector<std::string> resolve_frames(const std::vector<stack_frame>& frames) {
+  static std::mutex mutex;
+  const std::lock_guard lock{mutex};
+  // libbacktrace cannot free a state, so the process has one.
+  static backtrace_state* const state =
+      ::backtrace_create_state(nullptr, 0, &ignore_backtrace_error, nullptr);
+  std::vector<std::string> stack;
+  for (const stack_frame& frame : frames) {
+    std::uintptr_t address = 0;
+    bool is_system = false;
+    for_each_module([&](const dl_phdr_info& info) {
+      if (!state || address != 0 || module_name(info.dlpi_name) != frame.module) return;
+      address = info.dlpi_addr + frame.offset;
+      is_system = is_system_module(info.dlpi_name);
+    });
+    std::vector<source_line> lines;
+    if (address != 0 && !is_system) lines = lines_at(state, address);
+    if (lines.empty()) lines.push_back({{}, address_text(frame)});
+    // With `-g1`, only the symbol table has the qualified name.
+    const std::string symbol = address != 0 ? symbol_at(state, address) : "";
+    if (!symbol.empty()) lines.back().function = symbol;
+    for (const auto& [function, place] : lines)
+      stack.push_back(function.empty() ? place : function + " at " + place);
+    if (symbol.starts_with("coppice::detail::cell::run(")) break;  // the rest is the scheduler
+  }
+  stack.resize(std::min(stack.size(), death_report::max_frames));
+  return stack;
+}
+
+std::uint64_t build_id() {
+  std::uint64_t sum = 0;
+  for_each_module([&sum](const dl_phdr_info& info) {
+    if (!is_system_module(info.dlpi_name)) sum += hash_of_module(info);
+  });
+  return sum;
+}
+
+}  // namespace coppice::detail
+// NOLINTEND(performance-no-int-to-ptr)

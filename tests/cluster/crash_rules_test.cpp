@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// The pure parts of crash handling: the quarantine's rules, payload hashes and the file format.
+#include <coppice/runtime/crash/quarantine_private.hpp>
+#include <coppice/runtime/crash/raw_report_private.hpp>
+
+#include <doctest/doctest.h>
+
+#include <fstream>
+#include <iterator>
+#include <memory>
+#include <unordered_map>
+
+using namespace coppice::detail;
+
+namespace {
+
+constexpr std::uint64_t own_build = 7;
+constexpr tick second = 1'000, hour = 3'600 * second;
+
+suspect bid_with(std::uint64_t payload) { return {"/lots", "vase", "bid", payload}; }
+
+struct node_rules {
+  std::uint32_t crash(const suspect& blamed, std::uint64_t place = 1,
+                      std::uint64_t build = own_build) {
+    CHECK(rules.merge({.id = ++last_id,
+                       .build = build,
+                       .at_ms = now,
+                       .signal = "SIGSEGV",
+                       .blamed = blamed,
+                       .place = place},
+                      now));
+    return last_id;
+  }
+  bool refuses(const suspect& x, tick after = 0) {
+    rules.finish_trials(now += after);
+    return rules.refusal_of(x, now, true) != nullptr;
+  }
+
+  quarantine rules{own_build, 0};
+  tick now = 0;
+  std::uint32_t last_id = 0;
+};
+
+struct order {
+  std::string request{};
+  std::unordered_map<int, std::vector<double>> lines{};
+  static constexpr auto idempotency_key = &order::request;
+};
+struct opaque {
+  std::shared_ptr<int> data;
+};
+
+}  // namespace
+
+TEST_CASE("a message is refused for ten seconds after one crash, and until its release after two") {
+  node_rules n;
+  const std::uint32_t first = n.crash(bid_with(1));
+  CHECK(n.refuses(bid_with(1), 9 * second));
+  CHECK_FALSE(n.refuses(bid_with(3)));
+  CHECK_FALSE(n.refuses({"/lots", "bowl", "bid", 1}));
+  CHECK_FALSE(n.refuses(bid_with(1), second));
+  n.crash(bid_with(1), 2);
+  CHECK(n.refuses(bid_with(1), 1'000 * hour));
+  const std::vector<death_report> stale = n.rules.reports();
+  n.crash(bid_with(3));
+  CHECK(n.rules.release(first) == 1);
+  for (const death_report& r : stale) CHECK_FALSE(n.rules.merge(r, n.now));
+  CHECK_FALSE(n.refuses(bid_with(1)));
+  CHECK(n.refuses(bid_with(3)));
+}
+
+TEST_CASE(
+    "crashes of another build, and of messages that cannot be told apart, refuse no message") {
+  node_rules n;
+  for (int i = 0; i < 2; ++i) {
+    n.crash(bid_with(1), 1, own_build + 1);
+    n.crash(bid_with(0));
+  }
+  CHECK_FALSE(n.refuses(bid_with(1)));
+  CHECK_FALSE(n.refuses(bid_with(0)));
+}
+
+TEST_CASE("a type is refused only after five messages have crashed at one place within a minute") {
+  node_rules spread, slow, n;
+  for (std::uint64_t payload = 1; payload <= 5; ++payload) {
+    CHECK_FALSE(n.refuses(bid_with(99), second));
+    n.crash(bid_with(payload));
+    spread.crash(bid_with(payload), payload);
+    slow.now += 16 * second;
+    slow.crash(bid_with(payload));
+  }
+  CHECK_FALSE(spread.refuses(bid_with(99)));
+  CHECK_FALSE(slow.refuses(bid_with(99)));
+  CHECK(n.refuses({"/lots", "bowl", "bid", 99}, 29 * second));
+  CHECK_FALSE(n.refuses({"/lots", "vase", "look", 99}));
+
+  CHECK_FALSE(n.refuses(bid_with(99), second));  // the trial
+  CHECK(n.refuses(bid_with(99)));
+  CHECK_FALSE(n.refuses(bid_with(99), second));
+  CHECK_FALSE(n.refuses(bid_with(99)));
+  n.crash(bid_with(6));
+  CHECK(n.refuses(bid_with(99), 59 * second));
+  CHECK_FALSE(n.refuses(bid_with(99), second));
+}
+
+TEST_CASE("a start is tried again after ten seconds, and then after an hour") {
+  node_rules n;
+  const suspect start{"/lots", "vase"};
+  for (const tick delay : {10 * second, hour, 2 * hour}) {
+    n.crash(start);
+    CHECK(n.refuses(start, delay - 1));
+    CHECK_FALSE(n.refuses(start, 1));
+  }
+  CHECK_FALSE(n.refuses(start, second));
+  CHECK(n.rules.entries().empty());
+}
+
+TEST_CASE("reports are bounded, and those without a suspect end no quarantine") {
+  node_rules n;
+  for (int i = 0; i < 2; ++i) n.crash(bid_with(1));
+  for (int i = 0; i < 150; ++i) n.crash({});
+  CHECK(n.refuses(bid_with(1), hour));
+  for (int i = 0; i < 150; ++i) n.crash(bid_with(3), 1, own_build + 1);
+  CHECK(n.rules.reports().size() == 120);
+  CHECK_FALSE(n.rules.merge({.id = 999, .actor = std::string(257, 'a')}, 0));
+}
+
+TEST_CASE("a payload's hash ignores its idempotency key and the order of its maps") {
+  order a{"first"}, b{"second"};
+  for (int i = 0; i < 50; ++i) a.lines[i] = b.lines[49 - i] = {1, 2};
+  CHECK(payload_hash(a) == payload_hash(b));
+  b.lines[7] = {2, 1};
+  CHECK(payload_hash(a) != payload_hash(b));
+  CHECK(payload_hash(opaque{}) == 0);
+}
+
+TEST_CASE("the crash file's format is fixed, and a truncated file is refused") {
+  std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/shop.alpha.crashes", std::ios::binary};
+  const std::string golden{std::istreambuf_iterator<char>{file}, {}};
+  const std::vector<death_report> all = parse_crash_file(golden).value();
+  REQUIRE(all.size() == 1);
+  CHECK(headline_of(all[0]) ==
+        "node alpha crashed with SIGABRT (std::terminate) in /lots/vase, key vase, handling bid");
+  CHECK(all[0].blamed == bid_with(11));
+  CHECK(std::tuple{all[0].id, all[0].build, all[0].at_ms, all[0].place, all[0].progress,
+                   all[0].number} == std::tuple{0xabu, 7u, 1'000, 32u, 3, 2u});
+  CHECK(address_text(all[0].frames.at(0)) == "libc.so.6+0x10");
+  CHECK(format_crash_file(all) == golden);
+  for (std::size_t size = 0; size < golden.size(); ++size)
+    CHECK_FALSE(parse_crash_file(golden.substr(0, size)));
+}
+
+TEST_CASE("the largest report of a signal handler can be read") {
+  const std::string endless(1'000, 'x');
+  raw_report r;
+  r.signal = r.detail = endless;
+  for (culprit::text* const each : {&r.who.actor, &r.who.event, &r.who.group, &r.who.key})
+    *each << endless;
+  for (raw_stack::frame& each : r.stack.all) each.module << endless;
+  r.stack.size = r.stack.all.size();
+  CHECK(parse_crash_file(r.encoded({endless}).view()).value().at(0).frames.size() == r.stack.size);
+}
