@@ -212,3 +212,29 @@ groups:
             The 95th percentile of response times at {{ $labels.door }} in {{ $labels.job }}
             is {{ $value | humanizeDuration }}.
           runbook_url: docs/operating/alerts.md#coppicehttpslow
+
+      - alert: CoppiceProcessCrashed
+        expr: time() - max by (job, member) (coppice_last_crash_timestamp_seconds > 0) < 900
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.member }} of {{ $labels.job }} has crashed."
+          runbook_url: docs/operating/crashes.md#coppiceprocesscrashed
+
+      - alert: CoppiceQuarantine
+        expr: max by (job) (coppice_quarantine_entries) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} refuses messages or actors that have crashed its processes."
+          runbook_url: docs/operating/crashes.md#coppicequarantine
+
+      - alert: CoppiceHandlerOverdue
+        expr: coppice_overdue_handlers > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A handler on node {{ $labels.instance }} has outlived its request and keeps its thread."
+          runbook_url: docs/operating/crashes.md#coppicehandleroverdue

@@ -5,6 +5,7 @@
 
 #include <coppice/coppice.hpp>
 
+#include <cstdlib>
 #include <fstream>
 #include <iomanip>
 #include <optional>
@@ -101,6 +102,7 @@ class auction : public durable<view, create, get, bid, time_is_up> {
   }
   result<view> on(const bid& b) {
     if (state().id.empty()) return fail(failure_kind::not_found, "no such auction");
+    if (b.bidder == "poison" && std::getenv("AUCTION_BUG")) std::abort();  // for the demo
     if (b.bidder.empty() || b.bidder.size() > 64) return fail("a bidder has 1 to 64 bytes");
     if (state().closed || floor<date::duration>(wall_time(*this)) >= state().ends)
       return fail(failure_kind::conflict, "the auction has ended");

@@ -4,7 +4,8 @@
 # every accepted bid was counted once and mailed.
 # Usage: demo.sh BUILD_DIRECTORY [--stay]    --stay leaves the cluster running
 set -u
-export LC_ALL=C
+export LC_ALL=C AUCTION_BUG=1
+ulimit -c 0
 if [ $# -lt 1 ] || [ ! -x "$1/examples/auction/auction" ]; then
   echo "usage: demo.sh BUILD_DIRECTORY [--stay] (with examples/auction/auction in it)" >&2
   exit 2
@@ -48,7 +49,18 @@ run coppice chaos --seed 1 --for 1s --faults kill --node node-2 --recovery "${li
   --probe "curl -fsS -m 5 http://127.0.0.1:$door/auctions/vase"
 head -n 1 step.txt | sed 's/^ *[0-9.]* s//' | show
 
-say "5. Visitors ask for 320 pages a second. Each has an estimate, but three nodes can make only 240."
+say "5. A poison bid makes its handler abort the process. Its repeats are refused, and other bids go on."
+is_refused() {
+  curl -s -m 10 "http://127.0.0.1:$door/auctions/vase/bids" -d '{"request":"","bidder":"poison","cents":1}' |
+    grep quarantined >step.txt
+}
+until_so is_refused || fail "the poison bid is not refused"
+show <step.txt
+is_reported() { coppice crashes >step.txt && grep -q 'auction::on' step.txt && well; }
+until_so is_reported || fail "there is no crash report with a stack trace: $(<step.txt)"
+grep -m 2 -e '^crash report' -e 'auction::on' step.txt | show
+
+say "6. Visitors ask for 320 pages a second. Each has an estimate, but three nodes can make only 240."
 mapfile -t urls < <(on_three_nodes /auctions/vase)
 coppice load "${urls[@]}" --rate 320 --for 1h --retry --timeout 60s >pages.txt 2>&1 &
 visitors=$!
@@ -59,7 +71,7 @@ echo "The pools have grown from 1 replica to$(pool_sizes), and the degraded mode
 echo "Pages are still served, without their estimates:" | show
 tail -n 1 pages.txt | sed 's/^[0-9]*s//' | show
 
-say "6. Three more nodes join, without a restart of the others."
+say "7. Three more nodes join, without a restart of the others."
 run coppice scale node 6
 show <step.txt
 has_estimates() { is_basic -eq 0 && [ "$(field /auctions/vase estimate)" -gt 0 ]; }
@@ -68,13 +80,13 @@ echo "The degraded mode is off, and pages have their estimates again." | show
 end_load "$visitors"
 visitors=''
 
-say "7. A rolling restart replaces every process, and the cluster shrinks to three nodes."
+say "8. A rolling restart replaces every process, and the cluster shrinks to three nodes."
 run coppice restart
 grep 'is back' step.txt | show
 run coppice scale node 3
 tail -n 1 step.txt | show
 
-say "8. The bidders' list of accepted bids is compared with the mails and the service's counts."
+say "9. The bidders' list of accepted bids is compared with the mails and the service's counts."
 end_load "$bidders"
 bidders=''
 outcome() { awk -v name="$1" '$1 == name {count = $2} END {print count + 0}' bids.txt; }

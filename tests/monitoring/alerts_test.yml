@@ -390,3 +390,38 @@ tests:
             exp_annotations:
               summary: "The 95th percentile of response times at /slow in shop is 1.75s."
               runbook_url: docs/operating/alerts.md#coppicehttpslow
+
+  - name: a message crashes a node and is quarantined, and a handler hangs
+    interval: 1m
+    input_series:
+      - {series: 'coppice_last_crash_timestamp_seconds{job="shop",instance="a:1",member="a"}', values: 0x4 300x20}
+      - {series: 'coppice_quarantine_entries{job="shop",instance="a:1"}', values: 0x4 1x5 0x15}
+      - {series: 'coppice_overdue_handlers{job="shop",instance="a:1"}', values: 0x4 1x5 0x15}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CoppiceProcessCrashed, exp_alerts: []}
+      - eval_time: 7m
+        alertname: CoppiceProcessCrashed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, member: a}
+            exp_annotations:
+              summary: "Node a of shop has crashed."
+              runbook_url: docs/operating/crashes.md#coppiceprocesscrashed
+      - {eval_time: 22m, alertname: CoppiceProcessCrashed, exp_alerts: []}
+      - {eval_time: 4m, alertname: CoppiceQuarantine, exp_alerts: []}
+      - eval_time: 7m
+        alertname: CoppiceQuarantine
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop}
+            exp_annotations:
+              summary: "shop refuses messages or actors that have crashed its processes."
+              runbook_url: docs/operating/crashes.md#coppicequarantine
+      - {eval_time: 22m, alertname: CoppiceQuarantine, exp_alerts: []}
+      - {eval_time: 4m, alertname: CoppiceHandlerOverdue, exp_alerts: []}
+      - eval_time: 7m
+        alertname: CoppiceHandlerOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, instance: "a:1"}
+            exp_annotations:
+              summary: "A handler on node a:1 has outlived its request and keeps its thread."
+              runbook_url: docs/operating/crashes.md#coppicehandleroverdue
+      - {eval_time: 22m, alertname: CoppiceHandlerOverdue, exp_alerts: []}

@@ -48,6 +48,18 @@ trouble_migration() {
 # Each rebalance of the mock takes nine seconds, and a restart causes several.
 trouble_kafka() { patience=120 && start_kafka_mock hooks.hooks; }
 
+# A bid has crashed two processes of examples/auction.
+export AUCTION_BUG=1
+ulimit -c 0
+bid_is_quarantined() {
+  curl -s -m 10 "http://127.0.0.1:$door/auctions/vase/bids" -d '{"request":"","bidder":"poison","cents":1}' |
+    grep -q 'quarantined by'
+}
+trouble_poison() {
+  curl -sf "http://127.0.0.1:$door/auctions" -d '{"id":"vase","title":"","ends":"2999-01-01T00:00:00Z"}' \
+    >/dev/null && until_so bid_is_quarantined && until_so well
+}
+
 # For tests/command/wallets.
 wallet_request() { curl -sf "http://127.0.0.1:$door/$1" >/dev/null; }
 trouble_frozen_wallet() {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/node/last_words_private.hpp>
+#include <coppice/runtime/base/last_words_private.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/node/signals_private.hpp>
 

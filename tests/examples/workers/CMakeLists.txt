@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: BSD-3-Clause
-# The service of ../scaling.py and ../chaos.py.
-add_executable(workers_service service.cpp)
-target_link_libraries(workers_service PRIVATE coppice_runtime_core)
-coppice_instrument(workers_service)
-if(NOT COPPICE_TESTS)
-  set_target_properties(workers_service PROPERTIES EXCLUDE_FROM_ALL ON)
-endif()
+add_executable(workers_service service.cpp)  # of ../scaling.py and ../chaos.py
+add_executable(crashing_service crashing.cpp)  # of ../crashes.py, which expects source lines
+target_compile_options(crashing_service PRIVATE -O0 -g1)
+foreach(service workers_service crashing_service)
+  target_link_libraries(${service} PRIVATE coppice_runtime_core)
+  coppice_instrument(${service})
+  if(NOT COPPICE_TESTS)
+    set_target_properties(${service} PROPERTIES EXCLUDE_FROM_ALL ON)
+  endif()
+endforeach()

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// A service whose handlers crash or hang as the request says.
+#include <coppice/coppice.hpp>
+
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <cstdlib>
+#include <filesystem>
+#include <thread>
+
+namespace crashing {
+
+using namespace coppice;
+
+void* const closed_page = ::mmap(nullptr, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+int descend(int depth) { return depth < 0 ? 0 : descend(depth + 1) + 1; }
+
+void misbehave(const std::string& fault) {
+  if (fault == "segv") *static_cast<volatile char*>(closed_page) = 1;
+  if (fault == "abort") std::abort();
+  if (fault == "overflow") descend(0);
+  if (fault == "terminate") std::terminate();
+  if (fault == "thread") std::thread{misbehave, "segv"}.join();
+  while (fault == "block" && !std::filesystem::exists("unblocked"))
+    if (::sleep(2) != 0)
+      std::filesystem::create_directory("interrupted");  // NOLINT(concurrency-mt-unsafe)
+}
+
+struct job {
+  static constexpr std::string_view name = "crashing.job";
+  std::string id, fault;
+  static constexpr auto key = &job::id;
+  using reply = done;
+};
+
+class worker : public actor<job> {
+ public:
+  done on(const job& j) { return misbehave(j.fault), done{}; }
+};
+
+/// As a program with its own crash logger or garbage collector does.
+void install_own_handler(std::string_view kind) {
+  if (kind == "exits") std::signal(SIGSEGV, [](int) { std::_Exit(42); });
+  if (kind == "resets") std::signal(SIGSEGV, [](int) { std::signal(SIGSEGV, SIG_DFL); });
+  if (kind == "recovers")
+    std::signal(SIGSEGV, [](int) { ::mprotect(closed_page, 1, PROT_READ | PROT_WRITE); });
+}
+
+}  // namespace crashing
+
+int main(int argc, char** argv) {
+  using namespace crashing;
+  program service{"crashing", "Crashes on request."};
+  http::listener_options listener;
+  std::string handler;
+  service.option("--door", listener.address, "where the API listens");
+  service.option("--own-handler", handler, "exits, resets or recovers");
+  for (int i = 1; i < argc; ++i) install_own_handler(argv[i]);
+  return service.run(argc, argv, [&](children& top) {
+    const auto workers = top.keyed<worker>("workers");
+    http::routes api;
+    api.post<job>("/keyed/{id}/{fault}", workers);
+    api.post<job>("/pool/{id}/{fault}", top.replicas<worker>({.id = "pool"}));
+    api.post<job>("/queue/{id}/{fault}", top.queue<job>("jobs", workers));
+    top.add<http::listener>({.id = "door", .backoff = {}}, listener,
+                            top.add<http::router>("api", api));
+  });
+}
