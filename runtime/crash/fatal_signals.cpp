@@ -7,6 +7,7 @@
 
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <ucontext.h>
 #include <unistd.h>
 
 #include <csetjmp>
@@ -76,6 +77,33 @@ void survive_faults(Step step) noexcept {
   ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 
+/// The unwinder cannot start at the target of a null function pointer. While this exists, the
+/// signal's context shows the call instead.
+class bad_call_scope {
+ public:
+  bad_call_scope([[maybe_unused]] const siginfo_t& info, void* context) noexcept
+      : registers_(static_cast<ucontext_t*>(context)->uc_mcontext), original_(registers_) {
+#if defined(__x86_64__)
+    greg_t* const at = registers_.gregs;
+    if (info.si_signo != SIGSEGV || info.si_code <= 0 ||
+        at[REG_RIP] != reinterpret_cast<greg_t>(info.si_addr))
+      return;
+    survive_faults([at] {
+      // NOLINTNEXTLINE(performance-no-int-to-ptr): the stack pointer
+      at[REG_RIP] = *reinterpret_cast<const greg_t*>(at[REG_RSP]) - 1;
+      at[REG_RSP] += sizeof(greg_t);
+    });
+#endif
+  }
+  ~bad_call_scope() { registers_ = original_; }
+  bad_call_scope(const bad_call_scope&) = delete;
+  bad_call_scope& operator=(const bad_call_scope&) = delete;
+
+ private:
+  mcontext_t& registers_;
+  const mcontext_t original_;
+};
+
 /// Null in a forked child.
 fatal_signals::state* own_capture() noexcept {
   fatal_signals::state* const s = active_capture;
@@ -104,7 +132,8 @@ void on_fatal_signal(int number, siginfo_t* info, void* context) {
   fatal_signals::state* const s = own_capture();
   // Only a signal that the program's handler raises belongs to the fault that is recorded.
   if (s && (info->si_code > 0 || s->is_stale())) s->withdraw();
-  if (s) s->record(which.name, is_external ? "sent by another process" : "", is_external, nullptr);
+  if (const bad_call_scope caller{*info, context}; s)
+    s->record(which.name, is_external ? "sent by another process" : "", is_external, nullptr);
   if (which.before.sa_handler == SIG_DFL) {
     if (s) s->announce();
     std::signal(number, SIG_DFL);

@@ -8,7 +8,6 @@
 #include <unwind.h>
 
 #include <cstdlib>
-#include <cstring>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -91,6 +90,14 @@ std::string function_text(const char* mangled) {
   return name.size() <= longest ? name : name.substr(0, longest - 3) + "...";
 }
 
+/// The last components of a long path.
+std::string file_text(std::string_view path) {
+  constexpr std::size_t longest = 60;
+  if (path.size() <= longest) return std::string{path};
+  path.remove_prefix(path.size() - longest);
+  return std::string{path.substr(path.find('/') + 1)};
+}
+
 void ignore_backtrace_error(void*, const char*, int) {}
 
 struct source_line {
@@ -103,12 +110,10 @@ std::vector<source_line> lines_at(backtrace_state* state, std::uintptr_t address
   ::backtrace_pcinfo(
       state, address,
       [](void* to, std::uintptr_t, const char* file, int line, const char* function) {
-        constexpr std::size_t longest_file = 60;
         if (!file) return 0;
-        const std::size_t size = std::strlen(file);
         static_cast<std::vector<source_line>*>(to)->push_back(
             {function ? function_text(function) : "",
-             std::string{file + size - std::min(size, longest_file)} + ':' + std::to_string(line)});
+             file_text(file) + ':' + std::to_string(line)});
         return 0;
       },
       &ignore_backtrace_error, &lines);

@@ -39,7 +39,7 @@ error_status status_for(const actor_base& reporter, const error& why) {
     log(reporter, log_level::warning, "a request is quarantined", {{"why", why}});
     const cause* refusal = why.why().get();  // its causes are for operators
     while (!refusal->where.empty() && refusal->because) refusal = refusal->because.get();
-    return {503, refusal->what};
+    return {why.not_executed() ? 503U : 500U, refusal->what};
   }
   // These codes indicate a bug in the service, so a retry would not help.
   const bool is_wrong = code == errc::unknown_event || code == errc::gone || code == errc::denied ||

@@ -38,6 +38,8 @@ def reports(cluster: Launched, count: int) -> Any:
 def kinds_of_crash() -> None:
     with Launched(BUILD, SERVICE, (1, 1)) as cluster:
         kinds = {"segv": "SIGSEGV", "overflow": "SIGSEGV", "terminate": "SIGABRT", "thread": "SIGSEGV"}
+        if os.uname().machine == "x86_64":
+            kinds["call"] = "SIGSEGV"
         for count, (fault, name) in enumerate(kinds.items(), 1):
             post(cluster, f"/keyed/ann/{fault}")
             report = reports(cluster, count)[-1]

@@ -15,11 +15,13 @@ namespace crashing {
 using namespace coppice;
 
 void* const closed_page = ::mmap(nullptr, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+void (*callback)() = nullptr;
 
 int descend(int depth) { return depth < 0 ? 0 : descend(depth + 1) + 1; }
 
 void misbehave(const std::string& fault) {
   if (fault == "segv") *static_cast<volatile char*>(closed_page) = 1;
+  if (fault == "call") callback();
   if (fault == "abort") std::abort();
   if (fault == "overflow") descend(0);
   if (fault == "terminate") std::terminate();
