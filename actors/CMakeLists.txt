@@ -5,6 +5,11 @@ coppice_library(actors LAYER actors
                 SOURCES *.cpp codec/*.cpp detail/*.cpp caf/*.cpp
                 HEADERS *.hpp codec/*.hpp detail/*.hpp caf/interop.hpp
                 LINKS CAF::core Boost::headers Threads::Threads)
+# In a large unit g++ stops inlining, which costs each message 4 % more instructions.
+if(CMAKE_BUILD_TYPE STREQUAL "Release")
+  set_source_files_properties(detail/cell.cpp caf/worker.cpp
+                              PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+endif()
 
 coppice_library(actors_testing LAYER actors
                 SOURCES testing/*.cpp
