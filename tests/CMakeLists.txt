@@ -146,7 +146,8 @@ set_tests_properties(engines.migration_test PROPERTIES TIMEOUT 3600)  # a millio
 # The timeout only ends a hang. Under ThreadSanitizer, a simulation can take over four minutes.
 get_directory_property(simulations TESTS)
 list(FILTER simulations INCLUDE REGEX "^simulation\\.")
-set_tests_properties(${simulations} PROPERTIES TIMEOUT 900)
+# With a cost they begin early, so that none runs alone at the end.
+set_tests_properties(${simulations} PROPERTIES TIMEOUT 900 COST 50)
 
 target_include_directories(test_simulation PRIVATE simulation)
 target_include_directories(test_examples PRIVATE ${PROJECT_SOURCE_DIR}/examples)

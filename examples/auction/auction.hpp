@@ -15,6 +15,7 @@ namespace auctions {
 using namespace std::chrono_literals;
 using namespace coppice;
 using date = std::chrono::sys_time<std::chrono::milliseconds>;  // RFC 3339 in JSON
+inline const bool has_demo_bug = std::getenv("AUCTION_BUG");  // NOLINT(concurrency-mt-unsafe)
 
 struct view {
   std::string id{}, title{}, leader{};
@@ -102,7 +103,7 @@ class auction : public durable<view, create, get, bid, time_is_up> {
   }
   result<view> on(const bid& b) {
     if (state().id.empty()) return fail(failure_kind::not_found, "no such auction");
-    if (b.bidder == "poison" && std::getenv("AUCTION_BUG")) std::abort();  // for the demo
+    if (has_demo_bug && b.bidder == "poison") std::abort();
     if (b.bidder.empty() || b.bidder.size() > 64) return fail("a bidder has 1 to 64 bytes");
     if (state().closed || floor<date::duration>(wall_time(*this)) >= state().ends)
       return fail(failure_kind::conflict, "the auction has ended");

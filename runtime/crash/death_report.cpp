@@ -31,7 +31,7 @@ std::string headline_of(const death_report& r) {
 
 std::string address_text(const stack_frame& frame) {
   std::string text = (frame.module.empty() ? "program" : frame.module) + "+0x";
-  append_hex(text, frame.offset, (std::bit_width(frame.offset | 1) + 3) / 4);
+  append_hex(text, frame.offset, static_cast<int>(std::bit_width(frame.offset | 1) + 3) / 4);
   return text;
 }
 
