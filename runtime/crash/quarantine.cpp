@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -122,7 +123,7 @@ void quarantine::derive_entries() {
     return e.of == entry::scope::start && find(e.reports.back())->has(death_report::trial_passed);
   });
   for (entry& e : entries_) e.until = end_of_refusal(e);
-  for (auto& [place, all] : by_place) add_type_entry(std::move(all));
+  for (const auto& [place, all] : by_place) add_type_entry(all);
 }
 
 /// Returns whether its suspect has crashed a process before. A first report may lack the payload's
@@ -158,14 +159,12 @@ tick quarantine::end_of_refusal(const entry& e) const {
 }
 
 /// Replays the circuit breaker of one place, at which each of these reports has another message.
-void quarantine::add_type_entry(std::vector<const death_report*> at_one_place) {
+void quarantine::add_type_entry(const std::vector<const death_report*>& at_one_place) {
   constexpr tick simultaneous_ms = 5'000, probation_ms = 10 * minute_ms;
-  std::stable_sort(at_one_place.begin(), at_one_place.end(),
-                   [](const auto* a, const auto* b) { return a->at_ms < b->at_ms; });
   std::size_t openings = 0, last = 0;
   for (std::size_t i = crashes_for_type - 1; i < at_one_place.size(); ++i) {
     const auto since = [&](std::size_t earlier) {
-      return at_one_place[i]->at_ms - at_one_place[earlier]->at_ms;
+      return std::abs(at_one_place[i]->at_ms - at_one_place[earlier]->at_ms);
     };
     if (openings > 0 && since(last) <= type_refusal_ms(openings) + probation_ms)
       openings += since(last) > simultaneous_ms ? 1 : 0;

@@ -58,7 +58,7 @@ class quarantine {
   void derive_entries();
   bool add_to_entry(const death_report& r);
   tick end_of_refusal(const entry& e) const;
-  void add_type_entry(std::vector<const death_report*> at_one_place);
+  void add_type_entry(const std::vector<const death_report*>& at_one_place);
 
   const std::uint64_t build_;
   const tick stagger_;

@@ -26,7 +26,8 @@ class outcome_memory::recorder final : public answer_sink {
   void answered(request* x) noexcept override {
     into_->code = x->status;
     if (x->failed()) into_->why = x->type->event->wire->failure(x);
-    into_->has_run = !x->failed() || x->stage == request_stage::begun;
+    // `later` may not count as a failure, and would then be taken for the next attempt's outcome.
+    into_->has_run = !x->failed() || (x->stage == request_stage::begun && x->status != errc::later);
     x->restore(asker_);
     delete this;
     answer(x);

@@ -24,7 +24,7 @@ struct node_rules {
                       std::uint64_t build = own_build) {
     CHECK(rules.merge({.id = ++last_id,
                        .build = build,
-                       .at_ms = now,
+                       .at_ms = now + clock_error,
                        .signal = "SIGSEGV",
                        .blamed = blamed,
                        .place = place},
@@ -37,7 +37,7 @@ struct node_rules {
   }
 
   quarantine rules{own_build, 0};
-  tick now = 0;
+  tick now = 0, clock_error = 0;
   std::uint32_t last_id = 0;
 };
 
@@ -101,6 +101,17 @@ TEST_CASE("a type is refused only after five messages have crashed at one place 
   n.crash(bid_with(6));
   CHECK(n.refuses(bid_with(99), 59 * second));
   CHECK_FALSE(n.refuses(bid_with(99), second));
+}
+
+TEST_CASE("reports from a clock that was ahead do not keep a type from being refused again") {
+  node_rules n;
+  for (const tick error : {2 * hour, tick{0}}) {
+    n.clock_error = error;
+    for (int i = 0; i < 5; ++i) n.crash(bid_with(n.last_id + 1));
+    CHECK(n.refuses(bid_with(99)));
+    CHECK_FALSE(n.refuses(bid_with(99), 30 * second));
+    CHECK_FALSE(n.refuses(bid_with(99), second));
+  }
 }
 
 TEST_CASE("a start is tried again after ten seconds, and then after an hour") {

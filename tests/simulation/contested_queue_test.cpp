@@ -62,3 +62,19 @@ TEST_CASE("a queue with a slow consumer drains while two processes serve its par
       CHECK(s.ask_queue(0, "jobs", detail::queue_call::verb::look).dead == 1);
     }
 }
+
+TEST_CASE("a remembered failure answers only its own attempt, and `later` answers none") {
+  detail::outcome_memory memory;
+  const auto is_remembered = [&](std::uint32_t failures, errc code) {
+    auto* const x = new detail::request_node<long_job>({});
+    detail::put_mark(*x, {});
+    if (memory.answer_or_watch(*x, {}, failures, 0)) return true;
+    x->stage = detail::request_stage::begun;
+    detail::answer_failed(x, code, {});
+    return false;
+  };
+  CHECK_FALSE(is_remembered(0, errc::later));
+  CHECK_FALSE(is_remembered(0, errc::failed));
+  CHECK(is_remembered(0, errc::failed));
+  CHECK_FALSE(is_remembered(1, errc::failed));
+}
