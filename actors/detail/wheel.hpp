@@ -41,6 +41,7 @@ class timing_wheel {
         now_ = now;
         return;
       }
+      if (now - now_ > slots) now_ = std::min(now, next().value_or(now)) - 1;  // virtual time jumps
       // Skip empty slots of the lowest level, but never past its end: there the next level falls.
       const tick stop = std::min<tick>(now, (now_ | mask) + 1);
       now_ = std::min(stop, now_ + 1 + empty_slots_after(now_));

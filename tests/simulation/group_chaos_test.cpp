@@ -107,9 +107,9 @@ totals play(std::uint64_t seed, troubles which = troubles::all) {
 
 /// With this rule left out a promise is broken in one of some runs.
 bool is_needed(bool detail::fault_switches::*rule, int totals::*broken,
-               troubles which = troubles::all) {
-  return some_seed_fails_without(rule,
-                                 [&](std::uint64_t seed) { return play(seed, which).*broken > 0; });
+               troubles which = troubles::all, std::uint64_t likely_seed = 1) {
+  return some_seed_fails_without(
+      rule, [&](std::uint64_t seed) { return play(seed, which).*broken > 0; }, likely_seed);
 }
 
 }  // namespace
@@ -145,6 +145,6 @@ TEST_CASE("a node that is restarted in order costs nobody an answer, whatever wa
 }
 
 TEST_CASE("without leaving in order it does") {
-  CHECK(
-      is_needed(&detail::fault_switches::refuse_while_draining, &totals::lost, troubles::restarts));
+  CHECK(is_needed(&detail::fault_switches::refuse_while_draining, &totals::lost, troubles::restarts,
+                  105));
 }

@@ -8,7 +8,7 @@
 
 #include <functional>
 #include <map>
-#include <set>
+#include <vector>
 
 using namespace simulated_ledger;
 
@@ -24,7 +24,7 @@ struct witness {
     bool answered = false;
   };
   std::map<int, one> asked;
-  std::set<int> confirmed[keys];
+  std::map<int, std::vector<int>> confirmed;  ///< by key
   int last = 0;
   int failed = 0;  ///< at the node that nothing happens to
   int old_reads = 0;
@@ -48,9 +48,10 @@ class caller : public actor<ask_now> {
       ask(to_, read_all{in}, 20s)
           .then([this, before = w_->confirmed[a.key]](const result<book>& all) {
             if (!all) return fails(all.error());
-            const std::set<int> there(all->entries.begin(), all->entries.end());
+            std::vector<bool> there(static_cast<std::size_t>(w_->last) + 1);
+            for (const int n : all->entries) there.at(static_cast<std::size_t>(n)) = true;
             for (const int n : before)
-              if (!there.contains(n)) return void(++w_->old_reads);
+              if (!there[static_cast<std::size_t>(n)]) return void(++w_->old_reads);
           });
       return;
     }
@@ -60,7 +61,7 @@ class caller : public actor<ask_now> {
         .then([this, a, number](const result<noted>& done) {
           if (!done) return fails(done.error());
           w_->asked[number].answered = true;
-          w_->confirmed[a.key].insert(number);
+          w_->confirmed[a.key].push_back(number);
         });
   }
 

@@ -69,13 +69,15 @@ std::string failure_report(const plan& p, const violations& found) {
 
 /// Whether some seed shows this kind of violation while the rule is off, and not while it is on.
 /// Only the plans that are `relevant` are played.
-bool finds(planted_fault::rule off, violation_kind expected, bool (*relevant)(const plan&)) {
-  return some_seed_fails_without(off, [&](std::uint64_t seed) {
+bool finds(planted_fault::rule off, violation_kind expected, std::uint64_t likely_seed,
+           bool (*relevant)(const plan&)) {
+  const auto fails = [&](std::uint64_t seed) {
     const plan p = generator::generate(seed);
     if (!relevant(p) || !play(p).has(expected)) return false;
     const planted_fault none{nullptr};
     return !play(p).has(expected);
-  });
+  };
+  return some_seed_fails_without(off, fails, likely_seed);
 }
 
 }  // namespace
@@ -104,15 +106,15 @@ TEST_CASE("without one of the runtime's rules, a generated topology breaks a gua
   using detail::fault_switches;
   using enum violation_kind;
   const auto no_outbox = [](const plan& p) { return !p.uses_outbox(); };
-  CHECK(finds(&fault_switches::deduplicate_deliveries, duplicate, no_outbox));
-  CHECK(finds(&fault_switches::deduplicate_deliveries, duplicate, [](const plan& p) {
+  CHECK(finds(&fault_switches::deduplicate_deliveries, duplicate, 20, no_outbox));
+  CHECK(finds(&fault_switches::deduplicate_deliveries, duplicate, 22, [](const plan& p) {
     return p.stages[0].broker_partitions > 0 && p.stages[1].is_durable();
   }));
-  CHECK(finds(&fault_switches::track_delivery_ranges, lost, no_outbox));
-  CHECK(finds(&fault_switches::release_orphaned_requests, unreachable, [](const plan& p) {
+  CHECK(finds(&fault_switches::track_delivery_ranges, lost, 3, no_outbox));
+  CHECK(finds(&fault_switches::release_orphaned_requests, unreachable, 77, [](const plan& p) {
     return !p.uses_outbox() && p.nodes > 1 && p.has_abrupt_faults();
   }));
-  CHECK(finds(&fault_switches::waiting_is_no_attempt, needless_execution, [](const plan& p) {
+  CHECK(finds(&fault_switches::waiting_is_no_attempt, needless_execution, 178, [](const plan& p) {
     return !p.uses_outbox() && p.faults.empty() && p.handlers.work > 100ms;
   }));
 }
@@ -125,31 +127,31 @@ TEST_CASE("without one of the outbox's rules, a generated topology breaks a guar
   const auto delivers = [](const plan& p) { return p.uses(hand_off::deliver); };
   const auto reminds = [](const plan& p) { return p.nodes > 1 && p.uses(hand_off::reminder); };
   const auto repeats = [](const plan& p) { return p.repeats_requests; };
-  CHECK(finds(&fault_switches::scan_after_adoption, duplicate, delivers));
-  CHECK(finds(&fault_switches::poll_outbox, stranded_row, reminds));
-  CHECK(finds(&fault_switches::check_reminder_nonce, stale_reminder, reminds));
-  CHECK(finds(&fault_switches::see_uncommitted_keys, different_reply, repeats));
+  CHECK(finds(&fault_switches::scan_after_adoption, duplicate, 10, delivers));
+  CHECK(finds(&fault_switches::poll_outbox, stranded_row, 6, reminds));
+  CHECK(finds(&fault_switches::check_reminder_nonce, stale_reminder, 6, reminds));
+  CHECK(finds(&fault_switches::see_uncommitted_keys, different_reply, 14, repeats));
 }
 
 TEST_CASE("without the quarantine, a poison message keeps crashing processes" *
           doctest::skip(seeds::replaying())) {
-  CHECK(finds(&detail::fault_switches::quarantine_suspects, violation_kind::needless_death,
+  CHECK(finds(&detail::fault_switches::quarantine_suspects, violation_kind::needless_death, 52,
               [](const plan& p) { return p.handlers.segfaults && !p.has_abrupt_faults(); }));
 }
 
 TEST_CASE("without commit ids, two processes of a one-node service lose acknowledged work" *
           doctest::skip(seeds::replaying())) {
-  CHECK(finds(&detail::fault_switches::identify_commits, violation_kind::lost,
+  CHECK(finds(&detail::fault_switches::identify_commits, violation_kind::lost, 55,
               [](const plan& p) { return p.nodes == 1 && p.has(fault_kind::overlap); }));
 }
 
 TEST_CASE("if a deferred event counts as a repeat, its idempotency key swallows it" *
           doctest::skip(seeds::replaying())) {
   constexpr auto rule = &detail::fault_switches::separate_deferred_events;
-  CHECK(finds(rule, violation_kind::lost, [](const plan& p) {
+  CHECK(finds(rule, violation_kind::lost, 30, [](const plan& p) {
     return p.defers_requests == hand_off::reminder && !p.changes_deferred_events;
   }));
-  CHECK(finds(rule, violation_kind::lost, [](const plan& p) {
+  CHECK(finds(rule, violation_kind::lost, 14, [](const plan& p) {
     return p.defers_requests == hand_off::own_group && !p.changes_deferred_events;
   }));
 }

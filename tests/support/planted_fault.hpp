@@ -32,12 +32,15 @@ class planted_fault {
 };
 
 /// Searches for a seed that `fails` while the rule is off. Any change in scheduling changes which
-/// seeds fail, so a planted fault should show in at least one seed in 30.
+/// seeds fail, so a planted fault should show in at least one seed in 30. The search begins at
+/// `likely`, where the fault was last seen, and wraps around.
 inline bool some_seed_fails_without(planted_fault::rule off,
-                                    const std::function<bool(std::uint64_t)>& fails) {
+                                    const std::function<bool(std::uint64_t)>& fails,
+                                    std::uint64_t likely = 1) {
   constexpr std::uint64_t last_seed = 500;
   const planted_fault planted{off};
-  for (std::uint64_t seed = 1; seed <= last_seed; ++seed) {
+  for (std::uint64_t tried = 0; tried < last_seed; ++tried) {
+    const std::uint64_t seed = (likely - 1 + tried) % last_seed + 1;
     if (!fails(seed)) continue;
     std::printf("the planted fault shows at seed %llu\n", static_cast<unsigned long long>(seed));
     return true;
