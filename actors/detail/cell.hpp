@@ -81,6 +81,8 @@ struct actor_type {
   bool keyed;  ///< a group with an actor for each key, which can fail independently
   bool guards_keys;  ///< a guard in front of such a group
   bool routes_keys;  ///< a keyed group of any kind, also that of a singleton or a queue
+  /// Whether the actor asks the `message_screen` itself, right before the handler. Null: never.
+  bool (*screens_itself)(const event_type* event) noexcept;
 };
 
 /// One constant per actor class and constructor signature: how an incarnation is made, afresh

@@ -12,6 +12,12 @@ running_message before_move(const node& x) {
   return now;
 }
 
+std::optional<error> refusal_on_arrival(const cell& receiver, running_message& x) {
+  const auto screens_itself = receiver.type().screens_itself;
+  if (screens_itself && screens_itself(x.event)) return std::nullopt;
+  return receiver.home().screen->refusal_of(receiver, x);
+}
+
 void refuse_screened(const cell& receiver, node* x, const error& why) noexcept {
   if (x->type->kind != node_kind::request) {
     receiver.home().dead(dead_letter_reason::parked, *x, &receiver);
@@ -32,7 +38,7 @@ running_message cell::current_message() const noexcept {
 
 void cell::call_screened_handler(traced_node* x) {
   running_message message{x->type->event, x};
-  if (const std::optional<error> why = home().screen->refusal_of(*this, message))
+  if (const std::optional<error> why = refusal_on_arrival(*this, message))
     return refuse_screened(*this, x, *why);
   const message_scope scope{message};
   if (x->trace) call_traced_handler(x);

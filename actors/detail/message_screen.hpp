@@ -29,6 +29,9 @@ class message_screen {
   virtual std::string recent_stalls() = 0;
 };
 
+/// Asks the node's screen, unless the receiver does that later.
+std::optional<error> refusal_on_arrival(const cell& receiver, running_message& x);
+
 /// Fails a request with a screen's refusal. A one-way message becomes a dead letter.
 void refuse_screened(const cell& receiver, node* x, const error& why) noexcept;
 

@@ -233,6 +233,22 @@ error idempotent_turn::unreadable_reply(const std::string& why) {
           "the request was executed, but this build cannot read its reply: " + why};
 }
 
+std::optional<error> idempotent_turn::late_refusal() const {
+  const cell& here = persister_.here();
+  running_message message = here.current_message();
+  const bool is_asked = message.envelope->type->kind == node_kind::request;
+  if (const tick until = is_asked ? static_cast<const request*>(message.envelope)->until : 0;
+      until != 0 && until < here.now())
+    return error{errc::timeout, "the request has expired while it waited for the store",
+                 here.path()};
+  if (!here.home().is_screening) return std::nullopt;
+  std::optional<error> why = here.home().screen->refusal_of(here, message);
+  if (!why) return why;
+  if (!is_asked && !persister_.stored_in_turn())
+    here.home().dead(dead_letter_reason::parked, *message.envelope, &here);
+  return error_access::of(*why) == execution::declined ? *why : error_access::refusal(*why);
+}
+
 // ---- in and after the handler -------------------------------------------------------------------
 
 /// An ask or a timer may leave although its turn is never committed, so the next run must give it

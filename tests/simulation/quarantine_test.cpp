@@ -203,6 +203,27 @@ TEST_CASE(
   CHECK(house.ask("lots", {"vase", -1}));
 }
 
+TEST_CASE("a repeat of a completed request gets its reply although equal ones are quarantined") {
+  auction_house house;
+  house.shared.is_fixed = true;
+  REQUIRE(house.ask("lots", {"vase", -1, "first"}));
+  house.shared.is_fixed = false;
+  REQUIRE_FALSE(house.ask("lots", {"vase", -1, "second"}));
+  CHECK(is_quarantined(house.ask("lots", {"vase", -1, "second"})));
+  CHECK(house.ask("lots", {"vase", -1, "first"}));
+}
+
+TEST_CASE("a request that expires during the lookup of its idempotency key does not run later") {
+  auction_house house;
+  REQUIRE(house.ask("lots", {"vase", 1, "first"}));
+  house.nodes.store.outage(true);
+  REQUIRE_FALSE(house.ask("lots", {"vase", 2, "second"}));
+  house.nodes.run.advance(2s);
+  house.nodes.store.outage(false);
+  CHECK(house.ask("lots", {"vase", 3, "third"}));
+  CHECK(house.shared.handled[2] == 0);
+}
+
 TEST_CASE("a stored poison message kills two processes, and its dead letter names the report") {
   for (const std::string by :
        {"queue", "broker", "deliver", "reminder", "periodic", "continuation"}) {

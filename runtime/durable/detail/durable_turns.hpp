@@ -97,6 +97,7 @@ struct durable_turns {
     t.started = &started<T>;
     t.stopping = &stopping<T>;
     if constexpr (!is_queue_partition<T>) t.dispatch = &dispatch<T>;
+    t.screens_itself = &T::template events<keyed_requests>::template contain<T>;
   }
 
   template <class T, class E>
@@ -148,11 +149,22 @@ struct durable_turns {
     return schema_of<State>();
   }
 
-  /// Calls the handler. Queues and topics leave idempotency keys to their consumers.
+  /// Queues and topics leave idempotency keys to their consumers.
+  template <class T, class E>
+  static constexpr bool runs_once = has_idempotency_key<E> && !allows_stale_read<E>() &&
+                                    !is_queue_partition<T> && !is_topic_partition<T>;
+  template <class... Es>
+  struct keyed_requests {
+    template <class T>
+    static bool contain([[maybe_unused]] const event_type* event) noexcept {
+      return ((runs_once<T, Es> && event == &event_type_of<Es>) || ...);
+    }
+  };
+
+  /// Calls the handler.
   template <class T, class E>
   static auto run(T& object, const E& event) {
-    if constexpr (has_idempotency_key<E> && !allows_stale_read<E>() && !is_queue_partition<T> &&
-                  !is_topic_partition<T>) {
+    if constexpr (runs_once<T, E>) {
       static_assert(request_event<E>,
                     "coppice: an event with an idempotency key must be a request: give it a `using "
                     "reply = coppice::done;`");
@@ -173,6 +185,7 @@ struct durable_turns {
       once.take(found.value());
     }
     if (!once.is_new()) co_return once.template stored_reply<reply>();
+    if (std::optional<error> why = once.late_refusal()) co_return std::move(*why);
     if constexpr (is_task<decltype(object.on(event))>) {
       auto own = object.on(event);
       auto returned = co_await own;

@@ -118,6 +118,9 @@ class idempotent_turn {
     return unreadable_reply(from.failure());
   }
 
+  /// Why a new request must not run after all: it has expired during the reads, or is quarantined.
+  std::optional<error> late_refusal() const;
+
   /// Adds the handler's outcome to the turn.
   template <class R>
   void remember(const result<R>& outcome) {
