@@ -58,10 +58,10 @@ raw_report::file raw_report::encoded(const crash_registry::identity& of) const n
   return to.out;
 }
 
-void write_unsynced(const char* path, std::string_view bytes) noexcept {
+bool write_unsynced(const char* path, std::string_view bytes) noexcept {
   const unique_fd file{
       ::open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0600)};
-  [[maybe_unused]] const auto written = ::write(file.get(), bytes.data(), bytes.size());
+  return file && ::write(file.get(), bytes.data(), bytes.size()) == std::ssize(bytes);
 }
 
 }  // namespace coppice::detail

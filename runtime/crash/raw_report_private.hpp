@@ -22,7 +22,7 @@ struct raw_report {
   raw_stack stack;
 };
 
-/// Best effort, for a file that only has to outlive the process. Safe in a signal handler.
-void write_unsynced(const char* path, std::string_view bytes) noexcept;
+/// Returns whether all bytes were written. Safe in a signal handler.
+bool write_unsynced(const char* path, std::string_view bytes) noexcept;
 
 }  // namespace coppice::detail

@@ -2,6 +2,7 @@
 #include <coppice/runtime/node/crash_monitor_private.hpp>
 
 #include <coppice/runtime/base/quoting_private.hpp>
+#include <coppice/runtime/base/staged_file_private.hpp>
 #include <coppice/runtime/crash/raw_report_private.hpp>
 #include <coppice/runtime/crash/thread_sample_private.hpp>
 #include <coppice/runtime/wire/files_private.hpp>
@@ -9,6 +10,7 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <cstdio>
 #include <system_error>
 #include <utility>
 
@@ -18,6 +20,17 @@ namespace {
 
 constexpr const char *all_reports = ".crashes", *last_crash = ".last-crash",
                      *last_stall = ".last-stall";
+
+/// The temporary name is fixed, because a dying process often leaves that file behind.
+result<void> save_reports(const std::string& path, const std::vector<death_report>& all) {
+  const std::string temporary = path + ".new";
+  if (!write_unsynced(temporary.c_str(), format_crash_file(all)))
+    return file_error(temporary, "write the file");
+  if (result<void> synced = sync_path(temporary); !synced) return synced;
+  if (std::rename(temporary.c_str(), path.c_str()) != 0)
+    return file_error(path, "replace the file");
+  return sync_path(directory_of(path));
+}
 
 }  // namespace
 
@@ -131,7 +144,7 @@ result<void> crash_monitor::publish() {
   std::erase_if(logged_, [&all](std::uint32_t id) {
     return std::none_of(all.begin(), all.end(), [id](const death_report& r) { return r.id == id; });
   });
-  saved_ = coppice::wire::write_whole(file(all_reports), format_crash_file(all), true);
+  saved_ = save_reports(file(all_reports), all);
   if (!saved_)
     log_.remark(
         log_weight::warning,

@@ -69,13 +69,14 @@ result<std::uint64_t> api_view::release_quarantine(const std::string& report) {
 
 void api_view::add_crashes(http::node_status& to) const {
   constexpr std::size_t frames_shown = 5, handlers_shown = 16;
-  const auto yesterday = std::chrono::system_clock::now() - std::chrono::days{1};
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto seen = crash_registry().read();
   for (const auto& [node, r] : last_crashes(seen.reports))
-    if (r->at_ms > yesterday.time_since_epoch() / std::chrono::milliseconds{1})
-      to.last_crashes.push_back("crash report " + detail::report_name(r->id) + ": " +
-                                headline_of(*r) +
-                                detail::short_stack(stack_of(*r), "\n    ", frames_shown));
+    if (const auto age = now - std::chrono::milliseconds{r->at_ms}; age < std::chrono::days{1})
+      to.last_crashes.push_back(
+          "crash report " + detail::report_name(r->id) + ": " + headline_of(*r) + ", " +
+          std::to_string(std::max(age, {}) / std::chrono::minutes{1}) + " min ago" +
+          detail::short_stack(stack_of(*r), "\n    ", frames_shown));
   if (const std::size_t entries = count_refusing(seen))
     to.incidents.push_back("entries in the quarantine: " + std::to_string(entries) +
                            "; see `coppice quarantine`");
