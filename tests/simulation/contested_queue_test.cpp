@@ -2,6 +2,9 @@
 // Two processes serve the same partitions, and each commit of one restarts those of the other.
 #include "topology/service.hpp"
 
+#include <coppice/runtime/queue/detail/outcome_memory.hpp>
+#include <coppice/runtime/queue/queue.hpp>
+
 #include <doctest/doctest.h>
 
 using namespace topology;
