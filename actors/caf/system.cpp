@@ -10,6 +10,7 @@
 
 #include <coppice/actors/detail/apart.hpp>
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/detail/replica_entry.hpp>
 
 namespace coppice {
 
@@ -44,6 +45,7 @@ system::implementation::implementation(system_options given, bool is_determinist
     : core(&read_clock, given.mailbox_bytes, given.pending_asks),
       options(given),
       deterministic(is_deterministic) {
+  if (!deterministic) detail::enter_replica();
   watch = options.watch;
   config.home = this;
   config.options = &options;
@@ -140,6 +142,7 @@ std::vector<std::string> system::implementation::stop_all(std::chrono::milliseco
       left = !roots.empty();
     }
     if (left) stuck = s->running();
+    if (stuck.empty()) at_stop.run();
     s->stop_within(std::chrono::milliseconds{
         std::max<detail::tick>(until - clock.read(), stuck.empty() ? 1'000 : 1)});
   }

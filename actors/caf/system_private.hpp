@@ -24,6 +24,7 @@ struct system::implementation final : detail::core {
   void run_on_own_thread(detail::cell& x) noexcept override;
   std::chrono::steady_clock::time_point time() const noexcept override;
   std::chrono::system_clock::time_point wall_time() const noexcept override;
+  bool has_virtual_time() const noexcept override { return deterministic; }
 
   detail::scheduler* threads() noexcept;
   detail::deterministic_scheduler* steps() const noexcept;

@@ -218,6 +218,11 @@ std::uint32_t cell::limit() const noexcept {
 /// In a burst the first event waits for the shortest time. So further ones are timed, each with
 /// several times as many before it.
 lane::outcome cell::push_at_gate(node* x) noexcept {
+  if (type_->proxy && type_->proxy->redirect) {
+    take_off(weight_of(*x));
+    type_->proxy->redirect(*this, x);
+    return lane::outcome::put;
+  }
   if (is_shedding()) return push_or_shed(x);
   const std::uint32_t most = limit(), waiting = lane_.depth();
   gate_.store(std::min(most, 4 * (waiting + 1)), std::memory_order_relaxed);
@@ -493,7 +498,7 @@ void cell::time_turn(traced_node& x) {
 /// Groups, guards and proxies pass messages on, and deal with their spans themselves.
 [[gnu::noinline]] void cell::call_traced_handler(traced_node* x) {
   const bool handles = !type_->forwards && !type_->proxy;
-  if (handles) begin_span(x->trace, *this);
+  if (handles && !type_->is_isolated) begin_span(x->trace, *this);
   const trace_scope scope{handles && x->trace->has_context() ? x->trace.get() : nullptr};
   call_handler(x);
 }

@@ -57,6 +57,13 @@ struct proxy_type {
   std::string (*path)(const void* factory);
   /// `watch`, `unwatch`, `link`, `unlink` and `signal`, which are meant for the other actor.
   void (*control)(void* object, control_node& c);
+  /// Takes each message on its sender's thread, if the cell's capacity is 0. Null: none does.
+  void (*redirect)(const cell& here, node* x) = nullptr;
+};
+
+struct process_usage {
+  std::uint32_t pid = 0;  ///< 0: no process is running
+  std::uint64_t memory_bytes = 0;
 };
 
 /// One constant per actor class.
@@ -83,6 +90,8 @@ struct actor_type {
   bool routes_keys;  ///< a keyed group of any kind, also that of a singleton or a queue
   /// Whether the actor asks the `message_screen` itself, right before the handler. Null: never.
   bool (*screens_itself)(const event_type* event) noexcept;
+  process_usage (*process)(const cell& here);  ///< any thread; null: the actor owns no process
+  bool is_isolated;  ///< another cell represents it, and records its spans, crashes and losses
 };
 
 /// One constant per actor class and constructor signature: how an incarnation is made, afresh
@@ -141,6 +150,7 @@ enum class control : std::uint8_t {
   clear,  ///< drop what came for incarnations that are over; the next start drops nothing more
   give_back,  ///< what waits will wait for long: who can ask others has its requests back
   refuse_cycles,  ///< a group has passed on a request that this actor's own handler waits for
+  call,  ///< see posted_call.hpp
 };
 
 enum class report_kind : std::uint8_t {
@@ -345,6 +355,11 @@ class cell {
   dispatch_result begin_turn(frame* root, node* envelope, void (*at_end)(turn&));
   /// Starts the coroutine of `started` or `stopping`.
   void begin_phase(frame* root, turn_kind kind);
+
+  /// The unfinished coroutine that handles `envelope`, if any.
+  turn* turn_of(const node* envelope) const noexcept;
+  /// Before the first start, which then makes incarnation `first`.
+  void count_from(std::uint32_t first) noexcept { incarnation_ = first - 1; }
 
   void* object() const noexcept { return object_; }
   /// Also for a signal handler.

@@ -115,7 +115,7 @@ void cell::run_stopping() noexcept {
 }
 
 void cell::crash(exit_reason why, const event_type* in_hand) noexcept {
-  if (home().watch && state() != cell_state::starting)
+  if (home().watch && state() != cell_state::starting && !type_->is_isolated)
     home().watch->on_crash(crash_report{*this, in_hand, why});
   leave_turns();
   if (state() == cell_state::starting) {

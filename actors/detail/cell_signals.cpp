@@ -8,6 +8,7 @@
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/detail/deferral_scope.hpp>
+#include <coppice/actors/detail/posted_call.hpp>
 
 namespace coppice::detail {
 
@@ -141,9 +142,11 @@ void cell::on_control(control_node& c) {
       else stop_marks_.store(0, std::memory_order_relaxed);
       break;
     case control::report:
-      if (alive && type_->child_report) {
+    case control::call:
+      if (alive) {
         try {
-          type_->child_report(object_, c);
+          if (c.what == control::call) static_cast<posted_call&>(c).run_for(incarnation());
+          else if (type_->child_report) type_->child_report(object_, c);
         } catch (...) {
           crash(reason_of(caught()));
         }

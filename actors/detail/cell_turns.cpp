@@ -214,6 +214,12 @@ void cell::leave_turns() noexcept {
   turn_ = nullptr;
 }
 
+turn* cell::turn_of(const node* envelope) const noexcept {
+  turn* t = turns_;
+  while (t && t->envelope != envelope) t = t->next;
+  return t;
+}
+
 node* cell::take_waiting_event() noexcept {
   for (turn* t = turns_; t; t = t->next)
     if (t->kind == turn_kind::event && t->envelope) return std::exchange(t->envelope, nullptr);

@@ -204,6 +204,7 @@ struct core {
   }
   /// The same for a message whose span has to show it.
   void dead(dead_letter_reason why, const node& message, const cell* to) noexcept {
+    if (to && to->type().is_isolated && why != dead_letter_reason::overflow) return;
     if (trace_span* const span = span_of(message)) span->fail(name(why), nullptr, to);
     dead(why, message.type->event, to);
   }
@@ -215,6 +216,7 @@ struct core {
   /// The clock's time; in tests virtual time.
   virtual std::chrono::steady_clock::time_point time() const noexcept = 0;
   virtual std::chrono::system_clock::time_point wall_time() const noexcept = 0;
+  virtual bool has_virtual_time() const noexcept = 0;
   /// This process was forked from the one that made the system, and has none of its threads.
   bool forked() const noexcept;
 
@@ -227,6 +229,7 @@ struct core {
   dead_letter_office letters;
   metric_registry metrics;
   overdue_work overdue;
+  overdue_work at_stop;  ///< runs once all actors have ended, before the workers do
   attempt_gate attempts;
   health_board health;
   overload_log overloads;

@@ -65,7 +65,7 @@ std::string right_label(std::string_view given) {
 error wrong(std::string text) { return error{errc::invalid, std::move(text)}; }
 
 /// Sorts the labels. As in Prometheus, a label with an empty value counts as absent.
-metric_labels sorted(metric_label_list labels) {
+metric_labels sorted(metric_label_span labels) {
   metric_labels all;
   for (const auto& [label, value] : labels)
     if (!value.empty()) all.emplace_back(label, value);
@@ -74,7 +74,7 @@ metric_labels sorted(metric_label_list labels) {
 }
 
 result<void> check(metric_kind kind, std::string_view given, std::string_view help,
-                   metric_label_list labels) {
+                   metric_label_span labels) {
   const std::string metric{given.substr(0, metric_registry::longest_name)};
   if (const std::string right = right_name(kind, given); right != given)
     return wrong("no " + std::string{type_name(kind)} + " can be called \"" + metric +
@@ -136,7 +136,7 @@ double metric_series::sum() const noexcept {
 }
 
 result<metric_series*> metric_registry::find(metric_kind kind, std::string_view name,
-                                             std::string_view help, metric_label_list labels) {
+                                             std::string_view help, metric_label_span labels) {
   if (const auto fine = check(kind, name, help, labels); !fine) return fine.error();
   metric_labels sorted_labels = sorted(labels);
   std::lock_guard lock{mutex_};

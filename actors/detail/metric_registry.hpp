@@ -10,6 +10,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <unordered_set>
@@ -52,6 +53,7 @@ class alignas(64) metric_series {
 };
 
 using metric_label_list = std::initializer_list<std::pair<std::string_view, std::string_view>>;
+using metric_label_span = std::span<const metric_label_list::value_type>;
 using metric_labels = std::vector<std::pair<std::string, std::string>>;
 
 /// A snapshot of all series with one name.
@@ -77,7 +79,11 @@ class metric_registry {
   /// others exist, and this one is counted as omitted. `invalid`: a rule is violated; the message
   /// says which one and how to fix it.
   result<metric_series*> find(metric_kind kind, std::string_view name, std::string_view help,
-                              metric_label_list labels);
+                              metric_label_span labels);
+  result<metric_series*> find(metric_kind kind, std::string_view name, std::string_view help,
+                              metric_label_list labels) {
+    return find(kind, name, help, metric_label_span{labels});
+  }
 
   /// The same for the runtime's own metrics, which are neither validated nor subject to the limit.
   metric_series& own(metric_kind kind, std::string_view name, std::string_view help,

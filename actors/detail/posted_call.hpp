@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/cell.hpp>
+
+#include <cstdint>
+#include <utility>
+
+namespace coppice::detail {
+
+struct posted_call : control_node {
+  explicit posted_call(void (*body)(posted_call&)) noexcept
+      : control_node{control::call}, run(body) {}
+  void run_for(std::uint32_t current) {
+    if (current == incarnation) run(*this);
+  }
+
+  void (*const run)(posted_call&);
+};
+
+/// Runs functions on one incarnation of an actor: in order, ahead of its mailbox, and also while it
+/// starts, waits or stops. After its end they are discarded, so they may refer to the actor.
+class incarnation_ref {
+ public:
+  explicit incarnation_ref(cell& of) noexcept : cell_(&of), incarnation_(of.incarnation()) {}
+
+  /// Any thread.
+  template <class F>
+  void post(F f) const {
+    auto* const x = new call<F>{std::move(f)};
+    x->incarnation = incarnation_;
+    if (!cell_->push_system(x)) destroy(x);
+  }
+
+ private:
+  template <class F>
+  struct call final : posted_call {
+    explicit call(F&& f) : posted_call{&invoke}, body(std::move(f)) { type = &record; }
+    static void invoke(posted_call& x) { static_cast<call&>(x).body(); }
+    static void drop(node* x) noexcept { delete static_cast<call*>(x); }
+    static constexpr node_type record{&drop, nullptr, node_kind::control};
+
+    F body;
+  };
+
+  cell_ptr cell_;
+  std::uint32_t incarnation_;
+};
+
+}  // namespace coppice::detail
