@@ -71,6 +71,14 @@ set_target_properties(catalog PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/catalog)
 coppice_instrument(catalog)
 
+# decoder: an unsafe C library in child processes.
+add_executable(decoder decoder/decoder.cpp)
+target_compile_options(decoder PRIVATE -g1)  # for files and lines in stack traces
+target_link_libraries(decoder PRIVATE coppice_runtime_core)
+set_target_properties(decoder PROPERTIES
+                      RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/decoder)
+coppice_instrument(decoder)
+
 # tickets: a group of actors over several nodes.
 add_executable(tickets tickets/tickets.cpp)
 target_link_libraries(tickets PRIVATE coppice_runtime)

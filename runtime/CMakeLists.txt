@@ -10,7 +10,7 @@ coppice_library(runtime LAYER runtime
                         http/detail/*.hpp
                         store/detail/*.hpp durable/*.hpp durable/detail/*.hpp queue/*.hpp
                         queue/detail/*.hpp single/*.hpp single/detail/*.hpp engines/*/*.hpp
-                        groups/*.hpp node/*.hpp
+                        groups/*.hpp node/*.hpp process/*.hpp process/detail/*.hpp
                 LINKS coppice_supervision)
 coppice_library(runtime_core LAYER runtime SOURCES engines/bundled.cpp LINKS coppice_supervision)
 # Only a program that uses the HTTP client then loads libcurl.
@@ -72,6 +72,7 @@ coppice_module(store SQLite::SQLite3)
 coppice_module(durable Boost::headers)
 coppice_module(queue)
 coppice_module(single)
+coppice_module(process Boost::headers)
 coppice_module(trace Boost::headers CURL::libcurl)
 target_compile_definitions(coppice_trace PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
 target_compile_definitions(coppice_runtime PRIVATE COPPICE_WITH_COLLECTOR)
@@ -146,7 +147,7 @@ set(common_headers <coppice/actors/actor.hpp> <coppice/actors/outside.hpp> <algo
                    <condition_variable> <deque> <filesystem> <fstream> <functional> <future> <map>
                    <random> <set> <sstream> <thread> <unordered_map>)
 coppice_header_set(library LIBRARY ${common_headers} LINKS coppice_actors)
-foreach(name wire crash cluster store durable queue single runtime_testing etcd_objects
+foreach(name wire crash cluster store durable queue single process runtime_testing etcd_objects
              postgresql_objects rabbitmq_objects kafka_objects)
   if(TARGET coppice_${name})
     coppice_use_headers(library coppice_${name})

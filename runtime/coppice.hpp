@@ -24,6 +24,8 @@
 #include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/node/node.hpp>
+#include <coppice/runtime/process/external.hpp>
+#include <coppice/runtime/process/isolated.hpp>
 #include <coppice/runtime/queue/outbox.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/queue/reminder.hpp>

@@ -104,6 +104,8 @@ struct child_info {
   /// has been away. Zero: it is there.
   std::uint32_t failed_in_a_row = 0;
   std::chrono::milliseconds away{0};
+  std::uint32_t pid = 0;  ///< of an isolated replica or an external program; zero: there is none
+  std::uint64_t memory_bytes = 0;  ///< resident in that process
 };
 
 /// One failure that called for a restart.

@@ -4,6 +4,7 @@
 #include <coppice/actors/actor.hpp>
 #include <coppice/supervision/calls.hpp>
 #include <coppice/supervision/detail/options.hpp>
+#include <coppice/supervision/detail/process_options.hpp>
 #include <coppice/supervision/detail/supervisor.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
@@ -250,6 +251,25 @@ class children {
     };
     return detail_ref::make<typename T::address>(
         add_group(detail::group_type_of<T>, spec, builder{build}, make_extra));
+  }
+
+  /// The same with a child process for each replica. See runtime/process/isolated.hpp.
+  template <class T, class... As>
+  typename T::address isolated(const detail::group_options& group,
+                               const detail::isolation_options& limits = {}, As&&... arguments) {
+    static_assert(
+        requires { sizeof(detail::isolated_builder<T>); },
+        "coppice: include <coppice/runtime/process/isolated.hpp> to use isolated replicas");
+    return detail::isolated_builder<T>::add(*this, group, limits, std::forward<As>(arguments)...);
+  }
+
+  /// Adds a child that runs another program. See runtime/process/external.hpp.
+  template <std::same_as<detail::external_options> Options = detail::external_options>
+  ref<> external(const detail::child_options& child, const Options& to_run) {
+    static_assert(
+        requires { sizeof(detail::external_builder<Options>); },
+        "coppice: include <coppice/runtime/process/external.hpp> to run an external program");
+    return detail::external_builder<Options>::add(*this, child, to_run);
   }
 
   /// Adds a keyed group: one actor for each key, made when it is first asked for.
@@ -535,6 +555,9 @@ class children {
 
  private:
   friend class supervisor;
+  friend struct detail::isolated_group;
+  template <class Options>
+  friend struct detail::external_builder;
   /// `outermost`: the frame in which the outermost builder is called.
   children(std::shared_ptr<detail::supervision_scope> scope, detail::address_book& book,
            detail::cell& parent, const void* outermost);

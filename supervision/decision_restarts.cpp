@@ -125,6 +125,10 @@ void decision::recover(child_index child, const exit_reason& reason, time now, a
   const bool pauses = backs_off(r);
   // A parked child may keep failing indefinitely, so other children's failures matter more.
   if (!pauses || !row_of(r).parked) remember(child, reason);
+  if (pauses && spec_.backoff_only_for_starts && r.started_at != never && row_of(r).has_served) {
+    end_row(r);
+    return start_again(child, now, out);
+  }
   if (auto why = pauses ? out_of_tries(child, reason) : overspent(child, reason, now)) {
     set(r, child_state::stopped);
     give_up(child, std::move(why), now, out);

@@ -14,6 +14,7 @@ struct failure_row {
   std::uint32_t length = 0;
   bool parked = false;  ///< its attempts are exhausted, and it has not run since
   bool away = false;  ///< it awaits a restart, is parked, or is being restarted
+  bool has_served = false;  ///< the last incarnation got a message, or ran for a second
   std::chrono::milliseconds since{0};  ///< when it became unavailable
   std::chrono::milliseconds next{0};  ///< when its next start is due
   std::uint64_t handled = 0;  ///< events of all its incarnations, at the last end
@@ -26,6 +27,7 @@ struct failure_row {
     const std::uint64_t more = handled_in_all - handled;
     const std::uint64_t suspected = why.what() == exit_reason::kind::killed ? 0 : 1;
     handled = handled_in_all;
+    has_served = more > 0 || up >= std::chrono::seconds{1};
     if (more > suspected || up >= b.most) length = 0;
   }
   /// Counts a failure. False: it exceeds the limit.

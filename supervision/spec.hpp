@@ -191,6 +191,10 @@ struct supervisor_spec {
   /// before it is declared stuck. A C++ thread cannot be killed, so that what does not end by then
   /// is the process's concern. 1 ms to 24 h.
   std::chrono::milliseconds stuck_limit{30'000};
+
+  /// A child's backoff applies only to failed starts, and to ends within a second before any
+  /// message. After other failures such a child restarts at once and without limit.
+  bool backoff_only_for_starts = false;
 };
 
 /// OTP's rules and defaults, number for number: `shop.spec() = coppice::otp;`. What differs even

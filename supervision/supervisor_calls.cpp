@@ -263,6 +263,11 @@ child_info supervisor::info(child_index child) const {
     row.failed_in_a_row = v.row->length;
     row.away = now() - v.row->since;
   }
+  if (x.type().process) {
+    const detail::process_usage used = x.type().process(x);
+    row.pid = used.pid;
+    row.memory_bytes = used.memory_bytes;
+  }
   row.version = scope_->version.load(std::memory_order_acquire);
   row.address = detail_ref::make<ref<>>(book_->at(child));
   return row;

@@ -52,6 +52,8 @@ void append_text(const tree_node& n, int depth, std::string& out) {
                 n.incarnation, n.restarts, n.waiting, static_cast<unsigned long long>(n.handled));
   line += numbers;
   line += "  (" + n.kind + ')';
+  if (n.pid != 0)
+    line += "  pid " + std::to_string(n.pid) + ", " + std::to_string(n.memory_bytes >> 20) + " MiB";
   out += line + '\n';
   if (!n.last_reason.empty()) {
     std::string reason = n.last_reason;
@@ -129,6 +131,9 @@ void append_json(const tree_node& n, std::string& out) {
   out += ",\"up_ms\":" + std::to_string(n.up.count());
   out += ",\"waiting\":" + std::to_string(n.waiting);
   out += ",\"handled\":" + std::to_string(n.handled);
+  if (n.pid != 0)
+    out +=
+        ",\"pid\":" + std::to_string(n.pid) + ",\"memory_bytes\":" + std::to_string(n.memory_bytes);
   out += n.supervisor ? ",\"supervisor\":true" : ",\"supervisor\":false";
   if (!n.failures.empty()) {
     out += ",\"failures\":[";
@@ -170,6 +175,8 @@ tree_node as_tree_node(const child_info& child, const std::string& parent) {
   n.supervisor = child.kind == child_kind::supervisor;
   n.failed_in_a_row = child.failed_in_a_row;
   n.away = child.away;
+  n.pid = child.pid;
+  n.memory_bytes = child.memory_bytes;
   return n;
 }
 

@@ -34,6 +34,8 @@ struct tree_node {
   /// Of a child with a backoff that is to run and does not; zero: it is there.
   std::uint32_t failed_in_a_row = 0;
   std::chrono::milliseconds away{0};  ///< for so long
+  std::uint32_t pid = 0;  ///< of an isolated replica or an external program; zero: there is none
+  std::uint64_t memory_bytes = 0;  ///< resident in that process
 };
 
 /// A child of the supervisor with this path as a node without children.

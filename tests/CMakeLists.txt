@@ -26,6 +26,7 @@ find_package(rapidcheck REQUIRED)
 add_library(doctest_main OBJECT main.cpp)
 target_link_libraries(doctest_main PUBLIC doctest::doctest)
 target_include_directories(doctest_main PUBLIC . support)
+target_include_directories(doctest_main PRIVATE ${PROJECT_BINARY_DIR}/include/actors)
 
 add_custom_target(concurrency_tests)
 
@@ -100,6 +101,7 @@ endforeach()
 coppice_tests(outbox simulation LINKS coppice_runtime_testing SQLite::SQLite3)
 coppice_tests(routes simulation LINKS coppice_runtime_testing)
 coppice_tests(trace simulation LINKS coppice_runtime_testing)
+coppice_tests(process simulation LINKS coppice_runtime_testing)
 coppice_tests(engines tree LINKS coppice_runtime coppice_actors_testing rabbitmq::rabbitmq
               PostgreSQL::PostgreSQL LABELS servers)
 coppice_tests(command tree LINKS coppice_runtime coppice_command_parts)

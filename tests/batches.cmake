@@ -74,6 +74,8 @@ batch(outbox backlog deferral deliver fairness idempotency record reminder topic
 
 batch(routes json routes)
 
+batch(process external faults isolated rules)
+
 batch(simulation away failure_kind group group_chaos group_troubles keyed keyed_chaos late_commit
       overlap singleton_start single_chaos store_batching deferral_chaos)
 batch(simulation actor_log clocks event_stream mixed_builds modes outbox overload overload_chaos

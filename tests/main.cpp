@@ -4,6 +4,8 @@
 #define DOCTEST_CONFIG_IMPLEMENT
 #include <doctest/doctest.h>
 
+#include <coppice/actors/detail/replica_entry.hpp>
+
 #include <cstdio>
 
 #include "skip.hpp"
@@ -44,6 +46,7 @@ void skip_test(const char* reason) {
 }
 
 int main(int argc, char** argv) {
+  coppice::detail::enter_replica();
   doctest::registerReporter<selection_listener>("selection", 0, /*isReporter=*/false);
   if (const int code = doctest::Context{argc, argv}.run()) return code;
   if (none_selected) {

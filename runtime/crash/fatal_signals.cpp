@@ -179,11 +179,12 @@ void fatal_signals::state::record(std::string_view signal, std::string_view deta
   survive_faults([this, caller] { report.stack.capture(caller); });
   bytes = report.encoded(registry.own());
   spare.reset();
-  write_unsynced(given.file.c_str(), bytes.view());
+  given.save(bytes.view());
   ::eventfd_write(wake.get(), 1);
 }
 
 void fatal_signals::state::announce() noexcept {
+  if (!given.announce) return;
   const auto until = std::chrono::steady_clock::now() + given.grace;
   if (reporter == ::gettid() && !is_fatal.exchange(true)) {
     registry.halt(given.grace + std::chrono::seconds{1});
@@ -199,7 +200,7 @@ void fatal_signals::state::announce() noexcept {
 
 void fatal_signals::state::withdraw() noexcept {
   if (is_fatal || tentative_since.exchange(0) == 0) return;
-  ::unlink(given.file.c_str());
+  given.save({});
   reporter = 0;
 }
 

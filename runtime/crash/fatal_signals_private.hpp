@@ -6,7 +6,7 @@
 #include <chrono>
 #include <functional>
 #include <memory>
-#include <string>
+#include <string_view>
 
 namespace coppice::detail {
 
@@ -15,9 +15,10 @@ namespace coppice::detail {
 class fatal_signals {
  public:
   struct options {
-    std::string file;  ///< gets the report
+    /// Keeps a crash file with the report, in a signal handler. Empty: the report is withdrawn.
+    std::function<void(std::string_view)> save;
     /// Runs on a thread of its own, while the crashed thread waits for at most `grace`. It may
-    /// never return, because that thread can hold any lock.
+    /// never return, because that thread can hold any lock. May be null.
     std::function<void(death_report)> announce;
     std::chrono::milliseconds grace{0};
   };

@@ -137,6 +137,7 @@ json::array row_array(const std::vector<tree_row>& rows) {
                      {"up_ms", child.up.count()},
                      {"waiting", child.waiting},
                      {"handled", child.handled}};
+    if (child.pid != 0) row.insert({{"pid", child.pid}, {"memory_bytes", child.memory_bytes}});
     if (child.next_attempt) row["next_attempt_ms"] = child.next_attempt->count();
     all.push_back(std::move(row));
   }

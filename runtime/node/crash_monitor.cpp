@@ -8,6 +8,7 @@
 #include <coppice/runtime/wire/files_private.hpp>
 
 #include <pthread.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
@@ -70,9 +71,12 @@ void crash_monitor::use_signals() try {
   // Peers fail over only when the process has ended.
   const std::chrono::milliseconds grace{registry_.own().peers > 0 ? 200 : 2'000};
   may_signal_ = true;
-  signals_.emplace(
-      registry_, fatal_signals::options{file(last_crash),
-                                        [this](death_report r) { announce(std::move(r)); }, grace});
+  const auto save = [path = file(last_crash)](std::string_view report) {
+    if (report.empty()) ::unlink(path.c_str());
+    else write_unsynced(path.c_str(), report);
+  };
+  signals_.emplace(registry_, fatal_signals::options{
+                                  save, [this](death_report r) { announce(std::move(r)); }, grace});
 } catch (const std::system_error& e) {
   log_.remark(log_weight::warning, std::string{"crashes leave no reports: "} + e.what());
 }

@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/apart.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/detail/replica_entry.hpp>
 #include <coppice/runtime/crash/stack_trace_private.hpp>
 #include <coppice/runtime/dashboard/service_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
@@ -209,8 +210,10 @@ std::vector<std::string> node::implementation::why_stuck() {
   return stuck.reasons(running, home->workers(), now);
 }
 
-node::node(node_options options, children::builder build)
-    : impl_(std::make_unique<implementation>(std::move(options), std::move(build))) {}
+node::node(node_options options, children::builder build) {
+  detail::enter_replica();
+  impl_ = std::make_unique<implementation>(std::move(options), std::move(build));
+}
 
 node::~node() {
   if (detail::core_of(*impl_->home).forked()) {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/detail/replica_entry.hpp>
 #include <coppice/actors/detail/signal_stack_private.hpp>
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/base/last_words_private.hpp>
@@ -176,6 +177,7 @@ struct program::implementation {
     }
     for (const auto& n : numbers)
       std::from_chars(n->text.data(), n->text.data() + n->text.size(), *n->value);
+    detail::enter_replica();  // with the flags, and whatever the cluster file says by now
     const std::uint64_t spare = std::min(options.spare_workers, most_threads);
     if (workers > most_threads - spare) {
       say("--workers: " + std::to_string(workers) + " is too many; at most " +

@@ -592,4 +592,39 @@ struct subscribe {
 };
 void route(http::routes& api, const ref<subscribe>& to) { api.post<subscribe>("/", to); }
 
+#elif CASE == 66
+// expect only: a durable actor or a singleton cannot be isolated
+struct risky : durable<reserved, opened> {
+  void on(const opened&) {}
+};
+void build(children& all) { all.isolated<risky>({.id = "a"}); }
+
+#elif CASE == 67
+// expect only: the arguments of an isolated actor go to another process
+struct risky : actor<> {
+  explicit risky(int*) {}
+};
+void build(children& all, int* shared) { all.isolated<risky>({.id = "a"}, {}, shared); }
+
+#elif CASE == 68
+// expect only: the events and replies of an isolated actor and of its refs
+struct shared_image {
+  std::shared_ptr<int> pixels;
+};
+struct risky : actor<> {
+  explicit risky(const ref<shared_image>&) {}
+};
+void build(children& all) { all.isolated<risky>({.id = "a"}, {}, ref<shared_image>{}); }
+
+#elif CASE == 69
+// expect only: an isolated actor cannot watch other actors
+struct risky : actor<ended> {
+  void on(const ended&) {}
+};
+void build(children& all) { all.isolated<risky>({.id = "a"}); }
+
+#elif CASE == 70
+// expect: include <coppice/runtime/process/external.hpp>
+void build(children& all) { all.external({.id = "a"}, {.command = {"true"}}); }
+
 #endif

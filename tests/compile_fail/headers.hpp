@@ -18,6 +18,7 @@
 #include <coppice/actors/outside.hpp>
 #include <coppice/actors/system.hpp>
 #include <coppice/runtime/http/routes.hpp>
+#include <coppice/runtime/process/isolated.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/queue/topic.hpp>
 #include <coppice/supervision/children.hpp>

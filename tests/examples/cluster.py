@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -47,6 +48,11 @@ def free_ports(count: int) -> list[int]:
     script = Path(__file__).resolve().parents[2] / "examples/tickets/ports.sh"
     loop = f'. "$0"; for _ in $(seq {count}); do free_port; echo $port; done'
     return [int(port) for port in subprocess.check_output(["bash", "-c", loop, script]).split()]
+
+
+def shows(text: str, *patterns: str) -> None:
+    for pattern in patterns:
+        require(re.search(pattern, text), f"'{pattern}' is missing in:\n{text}")
 
 
 def request(port: int, method: str, path: str, body: str | None = None) -> tuple[int, str]:

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from cluster import DEADLINE, eventually, request, require, run_scenarios
+from cluster import DEADLINE, eventually, request, require, run_scenarios, shows
 from launched import Launched
 
 BUILD = Path(sys.argv[1]).resolve()
@@ -18,11 +18,6 @@ FRAME = r"misbehave.* at \S*crashing.cpp:\d+"
 
 def post(cluster: Launched, path: str, node: int = 0) -> str:
     return "%d %s" % request(cluster.door + node, "POST", path, "{}")
-
-
-def shows(text: str, *patterns: str) -> None:
-    for pattern in patterns:
-        require(re.search(pattern, text), f"'{pattern}' is missing in:\n{text}")
 
 
 def reports(cluster: Launched, count: int) -> Any:

@@ -3,7 +3,7 @@
 
 import {actionButtons} from './actions.js';
 import {h} from './dom.js';
-import {count, duration} from './format.js';
+import {bytes, count, duration} from './format.js';
 import {badge, button, card, code, empty, facts, name, note} from './widgets.js';
 
 function kill(node, {path, supervisor}) {
@@ -46,6 +46,8 @@ export function actorDetails(cluster, node, actor, close) {
           ['Restarts', count(actor.restarts)],
           ['Mailbox', count(actor.waiting)],
           ['Handled', count(actor.handled)],
+          'pid' in actor && ['Process', String(actor.pid)],
+          'pid' in actor && ['Memory', bytes(actor.memory_bytes)],
           actor.state === 'running' && ['Uptime', duration(actor.up_ms)],
           'next_attempt_ms' in actor && ['Next start in', duration(actor.next_attempt_ms)],
         ]),

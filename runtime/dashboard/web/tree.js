@@ -5,7 +5,7 @@ import {actorDetails} from './actor.js';
 import {nodeUrl} from './api.js';
 import {servingNode} from './cluster.js';
 import {h} from './dom.js';
-import {plural} from './format.js';
+import {bytes, plural} from './format.js';
 import {icon} from './icons.js';
 import {poll} from './poll.js';
 import {currentRoute, setParams} from './route.js';
@@ -135,6 +135,7 @@ function grid(tree, lines) {
           h('span.twisty', actor.supervisor && icon('chevron')),
           ui.name(line.label),
           h('span.muted.kind', actor.kind.replace(/^coppice::(detail::)?/, '')),
+          'pid' in actor && h('span.muted.kind', `pid ${actor.pid}, ${bytes(actor.memory_bytes)}`),
         ),
       ),
       h('td', ui.badge(actor.state)),

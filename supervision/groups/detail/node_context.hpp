@@ -22,6 +22,7 @@ namespace coppice::detail {
 class clock_monitor;
 class durable_registry;
 class mode_registry;
+class process_registry;
 class queue_registry;
 
 /// Lets two nodes find out that their builds have the fields of an event in different places.
@@ -73,6 +74,7 @@ class node_context final : public core::extension {
   std::shared_ptr<queue_registry> queues;
   std::shared_ptr<mode_registry> modes;
   std::shared_ptr<clock_monitor> clocks;
+  std::shared_ptr<process_registry> processes;
 };
 
 node_context& create_context(core& home);

@@ -43,6 +43,19 @@ class worker : public actor<job> {
   done on(const job& j) { return misbehave(j.fault), done{}; }
 };
 
+class delegate : public actor<job> {
+ public:
+  explicit delegate(ref<job> workers) : workers_(std::move(workers)) {}
+  task<result<done>> on(const job& j) {
+    misbehave(j.fault);
+    auto asked = ask(workers_, job{j.id, "none"}, std::chrono::seconds{10});
+    co_return co_await asked;
+  }
+
+ private:
+  ref<job> workers_;
+};
+
 /// As a program with its own crash logger or garbage collector does.
 void install_own_handler(std::string_view kind) {
   if (kind == "exits") std::signal(SIGSEGV, [](int) { std::_Exit(42); });
@@ -60,6 +73,8 @@ int main(int argc, char** argv) {
   std::string handler;
   service.option("--door", listener.address, "where the API listens");
   service.option("--own-handler", handler, "exits, resets or recovers");
+  bool has_processes = false;
+  service.flag("--processes", has_processes, "adds an isolated group and an external program");
   for (int i = 1; i < argc; ++i) install_own_handler(argv[i]);
   return service.run(argc, argv, [&](children& top) {
     const auto workers = top.keyed<worker>("workers");
@@ -67,6 +82,15 @@ int main(int argc, char** argv) {
     api.post<job>("/keyed/{id}/{fault}", workers);
     api.post<job>("/pool/{id}/{fault}", top.replicas<worker>({.id = "pool"}));
     api.post<job>("/queue/{id}/{fault}", top.queue<job>("jobs", workers));
+    if (has_processes) {
+      const auto isolated =
+          top.isolated<delegate>({.id = "isolated", .max_in_flight = 1}, {}, workers);
+      api.post<job>("/isolated/{id}/{fault}", isolated);
+      api.post<job>("/isolated-queue/{id}/{fault}",
+                    top.queue<job>({.id = "risky", .retry = {.max_attempts = 2}}, isolated));
+      top.external({.id = "helper", .backoff = {}},
+                   {.command = {"sh", "-c", "sleep 600 & exec sleep 601"}});
+    }
     top.add<http::listener>({.id = "door", .backoff = {}}, listener,
                             top.add<http::router>("api", api));
   });

@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/process/replica_host_private.hpp>
+
+#include <coppice/actors/detail/attempt.hpp>
+#include <coppice/actors/detail/deadline.hpp>
+#include <coppice/runtime/process/process_registry_private.hpp>
+
+#include <algorithm>
+
+namespace coppice::detail {
+
+replica_host::replica_host(setup shared, std::uint64_t build)
+    : process_owner(shared->spec.child.shutdown),
+      shared_(std::move(shared)),
+      build_(build),
+      input_(refs_,
+             [this](const frames::head& head, reader& body) { return on_frame(head, body); }) {
+  alarm_.owner = this;
+  alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };
+}
+
+replica_host::~replica_host() { settle_messages(); }
+
+actor_type replica_host::type_for(const actor_type& own) {
+  actor_type t = describe<replica_host>();
+  t.name = own.name;
+  t.events = own.events;
+  t.is_interleaved = own.is_interleaved;
+  t.dispatch = [](void* object, node* x, cell&) {
+    return static_cast<replica_host*>(object)->forward(x);
+  };
+  t.process = &process_registry::usage_of;
+  return t;
+}
+
+int replica_host::launch() {
+  const frames::start start{cell_->parent()->path(), std::string{cell_->id()}, incarnation(),
+                            shared_->spec.child.own_thread};
+  frame_bytes first = refs_.commit(make_frame(start, &refs_, shared_->write_arguments)).value();
+  replica_settings settings{build_, shared_->of.index, cell_->home().pending_asks, 0,
+                            shared_->limits};
+  while (log_level{settings.log_level} < log_level::off &&
+         !listens(*cell_, log_level{settings.log_level}))
+    ++settings.log_level;
+  const auto on_bytes = [this](std::span<const std::byte> bytes) {
+    if (!input_.add(bytes)) abort_process("it has sent damaged data to the node");
+    update_input();
+  };
+  const replica_link::callbacks to{on_bytes, [this](const process_exit& end) { on_exit(end); }};
+  link_ = cell_->home().has_virtual_time() ? simulate_replica(*cell_, shared_->of, to)
+                                           : spawn_replica(*cell_, settings, to);
+  link_->send(std::move(first));
+  return link_->pid();
+}
+
+void replica_host::request_exit(const exit_reason& why) {
+  is_stop_requested_ = true;
+  const bool runs_delivery =
+      std::any_of(in_flight_.begin(), in_flight_.end(), [](const auto& each) {
+        const node& x = *each.second.envelope;
+        return x.type->kind == node_kind::request && attempt_of(static_cast<const request&>(x));
+      });
+  // The node has already waited for its deliveries.
+  if (runs_delivery && cell_->home().attempts.has_expired()) return killed();
+  link_->send(*make_frame(frames::end{why.what(), links_of(why.why())}));
+}
+
+// ---- to the process -----------------------------------------------------------------------------
+
+dispatch_result replica_host::forward(node* x) {
+  if (!x->type->counted() || !cell_->accepts(*x->type->event)) return dispatch_result::unknown;
+  const std::uint32_t event = shared_->of.events.index_of(x->type->event);
+  const wire_type* const codec = shared_->of.events.entries[event].codec;
+  auto bytes = refs_.commit(
+      make_frame(frames::message{last_id_ + 1, x->type->kind, event, current_packed_context()},
+                 &refs_, [x, codec](writer& to) { codec->encode(x, to); }));
+  cell_->detach_in_hand();
+  if (!bytes) {
+    refuse_message(*cell_, x, bytes.error());
+    return dispatch_result::kept;
+  }
+  in_flight_.emplace(++last_id_, sent_message{x, codec});
+  turns_.open(last_id_, cell_->now());
+  link_->send(std::move(*bytes));
+  update_input();
+  return dispatch_result::kept;
+}
+
+/// The alarm also tells a shrinking pool that this replica is busy.
+void replica_host::update_input() {
+  constexpr std::size_t max_open_turns = 1'000;
+  constexpr tick check_interval_ms = 20;
+  const bool is_ending = reason_ || !violation_.empty();
+  cell_->listen(is_ending || turns_.size() >= max_open_turns ? listening::to_none
+                : turns_.size() > 0                          ? listening::to_interleaved
+                                                             : listening::to_all);
+  if (is_ending) return;
+  if (in_flight_.empty()) alarm_.forget();
+  else if (!alarm_.previous) cell_->expect(alarm_, cell_->deadline_in(check_interval_ms));
+}
+
+// ---- from the process ---------------------------------------------------------------------------
+
+bool replica_host::on_frame(const frames::head& head, reader& body) {
+  return std::visit(
+      [&]<class Frame>(const Frame& each) {
+        if constexpr (std::is_same_v<Frame, frames::start>) return false;
+        else if constexpr (requires(telemetry_receiver& to) { to.take(each); })
+          return telemetry_.take(each);
+        else return take(each, body);
+      },
+      head);
+}
+
+bool replica_host::take(const frames::ready&, reader&) {
+  if (!enforce_memory_limit()) on_ready();
+  return true;
+}
+
+bool replica_host::take(const frames::end& end, reader&) {
+  if (end.kind > exit_reason::last_kind) return false;
+  has_actor_ended_ = true;
+  enforce_memory_limit();
+  kill_process(exit_reason{end.kind, chain_of(end.causes)});
+  return true;
+}
+
+bool replica_host::take(const frames::outcome& head, reader& body) {
+  const auto found = in_flight_.find(head.id);
+  if (found == in_flight_.end()) return false;
+  if (has_turn_exceeded_memory()) return true;
+  const auto [x, codec] = found->second;
+  if (x->type->kind == node_kind::event) refuse_message(*cell_, x, error{head.code});
+  else if (!apply_outcome(head, body, static_cast<request*>(x), codec)) return false;
+  in_flight_.erase(found);
+  turns_.close(head.id);
+  return true;
+}
+
+bool replica_host::take(const frames::turn_end& end, reader&) {
+  const auto found = in_flight_.find(end.id);
+  if (found == in_flight_.end() || has_turn_exceeded_memory()) return true;
+  turns_.close(end.id);
+  if (found->second.envelope->type->kind != node_kind::event) return true;  // it has a reply slot
+  destroy(found->second.envelope);
+  in_flight_.erase(found);
+  return true;
+}
+
+bool replica_host::take(const frames::release& dropped, reader&) {
+  return refs_.release(dropped.handle, dropped.times);
+}
+
+bool replica_host::take(const frames::over_limit& noticed, reader&) {
+  if (noticed.is_stalled) abort_for_time();
+  else enforce_memory_limit();
+  return true;
+}
+
+bool replica_host::take(const frames::message& head, reader& body) {
+  const std::vector<event_table::entry>& events = shared_->of.events.entries;
+  cell* const target = refs_.find(head.target);
+  if (!target) return false;
+  if (head.kind == node_kind::credit) {
+    ask_for_process(head, *target, new credit_node, nullptr);
+    return true;
+  }
+  if (head.event >= events.size()) return false;
+  const wire_type* const codec = events[head.event].codec;
+  const trace_scope scope{span_from(cell_->home(), head.trace)};
+  if (head.kind == node_kind::event) {
+    node* const x = codec->decode_event(body);
+    if (x) target->send(x);
+    return x != nullptr;
+  }
+  request* const x = codec->decode_request ? codec->decode_request(body) : nullptr;
+  if (x) ask_for_process(head, *target, x, codec);
+  return x != nullptr;
+}
+
+void replica_host::ask_for_process(const frames::message& head, cell& target, request* x,
+                                   const wire_type* codec) {
+  on_answer(*x, [this, own = incarnation_ref{*cell_}, id = head.id, codec](owned_request answered) {
+    own.post([this, id, codec, reply = std::move(answered)] {
+      auto bytes = refs_.commit(outcome_frame(id, *reply, codec, refs_));
+      link_->send(bytes ? std::move(*bytes) : unsent_outcome_frame(id, bytes.error()));
+    });
+  });
+  x->until = std::clamp<tick>(head.until, 1, cell_->deadline_in(longest_wait.count()));
+  x->held = head.held && codec;
+  if (x->held) x->chain = new chain_link{1, cell_ptr{cell_}, waiting_callers()};
+  if (!waits_for(target, *x)) return target.ask(x);
+  answer_failed(x, errc::cycle,
+                make_cause("a cycle of asks: " + target.path() + " waits for this answer", path()));
+}
+
+/// The callers that wait for the handler in the process, if that handler is known.
+chain_link* replica_host::waiting_callers() const {
+  if (in_flight_.size() != 1 || turns_.size() != 1 || link_->status().begun != last_id_)
+    return nullptr;
+  const node& x = *in_flight_.begin()->second.envelope;
+  if (x.type->kind != node_kind::request) return nullptr;
+  const auto& asked = static_cast<const request&>(x);
+  if (!asked.held) return nullptr;
+  if (asked.asker()) return chain_behind(asked);
+  if (asked.chain) ++asked.chain->references;
+  return asked.chain;
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,5 @@
+#!/bin/bash
+# SPDX-License-Identifier: BSD-3-Clause
+# Child processes of real nodes. Usage: processes_test.sh BUILD_DIRECTORY [SCENARIO]
+ulimit -c 0
+exec python3 -B -u "$(dirname "$0")/processes.py" "$@"
