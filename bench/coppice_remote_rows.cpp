@@ -10,10 +10,13 @@
 #include "coppice_outbox_rows.hpp"
 #include "coppice_overload_rows.hpp"
 #include "coppice_pool_rows.hpp"
+#include "coppice_process_rows.hpp"
 #include "coppice_reminder_rows.hpp"
 #include "coppice_state_rows.hpp"
 #include "coppice_trouble_rows.hpp"
 #include "peers/bare_sockets.hpp"
+
+#include <coppice/runtime/process/isolated.hpp>
 
 #include <algorithm>
 #include <charconv>
@@ -366,11 +369,15 @@ constexpr row<std::chrono::seconds> rows[] = {
     {"overload_http", &overload_http},
     {"overload_cpu", &overload_cpu},
     {"pool_growth", &pool_growth},
+    {"isolated_ask", &isolated_ask},
+    {"isolated_restart", &isolated_restart},
+    {"isolated_poison", &isolated_poison},
 };
 
 }  // namespace
 
 int main(int argc, char** argv) {
+  coppice::run_if_isolated();
   const std::string_view what = argc > 1 ? argv[1] : "";
   if (what == "--list") {
     list_rows(rows);

@@ -94,6 +94,8 @@ constexpr target targets[] = {
     {"overload_critical", {}, {}, 0.9},
     {"overload_http", {}, {}, 0.9},
     {"overload_cpu", {}, {}, 0.9},
+    {"isolated_ask", {}, 1.0, 1 / 3.0},
+    {"isolated_poison", {}, {}, 0.8},
 };
 
 // Limits for our own figures that the driver itself knows of; the other guards bring theirs.
@@ -117,6 +119,11 @@ constexpr std::pair<std::string_view, double> own_limits[] = {
     {"overload_critical_failed", 1},
     {"pool_growth", 600},
     {"pool_growth_cpu", 2.25},
+    {"isolated_restart_p99", 100},
+    {"isolated_restart_descriptors", 0},
+    {"isolated_restart_memory", 1},
+    {"isolated_restart_zombies", 0},
+    {"isolated_poison_failed", 0},
     {"compile_actor_hpp", 1},
 };
 

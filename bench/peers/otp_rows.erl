@@ -20,6 +20,7 @@ rows() ->
      {"start", fun start/0},
      {"stop", fun stop/0},
      {"restart_1000", fun restart_1000/0},
+     {"isolated_ask", fun isolated_ask/0},
      {"one_for_all", fun one_for_all/0} | otp_remote_rows:rows()].
 
 main() ->
@@ -285,3 +286,14 @@ start_dynamic() -> supervisor:start_link(?MODULE, dynamic).
 handle_call(Number, _, State) -> {reply, Number, State}.
 
 handle_cast(crash, _) -> exit(boom).
+
+%% A port program that echoes each packet. No gen_server is in front of it.
+isolated_ask() ->
+    Port = open_port({spawn_executable, os:find_executable("cat")}, [{packet, 2}, binary]),
+    Times = lists:sort([port_round_trip(Port) || _ <- lists:seq(1, 20000)]),
+    report("isolated_ask", lists:nth(10000, Times) / 1000, "us").
+
+port_round_trip(Port) ->
+    Start = erlang:monotonic_time(nanosecond),
+    port_command(Port, <<0:64>>),
+    receive {Port, {data, _}} -> erlang:monotonic_time(nanosecond) - Start end.
