@@ -14,8 +14,10 @@ running_message before_move(const node& x) {
 
 std::optional<error> refusal_on_arrival(const cell& receiver, running_message& x) {
   const auto screens_itself = receiver.type().screens_itself;
-  if (screens_itself && screens_itself(x.event)) return std::nullopt;
-  return receiver.home().screen->refusal_of(receiver, x);
+  if (!screens_itself || !screens_itself(x.event))
+    return receiver.home().screen->refusal_of(receiver, x);
+  x.known_hash = x.hash();  // for the turn's continuations
+  return std::nullopt;
 }
 
 void refuse_screened(const cell& receiver, node* x, const error& why) noexcept {

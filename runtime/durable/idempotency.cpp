@@ -237,8 +237,9 @@ std::optional<error> idempotent_turn::late_refusal() const {
   const cell& here = persister_.here();
   running_message message = here.current_message();
   const bool is_asked = message.envelope->type->kind == node_kind::request;
-  if (const tick until = is_asked ? static_cast<const request*>(message.envelope)->until : 0;
-      until != 0 && until < here.now())
+  // The deadline of a delivery is only that for its start.
+  if (const auto* const asked = is_asked ? static_cast<const request*>(message.envelope) : nullptr;
+      asked && !attempt_of(*asked) && asked->until < here.now())
     return error{errc::timeout, "the request has expired while it waited for the store",
                  here.path()};
   if (!here.home().is_screening) return std::nullopt;
