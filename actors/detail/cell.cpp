@@ -331,9 +331,8 @@ node* cell::event_behind(node* arrival) noexcept {
     const std::chrono::duration<double> waited = home().time() - timed->at;
     home()
         .metrics
-        .own(metric_kind::histogram, "coppice_waiting_seconds",
-             "Time that events waited in the mailbox by actor class, sampled.",
-             {{"class", type_->name}})
+        .of_class("coppice_waiting_seconds",
+                  "Time that events waited in the mailbox by actor class, sampled.", type_->name)
         .observe(waited.count());
   }
   node* const x = next_event();
@@ -488,11 +487,11 @@ void cell::dispatch(node* x) {
 void cell::time_turn(traced_node& x) {
   if (!x.trace) x.trace = home().traces->stopwatch();
   if (x.trace->begun) return;  // it is handled again
-  x.trace->turn_times = &home().metrics.own(
-      metric_kind::histogram, "coppice_turn_seconds",
+  x.trace->turn_times = &home().metrics.of_class(
+      "coppice_turn_seconds",
       "Time from the start of a handler to its reply, with awaits and the commit, by actor class, "
       "sampled.",
-      {{"class", type_->name}});
+      type_->name);
 }
 
 /// Groups, guards and proxies pass messages on, and deal with their spans themselves.

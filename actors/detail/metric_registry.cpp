@@ -174,6 +174,17 @@ metric_series& metric_registry::own(metric_kind kind, std::string_view name, std
   return *series;
 }
 
+metric_series& metric_registry::of_class(const char* name, std::string_view help,
+                                         std::string_view actor_class) {
+  std::unique_lock lock{mutex_};
+  metric_series*& known = by_class_[{name, actor_class.data()}];
+  if (known) return *known;
+  lock.unlock();
+  metric_series& made = own(metric_kind::histogram, name, help, {{"class", actor_class}});
+  lock.lock();
+  return *(known = &made);
+}
+
 std::optional<double> metric_registry::value(std::string_view name,
                                              metric_label_list labels) const {
   const bool sum = name.ends_with("_sum"), count = name.ends_with("_count");

@@ -89,6 +89,10 @@ class metric_registry {
   metric_series& own(metric_kind kind, std::string_view name, std::string_view help,
                      metric_label_list labels);
 
+  /// An own histogram with the label `class`. It is found by the addresses of both names, so they
+  /// must be constants.
+  metric_series& of_class(const char* name, std::string_view help, std::string_view actor_class);
+
   /// The value that Prometheus would show for this name; for a histogram, the name ends in `_count`
   /// or `_sum`.
   std::optional<double> value(std::string_view name, metric_label_list labels) const;
@@ -106,6 +110,7 @@ class metric_registry {
 
   mutable std::mutex mutex_;
   std::map<std::string, family, std::less<>> families_;
+  std::map<std::pair<const void*, const void*>, metric_series*> by_class_;
   std::size_t count_ = 0;
   std::atomic<std::uint64_t> left_out_{0};
 };

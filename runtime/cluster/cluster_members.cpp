@@ -74,6 +74,16 @@ std::vector<member> cluster_shell::members() const {
   return all;
 }
 
+bool cluster_shell::is_connected_to(const cluster_shell& other) const {
+  for (const auto& p : peers_) {
+    if (p->entry.name != other.options_.node) continue;
+    const std::lock_guard lock{p->guard};
+    return p->seen.what == opinion::up && p->seen.incarnation == other.incarnation_ &&
+           p->session->buffered().has_value();
+  }
+  return &other == this;
+}
+
 traffic cluster_shell::traffic() const {
   const wire::exchange_counts c = actors_->counts();
   coppice::traffic t;

@@ -118,6 +118,8 @@ class cluster_shell final : public wire::link_events {
   const node_incarnation& incarnation() const noexcept { return incarnation_; }
   std::string listens_at() const { return carrier_ ? carrier_->listens_at() : std::string{}; }
   std::vector<member> members() const;
+  /// Whether it has a session with the node, and regards this incarnation of it as up.
+  bool is_connected_to(const cluster_shell& other) const;
   coppice::traffic traffic() const;
   void follow(const ref<member_changed>& who);
   /// Fault injection: discards everything from the peer for `time`, as if the network dropped it.

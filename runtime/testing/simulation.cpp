@@ -586,20 +586,15 @@ std::size_t simulation::links(std::size_t a, std::size_t b) const {
 }
 
 bool simulation::all_up() {
-  std::vector<std::vector<member>> views;
-  for (std::size_t i = 0; i < size(); ++i) {
-    const auto& n = impl_->nodes[i];
+  const auto nodes = std::span{impl_->nodes}.first(size());
+  for (const auto& n : nodes)
     if (n->running() ? n->stalled() : !impl_->options.optional.contains(n->name())) return false;
-    views.push_back(n->running() ? n->cluster().members() : std::vector<member>{});
-  }
-  for (std::size_t judge = 0; judge < size(); ++judge)
-    for (std::size_t of = 0; of < size(); ++of) {
-      if (views[judge].empty() || views[of].empty()) continue;
-      const member& seen = views[judge][of];
-      if (seen.opinion != opinion::up || seen.incarnation != views[of][of].incarnation ||
-          (judge != of && !seen.session))
+  for (const auto& judge : nodes)
+    for (const auto& other : nodes)
+      if (judge->running() && other->running() &&
+          !cluster_shell_access::of(judge->cluster())
+               .is_connected_to(cluster_shell_access::of(other->cluster())))
         return false;
-    }
   return true;
 }
 
