@@ -263,6 +263,15 @@ class children {
     return detail::isolated_builder<T>::add(*this, group, limits, std::forward<As>(arguments)...);
   }
 
+  template <class T, class First, class... As>
+    requires(!std::convertible_to<First, detail::isolation_options>)
+  typename T::address isolated(const detail::group_options&, First&&, As&&...) {
+    static_assert(std::is_void_v<First>,
+                  "coppice: the limits come before an isolated actor's arguments: write `{}` for "
+                  "the defaults");
+    return {};
+  }
+
   /// Adds a child that runs another program. See runtime/process/external.hpp.
   template <std::same_as<detail::external_options> Options = detail::external_options>
   ref<> external(const detail::child_options& child, const Options& to_run) {

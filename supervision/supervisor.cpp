@@ -256,10 +256,12 @@ void supervisor::child_report(detail::control_node& r) {
       // A supervisor handles the calls of everybody who looks at it: that says nothing of its work.
       // And an actor that has many events in hand has begun them, which counts as handled.
       const detail::actor_type& type = r.from->type();
-      const bool counts = mind_->spec(r.index).backoff != no_backoff && !type.child_report &&
-                          (!type.is_interleaved || type.process);
+      const bool counts =
+          mind_->spec(r.index).backoff != no_backoff && !type.child_report && !type.is_interleaved;
       mind_->ended(r.index, r.incarnation, std::move(r.reason), now(), actions_,
-                   counts ? r.from->handled() : 0);
+                   type.served ? type.served(*r.from)
+                   : counts    ? r.from->handled()
+                               : 0);
       break;
     }
   }

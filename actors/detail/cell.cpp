@@ -218,9 +218,9 @@ std::uint32_t cell::limit() const noexcept {
 /// In a burst the first event waits for the shortest time. So further ones are timed, each with
 /// several times as many before it.
 lane::outcome cell::push_at_gate(node* x) noexcept {
-  if (type_->proxy && type_->proxy->redirect) {
+  if (type_->redirect) {
     take_off(weight_of(*x));
-    type_->proxy->redirect(*this, x);
+    type_->redirect(*this, x);
     return lane::outcome::put;
   }
   if (is_shedding()) return push_or_shed(x);
@@ -497,7 +497,7 @@ void cell::time_turn(traced_node& x) {
 /// Groups, guards and proxies pass messages on, and deal with their spans themselves.
 [[gnu::noinline]] void cell::call_traced_handler(traced_node* x) {
   const bool handles = !type_->forwards && !type_->proxy;
-  if (handles && !type_->is_isolated) begin_span(x->trace, *this);
+  if (handles) begin_span(x->trace, *this);
   const trace_scope scope{handles && x->trace->has_context() ? x->trace.get() : nullptr};
   call_handler(x);
 }

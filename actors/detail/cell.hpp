@@ -31,6 +31,7 @@ struct arrival_node;
 struct core;
 struct extras;
 struct mailbox_shedding;
+struct timer_key;
 struct turn;
 struct waiting;
 struct control_node;
@@ -57,8 +58,6 @@ struct proxy_type {
   std::string (*path)(const void* factory);
   /// `watch`, `unwatch`, `link`, `unlink` and `signal`, which are meant for the other actor.
   void (*control)(void* object, control_node& c);
-  /// Takes each message on its sender's thread, if the cell's capacity is 0. Null: none does.
-  void (*redirect)(const cell& here, node* x) = nullptr;
 };
 
 struct process_usage {
@@ -91,7 +90,13 @@ struct actor_type {
   /// Whether the actor asks the `message_screen` itself, right before the handler. Null: never.
   bool (*screens_itself)(const event_type* event) noexcept;
   process_usage (*process)(const cell& here);  ///< any thread; null: the actor owns no process
-  bool is_isolated;  ///< another cell represents it, and records its spans, crashes and losses
+  /// The messages that count as work for a backoff. Null: all that were handled.
+  std::uint64_t (*served)(const cell& here);
+  /// Takes each counted message on its sender's thread, if the cell's capacity is 0. May be null.
+  void (*redirect)(const cell& here, node* x);
+  /// Takes each timer that fires, instead of the mailbox. May be null.
+  void (*redirect_timer)(const cell& here, timer_key key, const event_type* event);
+  bool is_isolated;  ///< another cell represents it, and reports its crashes
 };
 
 /// One constant per actor class and constructor signature: how an incarnation is made, afresh
@@ -344,6 +349,7 @@ class cell {
   cell_state state() const noexcept { return state_.load(std::memory_order_relaxed); }
   std::uint32_t index() const noexcept { return index_.load(std::memory_order_relaxed); }
   overflow policy() const noexcept { return policy_; }
+  std::uint32_t shutdown_ms() const noexcept { return shutdown_ms_; }
   core& home() const noexcept { return *home_; }
 
   // ---- the thread that runs the cell ----------------------------------------------------------
@@ -394,6 +400,10 @@ class cell {
   void note_continuation() noexcept { continues_asks_ = continues_asks_ || turn_; }
   void await_room(cell* to, waiting& w, std::int64_t ms);
   request* detach_in_hand() noexcept;
+  /// For a dispatch that unwraps its envelope, and then owns both.
+  void replace_in_hand(node* x) noexcept { in_hand_ = x; }
+  /// The event of a timer that has fired. Null: it was cancelled.
+  node* take_timer(timer_key key);
 
   timer_key arm_timer(std::string_view name, std::int64_t ms, std::int64_t period, node* event,
                       node* (*copy)(const node*));

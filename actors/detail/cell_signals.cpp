@@ -195,6 +195,8 @@ timer_key cell::arm_timer(std::string_view name, std::int64_t ms, std::int64_t p
   return key;
 }
 
+node* cell::take_timer(timer_key key) { return more().timers.deliver(key); }
+
 bool cell::cancel_timer(timer_key key) noexcept { return extras_ && extras_->timers.cancel(key); }
 
 bool cell::cancel_timer(std::string_view name) noexcept {

@@ -403,6 +403,10 @@ void cell::on_wake(tick at) {
       return;
     }
     while (const auto key = e.timers.pop(at)) {
+      if (type_->redirect_timer) {
+        type_->redirect_timer(*this, *key, e.timers.event_of(*key));
+        continue;
+      }
       if (!lane_.empty()) append(lane_.take());  // a fired timer waits behind what is there
       append(new timer_node{*key});
     }

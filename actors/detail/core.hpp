@@ -204,7 +204,7 @@ struct core {
   }
   /// The same for a message whose span has to show it.
   void dead(dead_letter_reason why, const node& message, const cell* to) noexcept {
-    if (to && to->type().is_isolated && why != dead_letter_reason::overflow) return;
+    if (to && to->type().is_isolated && why == dead_letter_reason::crashed) return;
     if (trace_span* const span = span_of(message)) span->fail(name(why), nullptr, to);
     dead(why, message.type->event, to);
   }

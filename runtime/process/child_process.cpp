@@ -45,14 +45,14 @@ child_process::child_process(cell& owner, const std::string& file, const externa
     const unique_fd output = open(output_, io), errors = open(errors_, io);
     std::vector<int> descriptors = extra;
     descriptors.insert(descriptors.begin(), {input.get(), output.get(), errors.get()});
-    child_ = spawn_process(file, how, descriptors);
+    child_.emplace(file, how, descriptors);
   }
   try {
     pidfd_ = std::make_shared<watched_fd>(
-        io, checked_fd(::syscall(SYS_pidfd_open, child_.pid, 0), "pidfd_open"));
+        io, checked_fd(::syscall(SYS_pidfd_open, child_->pid(), 0), "pidfd_open"));
   } catch (...) {
     kill_group();
-    ::waitpid(child_.pid, nullptr, 0);
+    ::waitpid(child_->pid(), nullptr, 0);
     throw;
   }
   pidfd_->when_readable([this, self = self_] { self.post([this] { reap(); }); });
@@ -64,14 +64,14 @@ child_process::~child_process() {
 
 void child_process::terminate_group() const noexcept {
   if (has_exited_) return;
-  ::kill(-child_.pid, SIGTERM);
-  ::kill(-child_.pid, SIGCONT);
+  ::kill(-child_->pid(), SIGTERM);
+  ::kill(-child_->pid(), SIGCONT);
 }
 
 bool child_process::has_group_members() const noexcept {
   // A node that is process 1 inherits orphans.
-  while (::waitpid(-child_.pid, nullptr, WNOHANG) > 0) continue;
-  return ::kill(-child_.pid, 0) == 0;
+  while (::waitpid(-child_->pid(), nullptr, WNOHANG) > 0) continue;
+  return ::kill(-child_->pid(), 0) == 0;
 }
 
 /// Returns the child's end.

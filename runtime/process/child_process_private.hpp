@@ -35,9 +35,9 @@ class child_process {
   ~child_process();
 
   /// 0: it has exited.
-  int pid() const noexcept { return has_exited_ ? 0 : child_.pid; }
+  int pid() const noexcept { return has_exited_ ? 0 : child_->pid(); }
   void terminate_group() const noexcept;
-  void kill_group() noexcept { child_.lifeline.write.reset(); }
+  void kill_group() const noexcept { child_->kill_group(); }
   /// After the exit: whether other members of the group are left.
   bool has_group_members() const noexcept;
 
@@ -59,7 +59,7 @@ class child_process {
   const incarnation_ref self_;
   const callbacks to_;
   stream output_, errors_;
-  spawned_process child_;
+  std::optional<spawned_process> child_;
   std::shared_ptr<watched_fd> pidfd_;
   bool has_exited_ = false;
 };

@@ -19,7 +19,7 @@ cell_ptr exported_refs::read(reader& from) {
 }
 
 result<frame_bytes> exported_refs::commit(result<frame_bytes> written) {
-  if (all_.size() > max_refs)
+  if (all_.size() > max_refs && !uncommitted_.empty())
     written =
         error{errc::limit, "an isolated replica can hold at most 1,000,000 refs", replica_.path()};
   for (const std::uint64_t handle : std::exchange(uncommitted_, {}))

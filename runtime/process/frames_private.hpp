@@ -32,6 +32,7 @@ struct start {
   std::string group{}, id{};
   std::uint32_t incarnation = 0;
   bool own_thread = false;
+  std::uint32_t shutdown_ms = 0;
 };
 struct ready {};
 /// From the node, a request to stop. From the process, the actor's end.
@@ -39,15 +40,16 @@ struct end {
   exit_reason::kind kind{};
   std::vector<cause_link> causes{};
 };
-/// Followed by the event, unless it is a credit.
+/// Followed by the event, unless it is a credit or a timer.
 struct message {
   std::uint64_t id = 0;
   node_kind kind{};
   std::uint32_t event = 0;  ///< in the `event_table`
   std::string trace{};
-  // Only from the process:
-  std::uint64_t target = 0;
   tick until = 0;
+  timer_key timer{};
+ // Only from the process:
+  std::uint64_t target = 0;
   bool held = false;
 };
 /// Followed by the reply, if there is one.
@@ -57,9 +59,10 @@ struct outcome {
   request_stage stage{};
   std::vector<cause_link> causes{};
 };
-/// A handler has ended without a reply.
+/// A handler has returned or suspended without a reply.
 struct turn_end {
   std::uint64_t id = 0;
+  bool is_suspended = false;
 };
 /// The process has dropped a ref that it had received so many times.
 struct release {

@@ -47,6 +47,7 @@ const isolated_class& register_isolated(isolated_class described) {
   class_registry& classes = class_registry::get();
   if (classes.is_in_replica && classes.all.empty())
     replica_entry = [] { run_replica(class_registry::get().all, class_registry::get().build); };
+  described.build = classes.build;
   described.index = static_cast<std::uint32_t>(classes.all.size());
   described.in_node = replica_host::type_for(*described.own);
   described.in_process = replica_guest::type_for(*described.own);
@@ -64,11 +65,11 @@ cell* isolated_group::add_to(children& to, const actor_type& group_type) && {
   in_node.child.own_thread = false;
   const auto make = [shared = std::make_shared<const isolated_group>(std::move(*this))] {
     const auto made_by =
-        std::make_shared<factory<replica_host, replica_host::setup, std::uint64_t>>();
-    made_by->arguments = {shared, class_registry::get().build};
+        std::make_shared<factory<replica_host, replica_host::setup, replica_host::history>>();
+    made_by->arguments = {shared, std::make_shared<replica_host::work_record>()};
     return child_maker{
         &shared->of.in_node,
-        {&factory_type_of<replica_host, replica_host::setup, std::uint64_t>, made_by.get()},
+        {&factory_type_of<replica_host, replica_host::setup, replica_host::history>, made_by.get()},
         made_by};
   };
   const auto build = [in_node, count = to.copies_here(in_node), make](children& replicas) {

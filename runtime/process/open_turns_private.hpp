@@ -10,14 +10,14 @@
 
 namespace coppice::detail {
 
-/// The messages whose handlers a replica's process has yet to finish, and how long they take. Time
-/// behind other handlers, such as a timer's, does not count while those keep ending. Pure.
+/// The handlers that a replica's process has yet to finish, and how long they take. One that has
+/// not begun counts only the time in which the process gives no sign of life. Pure.
 class open_turns {
  public:
   /// See `replica_status`.
   struct progress {
     std::uint64_t begun = 0;
-    tick begun_at = 0, any_begun_at = 0;
+    tick begun_at = 0, alive_at = 0;
   };
 
   void open(std::uint64_t id, tick now) { all_.push_back({id, now}); }
@@ -26,13 +26,22 @@ class open_turns {
   }
   std::size_t size() const noexcept { return all_.size(); }
 
+  /// 0: there are none or several.
+  std::uint64_t only() const noexcept { return all_.size() == 1 ? all_.front().id : 0; }
+
+  /// Leaves out time in which the node was paused, as the process may have been too.
+  void skip(tick paused) {
+    for (entry& e : all_) e.since += paused;
+  }
+
   tick longest(const progress& seen, tick now) {
-    constexpr tick max_clock_lag = 1'000;  // a later time is damaged
+    constexpr tick max_lag = 1'000;  // of a sign of life; a time further ahead is damaged
     tick earliest = now;
     for (entry& e : all_) {
-      const tick at = e.id > seen.begun ? seen.any_begun_at : seen.begun_at;
-      if (e.id >= seen.begun && at <= now + max_clock_lag) e.since = std::max(e.since, at);
-      earliest = std::min(earliest, e.since);
+      const bool waits = e.id > seen.begun;
+      const tick at = waits ? seen.alive_at : seen.begun_at;
+      if (e.id >= seen.begun && at <= now + max_lag) e.since = std::max(e.since, at);
+      earliest = std::min(earliest, e.since + (waits ? max_lag : 0));
     }
     return now - earliest;
   }

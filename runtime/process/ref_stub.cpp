@@ -30,12 +30,13 @@ void refuse_relation(void*, control_node& c) {
 }
 
 constexpr proxy_type stub_rules{[](const void* made_by) { return target_in(made_by).path; },
-                                &refuse_relation, &redirect_to_node};
+                                &refuse_relation};
 
 constexpr actor_type stub_type = [] {
   actor_type t = describe<ref_stub>();
   t.name = "proxy";
   t.proxy = &stub_rules;
+  t.redirect = &redirect_to_node;
   t.dispatch = [](void*, node* credit, cell& here) {
     here.detach_in_hand();
     redirect_to_node(here, credit);

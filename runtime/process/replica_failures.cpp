@@ -33,7 +33,9 @@ cause_ptr with_stack(const replica_status& status, cause_ptr because) {
 
 tick replica_host::longest_turn() {
   const replica_status& seen = link_->status();
-  return turns_.longest({seen.begun, seen.begun_at, seen.any_begun_at}, cell_->now());
+  const tick now = cell_->now();
+  return turns_.longest({seen.begun, seen.begun_at, link_->pid() == 0 ? now : seen.alive_at.load()},
+                        now);
 }
 
 /// True: the process has exceeded it.
@@ -58,11 +60,13 @@ void replica_host::abort_for_time() {
 }
 
 void replica_host::on_alarm() {
-  constexpr tick stall_ms = 100;
+  constexpr tick stall_ms = 100, pause_ms = 250;
   if (reason_ || !violation_.empty()) return link_->kill();
-  link_->poll();  // the node itself may have been paused
+  if (const tick late = cell_->now() - alarm_.until; late > pause_ms) turns_.skip(late);
+  link_->poll();
   const tick longest = longest_turn(), limit = shared_->limits.handler_limit.count();
-  if (limit > 0 && longest > limit) abort_for_time();
+  const tick for_stopping = link_->status().is_stopping != 0 ? cell_->shutdown_ms() : 0;
+  if (limit > 0 && longest > limit + for_stopping) abort_for_time();
   if (longest > stall_ms && link_->status().stalled_thread != 0) cell_->note_stall(false);
   enforce_memory_limit();
   update_input();
@@ -92,7 +96,7 @@ void replica_host::on_exit(const process_exit& end) {
         crash_reason("its process " + (violation_.empty() ? end.how : "was killed: " + violation_),
                      with_stack(link_->status(), end.error_output));
   const auto last = in_flight_.find(link_->status().begun);
-  on_end(*reason_, last == in_flight_.end() ? nullptr : last->second.envelope->type->event);
+  on_end(*reason_, last == in_flight_.end() ? thrown_in_ : last->second.envelope->type->event);
 }
 
 /// A message can also kill a process before its handler, by its size for example. So the first one
@@ -111,7 +115,9 @@ void replica_host::settle_messages() {
   for (auto at = in_flight_.rbegin(); at != in_flight_.rend(); ++at) {
     node* const x = at->second.envelope;
     auto* const asked = x->type->kind == node_kind::request ? static_cast<request*>(x) : nullptr;
-    if (!may_have_begun(at->first)) {
+    if (!x->type->counted()) {
+      destroy(x); // a timer
+    } else if (!may_have_begun(at->first)) {
       x->next = nullptr;
       cell_->handle_again(x);
       if (asked) asked->stage = request_stage::waiting;

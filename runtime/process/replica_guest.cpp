@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/process/replica_guest_private.hpp>
 
-#include <coppice/actors/detail/deadline.hpp>
 #include <coppice/runtime/process/ref_stub_private.hpp>
 
 #include <unistd.h>
@@ -41,10 +40,29 @@ replica_guest::replica_guest(core& home, const isolated_class& of, replica_statu
 actor_type replica_guest::type_for(const actor_type& own) {
   actor_type t = own;
   t.dispatch = [](void* object, node* x, cell& here) {
-    return guest_of(here).dispatch(object, x, here);
+    if (!ticket::is(*x)) return dispatch_result::unknown;
+    guest_of(here).dispatch(object, *static_cast<ticket*>(x), here);
+    return dispatch_result::kept;
   };
+  t.redirect = [](const cell& here, node* x) { guest_of(here).forward(here, own_handle, x); };
+  t.redirect_timer = [](const cell& here, timer_key key, const event_type* event) {
+    const replica_guest& own = guest_of(here);
+    own.send(frames::message{
+        .kind = node_kind::timer, .event = own.class_.events.index_of(event), .timer = key});
+  };
+  if (own.stopping)
+    t.stopping = [](void* object, cell& here, const exit_reason& why) {
+      guest_of(here).status_.is_stopping = 1;
+      guest_of(here).class_.own->stopping(object, here, why);
+    };
   t.is_isolated = true;
   return t;
+}
+
+/// The node has the deadline of the start.
+bool replica_guest::exceeds(tick running, tick handler_limit) const noexcept {
+  return has_started_ && handler_limit > 0 && running > handler_limit &&
+         (actor_->state() != cell_state::stopping || running > shutdown_ms_);
 }
 
 void replica_guest::close() {
@@ -106,11 +124,13 @@ bool replica_guest::on_frame(const frames::head& head, reader& body) {
 }
 
 bool replica_guest::start(const frames::start& head, reader& body) {
+  shutdown_ms_ = head.shutdown_ms;
   class_.read_factory(body, [&](factory_ref made_by) {
     const cell_ptr parent = make_stub(home_, {shared_from_this(), own_handle, head.group});
     actor_ =
         make_cell(home_, class_.in_process, made_by, head.id,
-                  {.capacity = lane::max_capacity, .own_thread = head.own_thread}, parent.get(), 0);
+                  {.capacity = 0, .own_thread = head.own_thread, .shutdown_ms = head.shutdown_ms},
+                  parent.get(), 0);
     actor_->count_from(head.incarnation);
     actor_->start(false);
   });
@@ -118,30 +138,18 @@ bool replica_guest::start(const frames::start& head, reader& body) {
 }
 
 bool replica_guest::deliver(const frames::message& head, reader& body) {
-  const wire_type* const codec = class_.events.entries[head.event].codec;
-  const bool is_asked = head.kind == node_kind::request;
+  const event_table::entry& type = class_.events.entries[head.event];
+  auto next = std::make_unique<ticket>(type.event, head.timer);
+  next->id = head.id;
   const trace_scope scope{span_from(home_, head.trace)};
-  node* const x = is_asked ? codec->decode_request(body) : codec->decode_event(body);
-  if (!x) return false;
-  {
-    const std::lock_guard lock{mutex_};
-    ids_[x] = head.id;
+  if (head.kind == node_kind::event) next->message.reset(type.codec->decode_event(body));
+  if (request* const asked =
+          head.kind == node_kind::request ? type.codec->decode_request(body) : nullptr) {
+    asked->until = head.until;
+    next->message.reset(asked);
   }
-  if (is_asked) {
-    auto& asked = *static_cast<request*>(x);
-    asked.until = actor_->deadline_in(longest_wait.count());  // for the node it has begun
-    on_answer(asked, [own = shared_from_this(), codec](const owned_request& answered) {
-      const std::uint64_t id = own->forget(answered.get());
-      const auto bytes = outcome_frame(id, *answered, codec, *own);
-      if (bytes) own->to_node_(*bytes);
-      else own->to_node_(unsent_outcome_frame(id, bytes.error()));
-    });
-    actor_->ask(&asked);
-  } else if (actor_->push(x) != lane::outcome::put) {
-    send(frames::outcome{forget(x), errc::overloaded});
-    destroy(x);
-  }
-  return true;
+  if (body.ok()) ticket::push(std::move(next), *actor_);
+  return body.ok();
 }
 
 bool replica_guest::take_outcome(const frames::outcome& head, reader& body) {
@@ -156,41 +164,46 @@ bool replica_guest::take_outcome(const frames::outcome& head, reader& body) {
 
 // ---- the actor's turns --------------------------------------------------------------------------
 
-std::uint64_t replica_guest::id_of(const node* x) {
-  const std::lock_guard lock{mutex_};
-  const auto found = ids_.find(x);
-  return found == ids_.end() ? 0 : found->second;
-}
-
-std::uint64_t replica_guest::forget(const node* x) {
-  const std::lock_guard lock{mutex_};
-  return ids_.extract(x).mapped();
-}
-
-dispatch_result replica_guest::dispatch(void* object, node* x, cell& here) {
-  const std::uint64_t id = id_of(x);
-  const bool is_one_way = x->type->kind == node_kind::event;
-  if (id != 0 && is_one_way) forget(x);  // the handler may free the address
-  status_.any_begun_at = here.now();
-  if (id > status_.begun) {
-    status_.begun_at = here.now();
-    status_.begun_check = replica_status::check_sum - id;
-    status_.begun = id;
+void replica_guest::dispatch(void* object, ticket& given, cell& here) {
+  last_ticket_.reset(&given);
+  here.detach_in_hand();
+  const std::uint64_t id = given.id;
+  node* const x = given.message ? given.message.release() : here.take_timer(given.timer);
+  if (!x) return send(frames::turn_end{id});
+  if (x->type->kind == node_kind::request) {
+    auto* const asked = static_cast<request*>(x);
+    on_answer(*asked, [own = shared_from_this(), id](const owned_request& answered) {
+      const auto bytes = outcome_frame(id, *answered, own->codec_of(*answered), *own);
+      if (bytes) own->to_node_(*bytes);
+      else own->to_node_(unsent_outcome_frame(id, bytes.error()));
+      own->last_answered_ = id;
+    });
+    if (asked->until != 0 && asked->until <= here.now())
+      return refuse_message(here, x,
+                            {errc::expired, "its deadline had passed in the mailbox", here.path()});
+    asked->stage = request_stage::begun;
   }
+  status_.begun_at = here.now();
+  status_.begun_check = replica_status::check_sum - id;
+  status_.begun = id;
   const handler_scope running{status_};
+  const trace_scope scope{span_of(*x)};  // the node records the span
+  here.replace_in_hand(x);
   const dispatch_result outcome = class_.own->dispatch(object, x, here);
-  if (id == 0 || here.state() != cell_state::running) return outcome;
   turn* const unfinished = here.turn_of(x);
-  if (!unfinished && (is_one_way || id_of(x) == id)) send(frames::turn_end{id});
-  if (unfinished && is_one_way) {
-    const std::lock_guard lock{mutex_};
-    ids_[x] = id;
-    unfinished->finish = [](turn& t) {
-      replica_guest& own = guest_of(*t.here);
-      own.send(frames::turn_end{own.forget(t.envelope)});
-    };
-  }
-  return outcome;
+  if (outcome != dispatch_result::kept) destroy(here.detach_in_hand());
+  if (here.state() == cell_state::running) after_first_slice(id, unfinished);
+}
+
+void replica_guest::after_first_slice(std::uint64_t id, turn* unfinished) {
+  if (unfinished ? class_.own->is_interleaved != nullptr : last_answered_ != id)
+    send(frames::turn_end{id, unfinished != nullptr});
+  if (!unfinished || unfinished->envelope->type->kind == node_kind::request) return;
+  one_way_turns_[unfinished] = id;
+  unfinished->finish = [](turn& t) {
+    replica_guest& own = guest_of(*t.here);
+    own.send(frames::turn_end{own.one_way_turns_.extract(&t).mapped()});
+  };
 }
 
 // ---- to the node --------------------------------------------------------------------------------
@@ -228,8 +241,8 @@ void replica_guest::forward(const cell& stub, std::uint64_t target, node* x) {
 }
 
 void replica_guest::on_report(const control_node& report) {
-  is_running_ = report.report == report_kind::started;
-  if (is_running_) return send(frames::ready{});
+  has_started_ = true;
+  if (report.report == report_kind::started) return send(frames::ready{});
   before_end_();
   send(frames::end{report.reason.what(), links_of(report.reason.why())});
 }

@@ -4,17 +4,18 @@
 #include <coppice/runtime/process/detail/isolated_class.hpp>
 #include <coppice/runtime/process/frames_private.hpp>
 #include <coppice/runtime/process/replica_status_private.hpp>
+#include <coppice/runtime/process/ticket_private.hpp>
 
 #include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
-#include <unordered_map>
 
 namespace coppice::detail {
 
 /// The actor of an isolated replica with the stubs of its refs, in the replica's process. What the
-/// actor sends is written before `send` returns, so a later crash cannot lose it.
+/// actor sends is written before `send` returns, so a later crash cannot lose it. Even its timers
+/// and its messages to itself pass through the node's mailbox.
 class replica_guest final : public std::enable_shared_from_this<replica_guest>, private ref_port {
  public:
   /// `to_node` is called from any thread. `before_end` runs before the node learns of the end.
@@ -26,7 +27,8 @@ class replica_guest final : public std::enable_shared_from_this<replica_guest>, 
   bool receive(std::span<const std::byte> bytes) { return input_.add(bytes); }
   /// Any thread.
   void release_unused_refs();
-  bool is_running() const noexcept { return is_running_; }
+  /// Any thread: whether a slice of this length is too long.
+  bool exceeds(tick running, tick handler_limit) const noexcept;
   /// Ends all cells, where no process exit does.
   void close();
 
@@ -46,10 +48,8 @@ class replica_guest final : public std::enable_shared_from_this<replica_guest>, 
   bool start(const frames::start& head, reader& body);
   bool deliver(const frames::message& head, reader& body);
   bool take_outcome(const frames::outcome& head, reader& body);
-  dispatch_result dispatch(void* object, node* x, cell& here);
-  /// 0: the node has not sent `x`, or it has been answered.
-  std::uint64_t id_of(const node* x);
-  std::uint64_t forget(const node* x);
+  void dispatch(void* object, ticket& given, cell& here);
+  void after_first_slice(std::uint64_t id, turn* unfinished);
   const wire_type* codec_of(const node& x) const;
   void send(const frames::head& head) const { to_node_(*make_frame(head)); }
 
@@ -60,13 +60,16 @@ class replica_guest final : public std::enable_shared_from_this<replica_guest>, 
   const std::function<void()> before_end_;
   frame_reader input_;
   cell_ptr actor_;
-  std::atomic<std::uint64_t> last_ask_{0};
-  std::atomic<bool> is_running_{false};
+  tick shutdown_ms_ = 0;
+  std::atomic<std::uint64_t> last_ask_{0}, last_answered_{0};
+  std::atomic<bool> has_started_{false};
+  // Only for the actor's thread:
+  std::unique_ptr<ticket> last_ticket_;  ///< the cell reads it after a throw
+  std::map<const turn*, std::uint64_t> one_way_turns_;
 
   std::mutex mutex_;  ///< protects the members below
   std::map<std::uint64_t, imported_ref> refs_;
   std::size_t refs_in_use_ = 0;  ///< after the last release
-  std::unordered_map<const node*, std::uint64_t> ids_;
   std::map<std::uint64_t, owned_request> asks_;
 };
 

@@ -4,15 +4,16 @@
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/runtime/process/process_registry_private.hpp>
+#include <coppice/runtime/process/ticket_private.hpp>
 
 #include <algorithm>
 
 namespace coppice::detail {
 
-replica_host::replica_host(setup shared, std::uint64_t build)
+replica_host::replica_host(setup shared, history work)
     : process_owner(shared->spec.child.shutdown),
       shared_(std::move(shared)),
-      build_(build),
+      work_(std::move(work)),
       input_(refs_,
              [this](const frames::head& head, reader& body) { return on_frame(head, body); }) {
   alarm_.owner = this;
@@ -30,14 +31,20 @@ actor_type replica_host::type_for(const actor_type& own) {
     return static_cast<replica_host*>(object)->forward(x);
   };
   t.process = &process_registry::usage_of;
+  t.served = [](const cell& here) {
+    return std::get<history>(
+               static_cast<const factory<replica_host, setup, history>*>(here.arguments())
+                   ->arguments)
+        ->served.load();
+  };
   return t;
 }
 
 int replica_host::launch() {
   const frames::start start{cell_->parent()->path(), std::string{cell_->id()}, incarnation(),
-                            shared_->spec.child.own_thread};
+                            shared_->spec.child.own_thread, cell_->shutdown_ms()};
   frame_bytes first = refs_.commit(make_frame(start, &refs_, shared_->write_arguments)).value();
-  replica_settings settings{build_, shared_->of.index, cell_->home().pending_asks, 0,
+  replica_settings settings{shared_->of.build, shared_->of.index, cell_->home().pending_asks, 0,
                             shared_->limits};
   while (log_level{settings.log_level} < log_level::off &&
          !listens(*cell_, log_level{settings.log_level}))
@@ -68,12 +75,17 @@ void replica_host::request_exit(const exit_reason& why) {
 // ---- to the process -----------------------------------------------------------------------------
 
 dispatch_result replica_host::forward(node* x) {
-  if (!x->type->counted() || !cell_->accepts(*x->type->event)) return dispatch_result::unknown;
-  const std::uint32_t event = shared_->of.events.index_of(x->type->event);
-  const wire_type* const codec = shared_->of.events.entries[event].codec;
-  auto bytes = refs_.commit(
-      make_frame(frames::message{last_id_ + 1, x->type->kind, event, current_packed_context()},
-                 &refs_, [x, codec](writer& to) { codec->encode(x, to); }));
+  if (!cell_->accepts(*x->type->event)) return dispatch_result::unknown;
+  frames::message head{last_id_ + 1, x->type->kind, shared_->of.events.index_of(x->type->event),
+                       current_packed_context()};
+  if (ticket::is(*x)) head.timer = static_cast<ticket*>(x)->timer;
+  else note_work(x);
+  if (head.kind == node_kind::request && !attempt_of(*static_cast<request*>(x)))
+    head.until = static_cast<request*>(x)->until;
+  const wire_type* const codec = shared_->of.events.entries[head.event].codec;
+  auto bytes = refs_.commit(make_frame(head, &refs_, [x, codec](writer& to) {
+    if (x->type->counted()) codec->encode(x, to);
+  }));
   cell_->detach_in_hand();
   if (!bytes) {
     refuse_message(*cell_, x, bytes.error());
@@ -81,9 +93,18 @@ dispatch_result replica_host::forward(node* x) {
   }
   in_flight_.emplace(++last_id_, sent_message{x, codec});
   turns_.open(last_id_, cell_->now());
+  is_in_first_slice_ = true;
   link_->send(std::move(*bytes));
   update_input();
   return dispatch_result::kept;
+}
+
+void replica_host::note_work(const node* x) {
+  if (work_->from_start.erase(x) == 0) {
+    ++work_->served;
+    has_served_ = true;
+  }
+  if (cell_->depth() == 0) work_->from_start.clear();  // the others were dropped
 }
 
 /// The alarm also tells a shrinking pool that this replica is busy.
@@ -91,11 +112,12 @@ void replica_host::update_input() {
   constexpr std::size_t max_open_turns = 1'000;
   constexpr tick check_interval_ms = 20;
   const bool is_ending = reason_ || !violation_.empty();
-  cell_->listen(is_ending || turns_.size() >= max_open_turns ? listening::to_none
-                : turns_.size() > 0                          ? listening::to_interleaved
-                                                             : listening::to_all);
+  cell_->listen(is_ending || is_in_first_slice_ || turns_.size() >= max_open_turns
+                    ? listening::to_none
+                : turns_.size() > 0 ? listening::to_interleaved
+                                    : listening::to_all);
   if (is_ending) return;
-  if (in_flight_.empty()) alarm_.forget();
+  if (in_flight_.empty() && cell_->now() >= asking_until_) alarm_.forget();
   else if (!alarm_.previous) cell_->expect(alarm_, cell_->deadline_in(check_interval_ms));
 }
 
@@ -130,8 +152,11 @@ bool replica_host::take(const frames::outcome& head, reader& body) {
   if (found == in_flight_.end()) return false;
   if (has_turn_exceeded_memory()) return true;
   const auto [x, codec] = found->second;
-  if (x->type->kind == node_kind::event) refuse_message(*cell_, x, error{head.code});
-  else if (!apply_outcome(head, body, static_cast<request*>(x), codec)) return false;
+  thrown_in_ = head.code == errc::crashed ? x->type->event : nullptr;
+  if (x->type->kind != node_kind::request ||
+      !apply_outcome(head, body, static_cast<request*>(x), codec))
+    return false;
+  if (head.id == last_id_) is_in_first_slice_ = false;
   in_flight_.erase(found);
   turns_.close(head.id);
   return true;
@@ -140,8 +165,10 @@ bool replica_host::take(const frames::outcome& head, reader& body) {
 bool replica_host::take(const frames::turn_end& end, reader&) {
   const auto found = in_flight_.find(end.id);
   if (found == in_flight_.end() || has_turn_exceeded_memory()) return true;
+  if (end.id == last_id_) is_in_first_slice_ = false;
+  if (end.is_suspended) return true;
   turns_.close(end.id);
-  if (found->second.envelope->type->kind != node_kind::event) return true;  // it has a reply slot
+  if (found->second.envelope->type->kind == node_kind::request) return true;  // it has a reply slot
   destroy(found->second.envelope);
   in_flight_.erase(found);
   return true;
@@ -166,27 +193,38 @@ bool replica_host::take(const frames::message& head, reader& body) {
     return true;
   }
   if (head.event >= events.size()) return false;
+  if (head.kind == node_kind::timer) {
+    ticket::push(std::make_unique<ticket>(events[head.event].event, head.timer), *cell_);
+    return true;
+  }
   const wire_type* const codec = events[head.event].codec;
   const trace_scope scope{span_from(cell_->home(), head.trace)};
-  if (head.kind == node_kind::event) {
-    node* const x = codec->decode_event(body);
-    if (x) target->send(x);
-    return x != nullptr;
-  }
-  request* const x = codec->decode_request ? codec->decode_request(body) : nullptr;
-  if (x) ask_for_process(head, *target, x, codec);
-  return x != nullptr;
+  const bool is_asked = head.kind == node_kind::request && codec->decode_request;
+  node* const x = is_asked ? codec->decode_request(body) : codec->decode_event(body);
+  if (!x) return false;
+  if (target == cell_ && !has_served_) work_->from_start.insert(x);
+  if (is_asked) ask_for_process(head, *target, static_cast<request*>(x), codec);
+  else target->send(x);
+  return true;
+}
+
+void replica_host::reply_to_process(std::uint64_t id, const request& answered,
+                                    const wire_type* codec) {
+  constexpr tick continuation_ms = 100;  // in which the actor may ask again
+  auto bytes = refs_.commit(outcome_frame(id, answered, codec, refs_));
+  link_->send(bytes ? std::move(*bytes) : unsent_outcome_frame(id, bytes.error()));
+  if (--open_asks_ == 0) asking_until_ = cell_->deadline_in(continuation_ms);
 }
 
 void replica_host::ask_for_process(const frames::message& head, cell& target, request* x,
                                    const wire_type* codec) {
   on_answer(*x, [this, own = incarnation_ref{*cell_}, id = head.id, codec](owned_request answered) {
-    own.post([this, id, codec, reply = std::move(answered)] {
-      auto bytes = refs_.commit(outcome_frame(id, *reply, codec, refs_));
-      link_->send(bytes ? std::move(*bytes) : unsent_outcome_frame(id, bytes.error()));
-    });
+    own.post(
+        [this, id, codec, reply = std::move(answered)] { reply_to_process(id, *reply, codec); });
   });
   x->until = std::clamp<tick>(head.until, 1, cell_->deadline_in(longest_wait.count()));
+  ++open_asks_;
+  asking_until_ = std::max(asking_until_, x->until);
   x->held = head.held && codec;
   if (x->held) x->chain = new chain_link{1, cell_ptr{cell_}, waiting_callers()};
   if (!waits_for(target, *x)) return target.ask(x);
@@ -196,9 +234,8 @@ void replica_host::ask_for_process(const frames::message& head, cell& target, re
 
 /// The callers that wait for the handler in the process, if that handler is known.
 chain_link* replica_host::waiting_callers() const {
-  if (in_flight_.size() != 1 || turns_.size() != 1 || link_->status().begun != last_id_)
-    return nullptr;
-  const node& x = *in_flight_.begin()->second.envelope;
+  if (turns_.only() == 0 || link_->status().begun < turns_.only()) return nullptr;
+  const node& x = *in_flight_.at(turns_.only()).envelope;
   if (x.type->kind != node_kind::request) return nullptr;
   const auto& asked = static_cast<const request&>(x);
   if (!asked.held) return nullptr;

@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 
 namespace coppice::detail {
 
@@ -19,7 +20,15 @@ class replica_host final : public process_owner {
  public:
   using setup = std::shared_ptr<const isolated_group>;
 
-  replica_host(setup shared, std::uint64_t build);
+  /// Outlives the incarnations. A replica that crashes on work that its own start has caused must
+  /// back off.
+  struct work_record {
+    std::atomic<std::uint64_t> served{0};  ///< all other messages
+    std::set<const node*> from_start{};  ///< in the mailbox
+  };
+  using history = std::shared_ptr<work_record>;
+
+  replica_host(setup shared, history work);
   ~replica_host() override;
   static actor_type type_for(const actor_type& own);
 
@@ -37,6 +46,7 @@ class replica_host final : public process_owner {
   void kill_process(const exit_reason& why) override;
 
   dispatch_result forward(node* x);
+  void note_work(const node* x);
   void update_input();
 
   // Each returns false for a frame that makes no sense.
@@ -50,6 +60,7 @@ class replica_host final : public process_owner {
   bool take(const frames::over_limit& noticed, reader&);
   void ask_for_process(const frames::message& head, cell& target, request* x,
                        const wire_type* codec);
+  void reply_to_process(std::uint64_t id, const request& answered, const wire_type* codec);
   chain_link* waiting_callers() const;
 
   // Limits and the end of the process: replica_failures.cpp.
@@ -64,13 +75,18 @@ class replica_host final : public process_owner {
   void settle_messages();
 
   const setup shared_;
-  const std::uint64_t build_;
+  const history work_;
+  bool has_served_ = false;
   exported_refs refs_{*cell_};
   frame_reader input_;
   telemetry_receiver telemetry_{*cell_};
   std::unique_ptr<replica_link> link_;
   std::map<std::uint64_t, sent_message> in_flight_;
   std::uint64_t last_id_ = 0;
+  bool is_in_first_slice_ = false;  ///< the last message's handler has yet to return or suspend
+  std::size_t open_asks_ = 0;  ///< of the process
+  tick asking_until_ = 0;
+  const event_type* thrown_in_ = nullptr;
   open_turns turns_;
   alarm alarm_;
   std::string violation_;  ///< why the node has aborted the process

@@ -12,6 +12,7 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <pthread.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -25,6 +26,16 @@
 namespace coppice::detail {
 
 namespace {
+
+/// Null in a forked child.
+constinit replica_status* shared_status = nullptr;
+
+/// A handler's forked child must not speak for the replica.
+void leave_node_after_fork() {
+  if (void* const place = std::exchange(shared_status, nullptr))
+    (void)::mmap(place, sizeof(replica_status), PROT_READ | PROT_WRITE,
+                 MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0);
+}
 
 void save_report(replica_status& to, std::string_view report) noexcept {
   to.report_size = static_cast<std::uint32_t>(report.copy(to.report.data(), to.report.size()));
@@ -84,6 +95,8 @@ class replica_process {
 
   /// Blocks while the node is behind, which slows the actor down.
   void write(std::span<const std::byte> bytes) {
+    if (!shared_status)
+      fail_replica("a forked child has returned to its actor: end it with `_exit`");
     const std::lock_guard lock{writing_};
     while (!bytes.empty()) {
       const ssize_t size = ::send(replica_socket, bytes.data(), bytes.size(), MSG_NOSIGNAL);
@@ -99,8 +112,13 @@ class replica_process {
     const auto [handler_limit, memory_bytes] = settings_.limits;
     const std::vector<stalled_handler> stalled = stalled_handlers(home_);
     status_.stalled_thread = stalled.empty() ? 0 : stalled.front().thread;
-    if (!stalled.empty() && guest_->is_running() && handler_limit.count() > 0 &&
-        stalled.front().what.running > handler_limit)
+    constexpr tick pause_ms = 350;
+    const tick now = home_.clock.read();
+    if (now - std::exchange(checked_at_, now) > pause_ms) resumed_at_ = now;
+    status_.alive_at = now;
+    if (!stalled.empty() &&
+        guest_->exceeds(std::min(stalled.front().what.running.count(), now - resumed_at_),
+                        handler_limit.count()))
       write(*make_frame(frames::over_limit{true}));
     if (memory_bytes > 0 && memory_of(::getpid(), "VmHWM:") > memory_bytes)
       write(*make_frame(frames::over_limit{false}));
@@ -114,6 +132,7 @@ class replica_process {
   replica_status& status_;
   const replica_settings settings_;
   std::mutex writing_, counting_;
+  tick checked_at_ = 0, resumed_at_ = 0;  ///< a pause of the whole process is no handler's fault
   const std::function<void(const frame_bytes&)> writer_ = [this](const frame_bytes& bytes) {
     write(bytes);
   };
@@ -158,6 +177,8 @@ void run_replica(const std::deque<isolated_class>& classes, std::uint64_t build)
   if (status.settings.class_index >= classes.size())
     fail_replica(
         "the isolated class is unknown: link it into the program, and create the node in `main`");
+  shared_status = &status;
+  ::pthread_atfork(nullptr, nullptr, &leave_node_after_fork);
   ::prctl(PR_SET_NAME, "coppice-replica");
   write_unsynced("/proc/self/oom_score_adj", "1000");  // the kernel must spare the node
   // A service manager signals all processes, but the node needs its replicas to finish their work.

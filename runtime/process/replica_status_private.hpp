@@ -26,9 +26,10 @@ struct replica_status {
   std::atomic<std::uint64_t> begun{0};  ///< the highest id of a message whose handler has begun
   std::atomic<std::uint64_t> begun_check{check_sum};  ///< `check_sum - begun`
   std::atomic<tick> begun_at{0};
-  std::atomic<tick> any_begun_at{0};  ///< the same for any handler, such as a timer's
+  std::atomic<tick> alive_at{0};  ///< when the process last looked for stalled handlers
   /// The thread that is in a handler's first slice, and one that has stalled in any slice; or 0.
   std::atomic<int> handler_thread{0}, stalled_thread{0};
+  std::atomic<int> is_stopping{0};  ///< the actor's `shutdown` applies from then on
   std::atomic<std::uint32_t> report_size{0};
   std::array<char, 4'096> report{};  ///< a crash file
 };

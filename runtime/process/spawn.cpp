@@ -2,6 +2,7 @@
 #include <coppice/runtime/process/spawn_private.hpp>
 
 #include <fcntl.h>
+#include <pthread.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -10,6 +11,8 @@
 #include <cerrno>
 #include <csignal>
 #include <fstream>
+#include <mutex>
+#include <set>
 #include <system_error>
 #include <vector>
 
@@ -29,6 +32,24 @@ bool is_inherited(std::string_view entry, const std::vector<std::string>& replac
          std::none_of(replacements.begin(), replacements.end(), has_its_name);
 }
 
+/// A child that the program forks must close these, or the groups would outlive this process.
+struct open_lifelines {
+  static open_lifelines& get() {
+    static open_lifelines& one = *new open_lifelines;
+    return one;
+  }
+  open_lifelines() {
+    ::pthread_atfork([] { get().mutex.lock(); }, [] { get().mutex.unlock(); }, &close_all);
+  }
+  static void close_all() {
+    for (const int end : std::exchange(get().ends, {})) ::close(end);
+    get().mutex.unlock();
+  }
+
+  std::mutex mutex;
+  std::set<int> ends;
+};
+
 /// Everything that the child needs, because it must not allocate.
 struct exec_plan {
   const char *file, *directory;
@@ -44,7 +65,7 @@ void execute(exec_plan& plan) noexcept {
   if (group < 0) return;
   for (const int end : plan.lifeline)
     if (::fcntl(end, F_SETOWN, -group) != 0 || ::fcntl(end, F_SETSIG, SIGKILL) != 0 ||
-        ::fcntl(end, F_SETFL, O_ASYNC) != 0)
+        ::fcntl(end, F_SETFL, O_ASYNC | O_NONBLOCK) != 0)
       return;
   const int count = static_cast<int>(plan.descriptors.size());
   for (int& each : plan.descriptors)
@@ -83,12 +104,11 @@ pipe_ends::pipe_ends() {
   write.reset(ends[1]);
 }
 
-spawned_process spawn_process(const std::string& file, const external_options& how,
-                              std::span<const int> descriptors) {
-  spawned_process child;
+spawned_process::spawned_process(const std::string& file, const external_options& how,
+                                 std::span<const int> descriptors) {
   exec_plan plan{file.c_str(),
                  how.directory.c_str(),
-                 {child.lifeline.read.get(), child.lifeline.write.get()},
+                 {lifeline_.read.get(), lifeline_.write.get()},
                  {descriptors.begin(), descriptors.end()}};
   for (const std::string& word : how.command)
     plan.arguments.push_back(const_cast<char*>(word.c_str()));
@@ -102,14 +122,26 @@ spawned_process spawn_process(const std::string& file, const external_options& h
   sigset_t all, before;
   sigfillset(&all);
   ::pthread_sigmask(SIG_SETMASK, &all, &before);  // no handler may run in the child
-  child.pid = fork_and_execute(plan);
-  if (child.pid > 0 && plan.failure != 0) ::waitpid(child.pid, nullptr, 0);
+  pid_ = fork_and_execute(plan);
+  if (pid_ > 0 && plan.failure != 0) ::waitpid(pid_, nullptr, 0);
   ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
-  if (plan.failure == 0) return child;
-  throw std::system_error{
-      plan.failure, std::generic_category(),
-      "cannot run '" + file +
-          (how.directory.empty() ? "'" : "' in the directory '" + how.directory + "'")};
+  if (plan.failure != 0)
+    throw std::system_error{
+        plan.failure, std::generic_category(),
+        "cannot run '" + file +
+            (how.directory.empty() ? "'" : "' in the directory '" + how.directory + "'")};
+  const std::lock_guard lock{open_lifelines::get().mutex};
+  open_lifelines::get().ends.insert(lifeline_.write.get());
+}
+
+spawned_process::~spawned_process() {
+  kill_group();
+  const std::lock_guard lock{open_lifelines::get().mutex};
+  open_lifelines::get().ends.erase(lifeline_.write.get());
+}
+
+void spawned_process::kill_group() const noexcept {
+  [[maybe_unused]] const auto written = ::write(lifeline_.write.get(), "k", 1);
 }
 
 std::uint64_t memory_of(int pid, std::string_view field) {

@@ -20,17 +20,24 @@ struct pipe_ends {
   unique_fd read, write;
 };
 
-struct spawned_process {
-  int pid = 0;  ///< also of its process group and its session
-  /// When either end is closed, the kernel sends SIGKILL to the group. That includes this process's
-  /// death, and cannot hit a later process with the same id.
-  pipe_ends lifeline;
-};
+/// A process with its own session and process group, which ends with this object or this process.
+class spawned_process {
+ public:
+  /// Runs `file` with default signal actions. Its only descriptors are `descriptors`, as 0, 1 and
+  /// so on.
+  spawned_process(const std::string& file, const external_options& how,
+                  std::span<const int> descriptors);
+  ~spawned_process();
 
-/// Runs `file` with default signal actions. Its only descriptors are `descriptors`, as 0, 1 and so
-/// on.
-spawned_process spawn_process(const std::string& file, const external_options& how,
-                              std::span<const int> descriptors);
+  int pid() const noexcept { return pid_; }
+  /// Cannot hit a later process with the same id.
+  void kill_group() const noexcept;
+
+ private:
+  int pid_ = 0;
+  /// When an end is written to or closed, the kernel sends SIGKILL to the group.
+  pipe_ends lifeline_;
+};
 
 /// A field of /proc/PID/status such as "VmRSS:", in bytes. 0: the process has ended.
 std::uint64_t memory_of(int pid, std::string_view field);

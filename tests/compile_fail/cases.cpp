@@ -627,4 +627,9 @@ void build(children& all) { all.isolated<risky>({.id = "a"}); }
 // expect: include <coppice/runtime/process/external.hpp>
 void build(children& all) { all.external({.id = "a"}, {.command = {"true"}}); }
 
+#elif CASE == 71
+// expect only: the limits come before an isolated actor's arguments
+struct risky : actor<> {};
+void build(children& all) { all.isolated<risky>({.id = "a"}, 7); }
+
 #endif

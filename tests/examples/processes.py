@@ -7,6 +7,7 @@ import shutil
 import signal
 import sys
 import tempfile
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -21,15 +22,17 @@ def post(cluster: Launched, path: str) -> str:
     return "%d %s" % request(cluster.door, "POST", path, "{}")
 
 
-def members_of(groups: list[str]) -> list[str]:
-    """The living processes of these process groups."""
-    found = []
+def processes() -> Iterator[tuple[str, str, str]]:
+    """The id, the parent and the process group of each one that is alive."""
     for stat in Path("/proc").glob("[0-9]*/stat"):
         with contextlib.suppress(OSError):
-            state, _, group = stat.read_text().rpartition(")")[2].split()[:3]
-            if group in groups and state != "Z":
-                found.append(stat.parent.name)
-    return found
+            state, parent, group = stat.read_text().rpartition(")")[2].split()[:3]
+            if state != "Z":
+                yield stat.parent.name, parent, group
+
+
+def members_of(groups: list[str]) -> list[str]:
+    return [pid for pid, _, group in processes() if group in groups]
 
 
 def open_files(pid: str | int) -> set[str]:
@@ -65,8 +68,13 @@ def killed_node() -> None:
         for pid in members_of(groups):
             require(not open_files(pid) & open_files(node), f"{pid} has inherited one of {open_files(pid)}")
             os.kill(int(pid), signal.SIGSTOP)  # so that it cannot end by itself
+        post(cluster, "/keyed/ann/fork")
+        forked = {pid for pid, parent, _ in processes() if parent == str(node)} - set(groups)
         os.kill(node, signal.SIGKILL)
-        eventually(lambda: require(not members_of(groups), "a process has outlived its node"))
+        try:
+            eventually(lambda: require(not members_of(groups), "a process has outlived its node"))
+        finally:
+            os.kill(int(forked.pop()), signal.SIGKILL)
         eventually(cluster.check_healthy)
 
 

@@ -48,6 +48,7 @@ struct commit_fault {
   if (kind == "thread") std::thread{misbehave, "segv"}.join();
   if (kind == "garbage") ::dprintf(detail::replica_socket, "garbage");
   if (kind == "close") ::close(detail::replica_socket);
+  if (kind == "fork" && ::fork() > 0) ::wait(nullptr);
   if (kind == "freeze") std::raise(SIGSTOP);
   if (kind == "deaf") std::signal(SIGABRT, SIG_IGN);
   if (kind == "peak") use_memory(std::size_t{400} << 20, true);
@@ -108,6 +109,12 @@ TEST_CASE("a process that damages its connection is replaced") {
   laboratory l;
   CHECK(l.error_of("garbage") == Contains{"damaged data"});
   CHECK(l.error_of("close") == Contains{"its process"});
+}
+
+TEST_CASE("a forked child that returns from the handler does not reply for its parent") {
+  laboratory l;
+  CHECK(l.ask(l.pool, commit_fault{"fork"})->pid == l.children_of(l.pool)[0].pid);
+  l.wait_for_log("end it with `_exit`");
 }
 
 TEST_CASE("a handler beyond its limit is ended, whatever it does") {

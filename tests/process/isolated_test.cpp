@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // An isolated group behaves like any group, with processes and in virtual time.
-#include "../trace/spans.hpp"
 #include "stage.hpp"
+#include "trace/spans.hpp"
 
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/runtime/queue/queue.hpp>
@@ -54,24 +54,31 @@ class journal : public actor<record> {
   std::string all_;
 };
 
-class worker : public actor<job, interleaved<echo>, swap_refs, ask_group, hold> {
+class worker : public actor<job, interleaved<echo>, swap_refs, ask_group, hold, record> {
  public:
   worker(std::string start, ref<record> to) : start_(std::move(start)), journal_(std::move(to)) {}
   void started() {
     if (start_ == "fails") throw std::runtime_error{"no licence"};
+    if (start_ == "poisons itself") send(self(), job{"throw"});
     if (start_ == "declines") ignore();
     if (start_ == "crashes soon") send_after(1ms, job{"throw"});
   }
   task<> stopping(const exit_reason& why) {
+    auto flushing = pause(start_ == "flushes" ? 10s : 0s);
+    co_await flushing;
     auto asked = ask(journal_, record{why.clean() ? "stopped " : ""}, 60s);
     (void)co_await asked;
   }
 
   task<result<done>> on(const job& j) {
     send(journal_, record{j.action + ' '});
+    if (j.action == "cancel") send_after("t", 1ms, job{"cancelled"});
+    if (j.action == "plan") send_after(1ms, job{"timer", 600'000}), send_every(10ms, echo{});
+    if (j.action == "continue") send(self(), job{"throw"}), send(self(), job{"continued"});
     auto waited = pause(milliseconds{j.ms});
     co_await waited;
     if (j.action == "throw") throw std::runtime_error{"on purpose"};
+    if (j.action == "cancel") cancel("t");
     if (j.action == "stop") stop();
     if (j.action == "link") link(journal_);
     if (j.action == "release") held_.at(0).answer(done{});
@@ -79,17 +86,20 @@ class worker : public actor<job, interleaved<echo>, swap_refs, ask_group, hold> 
     if (j.action == "refuse") co_return fail(failure_kind::not_found, "no such thing");
     co_return done{};
   }
-  said on(const echo& e) { return {e.text + path() + '#' + std::to_string(incarnation())}; }
+  said on(const record& r) { return {seen_ += r.text}; }
+  said on(const echo& e) { return {seen_ + e.text + path() + '#' + std::to_string(incarnation())}; }
   task<both_refs> on(const swap_refs& s) {
     auto free = room(s.mine, 60s);
-    (co_await free).value();
+    const auto has_room = co_await free;
+    has_room.value();
     auto asked = ask(s.mine, record{s.mine == journal_ ? "same " : s.mine.path()}, 60s);
     (void)co_await asked;
     co_return both_refs{s.mine, self()};
   }
   task<result<done>> on(const ask_group& a) {
     auto asked = ask(a.group, job{}, 60s);
-    co_return co_await asked;
+    auto reply = co_await asked;
+    co_return reply;
   }
   void on(hold, reply_slot<done> slot) { held_.push_back(std::move(slot)); }
 
@@ -101,7 +111,7 @@ class worker : public actor<job, interleaved<echo>, swap_refs, ask_group, hold> 
     level_.set(7);
   }
 
-  std::string start_;
+  std::string start_, seen_;
   ref<record> journal_;
   std::vector<reply_slot<done>> held_;
   metrics::counter jobs_{"jobs_total", "Jobs.", {{"kind", "ink"}}};
@@ -172,7 +182,7 @@ TEST_CASE("a stream of poison requests neither backs off nor parks the group") {
 
 TEST_CASE("a replica backs off if it cannot start, or crashes before any message") {
   const bool is_real = stage::either();
-  for (const char* start : {"fails", "crashes soon"}) {
+  for (const char* start : {"fails", "crashes soon", "poisons itself"}) {
     shop s{{.id = "pool", .child = {.backoff = {1ms, 1h, 1}}}, {}, start, is_real};
     s.wait_for([&] { return s.children_of(s.pool)[0].state == child_state::parked; });
     CHECK(has(s.children_of(s.pool)[0].last_reason, "std::runtime_error"));
@@ -203,6 +213,35 @@ TEST_CASE("reply slots and interleaved events do not wait, and a crash fails onl
 TEST_CASE("the handler limit includes awaits") {
   shop s{{.id = "pool"}, {.handler_limit = 100ms}};
   CHECK(failure(s.ask(s.pool, job{"long", 600'000})) == Contains{"`handler_limit` of 100 ms"});
+}
+
+TEST_CASE("an interleaved event overtakes only a handler that has suspended") {
+  shop s;
+  for (const char* text : {"a", "b", "c"}) s.begin(s.pool, record{text});
+  CHECK(s.ask(s.pool, echo{})->text == "abc/top/pool/1#1");
+}
+
+TEST_CASE("messages wait in the node for a timer's handler, which has the limit too") {
+  shop s{{.id = "pool"}, {.handler_limit = 1s}};
+  s.send({"plan"});
+  s.wait_for_note("timer");
+  CHECK(s.ask(s.pool, job{}));
+  CHECK(has(s.logged(), "`handler_limit`"));
+}
+
+TEST_CASE("a fired timer can be cancelled, and messages to itself survive a crash") {
+  shop s;
+  REQUIRE(s.ask(s.pool, job{"cancel", 30}));
+  s.send({"continue"});
+  s.wait_for_note("continued");
+  CHECK(s.journal_text() == "cancel continue throw continued ");
+}
+
+TEST_CASE("`stopping` has the child's `shutdown`, also after a throw") {
+  shop s{{.id = "pool", .child = {.shutdown = 30s}}, {.handler_limit = 1s}, "flushes", false};
+  s.send({"stop"});
+  CHECK(failure(s.ask(s.pool, job{"throw"})) == Contains{"on purpose"});
+  CHECK(s.journal_text() == "stop stopped throw ");
 }
 
 TEST_CASE("a stop lets the handler and `stopping` finish, up to its deadline") {

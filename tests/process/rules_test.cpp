@@ -22,9 +22,12 @@ TEST_CASE("output is split into bounded lines, and the awaited text may arrive i
 TEST_CASE("a turn's time begins with its handler, and a damaged time does not hide a hang") {
   open_turns turns;
   turns.open(5, 100);
-  CHECK(turns.longest({4, 50, 150}, 200) == 50);
+  CHECK(turns.longest({4, 50, 150}, 200) == 0);
+  CHECK(turns.longest({4, 50, 150}, 1'200) == 50);
   CHECK(turns.longest({5, 210, 290}, 300) == 90);
   CHECK(turns.longest({5, INT64_MAX, INT64_MIN}, 400) == 190);
+  turns.skip(100);
+  CHECK(turns.longest({5, 210, 290}, 500) == 190);
   turns.close(5);
   CHECK(turns.longest({}, 500) == 0);
 }

@@ -75,6 +75,7 @@ struct isolated_class {
   void (*read_factory)(reader& from, const factory_user& use) = nullptr;
   event_table events{};
   // `register_isolated` sets the rest.
+  std::uint64_t build = 0;
   std::uint32_t index = 0;
   actor_type in_node{}, in_process{};
 };

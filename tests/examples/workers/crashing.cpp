@@ -22,6 +22,8 @@ int descend(int depth) { return depth < 0 ? 0 : descend(depth + 1) + 1; }
 void misbehave(const std::string& fault) {
   if (fault == "segv") *static_cast<volatile char*>(closed_page) = 1;
   if (fault == "call") callback();
+  if (fault == "fork" && ::fork() == 0)
+    for (::setsid();;) ::pause();
   if (fault == "abort") std::abort();
   if (fault == "overflow") descend(0);
   if (fault == "terminate") std::terminate();
@@ -49,7 +51,8 @@ class delegate : public actor<job> {
   task<result<done>> on(const job& j) {
     misbehave(j.fault);
     auto asked = ask(workers_, job{j.id, "none"}, std::chrono::seconds{10});
-    co_return co_await asked;
+    auto reply = co_await asked;
+    co_return reply;
   }
 
  private:
