@@ -5,6 +5,9 @@
 Each line of the input is `FILE LINE`. Most of clang-tidy's time goes into the library headers that
 every file includes, so files are checked in batches. A batch of sources is their concatenated text
 and not a list of #includes, because several checks and compiler warnings skip included files.
+
+Sources with the same compile options and `.clang-tidy` share a batch; tests are batched by directory.
+A batch that does not compile is halved until its parts do. Findings name the original file and line.
 """
 import functools
 import json

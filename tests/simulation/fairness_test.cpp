@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Checks that work for a healthy receiver finishes within a bound while other receivers of its
-// inbox or queue are in trouble. The bound does not depend on the depth of their backlogs.
+// inbox or queue are in trouble. The bound does not depend on the depth of their backlogs: it is
+// 10 s while permits are left, and otherwise one round of attempts more.
 #include "planted_fault.hpp"
 #include "seeds.hpp"
 #include "topology/faults.hpp"

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Overload together with node and network faults. Each seed draws a receiver, its options, a guard
 // or a queue in front of it, a load of 3 to 20 times its capacity, and faults. A calm phase
-// follows.
+// follows, in which every request must succeed, pools must shrink and modes must turn off. No
+// request answered `overloaded` may have run, and durable actors and queues keep their guarantees.
+// `./dev replay SEED overload_chaos` prints the log of one run, with the number of each request.
 #include "overload_cluster.hpp"
 #include "seeds.hpp"
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Checks safety and liveness of chains that a seed generates from all parts of the runtime.
+// They have slow and failing handlers, small limits and faults. Nothing acknowledged may be lost,
+// repeated or reordered. After healing, each node must reach each key, and all backlogs must drain.
+// Odd seeds also check that each handler runs in the trace of its own message.
 //
 // To add a part, list it in topology/plan.hpp, choose it in generator.hpp, build it in stages.hpp
 // and state its guarantees in safety.hpp or outbox_safety.hpp. A new fault goes into
