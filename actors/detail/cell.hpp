@@ -394,6 +394,8 @@ class cell {
   request* prepare_ask(cell* to, request* x, waiting& w, std::int64_t ms);
   /// The event of the turn that waits, which is about to be given up; null: there is none.
   node* take_waiting_event() noexcept;
+  /// An uncounted node waits behind all others, even if the mailbox refuses messages.
+  void handle_later(node* x) noexcept;
   /// These wait ahead of all others, as if they had never been handled.
   void handle_again(node* first) noexcept;
   /// An ask goes on in a continuation, so the turn that made it does not wait for it.

@@ -271,6 +271,11 @@ void cell::refuse_cycles() noexcept {
   });
 }
 
+void cell::handle_later(node* x) noexcept {
+  if (!lane_.empty()) append(lane_.take());
+  append(x);
+}
+
 void cell::handle_again(node* first) noexcept {
   if (!first) return;
   node* last = first;
@@ -281,6 +286,11 @@ void cell::handle_again(node* first) noexcept {
     auto& r = *static_cast<request*>(x);
     r.stage = request_stage::replayed;
     if (attempt* const a = attempt_of(r)) a->enter(attempt::phase::waiting);
+  }
+  if (first == last && extras_ && extras_->interleaved.first &&
+      type_->is_interleaved(first->type->event)) {
+    first->next = std::exchange(extras_->interleaved.first, first);
+    return;
   }
   last->next = held_first_;
   if (!held_first_) held_last_ = last;

@@ -403,12 +403,8 @@ void cell::on_wake(tick at) {
       return;
     }
     while (const auto key = e.timers.pop(at)) {
-      if (type_->redirect_timer) {
-        type_->redirect_timer(*this, *key, e.timers.event_of(*key));
-        continue;
-      }
-      if (!lane_.empty()) append(lane_.take());  // a fired timer waits behind what is there
-      append(new timer_node{*key});
+      if (type_->redirect_timer) type_->redirect_timer(*this, *key, e.timers.event_of(*key));
+      else handle_later(new timer_node{*key});
     }
     e.waits.take_due(at, waiting_);
   }

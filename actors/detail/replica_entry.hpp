@@ -6,7 +6,7 @@
 namespace coppice::detail {
 
 /// Set before `main` in the process of an isolated replica. The function does not return.
-inline constinit void (*replica_entry)() = nullptr;
+inline void (*replica_entry)() = nullptr;
 
 /// Called before anything that only the node may do.
 inline void enter_replica() {

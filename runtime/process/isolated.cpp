@@ -66,7 +66,7 @@ cell* isolated_group::add_to(children& to, const actor_type& group_type) && {
   const auto make = [shared = std::make_shared<const isolated_group>(std::move(*this))] {
     const auto made_by =
         std::make_shared<factory<replica_host, replica_host::setup, replica_host::history>>();
-    made_by->arguments = {shared, std::make_shared<replica_host::work_record>()};
+    made_by->arguments = {shared, std::make_shared<work_origins>()};
     return child_maker{
         &shared->of.in_node,
         {&factory_type_of<replica_host, replica_host::setup, replica_host::history>, made_by.get()},

@@ -115,11 +115,12 @@ void replica_host::settle_messages() {
   for (auto at = in_flight_.rbegin(); at != in_flight_.rend(); ++at) {
     node* const x = at->second.envelope;
     auto* const asked = x->type->kind == node_kind::request ? static_cast<request*>(x) : nullptr;
-    if (!x->type->counted()) {
+    if (!x->type->counted() && !may_have_begun(at->first)) {
       destroy(x); // a timer
     } else if (!may_have_begun(at->first)) {
       x->next = nullptr;
       cell_->handle_again(x);
+      work_->on_returned(x, at->second.from);
       if (asked) asked->stage = request_stage::waiting;
     } else if (asked) {
       const bool is_interrupted =

@@ -139,7 +139,7 @@ bool replica_guest::start(const frames::start& head, reader& body) {
 
 bool replica_guest::deliver(const frames::message& head, reader& body) {
   const event_table::entry& type = class_.events.entries[head.event];
-  auto next = std::make_unique<ticket>(type.event, head.timer);
+  auto next = std::make_unique<ticket>(*actor_, type.event, head.timer);
   next->id = head.id;
   const trace_scope scope{span_from(home_, head.trace)};
   if (head.kind == node_kind::event) next->message.reset(type.codec->decode_event(body));
@@ -148,7 +148,7 @@ bool replica_guest::deliver(const frames::message& head, reader& body) {
     asked->until = head.until;
     next->message.reset(asked);
   }
-  if (body.ok()) ticket::push(std::move(next), *actor_);
+  if (body.ok()) actor_->send(next.release());
   return body.ok();
 }
 

@@ -35,12 +35,13 @@ actor_type replica_host::type_for(const actor_type& own) {
     return std::get<history>(
                static_cast<const factory<replica_host, setup, history>*>(here.arguments())
                    ->arguments)
-        ->served.load();
+        ->served();
   };
   return t;
 }
 
 int replica_host::launch() {
+  work_->on_own_turn(cell_->depth());
   const frames::start start{cell_->parent()->path(), std::string{cell_->id()}, incarnation(),
                             shared_->spec.child.own_thread, cell_->shutdown_ms()};
   frame_bytes first = refs_.commit(make_frame(start, &refs_, shared_->write_arguments)).value();
@@ -78,8 +79,13 @@ dispatch_result replica_host::forward(node* x) {
   if (!cell_->accepts(*x->type->event)) return dispatch_result::unknown;
   frames::message head{last_id_ + 1, x->type->kind, shared_->of.events.index_of(x->type->event),
                        current_packed_context()};
-  if (ticket::is(*x)) head.timer = static_cast<ticket*>(x)->timer;
-  else note_work(x);
+  auto from = work_origins::origin::own;
+  if (ticket::is(*x)) {
+    head.timer = static_cast<ticket*>(x)->timer;
+    work_->on_own_turn(cell_->depth());
+  } else {
+    from = work_->on_forwarded(x, cell_->depth());
+  }
   if (head.kind == node_kind::request && !attempt_of(*static_cast<request*>(x)))
     head.until = static_cast<request*>(x)->until;
   const wire_type* const codec = shared_->of.events.entries[head.event].codec;
@@ -91,20 +97,12 @@ dispatch_result replica_host::forward(node* x) {
     refuse_message(*cell_, x, bytes.error());
     return dispatch_result::kept;
   }
-  in_flight_.emplace(++last_id_, sent_message{x, codec});
+  in_flight_.emplace(++last_id_, sent_message{x, codec, from});
   turns_.open(last_id_, cell_->now());
   is_in_first_slice_ = true;
   link_->send(std::move(*bytes));
   update_input();
   return dispatch_result::kept;
-}
-
-void replica_host::note_work(const node* x) {
-  if (work_->from_start.erase(x) == 0) {
-    ++work_->served;
-    has_served_ = true;
-  }
-  if (cell_->depth() == 0) work_->from_start.clear();  // the others were dropped
 }
 
 /// The alarm also tells a shrinking pool that this replica is busy.
@@ -151,7 +149,7 @@ bool replica_host::take(const frames::outcome& head, reader& body) {
   const auto found = in_flight_.find(head.id);
   if (found == in_flight_.end()) return false;
   if (has_turn_exceeded_memory()) return true;
-  const auto [x, codec] = found->second;
+  const auto [x, codec, from] = found->second;
   thrown_in_ = head.code == errc::crashed ? x->type->event : nullptr;
   if (x->type->kind != node_kind::request ||
       !apply_outcome(head, body, static_cast<request*>(x), codec))
@@ -194,7 +192,7 @@ bool replica_host::take(const frames::message& head, reader& body) {
   }
   if (head.event >= events.size()) return false;
   if (head.kind == node_kind::timer) {
-    ticket::push(std::make_unique<ticket>(events[head.event].event, head.timer), *cell_);
+    cell_->handle_later(new ticket{*cell_, events[head.event].event, head.timer});
     return true;
   }
   const wire_type* const codec = events[head.event].codec;
@@ -202,10 +200,15 @@ bool replica_host::take(const frames::message& head, reader& body) {
   const bool is_asked = head.kind == node_kind::request && codec->decode_request;
   node* const x = is_asked ? codec->decode_request(body) : codec->decode_event(body);
   if (!x) return false;
-  if (target == cell_ && !has_served_) work_->from_start.insert(x);
   if (is_asked) ask_for_process(head, *target, static_cast<request*>(x), codec);
-  else target->send(x);
+  else send_for_process(*target, x);
   return true;
+}
+
+void replica_host::send_for_process(cell& target, node* x) {
+  if (&target == cell_ && cell_->push(x) == lane::outcome::put) work_->on_sent_to_self(x);
+  else if (x->type->kind == node_kind::event) target.send(x);
+  else target.ask(static_cast<request*>(x));
 }
 
 void replica_host::reply_to_process(std::uint64_t id, const request& answered,
@@ -227,7 +230,7 @@ void replica_host::ask_for_process(const frames::message& head, cell& target, re
   asking_until_ = std::max(asking_until_, x->until);
   x->held = head.held && codec;
   if (x->held) x->chain = new chain_link{1, cell_ptr{cell_}, waiting_callers()};
-  if (!waits_for(target, *x)) return target.ask(x);
+  if (!waits_for(target, *x)) return send_for_process(target, x);
   answer_failed(x, errc::cycle,
                 make_cause("a cycle of asks: " + target.path() + " waits for this answer", path()));
 }

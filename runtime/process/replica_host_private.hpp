@@ -6,11 +6,11 @@
 #include <coppice/runtime/process/process_owner_private.hpp>
 #include <coppice/runtime/process/replica_link_private.hpp>
 #include <coppice/runtime/process/replica_telemetry_private.hpp>
+#include <coppice/runtime/process/work_origins_private.hpp>
 
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 
 namespace coppice::detail {
 
@@ -20,13 +20,7 @@ class replica_host final : public process_owner {
  public:
   using setup = std::shared_ptr<const isolated_group>;
 
-  /// Outlives the incarnations. A replica that crashes on work that its own start has caused must
-  /// back off.
-  struct work_record {
-    std::atomic<std::uint64_t> served{0};  ///< all other messages
-    std::set<const node*> from_start{};  ///< in the mailbox
-  };
-  using history = std::shared_ptr<work_record>;
+  using history = std::shared_ptr<work_origins>;
 
   replica_host(setup shared, history work);
   ~replica_host() override;
@@ -36,6 +30,7 @@ class replica_host final : public process_owner {
   struct sent_message {
     node* envelope;
     const wire_type* codec;
+    work_origins::origin from;
   };
   struct alarm : waiting {
     replica_host* owner = nullptr;
@@ -46,7 +41,6 @@ class replica_host final : public process_owner {
   void kill_process(const exit_reason& why) override;
 
   dispatch_result forward(node* x);
-  void note_work(const node* x);
   void update_input();
 
   // Each returns false for a frame that makes no sense.
@@ -61,6 +55,7 @@ class replica_host final : public process_owner {
   void ask_for_process(const frames::message& head, cell& target, request* x,
                        const wire_type* codec);
   void reply_to_process(std::uint64_t id, const request& answered, const wire_type* codec);
+  void send_for_process(cell& target, node* x);
   chain_link* waiting_callers() const;
 
   // Limits and the end of the process: replica_failures.cpp.
@@ -76,7 +71,6 @@ class replica_host final : public process_owner {
 
   const setup shared_;
   const history work_;
-  bool has_served_ = false;
   exported_refs refs_{*cell_};
   frame_reader input_;
   telemetry_receiver telemetry_{*cell_};

@@ -8,16 +8,11 @@ namespace coppice::detail {
 /// Takes the place of a message or a fired timer in a mailbox. It needs no room there, is
 /// interleaved if its event is, and ends with the incarnation.
 struct ticket : notice, pool_allocated {
-  ticket(const event_type* event, timer_key fired) noexcept
-      : timer(fired), record_{&discard, event, node_kind::notice} {
+  ticket(const cell& of, const event_type* event, timer_key fired) noexcept
+      : notice{{}, of.incarnation()}, timer(fired), record_{&discard, event, node_kind::notice} {
     type = &record_;
   }
   static bool is(const node& x) noexcept { return x.type->destroy == &discard; }
-
-  static void push(std::unique_ptr<ticket> x, cell& to) noexcept {
-    x->incarnation = to.incarnation();
-    if (ticket* const raw = x.release(); to.push(raw) != lane::outcome::put) delete raw;
-  }
 
   const timer_key timer;
   // Only in the replica's process:

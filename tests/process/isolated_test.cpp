@@ -57,11 +57,14 @@ class journal : public actor<record> {
 class worker : public actor<job, interleaved<echo>, swap_refs, ask_group, hold, record> {
  public:
   worker(std::string start, ref<record> to) : start_(std::move(start)), journal_(std::move(to)) {}
-  void started() {
+  task<> started() {
     if (start_ == "fails") throw std::runtime_error{"no licence"};
     if (start_ == "poisons itself") send(self(), job{"throw"});
+    if (start_ == "sets a timer") send_after(0ms, job{"timer"});
     if (start_ == "declines") ignore();
     if (start_ == "crashes soon") send_after(1ms, job{"throw"});
+    auto warming_up = pause(start_ == "sets a timer" ? 20ms : 0ms);
+    co_await warming_up;
   }
   task<> stopping(const exit_reason& why) {
     auto flushing = pause(start_ == "flushes" ? 10s : 0s);
@@ -72,6 +75,7 @@ class worker : public actor<job, interleaved<echo>, swap_refs, ask_group, hold, 
 
   task<result<done>> on(const job& j) {
     send(journal_, record{j.action + ' '});
+    if (j.action == "again") send(self(), j), stop();
     if (j.action == "cancel") send_after("t", 1ms, job{"cancelled"});
     if (j.action == "plan") send_after(1ms, job{"timer", 600'000}), send_every(10ms, echo{});
     if (j.action == "continue") send(self(), job{"throw"}), send(self(), job{"continued"});
@@ -87,7 +91,11 @@ class worker : public actor<job, interleaved<echo>, swap_refs, ask_group, hold, 
     co_return done{};
   }
   said on(const record& r) { return {seen_ += r.text}; }
-  said on(const echo& e) { return {seen_ + e.text + path() + '#' + std::to_string(incarnation())}; }
+  said on(const echo& e) {
+    if (e.text.size() == 1) send(journal_, record{e.text});
+    if (e.text == "!") stop();
+    return {seen_ + e.text + path() + '#' + std::to_string(incarnation())};
+  }
   task<both_refs> on(const swap_refs& s) {
     auto free = room(s.mine, 60s);
     const auto has_room = co_await free;
@@ -187,6 +195,28 @@ TEST_CASE("a replica backs off if it cannot start, or crashes before any message
     s.wait_for([&] { return s.children_of(s.pool)[0].state == child_state::parked; });
     CHECK(has(s.children_of(s.pool)[0].last_reason, "std::runtime_error"));
   }
+}
+
+TEST_CASE("a replica that keeps ending on its own messages backs off") {
+  shop s{{.id = "pool", .child = {.backoff = {1ms, 1h, 1}}}};
+  s.send({"again"});
+  s.wait_for([&] { return s.children_of(s.pool)[0].state == child_state::parked; });
+  CHECK(s.children_of(s.pool)[0].incarnation >= 4);
+}
+
+TEST_CASE("a timer that fires during a restart is kept although messages are rejected") {
+  shop s{{.id = "pool", .child = {.reject_while_restarting = true}}, {}, "sets a timer"};
+  s.wait_for_note("timer");
+  CHECK_FALSE(s.ask(s.pool, job{"throw"}));
+  s.wait_for_note("timer throw timer");
+}
+
+TEST_CASE("interleaved messages keep their order across a restart") {
+  shop s;
+  s.send({"slow", 50});
+  for (const char* text : {"!", "1", "2", "3"}) outside{s.system()}.send(s.pool, echo{text});
+  s.wait_for_note("3");
+  CHECK(s.journal_text() == "slow !stopped 123");
 }
 
 TEST_CASE("an isolated actor can decline to run") {
