@@ -46,9 +46,9 @@ actor_type replica_guest::type_for(const actor_type& own) {
   };
   t.redirect = [](const cell& here, node* x) { guest_of(here).forward(here, own_handle, x); };
   t.redirect_timer = [](const cell& here, timer_key key, const event_type* event) {
-    const replica_guest& own = guest_of(here);
-    own.send(frames::message{
-        .kind = node_kind::timer, .event = own.class_.events.index_of(event), .timer = key});
+    const replica_guest& guest = guest_of(here);
+    guest.send(frames::message{
+        .kind = node_kind::timer, .event = guest.class_.events.index_of(event), .timer = key});
   };
   if (own.stopping)
     t.stopping = [](void* object, cell& here, const exit_reason& why) {

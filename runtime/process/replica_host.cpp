@@ -183,19 +183,19 @@ bool replica_host::take(const frames::over_limit& noticed, reader&) {
 }
 
 bool replica_host::take(const frames::message& head, reader& body) {
-  const std::vector<event_table::entry>& events = shared_->of.events.entries;
+  const std::vector<event_table::entry>& known = shared_->of.events.entries;
   cell* const target = refs_.find(head.target);
   if (!target) return false;
   if (head.kind == node_kind::credit) {
     ask_for_process(head, *target, new credit_node, nullptr);
     return true;
   }
-  if (head.event >= events.size()) return false;
+  if (head.event >= known.size()) return false;
   if (head.kind == node_kind::timer) {
-    cell_->handle_later(new ticket{*cell_, events[head.event].event, head.timer});
+    cell_->handle_later(new ticket{*cell_, known[head.event].event, head.timer});
     return true;
   }
-  const wire_type* const codec = events[head.event].codec;
+  const wire_type* const codec = known[head.event].codec;
   const trace_scope scope{span_from(cell_->home(), head.trace)};
   const bool is_asked = head.kind == node_kind::request && codec->decode_request;
   node* const x = is_asked ? codec->decode_request(body) : codec->decode_event(body);
