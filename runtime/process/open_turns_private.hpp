@@ -24,6 +24,9 @@ class open_turns {
   void close(std::uint64_t id) {
     std::erase_if(all_, [id](const entry& e) { return e.id == id; });
   }
+  bool contains(std::uint64_t id) const {
+    return std::any_of(all_.begin(), all_.end(), [id](const entry& e) { return e.id == id; });
+  }
   std::size_t size() const noexcept { return all_.size(); }
 
   /// 0: there are none or several.

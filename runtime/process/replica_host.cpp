@@ -64,9 +64,10 @@ int replica_host::launch() {
 void replica_host::request_exit(const exit_reason& why) {
   is_stop_requested_ = true;
   const bool runs_delivery =
-      std::any_of(in_flight_.begin(), in_flight_.end(), [](const auto& each) {
+      std::any_of(in_flight_.begin(), in_flight_.end(), [this](const auto& each) {
         const node& x = *each.second.envelope;
-        return x.type->kind == node_kind::request && attempt_of(static_cast<const request&>(x));
+        return turns_.contains(each.first) && x.type->kind == node_kind::request &&
+               attempt_of(static_cast<const request&>(x));
       });
   // The node has already waited for its deliveries.
   if (runs_delivery && cell_->home().attempts.has_expired()) return killed();

@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/process/open_turns_private.hpp>
 #include <coppice/runtime/process/output_lines_private.hpp>
+#include <coppice/runtime/process/work_origins_private.hpp>
 
 #include <random>
 
@@ -30,6 +31,17 @@ TEST_CASE("a turn's time begins with its handler, and a damaged time does not hi
   CHECK(turns.longest({5, 210, 290}, 500) == 190);
   turns.close(5);
   CHECK(turns.longest({}, 500) == 0);
+}
+
+TEST_CASE("an eviction forgets only the evicted one of a replica's own messages") {
+  work_origins work;
+  const int evicted = 0, second = 0, third = 0;
+  for (const int* message : {&evicted, &second, &third}) work.on_sent_to_self(message);
+  work.on_forwarded(&second, 1);
+  work.on_forwarded(&third, 1);
+  CHECK(work.served() == 0);
+  work.on_forwarded(&evicted, 0);  // another message has its address
+  CHECK(work.served() == 1);
 }
 
 TEST_CASE("frames arrive whole however they are cut, and damaged ones end the stream") {
