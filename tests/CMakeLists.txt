@@ -8,10 +8,8 @@
 
 # An assertion of doctest expands into much code, on which an optimiser and the sanitizers would
 # spend more than half of the time that all suites take to build.
-option(COPPICE_OPTIMIZE_TESTS "Optimise the tests like the libraries, for long simulations" OFF)
-if(NOT COPPICE_OPTIMIZE_TESTS)
-  add_compile_options(${COPPICE_QUICK_OPTIONS})
-endif()
+add_compile_options(${COPPICE_QUICK_OPTIONS})
+add_compile_definitions(DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 
 # For tests that have to know it; the compilers tell it in different ways.
 if(COPPICE_SANITIZE MATCHES "address")

@@ -32,17 +32,19 @@ anchors() {
 }
 
 bad=0 seen=0
+declare -A anchors_of
 while IFS= read -r document; do
+  folder=$(dirname "$document")
   while IFS=: read -r line target; do
     [[ $target =~ ^[a-z]+: ]] && continue
     seen=$((seen + 1))
     file=$document
-    [[ $target == '#'* ]] || file=$(dirname "$document")/${target%%#*}
+    [[ $target == '#'* ]] || file=$folder/${target%%#*}
     if ! [ -e "$file" ]; then
       echo "$document:$line: $target: no such file"
       bad=1
     elif [[ $file == *.md && $target == *'#'* ]] &&
-      ! grep -qxF -- "${target#*#}" <<<"$(anchors "$file")"; then
+      [[ $'\n'${anchors_of[$file]:=$(anchors "$file")}$'\n' != *$'\n'"${target#*#}"$'\n'* ]]; then
       echo "$document:$line: $target: no such heading"
       bad=1
     fi

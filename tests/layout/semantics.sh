@@ -4,6 +4,7 @@
 # not apply. semantics_cases.txt lists the row's cases in exactly those files, and each case exists.
 # Usage: semantics.sh SOURCE_DIR
 cd "${1:?usage: semantics.sh SOURCE_DIR}" || exit 2
+export LC_ALL=C
 list=tests/layout/semantics_cases.txt
 bad=0
 refuse() {
