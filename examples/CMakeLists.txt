@@ -101,3 +101,5 @@ add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/transfers
                  ${PROJECT_BINARY_DIR}/tests/examples/transfers)
 add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/workers
                  ${PROJECT_BINARY_DIR}/tests/examples/workers)
+add_subdirectory(${PROJECT_SOURCE_DIR}/tests/command/lockers
+                 ${PROJECT_BINARY_DIR}/tests/command/lockers)

@@ -72,6 +72,7 @@ coppice_module(store SQLite::SQLite3)
 coppice_module(durable Boost::headers)
 coppice_module(queue)
 coppice_module(single)
+coppice_module(catalog)
 coppice_module(process Boost::headers)
 coppice_module(trace Boost::headers CURL::libcurl)
 target_compile_definitions(coppice_trace PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
@@ -159,8 +160,8 @@ endforeach()
 coppice_header_set(unoptimised LIBRARY ${common_headers} LINKS coppice_actors
                    OPTIONS $<$<CONFIG:Debug>:-O0>)
 coppice_use_headers(unoptimised coppice_base coppice_config coppice_http coppice_trace
-                    coppice_dashboard coppice_node coppice_command_parts)
+                    coppice_catalog coppice_dashboard coppice_node coppice_command_parts)
 foreach(target coppice_base coppice_config coppice_http coppice_trace coppice_dashboard
-               coppice_node coppice_command_parts coppice_command)
+               coppice_catalog coppice_node coppice_command_parts coppice_command)
   target_compile_options(${target} PRIVATE $<$<CONFIG:Debug>:-O0>)
 endforeach()

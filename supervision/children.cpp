@@ -199,6 +199,7 @@ detail::cell* children::add_cell(const detail::actor_type& type, detail::factory
                                "'; ids are unique among "
                                "siblings",
                            parent_.path()}};
+  detail::context_of(parent_).note_child(type);
   const auto index = static_cast<std::uint32_t>(book_.cells.size());
   detail::address_book::entry made;
   if (detail::address_book::entry* before = former(spec.id, type, *made_by.type)) {
@@ -300,6 +301,7 @@ detail::mode_flag children::mode(const mode_spec& spec) {
 
 supervisor_ref children::supervise(child_spec spec, builder build) {
   if (!build) refuse_empty(spec.id);
+  if (auto* const nested = detail::context_of(parent_).nested_builders) nested->push_back(build);
   return detail_ref::make<supervisor_ref>(add_supervisor(std::move(spec), std::move(build)));
 }
 

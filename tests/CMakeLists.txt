@@ -105,7 +105,13 @@ coppice_tests(engines tree LINKS coppice_runtime coppice_actors_testing rabbitmq
 coppice_tests(command tree LINKS coppice_runtime coppice_command_parts)
 coppice_tests(runtime tree LINKS coppice_runtime coppice_actors_testing)
 coppice_tests(dashboard tree LINKS coppice_runtime_core Boost::headers)
-coppice_tests(simulation simulation LINKS coppice_runtime_testing)
+if(NOT COPPICE_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")  # `./dev simulate` uses it
+  coppice_header_set(seeded_tests PROGRAM ${test_headers} LINKS coppice_runtime OPTIONS -O1)
+  coppice_tests(simulation seeded LINKS coppice_runtime_testing)
+  target_compile_options(test_simulation PRIVATE -O1)
+else()
+  coppice_tests(simulation simulation LINKS coppice_runtime_testing)
+endif()
 # Its class `store` is ambiguous with a namespace in the precompiled headers.
 set_source_files_properties(simulation/scenario_test.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
 coppice_tests(examples simulation LINKS coppice_runtime_testing)

@@ -51,7 +51,8 @@ batch(http api api_modes client door hostile metrics public_address server strea
 batch(engines broker broker_words)
 batch(engines engines engine_records etcd)
 
-batch(command chaos_plan cluster groups launcher missing output queues restart_plan rolling)
+batch(command chaos_plan cluster groups launcher missing output queues restart_plan rolling
+      watch_rules)
 batch(command bring_up backup command_line modes pids remote store store_check store_faults up
       topics whole_nodes)
 batch(command load load_hosts load_request load_schedule load_statistics)
@@ -62,7 +63,7 @@ batch(runtime cluster_setup metrics mode_file node program service_manager signa
 batch(store batch_queue engine group_commit killed outage rewind serving store tombstone_sweeper)
 
 batch(durable commit_log commit_state dedup_table delivery_log durable gate keyed outcome refusal
-      rollback safe_transfer schema steps)
+      rollback safe_transfer schema steps versions)
 
 batch(queue block_log broker_bridge broker_health early_delivery event_block offset_tracker
       partition_schedule retry_policy watch_thread)

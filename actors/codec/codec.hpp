@@ -14,6 +14,7 @@
 #include <coppice/actors/codec/reader.hpp>
 #include <coppice/actors/codec/shape.hpp>
 #include <coppice/actors/codec/writer.hpp>
+#include <coppice/actors/detail/versioned_codec.hpp>
 
 /// Events as MessagePack: an aggregate is an array of its fields, nothing is declared twice.
 ///
@@ -34,6 +35,20 @@ struct enclosing {
   const void* type;
   const enclosing* next;
 };
+
+/// As the outermost `enclosing`, it asks for all versions that can be read.
+inline constexpr enclosing all_versions{nullptr, nullptr};
+inline bool wants_all_versions(const enclosing* around) noexcept {
+  while (around && around->next) around = around->next;
+  return around == &all_versions;
+}
+using shape_writer = void (*)(std::string& out, const enclosing* around);
+/// The shape with every version that a type can be read from.
+inline std::string readable_shape(shape_writer of_type) {
+  std::string out;
+  of_type(out, &all_versions);
+  return out;
+}
 
 /// How a T travels, one specialisation for each kind:
 /// - `put` writes it at `at`, see `writer::open`, and returns the next place; `level` counts the
@@ -423,7 +438,7 @@ template <class T>
 inline constexpr char type_mark = 0;
 
 template <class T>
-struct wire<T, wire_kind::aggregate> : wire_fields {
+struct wire_struct : wire_fields {
   static std::byte* put(writer& w, std::byte* at, const T& x, unsigned level) {
     return with_fields(x, put_all{w, at, level});
   }
@@ -436,6 +451,47 @@ struct wire<T, wire_kind::aggregate> : wire_fields {
         return;
       }
     wire_fields::shape(out, {&type_mark<T>, around}, typename parts<T>::type{});
+  }
+
+  // Without the head of the array.
+  static std::byte* put_fields(writer& w, std::byte* at, const T& x, unsigned level) {
+    with_fields(x, [&](const auto&... each) { ((at = put_nested(w, at, each, level + 1)), ...); });
+    return at;
+  }
+  static bool get_fields(reader& r, T& x, std::size_t count) {
+    with_fields(x, [&]<class... Fs>(Fs&... each) {
+      ((count -= count > 0 && wire<Fs>::get(r, each) ? 1 : 0), ...);
+    });
+    while (count > 0 && r.skip()) --count;
+    return r.ok();
+  }
+};
+template <class T>
+struct wire<T, wire_kind::aggregate> : wire_struct<T> {};
+
+template <versioned_type T>
+struct wire<T, wire_kind::aggregate> : wire_value {
+  static_assert(checked_versions<T>());
+  using chain = version_chain<wire_struct, T>;
+
+  static std::byte* put(writer& w, std::byte* at, const T& x, unsigned level) {
+    return chain::put(w, at, x, level, 0);
+  }
+  static bool get(reader& r, T& x) {
+    const form_layout layout = layout_of(r);
+    std::size_t count = 0;
+    return r.enter() && r.array(count) && chain::get(r, x, layout, count) && r.leave();
+  }
+  static void shape(std::string& out, const enclosing* around) {
+    const bool readable = wants_all_versions(around);
+    out += '{';
+    chain::for_each(readable, [&]<class V>(std::type_identity<V>, std::uint32_t mark) {
+      std::string form;
+      wire_struct<V>::shape(form, readable ? &all_versions : nullptr);
+      if (mark != 0) out += "t<v" + std::to_string(mark) + ">," + form + ',';
+      else if (form != "{}") out += form.substr(1, form.size() - 2) + ',';
+    });
+    out.back() = '}';
   }
 };
 

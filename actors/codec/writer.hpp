@@ -60,6 +60,11 @@ class writer {
   }
   void close(const std::byte* at) { out_.resize(static_cast<std::size_t>(at - out_.data())); }
 
+  /// The buffer's content before `at`.
+  std::span<const std::byte> written(const std::byte* at) const noexcept {
+    return {out_.data(), at};
+  }
+  void fail(const char* why) noexcept { why_ = why; }
   std::byte* too_deep(std::byte* at) noexcept {
     why_ =
         "it is nested too deeply: more than 400 structs, containers and optionals inside each "

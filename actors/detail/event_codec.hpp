@@ -18,6 +18,7 @@ struct wire_type {
   void (*encode_reply)(const request* x, writer& to);
   bool (*decode_reply)(request* x, reader& from);  ///< makes the request its own answer
   const cause_ptr& (*failure)(const request* x);  ///< of a request that has become a failed answer
+  shape_writer write_shape, write_reply_shape;  ///< for `readable_shape`
 };
 
 template <class E>
@@ -70,6 +71,7 @@ template <class E>
 constexpr wire_type describe_wire() {
   wire_type t{};
   t.shape = &shape_of<E>;
+  if constexpr (encodable<E>) t.write_shape = &wire<E>::shape;
   t.encode = &event_codec<E>::encode;
   t.decode_event = &event_codec<E>::decode_event;
   if constexpr (request_event<E>) {
@@ -78,6 +80,8 @@ constexpr wire_type describe_wire() {
     t.decode_reply = &request_codec<E>::decode_reply;
     t.failure = &request_codec<E>::failure;
     t.reply_shape = &shape_of<typename E::reply>;
+    if constexpr (encodable<typename E::reply>)
+      t.write_reply_shape = &wire<typename E::reply>::shape;
   }
   return t;
 }

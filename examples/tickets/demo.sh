@@ -22,7 +22,7 @@ coppice chaos --seed 1 --faults kill --node alpha,beta,gamma --for $((3 * rounds
 for node in alpha beta gamma; do
   coppice drain $node && coppice undrain $node || fail "$node could not be drained"
 done
-coppice restart alpha beta gamma || fail "the nodes could not be restarted"
+coppice restart --watch 500ms alpha beta gamma || fail "the nodes could not be restarted"
 echo
 coppice groups
 close_hall || fail "the nodes have not stopped in order"

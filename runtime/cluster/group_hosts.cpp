@@ -80,6 +80,9 @@ struct group_hosts::others {
   std::function<bool()> ready;
   local_store* store = nullptr;
   std::set<std::string> served_queues, served_groups;
+  detail::catalog_announcement catalog{detail::catalog_announcement::phase::unknown};
+  std::vector<detail::catalog_peer> catalog_peers;
+  std::atomic<bool> met_earlier_release{false};
 };
 
 class group_hosts::teller final
@@ -173,6 +176,8 @@ class group_hosts::teller final
     agreement_.hear(index_of(*p), std::exchange(h.store, {}));
     last->heard.store = agreement_.announcement();
     last->heard.was_unknown = p->said.what.node.empty();
+    if (h.catalog.now == detail::catalog_announcement::phase::earlier_release)
+      others_->met_earlier_release = true;
     const bool news = p->said.what != h;
     p->said = {std::move(h)};
     apply_agreement();
@@ -277,7 +282,16 @@ class group_hosts::teller final
       if (g.copies > 0) add(path, g.queue);
     for (const peer& p : peers_)
       for (const hosted_group& g : p.said.what.groups) add(g.path, g.may_be_queue);
+    std::vector<detail::catalog_peer> catalogs;
+    for (const peer& p : peers_) {
+      const hosting& said = p.said.what;
+      if (said.node.empty()) continue;
+      catalogs.push_back({p.name, {}, said.catalog});
+      for (const hosted_group& g : said.groups)
+        if (said.ready && !said.leaving) catalogs.back().serves.insert(id_in(g.path));
+    }
     std::lock_guard lock{others_->guard};
+    others_->catalog_peers = std::move(catalogs);
     others_->served_queues = std::move(queues);
     others_->served_groups = std::move(all);
   }
@@ -356,6 +370,8 @@ class group_hosts::teller final
     for (const auto& [path, g] : groups_)
       if (g.copies > 0 && !lacks_store(g))
         all.groups.push_back({path, g.copies, g.failures.rank(), g.queue, g.max_copies});
+    std::lock_guard lock{others_->guard};
+    all.catalog = others_->catalog;
     return all;
   }
   void tell_node(const peer& p) { tell_node(p.name, own()); }
@@ -479,6 +495,18 @@ std::set<std::string> group_hosts::served_queues() const {
   std::lock_guard lock{others_->guard};
   return others_->served_queues;
 }
+
+void group_hosts::announce_catalog(detail::catalog_announcement now) {
+  std::lock_guard lock{others_->guard};
+  others_->catalog = std::move(now);
+}
+
+std::vector<detail::catalog_peer> group_hosts::catalog_peers() const {
+  std::lock_guard lock{others_->guard};
+  return others_->catalog_peers;
+}
+
+bool group_hosts::has_met_earlier_release() { return others_->met_earlier_release.exchange(false); }
 
 std::set<std::string> group_hosts::served_groups() const {
   std::lock_guard lock{others_->guard};

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/system.hpp>
+#include <coppice/runtime/base/catalog_announcement_private.hpp>
 #include <coppice/runtime/cluster/cluster.hpp>
 #include <coppice/runtime/cluster/store_agreement_private.hpp>
 #include <coppice/runtime/wire/exchange.hpp>
@@ -41,6 +42,7 @@ struct hosting {
   bool leaving = false;  ///< the node is drained and must get no requests
   bool ready = true;  ///< false: route to it only as a last resort
   store_announcement store{};
+  detail::catalog_announcement catalog{};
   static constexpr auto priority = detail::never_shed;
   using reply = hosting_heard;
 
@@ -102,6 +104,11 @@ class group_hosts {
   std::set<std::string> served_queues() const;
   /// The ids of all groups that this node or a running peer serves.
   std::set<std::string> served_groups() const;
+  /// Goes to the peers with the next announcement.
+  void announce_catalog(detail::catalog_announcement now);
+  std::vector<detail::catalog_peer> catalog_peers() const;
+  /// Whether a peer of an earlier release has announced itself since the last call.
+  bool has_met_earlier_release();
 
   // These functions block, so do not call them in a handler. Like `drain`, but also waits until no
   // other node awaits a reply from a local group. `timeout`: one still does.

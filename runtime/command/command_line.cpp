@@ -6,6 +6,7 @@
 #include <coppice/runtime/command/chaos/chaos_flags.hpp>
 #include <coppice/runtime/command/command_line.hpp>
 #include <coppice/runtime/command/crashes.hpp>
+#include <coppice/runtime/command/flag_values.hpp>
 #include <coppice/runtime/command/groups.hpp>
 #include <coppice/runtime/command/health.hpp>
 #include <coppice/runtime/command/help/bash_completion.hpp>
@@ -75,6 +76,9 @@ struct options {
   std::string group{};
   std::uint32_t count = 0;
   bool live = false;
+  restart_request restart{};
+  std::string watch = "3s";
+  bool drained = false;
   bool man_page = false;
   bool bash_completion = false;
 };
@@ -90,6 +94,7 @@ class command_line {
   void group_commands();
   void queue_commands();
   void topic_commands();
+  void restart_command();
   void state_commands();
   void crash_commands();
   void store_commands();
@@ -305,18 +310,7 @@ void command_line::group_commands() {
     takes_certificate(drain);
   }
 
-  CLI::App* restart = command(app_, "restart",
-                              "Applies the cluster file: stops removed nodes, restarts the others "
-                              "one at a time (a rolling restart), starts added ones.",
-                              [this] {
-                                return with_cluster([this](const cluster_config& c) {
-                                  return command::restart(c, o_.file, o_.nodes, o_.yes, to_);
-                                });
-                              });
-  restart->add_option("node", o_.nodes, "nodes to restart; default: all");
-  takes_file(restart, false);
-  takes_certificate(restart);
-  restart->add_flag("--yes", o_.yes, "continue even if the service or a group becomes unavailable");
+  restart_command();
 
   CLI::App* mode = command(app_, "mode", "Lists the degraded modes, or overrides one.", [this] {
     return with_present([this](const auto& c) { return run_mode_command(c, o_.mode, to_); });
@@ -326,11 +320,40 @@ void command_line::group_commands() {
   takes_certificate(mode);
 }
 
+void command_line::restart_command() {
+  const auto go = [this] {
+    const bool is_off = o_.watch == "0" || o_.watch == "0s";
+    const auto watch = is_off ? std::chrono::milliseconds{0} : parse_duration("--watch", o_.watch);
+    if (!watch) {
+      to_.err << sentence(watch.error()) << '\n';
+      return exit_usage;
+    }
+    o_.restart.watch = *watch;
+    return with_cluster(
+        [this](const cluster_config& c) { return command::restart(c, o_.file, o_.restart, to_); });
+  };
+  CLI::App* restart = command(app_, "restart",
+                              "Applies the cluster file: stops removed nodes, restarts the others "
+                              "one at a time (a rolling restart), starts added ones.",
+                              go);
+  restart->add_option("node", o_.restart.names, "nodes to restart; default: all");
+  takes_file(restart, false);
+  takes_certificate(restart);
+  restart->add_flag("--yes", o_.restart.accepts_outage,
+                    "continue even if the service or a group becomes unavailable");
+  restart->add_flag("--check", o_.restart.only_checks,
+                    "only compare the new program with the store and the running nodes");
+  restart->add_flag("--accept-unreadable", o_.restart.accepts_unreadable,
+                    "continue even if the new program cannot read stored data");
+  restart->add_option("--watch", o_.watch,
+                      "how long to watch each restarted node; default: 3s; 0: not at all");
+}
+
 void command_line::state_commands() {
-  CLI::App* state =
-      app_.add_subcommand("state", "Reads the state of durable actors (requires admin access).");
+  CLI::App* state = app_.add_subcommand(
+      "state", "Reads, migrates or erases the state of durable actors (requires admin access).");
   state->require_subcommand(1);
-  const auto below = [this, state](const char* name, const char* help, decltype(&get_state) go) {
+  const auto below = [this, state](const char* name, const char* help, auto go) {
     CLI::App* const sub = command(*state, name, help, [this, go] {
       return with_present([&](const cluster_config& c) { return go(c, o_.group, o_.what, to_); });
     });
@@ -344,6 +367,20 @@ void command_line::state_commands() {
   below("get", "Prints the committed state of a key as JSON.", &get_state)
       ->add_option("actor-key", o_.what, "as `list` prints it; 0 for a singleton")
       ->required();
+  below("migrate",
+        "Converts a group's records to the running build's version, and updates the catalog.",
+        [this](const auto& c, const auto& group, const auto&, const auto& to) {
+          return migrate_state(c, group, o_.drained, to);
+        })
+      ->add_flag("--drained", o_.drained,
+                 "for a queue: its broker holds no message of an earlier build");
+  CLI::App* const erase =
+      below("erase", "Deletes the state and the reminders of a key.",
+            [this](const auto& c, const auto& group, const auto& key, const auto& to) {
+              return erase_state(c, group, key, o_.yes, to);
+            });
+  erase->add_option("actor-key", o_.what, "as `list` prints it; 0 for a singleton")->required();
+  erase->add_flag("--yes", o_.yes, "confirm the deletion");
 }
 
 void command_line::crash_commands() {

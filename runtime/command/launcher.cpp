@@ -180,6 +180,15 @@ void launcher::start_again(std::size_t at, time_point now) {
   start(at);
 }
 
+void launcher::replace(std::size_t at, time_point now) {
+  node& n = nodes_[at];
+  if (phase_ == phase::up && n.state == state::running && !std::exchange(n.stopping, true)) {
+    n.kill_at = now + options_.stop_deadline;
+    signal(at, SIGTERM);
+  }
+  start_again(at, now);
+}
+
 void launcher::interrupt(time_point now) {
   if (phase_ == phase::up) return stop_all(now);
   if (phase_ == phase::killing) return;

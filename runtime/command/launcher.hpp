@@ -75,6 +75,8 @@ class launcher {
   void add(std::string name);
   /// Starts one that is down, waits for its next start, or ends just now.
   void start_again(std::size_t node, time_point now);
+  /// Stops the node if it runs, and starts it again.
+  void replace(std::size_t node, time_point now);
   /// Stops all nodes, the last one first, however often it is called. Each has a moment to end
   /// before the next one is told: a node that asks others stands behind them in the file.
   void stop_all(time_point now);

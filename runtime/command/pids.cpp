@@ -29,7 +29,7 @@ using namespace std::chrono_literals;
 namespace {
 
 /// Before the name of a node that is to be started: no name begins with it.
-constexpr char start_sign = '+';
+constexpr char start_sign = '+', pin_sign = '=', revert_sign = '<';
 
 std::string reason() { return std::generic_category().message(errno); }
 
@@ -221,7 +221,9 @@ std::vector<pid_file::wish> pid_file::take_wishes() {
   std::vector<wish> all;
   for (std::string word; words >> word;) {
     const bool to_run = word.starts_with(start_sign);
-    all.push_back({to_run ? word.substr(1) : word, to_run});
+    const bool reverts = word.starts_with(revert_sign),
+               pins = reverts || word.starts_with(pin_sign);
+    all.push_back({to_run || pins ? word.substr(1) : word, to_run, pins, reverts});
   }
   return all;
 }
@@ -246,6 +248,10 @@ bool pid_file::stop(const std::string& node) const {
 }
 
 bool pid_file::start(const std::string& node) const { return tell(start_sign + node + '\n'); }
+
+bool pid_file::pin_build(const std::string& node, bool reverts) const {
+  return tell((reverts ? revert_sign : pin_sign) + node + '\n');
+}
 
 bool pid_file::tell(const std::string& line) const {
   const int to = ::open(wishes_path_.c_str(), O_WRONLY | O_NONBLOCK | O_CLOEXEC);

@@ -61,6 +61,7 @@ class pid_file {
   struct wish {
     std::string node;
     bool to_run;
+    bool pins_build = false, reverts = false;  ///< see `pin_build`
   };
   /// Once taken: readable when somebody wants a node stopped or started.
   int wishes() const noexcept { return wishes_; }
@@ -73,6 +74,9 @@ class pid_file {
   bool stop(const std::string& node) const;
   /// False: no `up` runs here.
   bool start(const std::string& node) const;
+  /// Until an operator starts it, the node keeps its binary and cluster file. If it `reverts`, it
+  /// is first restarted with those that it had before the last such start.
+  bool pin_build(const std::string& node, bool reverts) const;
   /// Like `read`, but includes nodes that wait for their next start.
   std::map<std::string, process_id> all() const;
   /// What `write_state` has published; empty if nothing.

@@ -27,6 +27,10 @@ bool has_other_store(const node_row& before, const node_row& now) {
 
 }  // namespace
 
+bool is_held_back(const node_row& node) {
+  return !node.reasons.empty() && node.reasons.front().starts_with("the node is held back");
+}
+
 bool has_member(const node_row& node, const std::string& name) {
   return std::any_of(node.opinions.begin(), node.opinions.end(),
                      [&](const auto& member) { return member.first == name; });
@@ -90,7 +94,7 @@ rolling::step rolling::begin_task(const std::vector<node_row>& all, time_point n
     return {step::kind::wait, {}, "waiting: " + missing};
   }
   in_progress_ = true;
-  since_ = now;
+  since_ = held_since_ = now;
   process_before_ = process;
   if (at_ == 0)  // an outage that one restart has caused must not excuse the next
     for (const node_row& row : all)
@@ -128,6 +132,10 @@ rolling::step rolling::await_start(const std::vector<node_row>& all, time_point 
   if (is_new && has_other_store(row_before_, *row))
     return fail(name + " has started with another store, " + row->store_location +
                 ", and its data is still in " + row_before_.store_location);
+  // Its peers need a moment to find out that they cannot read the data either.
+  if (!is_new || !is_held_back(*row)) held_since_ = now;
+  else if (now - held_since_ >= std::chrono::seconds{4})
+    return fail(name + ": " + row->reasons.front());
   std::string missing = what_is_missing(expected_of(all));
   if (missing.empty() && !is_new) missing = "it is still the old process";
   // An outage that began earlier is not caused by the restart, and must not prevent it.
@@ -143,8 +151,9 @@ rolling::step rolling::finish_task(const std::string& outcome, time_point now) {
   const auto took = std::chrono::duration_cast<std::chrono::milliseconds>(now - since_);
   in_progress_ = false;
   since_ = now;
-  const std::string& name = tasks_[at_++].node;
-  return {step::kind::wait, {}, name + ": " + outcome + " after " + duration_text(took)};
+  const rolling_task& task = tasks_[at_++];
+  return {step::kind::wait, task.node, task.node + ": " + outcome + " after " + duration_text(took),
+          task.action == node_action::restart};
 }
 
 rolling::step rolling::fail(const std::string& why) const {

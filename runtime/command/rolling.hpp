@@ -43,12 +43,19 @@ class rolling {
     kind what = kind::wait;
     std::string node{};  ///< to stop, restart or start
     std::string text{};  ///< for the operator; may be empty
+    bool is_back = false;  ///< the restart of `node` has just ended
   };
 
   explicit rolling(std::vector<rolling_task> tasks, rolling_options options = {});
 
   /// `all`: a row for every node of the file. `processes`: those of the local `up`, if any.
   step look(const std::vector<node_row>& all, time_point now, const process_states& processes = {});
+  /// Whether it waits for a node that it has restarted.
+  bool is_restarting() const noexcept {
+    return in_progress_ && tasks_[at_].action == node_action::restart;
+  }
+  /// The time since the last task does not count as waiting for the next.
+  void resume(time_point now) noexcept { since_ = now; }
   /// Finishes the current task and begins no other.
   void stop_after_this() noexcept { stopping_ = true; }
 
@@ -70,10 +77,14 @@ class rolling {
   process_state process_before_{};
   std::size_t outages_before_ = 0;  ///< the most that any node reported before the first task
   time_point since_{};  ///< the start of the current wait
+  time_point held_since_{};
   std::string told_;  ///< the last reason for waiting that was reported
   bool begun_ = false;
   bool stopping_ = false;
 };
+
+/// Whether the node stays unready because its build cannot read stored data.
+bool is_held_back(const node_row& node);
 
 /// Whether `name` is in the file that the node was started with.
 bool has_member(const node_row& node, const std::string& name);

@@ -2,12 +2,17 @@
 #include <coppice/runtime/command/state.hpp>
 
 #include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/base/quoting_private.hpp>
+#include <coppice/runtime/command/deploy/inspection.hpp>
+#include <coppice/runtime/command/steer_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
 
 #include <map>
 #include <ostream>
 
 #include <boost/json.hpp>
+#include <set>
+#include <utility>
 
 namespace coppice::command {
 
@@ -55,6 +60,90 @@ int flush_state(const terminal& to) {
   return to.out.flush() ? 0 : state_failure("the output could not be written", to);
 }
 
+/// A node with another build could not read the converted records, or would write old ones again.
+/// Returns the fingerprint of the group's types.
+result<std::uint64_t> common_types(const cluster_config& config, const std::string& group) {
+  std::set<std::uint64_t> all;
+  for (const node_config& node : config.nodes) {
+    const auto report = catalog_of(config, node, false);
+    if (report) {
+      all.insert(fingerprint_of(report->build, group));
+    } else if (const auto row = row_of(config, node); row && row->build.empty()) {
+      return error{errc::failed, node.name + " runs an earlier release: upgrade it first"};
+    } else if (!row && is_seen_as(look_at_all(config), node.name, "up") && !row_of(config, node)) {
+      return error{errc::failed, node.name + ": " + sentence(report.error())};
+    }
+  }
+  all.erase(0);
+  if (all.size() == 1) return *all.begin();
+  return error{errc::failed, all.empty() ? "no running node has a durable group, queue or topic " +
+                                               detail::shortened(group)
+                                         : "the nodes have different types for '" + group +
+                                               "': finish `coppice restart` first"};
+}
+
+class migration {
+ public:
+  migration(const cluster_config& config, const std::string& group, const terminal& to)
+      : config_(config), group_(group), to_(to), nodes_(config) {}
+
+  /// Repeats the request until the node has no next step. Throws if an answer is malformed.
+  result<void> run(const char* action, bool is_broker_drained) {
+    std::string after;
+    do {
+      const auto types = common_types(config_, group_);
+      if (!types) return types.error();
+      if (const std::uint64_t before = std::exchange(types_, *types);
+          before != 0 && before != *types)
+        return error{errc::failed, "another build has been deployed meanwhile"};
+      const auto answer =
+          nodes_.post("/api/state/migrate", {{"group", group_},
+                                             {"action", action},
+                                             {"after", after},
+                                             {"drained", is_broker_drained ? "true" : "false"}});
+      if (!answer) return answer.error();
+      const boost::json::value step = boost::json::parse(*answer);
+      after = step.at("next").as_string().c_str();
+      if (step.as_object().contains("examined")) count(step);
+      if (const auto now = std::chrono::steady_clock::now(); now >= show_at_ && !after.empty()) {
+        show_at_ = now + progress_interval;
+        to_.out << (step.as_object().contains("examined") ? totals() : "updating the catalog")
+                << " ..." << std::endl;
+      }
+    } while (!after.empty());
+    return {};
+  }
+
+  std::string totals() const {
+    return group_ + ": " + std::to_string(examined_) + " examined, " + std::to_string(converted_) +
+           " converted, " + std::to_string(failed_) + " failed";
+  }
+  bool has_failures() const noexcept { return failed_ > 0; }
+  bool has_begun() const noexcept { return types_ != 0; }
+
+ private:
+  static constexpr std::chrono::seconds progress_interval{2};
+
+  void count(const boost::json::value& step) {
+    examined_ += step.at("examined").to_number<std::uint64_t>();
+    converted_ += step.at("converted").to_number<std::uint64_t>();
+    for (const boost::json::value& x : step.at("failures").as_array()) {
+      ++failed_;
+      to_.err << x.at("key").as_string().c_str() << ": unchanged: "
+              << detail::escaped(x.at("why").as_string().c_str(), detail::escape_style::line)
+              << '\n';
+    }
+  }
+
+  const cluster_config& config_;
+  const std::string& group_;
+  const terminal& to_;
+  state_reader nodes_;
+  std::uint64_t types_ = 0, examined_ = 0, converted_ = 0, failed_ = 0;
+  std::chrono::steady_clock::time_point show_at_ =
+      std::chrono::steady_clock::now() + progress_interval;
+};
+
 }  // namespace
 
 int list_state(const cluster_config& config, const std::string& group, const std::string& prefix,
@@ -86,6 +175,42 @@ int get_state(const cluster_config& config, const std::string& group, const std:
       state_reader{config}.post("/api/state/get", {{"group", group}, {"key", key_argument(key)}});
   if (!answer) return state_failure(sentence(answer.error()), to);
   to.out << *answer;
+  return flush_state(to);
+}
+
+int migrate_state(const cluster_config& config, const std::string& group, bool is_broker_drained,
+                  const terminal& to) try {
+  migration work{config, group, to};
+  result<void> outcome = work.run("convert", false);
+  if (outcome) outcome = work.run("refresh", is_broker_drained);
+  if (work.has_begun()) to.out << work.totals() << std::endl;
+  if (!outcome)
+    return state_failure(
+        sentence(outcome.error()) + (work.has_begun() ? "\nRepeat the command to continue." : ""),
+        to);
+  if (!work.has_failures()) return flush_state(to);
+  return state_failure(
+      "Deploy a build that can convert these records, or use `coppice state erase`.", to);
+} catch (const std::exception& e) {
+  return state_failure(std::string{"the node's answer is malformed: "} + e.what(), to);
+}
+
+int erase_state(const cluster_config& config, const std::string& group, const std::string& key,
+                bool is_confirmed, const terminal& to) {
+  if (!is_confirmed) {
+    to.err << "this deletes the state and the reminders of the key, and cannot be undone: confirm "
+              "with --yes\n";
+    return exit_usage;
+  }
+  boost::json::object body{{"group", group}, {"key", key_argument(key)}, {"action", "erase"}};
+  const auto answer = state_reader{config}.post("/api/state/erase", body);
+  if (!answer) return state_failure(sentence(answer.error()), to);
+  // Only stale reads need this; any other request finds the record changed.
+  body["action"] = "reload";
+  for (const node_config& node : config.nodes)
+    if (const auto call = reach(config, node, "/api/state/erase"); call && config.nodes.size() > 1)
+      (void)http::post(*call, boost::json::serialize(body));
+  to.out << group << ": " << key_argument(key) << " is erased\n";
   return flush_state(to);
 }
 

@@ -79,6 +79,20 @@ std::string range_lines(const std::vector<node_config>& nodes, const std::vector
   return text;
 }
 
+/// Empty if all nodes with the service of `of` have its build. A cluster may have several programs.
+std::string different_builds(const std::vector<node_row>& rows, const node_row& of) {
+  std::string list;
+  bool differs = false;
+  for (const node_row& r : rows) {
+    if (of.build.empty() || !r.trouble.empty() || (!r.build.empty() && r.service != of.service))
+      continue;
+    differs = differs || r.build != of.build;
+    list += (list.empty() ? "" : ", ") + r.name + ' ' +
+            (r.build.empty() ? "of an earlier release" : r.build.substr(0, incarnation_shown));
+  }
+  return differs ? "the nodes run different builds: " + list : "";
+}
+
 /// Throws if the response is malformed.
 http::mode_report read_mode_report(const json::object& body) {
   const auto as_text = [](const json::value& v) { return std::string{v.as_string()}; };
@@ -129,12 +143,18 @@ result<node_row> read_members(std::string_view text) {
                                      {"degraded", &row.degraded},
                                      {"warnings", &row.warnings},
                                      {"last_crashes", &row.warnings},
-                                     {"incidents", &row.warnings}})
+                                     {"incidents", &row.warnings},
+                                     {"incidents", &row.incidents},
+                                     {"unreadable", &row.unreadable}})
       if (const auto* list = body.as_object().if_contains(name))
         for (const auto& line : list->as_array()) into->push_back(as_text(line));
     if (const auto* config = body.as_object().if_contains("config")) {
       row.program = as_text(config->at("program"));
       row.config_digest = as_text(config->at("digest"));
+    }
+    if (const auto* build = body.as_object().if_contains("build")) {
+      row.service = as_text(build->at("service"));
+      row.build = as_text(build->at("id"));
     }
     if (const auto* store = body.as_object().if_contains("store")) {
       row.store_location = as_text(store->at("location"));
@@ -202,6 +222,8 @@ std::string status_table(const std::vector<node_row>& rows) {
   std::set<std::string> warnings;
   for (const node_row& r : rows) {
     warnings.insert(r.warnings.begin(), r.warnings.end());
+    if (std::string text = different_builds(rows, r); !text.empty())
+      warnings.insert(std::move(text));
     if (r.cut_from) warnings.insert("cluster.allow_faults is on, so `coppice chaos` can cut links");
   }
   for (const std::string& warning : warnings) out += "warning: " + warning + '\n';

@@ -37,6 +37,8 @@ struct node_row {
   std::optional<std::vector<std::string>> cut_from{};  ///< none: it does not allow faults
   bool optional = false;  ///< see `node_config::is_optional`
   bool absent = false;  ///< it is optional, and no process is known to run as it
+  std::string service{}, build{};  ///< see `http::node_status`; empty from an older release
+  std::vector<std::string> unreadable{}, incidents{};
 };
 
 /// Whether any of these nodes has that opinion of the named one.

@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/command/cluster.hpp>
 
+#include <chrono>
 #include <string>
 #include <vector>
 
@@ -35,10 +36,16 @@ int scale(const cluster_config& config, const std::string& config_path, const st
 int drain(const cluster_config& config, const std::string& node, bool on, bool last_too,
           const terminal& to);
 
+struct restart_request {
+  std::vector<std::string> names{};  ///< empty: all nodes
+  bool accepts_outage = false;
+  bool accepts_unreadable = false;
+  bool only_checks = false;
+  std::chrono::milliseconds watch{3'000};  ///< for each node; 0: not at all
+};
 /// Applies the cluster file: stops removed nodes, restarts the others one at a time, and starts
-/// added ones. `names` limits it to those nodes. `alone_too` accepts an outage. After Ctrl-C it
-/// finishes the current node only.
+/// added ones. After Ctrl-C it finishes the current node only.
 int restart(const cluster_config& config, const std::string& config_path,
-            const std::vector<std::string>& names, bool alone_too, const terminal& to);
+            const restart_request& request, const terminal& to);
 
 }  // namespace coppice::command

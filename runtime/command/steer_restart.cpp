@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/command/deploy/node_watch.hpp>
+#include <coppice/runtime/command/deploy/rollback.hpp>
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/steer_private.hpp>
 #include <coppice/runtime/command/store_check.hpp>
@@ -8,6 +10,7 @@
 
 #include <signal.h>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <filesystem>
@@ -53,9 +56,13 @@ class restart_command {
 
   /// Makes every check that is possible before a node is touched.
   result<void> prepare(const std::vector<std::string>& names, bool accept_outage);
-  int run();
+  int check_and_run(const restart_request& request);
 
  private:
+  int run(const build_check& check, const restart_request& request);
+  /// `advice` is printed unless the restarted nodes are rolled back.
+  int give_up(const build_check& check, const std::string& why, const std::string& advice);
+  void admit_held_node(const std::vector<node_row>& rows) const;
   result<void> check_groups_stay() const;
   bool file_is_unchanged() const;
   int perform(const rolling::step& step) const;
@@ -65,6 +72,9 @@ class restart_command {
   const std::string& path_;
   const terminal& to_;
   up_client up_;
+  std::vector<node_row> before_;
+  std::vector<std::string> restarted_;
+  std::string current_;  ///< the node that was touched last
   std::vector<rolling_task> tasks_;
   std::vector<std::string> unmanaged_;  ///< added nodes that this command cannot start
 };
@@ -75,6 +85,7 @@ result<void> restart_command::prepare(const std::vector<std::string>& names, boo
     if (const auto call = reach(config_, node, "/"); !call)
       return error{errc::failed, node.name + ": " + sentence(call.error())};
   const cluster_survey survey = up_.survey();
+  before_ = survey.rows;
   auto tasks = plan_restart(config_, survey, names, accept_outage);
   if (!tasks) return tasks.error();
   if (const auto checked = check_store(config_, path_, survey.rows, up_.running_store()); !checked)
@@ -158,7 +169,39 @@ int restart_command::verify() const {
   return code;
 }
 
-int restart_command::run() {
+int restart_command::check_and_run(const restart_request& request) {
+  const build_check check{config_, up_, path_, before_, tasks_};
+  if (!check.changed_store().empty()) {
+    to_.err << check.changed_store() << "\nNo node was touched.\n";
+    return exit_failed;
+  }
+  check.print(to_, request.only_checks);
+  if (request.only_checks) return check.has_passed() ? 0 : exit_failed;
+  if (!check.would_harm() || request.accepts_unreadable) return run(check, request);
+  to_.err << "No node was touched. To restart anyway, add --accept-unreadable.\n";
+  return exit_failed;
+}
+
+int restart_command::give_up(const build_check& check, const std::string& why,
+                             const std::string& advice) {
+  to_.err << why << std::endl;
+  if (roll_back(up_, check, before_, restarted_, to_))
+    to_.err << "No further node was touched. The files still hold the change: fix or undo it "
+               "before the next `coppice restart`.\n";
+  else to_.err << advice << '\n';
+  return exit_failed;
+}
+
+void restart_command::admit_held_node(const std::vector<node_row>& rows) const {
+  for (const node_row& row : rows)
+    if (const auto node = node_named(config_, row.name);
+        node && row.name == current_ && is_held_back(row))
+      post(config_, *node, "/api/accept", "node", row.name,
+           "serves although it cannot read all data", to_);
+}
+
+int restart_command::run(const build_check& check, const restart_request& request) {
+  node_watch watcher{config_, up_, request.watch, check.unreadable_groups()};
   using kind = rolling::step::kind;
   rolling steps{tasks_};
   // A second Ctrl-C ends this command as usual; the current node then restarts unobserved.
@@ -171,25 +214,43 @@ int restart_command::run() {
     const std::vector<node_row> rows = up_.survey().rows;
     up_.refresh();
     const rolling::step next = steps.look(rows, std::chrono::steady_clock::now(), up_.processes());
+    if (request.accepts_unreadable) admit_held_node(rows);
+    if (const std::size_t end = next.text.rfind('\n');
+        next.what == kind::failed && steps.is_restarting())
+      return give_up(check, next.text.substr(0, end), next.text.substr(end + 1));
     if (!next.text.empty())
       (next.what == kind::failed ? to_.err : to_.out) << next.text << std::endl;
     if (next.what == kind::failed) return exit_failed;
     if (next.what == kind::done) return next.text.empty() ? verify() : exit_interrupted;
+    if (next.is_back) {
+      const std::string evidence = watcher.watch(
+          *std::ranges::find(rows, next.node, &node_row::name), !request.accepts_unreadable);
+      if (!evidence.empty())
+        return give_up(check, evidence,
+                       "No further node was touched. Deploy the previous or a corrected build; "
+                       "`--watch 0` skips the watch.");
+      steps.resume(std::chrono::steady_clock::now());
+    }
     if (next.what == kind::wait) continue;
     if (const int code = perform(next)) return code;
+    current_ = next.node;
+    if (next.what == kind::restart) restarted_.push_back(next.node);
   }
 }
 
 }  // namespace
 
 int restart(const cluster_config& config, const std::string& config_path,
-            const std::vector<std::string>& names, bool alone_too, const terminal& to) {
+            const restart_request& request, const terminal& to) {
   restart_command command{config, config_path, to};
-  if (const auto prepared = command.prepare(names, alone_too); !prepared) {
+  if (const auto prepared =
+          command.prepare(request.names, request.accepts_outage ||
+                                             (request.only_checks && config.nodes.size() == 1));
+      !prepared) {
     to.err << sentence(prepared.error()) << "\nNo node was touched.\n";
     return prepared.error().code() == errc::invalid ? exit_usage : exit_failed;
   }
-  return command.run();
+  return command.check_and_run(request);
 }
 
 }  // namespace coppice::command

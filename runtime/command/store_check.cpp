@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/store_check.hpp>
 
+#include <coppice/runtime/base/staged_file_private.hpp>
 #include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/command/store_access_private.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
@@ -65,6 +66,22 @@ result<void> check_older_nodes(cluster_config config, const std::string& config_
   return {};
 }
 
+/// An unchanged path names another file once a symbolic link in it has moved.
+result<void> check_same_file(const cluster_config& config, const std::string& config_path,
+                             const node_row& user) {
+  const std::string& path = user.store_location;
+  if (!config.store.url.empty() || user.store_identity.empty() || resolve_links(path) == path)
+    return {};
+  const auto id = store_identity(config, config_path);
+  if (id ? store::fingerprint(*id) == user.store_identity : id.error().code() != errc::not_found)
+    return {};
+  return error{errc::invalid,
+               "the store path " + path + " now leads to " + resolve_links(path) +
+                   ", which is not the store that the running nodes use, so a restarted node could "
+                   "not serve. Restore the link, and keep the store "
+                   "outside the release directories with an absolute `file` in [store]"};
+}
+
 }  // namespace
 
 result<void> check_store(cluster_config config, const std::string& config_path,
@@ -98,7 +115,8 @@ result<void> check_store(cluster_config config, const std::string& config_path,
   const bool unchanged = remote_files || (user->store_location == wanted &&
                                           (config.store.url.empty() || config.store.url == wanted));
   // This machine may lack the store's credentials, so it connects only if it has to.
-  if (reaches(*user) && unchanged) return {};
+  if (reaches(*user) && unchanged)
+    return remote_files ? result<void>{} : check_same_file(config, config_path, *user);
   const auto id = store_identity(config, config_path);
   if (id && !user->store_identity.empty() && store::fingerprint(*id) == user->store_identity)
     return {};

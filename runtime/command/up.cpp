@@ -81,8 +81,8 @@ bool for_good(int why) {
 }
 
 /// In the child, between fork and exec: nothing here allocates.
-[[noreturn]] void become(char* const* arguments, const char* folder, int output, int failure,
-                         int listening, pid_t parent) {
+[[noreturn]] void become(const char* file, char* const* arguments, const char* folder, int output,
+                         int failure, int listening, pid_t parent) {
   // A terminal's Ctrl-C goes to its whole group: it is ours to pass on.
   ::setpgid(0, 0);
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -99,7 +99,7 @@ bool for_good(int why) {
   if (listening >= 0) ::fcntl(listening, F_SETFD, 0);
   ::dup2(output, STDOUT_FILENO);
   ::dup2(output, STDERR_FILENO);
-  if (*folder == '\0' || ::chdir(folder) == 0) ::execvp(arguments[0], arguments);
+  if (*folder == '\0' || ::chdir(folder) == 0) ::execvp(file, arguments);
   const int why = errno;
   [[maybe_unused]] const auto told = ::write(failure, &why, sizeof why);
   ::_exit(127);
@@ -336,8 +336,8 @@ void shell::start(std::size_t at) {
   const pid_t number = ::fork();
   if (number < 0) return failed("fork", errno);
   if (number == 0)
-    become(arguments.data(), p.folder.c_str(), output->write.get(), failure->write.get(),
-           p.listening, parent);
+    become((p.executable.empty() ? p.program : p.executable).c_str(), arguments.data(),
+           p.folder.c_str(), output->write.get(), failure->write.get(), p.listening, parent);
   output->write.reset();
   failure->write.reset();
   int why = 0;
@@ -348,6 +348,7 @@ void shell::start(std::size_t at) {
     ::waitpid(number, nullptr, 0);
     return failed(p.program, why);
   }
+  if (config_ && p.listening < 0) config_->keep_build(p);
   c.requested = false;
   c.number = number;
   c.output = std::move(output->read);
@@ -404,6 +405,13 @@ void shell::take_wishes() {
     std::size_t at = 0;
     while (at < processes_.size() && processes_[at].name != w.node) ++at;
     if (at == processes_.size() && !(w.to_run && add(w.node))) continue;
+    if (w.pins_build) {
+      if (config_ && config_->pin_build(w.node, w.reverts) && w.reverts) {
+        children_[at].requested = false;
+        launcher_.replace(at, clock::now());
+      }
+      continue;
+    }
     if (!w.to_run) {
       launcher_.stop(at, clock::now());
       continue;
@@ -462,6 +470,7 @@ void shell::write_state() {
     node.running = children_[i].number > 0;
     node.stopping = launcher_.is_stopping(i);
     node.config_text = config_->text_of(processes_[i].name);
+    node.can_revert = config_->can_revert(processes_[i].name);
   }
   if (const auto written = pids_->write_state(write_up_state(all)); !written)
     out_.put(about_all_.line(written.error().message()));

@@ -21,6 +21,7 @@ struct up_process {
   /// others. Negative: an ordinary process.
   int listening = -1;
   std::string socket{};  ///< its path, which goes with the caller
+  std::string executable{};  ///< is run under the name `program`; empty: that itself
 };
 
 /// Prints what the processes print, each line with the process's name in front, to standard output.

@@ -22,6 +22,7 @@ class up_client {
   bool is_running() const noexcept { return running_; }
   bool is_legacy() const noexcept { return legacy_; }
   const process_states& processes() const noexcept { return state_.nodes; }
+  const up_context& context() const noexcept { return state_.context; }
   process_state process_of(const std::string& node) const;
 
   /// The process that serves the store file, if `up` runs one now.
@@ -46,6 +47,9 @@ class up_client {
   /// These return false if the request could not be delivered.
   bool start(const std::string& node) const { return pids_ && pids_->start(node); }
   bool stop(const std::string& node) const { return pids_ && pids_->stop(node); }
+  bool pin_build(const std::string& node, bool reverts) const {
+    return pids_ && pids_->pin_build(node, reverts);
+  }
 
  private:
   std::optional<cluster_config> running_config(const std::string& node) const;

@@ -3,6 +3,7 @@
 #include <coppice/runtime/command/restart_plan.hpp>
 #include <coppice/runtime/command/up_config.hpp>
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -28,15 +29,6 @@ std::string config_text_at(const std::string& path) {
 bool is_executable(const fs::path& file) {
   std::error_code ignored;
   return fs::is_regular_file(file, ignored) && ::access(file.c_str(), X_OK) == 0;
-}
-
-/// As execvp(3) searches, after the change to the node's directory.
-bool is_in_search_path(const up_context& context, const up_process& process) {
-  const fs::path base = process.folder.empty() ? context.directory : process.folder;
-  std::istringstream entries{context.search_path + ':'};
-  for (std::string entry; std::getline(entries, entry, ':');)
-    if (is_executable(base / entry / process.program)) return true;
-  return false;
 }
 
 bool can_enter_or_create(const fs::path& directory) {
@@ -65,12 +57,23 @@ bool selects(const up_context& context, const node_config& node) {
   return std::find(names.begin(), names.end(), node.name) != names.end();
 }
 
+/// As execvp(3) searches, after the change to the node's directory.
+std::string program_file(const up_context& context, const up_process& process) {
+  if (process.program.find('/') != std::string::npos)
+    return is_executable(process.program) ? process.program : "";
+  const fs::path base = process.folder.empty() ? context.directory : process.folder;
+  std::istringstream entries{context.search_path + ':'};
+  for (std::string entry; std::getline(entries, entry, ':');)
+    if (is_executable(base / entry / process.program)) return base / entry / process.program;
+  return {};
+}
+
 result<up_process> checked_process(const up_context& context, const node_config& node) {
   const auto processes = processes_of({node}, {.config_path = context.config_path});
   if (!processes) return processes.error();
   const up_process& process = processes->front();
   const bool searched = process.program.find('/') == std::string::npos;
-  if (searched ? !is_in_search_path(context, process) : !is_executable(process.program))
+  if (program_file(context, process).empty())
     return error{errc::failed, "the program of " + node.name + ", " + process.program +
                                    (searched ? ", is not found in the PATH of `coppice up`"
                                              : ", is not found or not executable")};
@@ -99,7 +102,63 @@ const std::string& up_config::text_of(const std::string& node) const {
   return found == texts_.end() ? initial_text_ : found->second;
 }
 
+void up_config::keep_build(const up_process& process) {
+  node_builds& builds = builds_[process.name];
+  if (builds.is_pinned) return;
+  unique_fd binary{::open(program_file(context_, process).c_str(), O_PATH | O_CLOEXEC)};
+  if (binary)
+    builds.current = {std::make_shared<const unique_fd>(std::move(binary)), text_of(process.name)};
+}
+
+bool up_config::can_revert(const std::string& node) const {
+  return builds_.contains(node) && builds_.at(node).previous.binary;
+}
+
+bool up_config::pin_build(const std::string& node, bool reverts) {
+  node_builds& builds = builds_[node];
+  if (!(reverts ? builds.previous : builds.current).binary) return false;
+  if (reverts) builds.current = std::exchange(builds.previous, {});
+  builds.is_pinned = true;
+  return true;
+}
+
+result<up_config::launch> up_config::from_kept_build(const std::string& node) {
+  const kept_build& kept = builds_[node].current;
+  texts_[node] = kept.config_text;
+  const auto file = parse_in(context_, kept.config_text);
+  const auto entry = file ? node_named(*file, node) : file.error();
+  if (!entry) return entry.error();
+  result<std::string> path = context_.config_path;
+  if (config_text_at(*path) != kept.config_text) path = copy_previous_file(node);
+  auto processes = processes_of({*entry}, {.config_path = path ? *path : context_.config_path});
+  if (!processes) return processes.error();
+  up_process& process = processes->front();
+  const std::string binary =
+      "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(kept.binary->get());
+  std::error_code differs;
+  if (!fs::equivalent(binary, program_file(context_, process), differs))
+    process.executable = binary;
+  return launch{std::move(process),
+                "starting with the build that was kept for the rollback" +
+                    (path ? "" : ", but with the current cluster file: " + sentence(path.error()))};
+}
+
+/// Relative paths and the default store file depend on the directory, so the copy goes there.
+result<std::string> up_config::copy_previous_file(const std::string& node) {
+  const fs::path original = context_.config_path;
+  const std::string copy =
+      original.parent_path() / ('.' + original.filename().string() + '.' + node);
+  if (const auto written = replace_private_file(copy, text_of(node)); !written)
+    return written.error();
+  copies_.insert(copy);
+  return copy;
+}
+
 result<up_config::launch> up_config::prepare(const std::string& node, bool requested) {
+  node_builds& builds = builds_[node];
+  if (builds.is_pinned && !requested) return from_kept_build(node);
+  builds.is_pinned = false;
+  if (requested) builds.previous = builds.current;
   auto current = from_current_file(node, requested);
   if (current) return launch{std::move(*current)};
   std::string why = sentence(current.error());
@@ -141,17 +200,12 @@ result<up_process> up_config::from_previous_file(const std::string& node) {
   if (!file) return file.error();
   const auto entry = node_named(*file, node);
   if (!entry) return entry.error();
-  // Relative paths and the default store file depend on the directory, so the copy goes there.
-  const fs::path original = context_.config_path;
+  if (auto process = checked_process(context_, *entry); !process) return process;
+  const auto copy = copy_previous_file(node);
+  if (!copy) return copy.error();
   up_context with_copy = context_;
-  with_copy.config_path =
-      original.parent_path() / ('.' + original.filename().string() + '.' + node);
-  auto process = checked_process(with_copy, *entry);
-  if (!process) return process;
-  if (const auto written = replace_private_file(with_copy.config_path, text_of(node)); !written)
-    return written.error();
-  copies_.insert(with_copy.config_path);
-  return process;
+  with_copy.config_path = *copy;
+  return checked_process(with_copy, *entry);
 }
 
 /// Needs no copy of the file, and works if only command lines have changed.

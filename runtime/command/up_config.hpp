@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/command/up.hpp>
 #include <coppice/runtime/command/up_state.hpp>
 #include <coppice/runtime/config/config.hpp>
 
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -22,6 +24,9 @@ bool selects(const up_context& context, const node_config& node);
 /// The process that an `up` with this context starts for the node. Fails if its program is missing
 /// or not executable, or if its directory cannot be created.
 result<up_process> checked_process(const up_context& context, const node_config& node);
+
+/// The file that is executed for the process; empty if there is none.
+std::string program_file(const up_context& context, const up_process& process);
 
 /// Parses `text` as the content of the context's cluster file.
 result<cluster_config> parse_in(const up_context& context, const std::string& text);
@@ -42,11 +47,28 @@ class up_config {
   /// fails, whereas a crashed node gets a copy of the file that it last started with.
   result<launch> prepare(const std::string& node, bool requested);
 
+  /// Keeps the binary that has just been started, even if its file is replaced or deleted.
+  void keep_build(const up_process& process);
+  /// See `pid_file::pin_build`. False: there is no such build.
+  bool pin_build(const std::string& node, bool reverts);
+  bool can_revert(const std::string& node) const;
+
   /// The file of the node's last start.
   const std::string& text_of(const std::string& node) const;
   const up_context& context() const noexcept { return context_; }
 
  private:
+  struct kept_build {
+    std::shared_ptr<const unique_fd> binary{};  ///< null: there is none
+    std::string config_text{};
+  };
+  struct node_builds {
+    kept_build current{}, previous{};
+    bool is_pinned = false;
+  };
+
+  result<launch> from_kept_build(const std::string& node);
+  result<std::string> copy_previous_file(const std::string& node);
   result<up_process> from_current_file(const std::string& node, bool requested);
   result<up_process> from_previous_file(const std::string& node);
   result<up_process> with_previous_command(const std::string& node) const;
@@ -55,6 +77,7 @@ class up_config {
   const cluster_config initial_;
   const std::string initial_text_;
   std::map<std::string, std::string> texts_;  ///< of nodes that were started again
+  std::map<std::string, node_builds> builds_;
   std::set<std::string> copies_;  ///< files to delete on exit
 };
 

@@ -23,6 +23,7 @@ std::string write_up_state(const up_state& state) {
                                {"start_requests", node.start_requests},
                                {"last_end", node.last_end},
                                {"file", file - files.begin()}};
+    if (node.can_revert) nodes[name].as_object()["can_revert"] = true;
   }
   const up_context& context = state.context;
   json::object body{{"pid", state.up.number},
@@ -64,7 +65,8 @@ std::optional<up_state> read_up_state(std::string_view text) try {
         .starts = node.at("starts").to_number<std::uint64_t>(),
         .start_requests = node.at("start_requests").to_number<std::uint64_t>(),
         .last_end = as_text(node.at("last_end")),
-        .config_text = as_text(body.at("files").at(node.at("file").to_number<std::size_t>()))};
+        .config_text = as_text(body.at("files").at(node.at("file").to_number<std::size_t>())),
+        .can_revert = node.as_object().contains("can_revert")};
   }
   return state;
 } catch (const std::exception&) {

@@ -22,6 +22,7 @@ struct process_state {
   std::uint64_t start_requests = 0;  ///< acknowledges `coppice start`
   std::string last_end{};  ///< how the last process ended, or why it could not be started
   std::string config_text{};  ///< the cluster file of its last start
+  bool can_revert = false;  ///< `up` has kept the build that it ran before an operator started it
 
   bool operator==(const process_state&) const = default;
 };

@@ -134,7 +134,8 @@ bool dedup_table::has_deliveries() const noexcept {
 }
 
 // Encoded manually, to omit the trailing fields that an entry does not need.
-void dedup_table::write(writer& to, std::string_view names) const {
+void dedup_table::write(writer& to, std::string_view names,
+                        std::span<const std::byte> attachment) const {
   const auto write_entry = [&to](const entry& e, std::string_view with_names) {
     const bool with_log = e.log && !e.log->is_only(e.last);
     const std::size_t appended = with_log ? 2 : with_names.empty() ? 0 : 1;
@@ -153,10 +154,12 @@ void dedup_table::write(writer& to, std::string_view names) const {
     write_entry(
         {'#' + key_segment(name), r.nonce, static_cast<std::uint64_t>(r.due), r.fingerprint},
         r.schema);
-  if (!names.empty()) write_entry({}, names);
+  entry nameless;
+  if (!attachment.empty()) nameless.answers.push_back({0, {attachment.begin(), attachment.end()}});
+  if (!names.empty()) write_entry(nameless, names);
 }
 
-bool dedup_table::read(reader& from, std::string& names) {
+bool dedup_table::read(reader& from, std::string& names, std::vector<std::byte>* attachment) {
   std::vector<entry> stored;
   if (!decode(from, stored)) return false;
   all_.clear();
@@ -166,6 +169,7 @@ bool dedup_table::read(reader& from, std::string& names) {
   for (entry& e : stored) {
     if (e.node.empty()) {
       names = std::move(e.names);
+      if (attachment && !e.answers.empty()) *attachment = std::move(e.answers.front().bytes);
     } else if (e.node == "@") {
       commits.add({e.last, e.commit});
     } else if (e.node == "#") {

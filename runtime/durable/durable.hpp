@@ -82,7 +82,7 @@ state_codec codec_for(State& state, bool allows_stale_reads) {
   return {&state,
           [](const void* x, writer& to) { detail::encode(to, *static_cast<const State*>(x)); },
           [](void* x, reader& from) { return detail::decode(from, *static_cast<State*>(x)); },
-          [](reader& from) { return detail::decode(from, *std::make_unique<State>()); },
+          &try_decode_state<State>,
           schema_of<State>(),
           allows_stale_reads};
 }

@@ -71,7 +71,12 @@ void durable_place::abandon_sent(cell& here) noexcept {
   }
 }
 
-void durable_turns::check(const cell& parent, const group_spec& spec, const schema* of_state) {
+void durable_turns::add_use(std::vector<schema_use>& to, const schema_use& use) {
+  to.push_back(use);
+}
+
+void durable_turns::check(const cell& parent, const group_spec& spec, const state_type& state,
+                          const std::vector<schema_use>& events) {
   durable_registry& registry = durable_registry::of(parent.home());
   if (!registry.open_store)
     throw bad_result{error{errc::invalid,
@@ -80,14 +85,14 @@ void durable_turns::check(const cell& parent, const group_spec& spec, const sche
                                "node, see coppice::run and coppice::node",
                            parent.path()}};
   registry.open_store();
-  if (const auto added = registry.add(spec.id, parent.path() + '/' + spec.id, of_state); !added)
+  if (const auto added = registry.add(spec.id, parent.path() + '/' + spec.id,
+                                      {state, events, context_of(parent).has_role(spec.role)});
+      !added)
     throw bad_result{error{errc::invalid, added.error().why()->what, parent.path()}};
 }
 
 void durable_turns::declare(cell& group, const group_spec& spec, bool is_singleton, bool is_topic) {
   using enum receiver::kind;
-  // A topic has no state for operators to inspect.
-  if (is_topic) durable_registry::of(group.home()).add(spec.id, group.path(), nullptr).value();
   durable_registry::of(group.home())
       .declare(spec.id, {.what = is_topic       ? topic
                                  : is_singleton ? singleton

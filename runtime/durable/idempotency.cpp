@@ -37,10 +37,6 @@ bool is_final(errc code) {
          code == errc::denied;
 }
 
-std::string_view name_of_event(const event_type& event) {
-  return event.wire ? event.wire_name : event.type_name;
-}
-
 std::uint64_t content_hash(std::span<const std::uint64_t> canonical) {
   std::string content;
   for (const std::uint64_t hash : canonical) append_hex(content, hash, 16);
@@ -75,7 +71,11 @@ deferral_tag listed_tag(const idempotency_record& row, const schema& own, std::u
 // ---- before the handler -------------------------------------------------------------------------
 
 idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, const schema& reply)
-    : persister_(of), event_schema_(event.own), reply_schema_(reply), key_(event.idempotency_key) {
+    : persister_(of),
+      event_schema_(event.own),
+      reply_schema_(reply),
+      request_(name_of_event(event.type)),
+      key_(event.idempotency_key) {
   if (key_.empty()) return;
   keyed_request& handled = persister_.keyed() = {nonzero_hash(key_), persister_.wall_now()};
   if (const stored_message* const message = persister_.stored_in_turn();
@@ -276,7 +276,8 @@ deferral_scope tag_deferred_event(persister& from, const idempotent_event& event
 }
 
 void idempotent_turn::remember_reply(std::span<const std::byte> bytes, bool is_encoded) {
-  if (is_encoded && bytes.size() <= max_kept_reply_bytes)
+  if (is_encoded &&
+      (bytes.size() <= max_kept_reply_bytes || largest_form_size(bytes) <= max_kept_reply_bytes))
     return write({}, std::string{as_text(bytes)});
   write(errc::unanswered, "the request was executed, but its reply was too large to be kept");
 }
@@ -304,6 +305,8 @@ void idempotent_turn::write(errc code, std::string reply, std::uint8_t kind) {
   const std::int64_t usual_expiry = persister_.wall_now() + clock_lag_ms(persister_.here().home()) +
                                     persister_.own_group()->idempotency_ttl.count();
   persister_.will_add_rows();
+  persister_.will_store(persister_.group_id(), {data_role::request, &event_schema_, request_});
+  persister_.will_store(persister_.group_id(), {data_role::reply, &reply_schema_, request_});
   for (const missing_row& row : unanswered_) {
     const std::int64_t expiry = row.expiry != 0 ? row.expiry : usual_expiry;
     persister_.add_row({key_at_time(row.prefix, expiry), value});

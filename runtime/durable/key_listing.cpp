@@ -59,7 +59,7 @@ void key_scan::take(const store::record& answer) {
 
 key_listing::key_listing(std::string group) : group_(std::move(group)) {
   const auto& registry = detail::durable_registry::of(cell_->home());
-  if (const auto known = registry.state_schema_of(group_); !known) throw bad_result{known.error()};
+  if (const auto known = registry.state_type_of(group_); !known) throw bad_result{known.error()};
   store_ = registry.open_store();
 }
 

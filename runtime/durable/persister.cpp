@@ -109,6 +109,25 @@ void persister::gather_or_advance() {
   else advance();
 }
 
+void persister::will_store(std::string_view id, const schema_use& use) {
+  if (const std::uint64_t identity = use.identity(id);
+      !registry_.registered.contains(identity) &&
+      std::exchange(last_catalog_row_, identity) != identity) [[unlikely]]
+    add_catalog_row(use.entry_for(id));
+}
+
+void persister::will_store_message(std::string_view id, stored_schema of) {
+  const catalog_entry entry{std::string{id}, data_role::message, std::string{of.event},
+                            std::string{of.shape}, std::string{of.names}};
+  if (!registry_.registered.contains(entry.identity())) add_catalog_row(entry);
+}
+
+void persister::add_catalog_row(const catalog_entry& entry) {
+  store::piece row = entry.as_row();
+  if (std::ranges::find(rows_, row.key, &store::piece::key) == rows_.end())
+    rows_.push_back(std::move(row));
+}
+
 void persister::start_commit(bool writes) {
   store::change next{place_->record, commits_.version(), {}, !writes};
   auto phase = commit_state::phase::checking;
@@ -176,6 +195,7 @@ void persister::on_store_reply() {
   if (outcome == commit_state::outcome::written) {
     std::swap(committed_, in_flight_value_);
     dedup_.commits.confirm();
+    for (const store::piece& row : sent_rows_) registry_.registered.on_committed(row);
   }
   sent_turns_ = {};
   sent_rows_.clear();

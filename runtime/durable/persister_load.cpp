@@ -4,6 +4,8 @@
 
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/removed_fields_private.hpp>
+#include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <chrono>
@@ -18,9 +20,12 @@ constexpr tick read_again_ms = 1'000;
 
 }  // namespace
 
-result<void> persister::decode_record(const stored_record& record) {
+result<void> persister::decode_record(const stored_record& record, const store::record& found) {
   erased_ = record.erased;
   if (erased_) return {};
+  if (removed_fields removed; !found.rows.empty() && read_value(found.rows.front().value, removed))
+    if (std::string why = removed.reuse({record.shape, record.names}, state_.own); !why.empty())
+      return error{errc::invalid, std::move(why)};
   auto preserved = decode_state(record, state_);
   if (!preserved) return preserved.error();
   preserved_ = std::move(*preserved);
@@ -41,22 +46,31 @@ void persister::resolve_last_commit(const commit_log* log, std::uint64_t version
   place_->log = {};
 }
 
-bool persister::load(const store::record& found) {
+std::optional<store::look> persister::load(const store::record& found) {
   last_request_at_ = here_.now();
   const auto record = parse_record(found.value, dedup_);
+  if (record && !record->erased && !std::exchange(has_read_catalog_, true) &&
+      has_renamed_fields({record->shape, record->names}, state_.own)) {
+    dedup_ = {};
+    const std::string removed = removed_fields_key(group_id());
+    return store::look{place_->record, 1, removed, removed + '\0'};
+  }
   resolve_last_commit(record ? &dedup_.commits : nullptr, found.version);
-  if (const result<void> decoded = record ? decode_record(*record) : record.error(); !decoded) {
+  if (const result<void> decoded = record ? decode_record(*record, found) : record.error();
+      !decoded) {
     unreadable_ =
         make_cause("the record of '" + key() + "' cannot be read: " + decoded.error().why()->what,
                    here_.path());
     if (!std::exchange(place_->reported, true) && listens(here_, log_level::error))
       log(here_, log_level::error, unreadable_->what, {});
-    return false;
+    registry_.note_unreadable(here_.home(), std::string{group_id()},
+                              {key(), unreadable_->what, here_.now()});
+    return std::nullopt;
   }
   if (state_.allows_stale_reads) committed_ = found.value;
   commits_.on_loaded(found.version);
   record_has_replies_ = dedup_.has_answers();
-  return true;
+  return std::nullopt;
 }
 
 void persister::load_committed() {
@@ -99,6 +113,8 @@ result<std::string> persister::encoded() {
     const bool may_expire = place_->scope == consumer_scope::one_key &&
                             !dedup_.has_unacknowledged() && dedup_.outbox.reminders.empty();
     content.what = may_expire ? record_content::kind::tombstone : record_content::kind::erased;
+  } else if (!hook_) {  // the state of a partition is the runtime's own
+    will_store(group_id(), {data_role::state, &state_.own});
   }
   return encode_record(dedup_, state_, content, buffer_);
 }

@@ -3,6 +3,7 @@
 #include <coppice/runtime/durable/detail/persister.hpp>
 
 #include <coppice/actors/detail/bounded_reader.hpp>
+#include <coppice/actors/detail/shape_versions_private.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/retry.hpp>
 #include <coppice/actors/time.hpp>
@@ -182,6 +183,7 @@ running_message persister::unpack(request_node<stored_message>* x, const event_t
           refuse_screened(here_, here_.detach_in_hand(), *refusal);
           return {};
         }
+      if (message.period > 0) upgrade_reminder(x->value, event, own);
       stored_ = &message;
       return inner;
     }
@@ -190,6 +192,22 @@ running_message persister::unpack(request_node<stored_message>* x, const event_t
   answer_stored(x, error{errc::invalid, "the event '" + message.event + "' cannot be read: " + why,
                          here_.path()});
   return {};
+}
+
+/// A periodic reminder is stored again for each period, and would keep its old version for ever.
+void persister::upgrade_reminder(stored_message& fired, const event_type& event,
+                                 const schema& own) {
+  if (!own.with_all_versions || fired.shape == own.shape ||
+      has_unknown_parts(own.readable().shape, fired.shape))
+    return;
+  std::vector<std::byte> fields;
+  writer to{fields};
+  event.wire->encode(unpacked_.get(), to);
+  if (!to.ok()) return;
+  fired.shape = own.shape;
+  fired.names = own.names;
+  fired.fields.assign(reinterpret_cast<const char*>(fields.data()), fields.size());
+  will_store(group_id(), {data_role::reminder, &own});
 }
 
 void persister::refuse_unknown(request_node<stored_message>* x) {

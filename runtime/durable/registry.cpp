@@ -29,23 +29,59 @@ bool durable_registry::has_other_writers(core& home) {
 }
 
 result<void> durable_registry::add(const std::string& id, const std::string& path,
-                                   const schema* state) {
+                                   stored_types types) {
+  if (on_group_added && types.state.own) on_group_added(id, *types.state.own);
   const std::lock_guard lock{mutex_};
-  entry& known = groups_.try_emplace(id, entry{path, state}).first->second;
+  entry& known = groups_.try_emplace(id, entry{path}).first->second;
   if (known.path != path)
     return error{errc::invalid,
                  "the durable group at " + known.path + " has the id \"" + id +
                      "\" already; ids identify stored state, so choose a different one"};
-  known.state = state;
+  known.types = std::move(types);
   return {};
 }
 
-result<const schema*> durable_registry::state_schema_of(const std::string& id) const {
+void durable_registry::add_event(const std::string& id, const schema& event) {
+  const std::lock_guard lock{mutex_};
+  groups_.at(id).types.events.push_back({data_role::message, &event});
+}
+
+std::map<std::string, stored_types> durable_registry::all_types() const {
+  const std::lock_guard lock{mutex_};
+  std::map<std::string, stored_types> all;
+  for (const auto& [id, group] : groups_) all[id] = group.types;
+  return all;
+}
+
+void durable_registry::note_unreadable(core& home, const std::string& group,
+                                       unreadable_record record) {
+  home.metrics
+      .own(metric_kind::counter, "coppice_unreadable_records_total",
+           "Times that an actor has loaded a record that this build cannot read.",
+           {{"group", group}})
+      .add(1);
+  const std::lock_guard lock{mutex_};
+  unreadable_[group] = std::move(record);
+}
+
+void durable_registry::note_erased(const std::string& group, const std::string& key) {
+  const std::lock_guard lock{mutex_};
+  if (const auto found = unreadable_.find(group);
+      found != unreadable_.end() && found->second.key == key)
+    unreadable_.erase(found);
+}
+
+std::map<std::string, unreadable_record> durable_registry::unreadable() const {
+  const std::lock_guard lock{mutex_};
+  return unreadable_;
+}
+
+result<state_type> durable_registry::state_type_of(const std::string& id) const {
   const std::lock_guard lock{mutex_};
   std::string others;
   for (const auto& [name, group] : groups_) {
-    if (!group.state) continue;
-    if (name == id) return group.state;
+    if (!group.types.state.own) continue;
+    if (name == id) return group.types.state;
     others += (others.empty() ? "; its durable groups are: " : ", ") + name;
   }
   return error{errc::not_found, "this node has no durable group '" + id + "'" + others};
@@ -55,7 +91,7 @@ std::vector<std::string> durable_registry::inspectable_groups() const {
   const std::lock_guard lock{mutex_};
   std::vector<std::string> ids;
   for (const auto& [id, group] : groups_)
-    if (group.state) ids.push_back(id);
+    if (group.types.state.own) ids.push_back(id);
   return ids;
 }
 

@@ -1,70 +1,15 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/durable/schema_tree_private.hpp>
+#include <coppice/runtime/durable/detail/schema.hpp>
 
+#include <coppice/actors/detail/shape_versions_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
-#include <charconv>
 
 namespace coppice::detail {
 
 namespace {
-
-class shape_parser {
- public:
-  explicit shape_parser(std::string_view shape) : rest_(shape) {}
-
-  schema_node value() {
-    schema_node node{.text = rest_, .first_name = names_};
-    switch (next()) {
-      case '{': fields(node); break;
-      case '|':
-      case '<':
-      case '(':
-      case '[': elements(node); break;
-      case '?': node.parts.push_back(value()); break;
-      case '^': reference(); break;
-      default:
-        if (rest_.starts_with('<')) skip_past('>');  // a unit or a length
-    }
-    node.text.remove_suffix(rest_.size());
-    node.end_name = names_;
-    return node;
-  }
-
- private:
-  char next() {
-    const char c = rest_.front();
-    rest_.remove_prefix(1);
-    return c;
-  }
-  void skip_past(char c) { rest_.remove_prefix(rest_.find(c) + 1); }
-
-  void fields(schema_node& of) {
-    if (rest_.starts_with('}')) return skip_past('}');
-    open_.push_back(&of);
-    do {
-      ++names_;
-      of.parts.push_back(value());
-    } while (next() == ',');
-    open_.pop_back();
-  }
-  void elements(schema_node& of) {
-    char after = ',';
-    for (; after == ',' || after == ':'; after = next()) of.parts.push_back(value());
-    if (after == ';') skip_past(']');
-  }
-  void reference() {
-    std::size_t up = 0;
-    const char* const end = std::from_chars(rest_.data(), rest_.data() + rest_.size(), up).ptr;
-    rest_.remove_prefix(static_cast<std::size_t>(end - rest_.data()));
-    if (up < open_.size()) open_[open_.size() - 1 - up]->recursive = true;
-  }
-
-  std::string_view rest_;
-  std::size_t names_ = 0;
-  std::vector<schema_node*> open_;  ///< the structs around the current value
-};
 
 /// The hash of the name of field `i`. Empty if there is no such field, or it has no name.
 std::string_view name_hash(std::string_view names, const schema_node& of, std::size_t i) {
@@ -96,16 +41,42 @@ std::string moved_field(const schema_node& theirs, std::string_view their_names,
 
 }  // namespace
 
-schema_node parse_shape(std::string_view shape) { return shape_parser{shape}.value(); }
+std::uint64_t stored_schema::hash() const { return route_hash(std::string{shape}.append(names)); }
 
 schema::schema(std::string of_shape, std::vector<std::string_view> of_fields,
                std::string_view of_event, key_reader of_key)
     : shape(std::move(of_shape)), fields(std::move(of_fields)), event(of_event), key_in(of_key) {
   for (const std::string_view field : fields) {
-    const std::uint64_t hash = field.empty() ? 0 : route_hash(field) % 0xffff + 1;
-    names += static_cast<char>(hash >> 8);
-    names += static_cast<char>(hash & 0xff);
+    const std::uint64_t name = field.empty() ? 0 : route_hash(field) % 0xffff + 1;
+    names += static_cast<char>(name >> 8);
+    names += static_cast<char>(name & 0xff);
   }
+  hash = as_stored().hash();
+}
+
+const schema* new_schema(const schema_source& from) {
+  const auto make = [&from](const enclosing* around) {
+    std::string shape;
+    std::vector<std::string_view> fields;
+    from.shape(shape, around);
+    from.names(fields, around);
+    return std::make_unique<schema>(std::move(shape), std::move(fields), from.event, from.key_in);
+  };
+  std::unique_ptr<schema> made = make(nullptr);
+  if (has_versions(made->shape)) made->with_all_versions = make(&all_versions);
+  std::string_view key = from.key_signature;
+  key = key.substr(0, key.find_last_not_of(")]") + 1);
+  made->key_field = key.substr(key.rfind(':') + 1);
+  made->ignored_version = from.ignored_version;
+  return made.release();
+}
+
+field_name_check name_check_for(const schema& own) {
+  return {own.names,
+          [&own](std::string_view shape, std::string_view names) {
+            return schema_conflict({shape, names}, own);
+          },
+          own.readable().names};
 }
 
 std::string schema_conflict(stored_schema stored, const schema& own) {
@@ -113,10 +84,18 @@ std::string schema_conflict(stored_schema stored, const schema& own) {
     return "it was stored as the event '" + std::string{stored.event} + "', not '" +
            std::string{own.event} + "'; retry it with a build that expects that name";
   if (stored.shape == own.shape && stored.names == own.names) return {};
-  if (auto why = shapes_differ(own.shape, stored.shape)) return "a type has changed: " + *why;
+  const shape_match match = match_versions(own.readable().shape, stored.shape);
+  if (!is_well_formed(stored.shape)) return "a type has changed: " + match.missing_version;
   const schema_node theirs = parse_shape(stored.shape);
+  if (own.ignored_version > 1 && forms_of(theirs).contains(own.ignored_version))
+    return "it has version " + std::to_string(own.ignored_version) +
+           ", but a type without `previous_version` has version 1; after deleting the old type, "
+           "write `using previous_version = void;`";
+  if (!match.missing_version.empty()) return match.missing_version;
+  if (auto why = shapes_differ(shape_text(match.reading), shape_text(match.written)))
+    return "a type has changed: " + *why;
   if (stored.names.size() != theirs.end_name * name_bytes) return {};
-  return moved_field(theirs, stored.names, parse_shape(own.shape), own);
+  return moved_field(match.written, stored.names, match.reading, own.readable());
 }
 
 }  // namespace coppice::detail

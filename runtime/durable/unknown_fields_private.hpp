@@ -20,10 +20,16 @@ class unknown_fields {
   static result<unknown_fields> extract(stored_schema stored, std::span<const std::byte> state,
                                         const schema& own);
 
+  /// Why `extract` would fail for any state with this schema; empty if it would not.
+  static std::string conflict(stored_schema stored, const schema& own);
+  /// A newer version cannot follow a change, so it is kept only while the state encodes as `known`.
+  void keep_while_unchanged(stored_schema stored, std::span<const std::byte> state,
+                            std::vector<std::byte> known);
+
   /// Writes `known`, a state that this build has encoded, with the unknown fields in their places.
   void merge(std::span<const std::byte> known, writer& to) const;
   /// The schema of what `merge` writes.
-  stored_schema merged() const noexcept { return {shape_, names_}; }
+  stored_schema merged(std::span<const std::byte> known = {}) const noexcept;
 
  private:
   /// The unknown fields within one value.
@@ -36,8 +42,13 @@ class unknown_fields {
   class extractor;
   static void merge(const part& unknown, reader& known, writer& to);
 
+  bool is_unchanged(std::span<const std::byte> known) const noexcept;
+
   part root_;
   std::string shape_, names_;
+  // See `keep_while_unchanged`.
+  std::string original_shape_, original_names_;
+  std::vector<std::byte> original_, known_at_load_;
 };
 
 }  // namespace coppice::detail

@@ -2,8 +2,8 @@
 #include <coppice/runtime/durable/value_json_private.hpp>
 
 #include <coppice/actors/detail/hex_private.hpp>
+#include <coppice/actors/detail/shape_versions_private.hpp>
 #include <coppice/runtime/durable/detail/record_format.hpp>
-#include <coppice/runtime/durable/schema_tree_private.hpp>
 
 #include <array>
 #include <charconv>
@@ -70,6 +70,10 @@ class json_printer {
 
   void scalar(const boost::json::value& x) { out_ += boost::json::serialize(x); }
 
+  void skip_to_newest_form() {
+    for (std::size_t left = take(&reader::array); left > 1; --left) from_.skip();
+  }
+
   /// Without a schema, a map is a flat array of its keys and values.
   void any_value(unsigned level) {
     constexpr unsigned max_level = 32;
@@ -96,7 +100,12 @@ class json_printer {
           append_hex(out_, std::to_integer<unsigned>(b), 2);
         out_ += '"';
         return;
-      case kind::array: return list("[]", take(&reader::array), element);
+      case kind::array:
+        if (!layout_of(from_).later_versions.empty()) {
+          skip_to_newest_form();
+          return any_value(level + 1);
+        }
+        return list("[]", take(&reader::array), element);
       case kind::map: return list("[]", 2 * take(&reader::map), element);
       case kind::nil: from_.skip(); return scalar(nullptr);
     }
@@ -132,6 +141,10 @@ class json_printer {
   }
 
   void fields(const schema_node& of) {
+    if (has_marks(of)) {
+      skip_to_newest_form();
+      return fields(of.parts.back());
+    }
     const bool named = of.parts.empty() || !name_of(of.parts.front()).empty();
     around_.push_back(&of);
     list(named ? "{}" : "[]", take(&reader::array), [&](std::size_t i) {
@@ -203,13 +216,19 @@ std::string as_json(std::string_view value) {
   return json_printer{std::as_bytes(std::span{value})}.print();
 }
 
-result<std::string> state_as_json(std::string_view value, const schema& own) {
+result<std::string> state_as_json(std::string_view value, const state_type& type) {
+  const schema& own = *type.own;
   dedup_table table;
   const auto record = parse_record(value, table);
   if (!record) return record.error();
   if (record->erased) return error{errc::not_found, "it holds no state"};
   if (std::string why = schema_conflict({record->shape, record->names}, own); !why.empty())
     return error{errc::invalid, std::move(why)};
+  if (own.with_all_versions || has_versions(record->shape)) {
+    const auto converted = convert_record(value, type);
+    if (!converted) return converted.error();
+    if (!converted->empty()) return json_printer{parse_record(*converted, table)->state}.print(own);
+  }
   return json_printer{record->state}.print(own);
 }
 

@@ -24,6 +24,7 @@ constexpr std::string_view all_paths =
     "/health/live, /health/ready, /metrics, /api/tree, /api/tree/follow, /api/members, "
     "/api/groups, /api/queues, /api/letters, /api/queue, /api/kill, /api/stop, /api/restart, "
     "/api/topics, /api/topic, /api/state/list, /api/state/get, /api/mode, /api/cut, /api/crashes, "
+    "/api/catalog, /api/accept, /api/state/migrate, /api/state/erase, "
     "/api/quarantine, /api/drain and /api/undrain";
 
 response as_json(const json::value& body, unsigned status = 200) {
@@ -146,6 +147,9 @@ struct api::implementation {
   response change_topic(const request& asked);
   response list_state(const request& asked);
   response get_state(const request& asked);
+  response catalog(const request& asked);
+  response migrate_state(const request& asked);
+  response erase_state(const request& asked);
   response set_mode(const request& asked);
   response cut(const request& asked);
   response crashes();
@@ -189,6 +193,15 @@ response api::operator()(const request& asked) {
       {"GET", "/api/crashes", false, [](auto& me, const auto&) { return me.crashes(); }},
       {"POST", "/api/quarantine", false,
        [](auto& me, const auto& r) { return me.change_quarantine(r); }},
+      {"GET", "/api/catalog", false, [](auto& me, const auto& r) { return me.catalog(r); }},
+      {"POST", "/api/accept", false,
+       [](auto& me, const auto& r) {
+         return me.steer(r, "accept", "accepted", &node_view::accept_unreadable);
+       }},
+      {"POST", "/api/state/migrate", false,
+       [](auto& me, const auto& r) { return me.migrate_state(r); }},
+      {"POST", "/api/state/erase", false,
+       [](auto& me, const auto& r) { return me.erase_state(r); }},
       // They change nothing, but only a POST requires an admin.
       {"POST", "/api/state/list", false, [](auto& me, const auto& r) { return me.list_state(r); }},
       {"POST", "/api/state/get", false, [](auto& me, const auto& r) { return me.get_state(r); }},
@@ -293,6 +306,9 @@ response api::implementation::members() {
   if (!warnings.empty()) body["warnings"] = as_array(warnings);
   if (!me.last_crashes.empty()) body["last_crashes"] = as_array(me.last_crashes);
   if (!me.incidents.empty()) body["incidents"] = as_array(me.incidents);
+  if (!me.build.empty())
+    body["build"] = json::object{{"id", me.build}, {"service", to_utf8(me.service)}};
+  if (!me.unreadable.empty()) body["unreadable"] = as_array(me.unreadable);
   if (const auto modes = node.modes()) add_modes(*modes, body);
   return as_json(body);
 }
@@ -497,6 +513,60 @@ response api::implementation::get_state(const request& asked) {
   return {.body = to_utf8(*state) + '\n'};
 }
 
+response api::implementation::catalog(const request& asked) {
+  auto report = node.catalog(value_of(asked.query, "store") == "true");
+  if (!report) return refusal_of(report.error());
+  return {.content_type = "application/msgpack", .body = std::move(*report)};
+}
+
+response api::implementation::migrate_state(const request& asked) {
+  std::string why;
+  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
+  const std::string group = value_of(texts, "group"), after = value_of(texts, "after"),
+                    action = value_of(texts, "action");
+  if (why.empty() && (group.empty() || (action != "convert" && action != "refresh")))
+    why = "the body needs a group, and the action `convert` or `refresh`";
+  const auto record = [&](std::string outcome) {
+    tell({"state/migrate", group, who(asked), true, std::move(outcome)});
+  };
+  if (!why.empty()) {
+    record(why);
+    return refusal(400, why, R"({"group":"pages","action":"convert","after":"ab"})");
+  }
+  if (action == "refresh") {
+    const auto is_done =
+        node.refresh_catalog(group, after.empty(), value_of(texts, "drained") == "true");
+    if (!is_done || *is_done) record(is_done ? "done" : is_done.error().message());
+    return is_done ? as_json({{"next", *is_done ? "" : "more"}}) : refusal_of(is_done.error());
+  }
+  const auto step = node.migrate_state(group, key_from_text(after));
+  if (!step || step->converted > 0)
+    record(step ? "in progress, records converted: " + std::to_string(step->converted)
+                : step.error().message());
+  if (!step) return refusal_of(step.error());
+  json::array failures;
+  for (const auto& [key, cause] : step->failures)
+    failures.push_back(json::object{{"key", key_to_text(key)}, {"why", to_utf8(cause)}});
+  return as_json({{"examined", step->examined},
+                  {"converted", step->converted},
+                  {"failures", std::move(failures)},
+                  {"next", key_to_text(step->next)}});
+}
+
+response api::implementation::erase_state(const request& asked) {
+  std::string why;
+  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
+  const std::string group = value_of(texts, "group"), key = key_from_text(value_of(texts, "key")),
+                    action = value_of(texts, "action");
+  if (why.empty() && (group.empty() || key.empty() || (action != "erase" && action != "reload")))
+    why = "the body needs a group, a key, and the action `erase` or `reload`";
+  const auto done = why.empty() ? node.erase_state(group, key, action == "reload")
+                                : result<void>{error{errc::invalid, why}};
+  tell({action == "reload" ? "state/reload" : "state/erase", group + ' ' + key_to_text(key),
+        who(asked), true, done ? "done" : done.error().message()});
+  return done ? as_json({{"key", key_to_text(key)}}) : refusal_of(done.error());
+}
+
 response api::implementation::set_mode(const request& asked) {
   std::string why;
   const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
@@ -631,6 +701,15 @@ result<removal_step> node_view::unsubscribe(const std::string&, const std::strin
   return cannot().error();
 }
 result<std::uint64_t> node_view::release_quarantine(const std::string&) { return cannot().error(); }
+result<std::string> node_view::catalog(bool) { return cannot().error(); }
+result<void> node_view::accept_unreadable() { return cannot(); }
+result<migration_step> node_view::migrate_state(const std::string&, const std::string&) {
+  return cannot().error();
+}
+result<bool> node_view::refresh_catalog(const std::string&, bool, bool) { return cannot().error(); }
+result<void> node_view::erase_state(const std::string&, const std::string&, bool) {
+  return cannot();
+}
 result<void> node_view::cut(const std::string&, std::chrono::milliseconds) { return cannot(); }
 result<override_outcome> node_view::set_mode(const override_row&) { return cannot().error(); }
 

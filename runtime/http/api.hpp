@@ -90,6 +90,8 @@ struct node_status {
   /// Texts with stack traces: each node's crash of the last day; the quarantine and overdue
   /// handlers.
   std::vector<std::string> last_crashes{}, incidents{};
+  std::string service{}, build{};  ///< the name of its tree, and a hash of its binary
+  std::vector<std::string> unreadable{};  ///< the groups whose records it has lately failed to read
 };
 
 /// Another node as this one sees it.
@@ -180,6 +182,14 @@ struct removal_step {
 struct state_keys_page {
   std::vector<std::string> keys;
   std::string next;  ///< empty after the last page
+};
+
+/// The outcome of one request of `coppice state migrate`.
+struct migration_step {
+  std::uint64_t examined = 0, converted = 0;
+  std::vector<std::pair<std::string, std::string>>
+      failures{};  ///< keys, and why they are unchanged
+  std::string next{};  ///< empty after the last step
 };
 
 /// A degraded mode that this node declares.
@@ -282,6 +292,19 @@ class node_view {
   virtual crash_listing crashes() { return {}; }
   /// Ends the entries of this report, or all if it is empty. Returns their number.
   virtual result<std::uint64_t> release_quarantine(const std::string& report);
+
+  /// The node's types and, if `with_store`, the stored schemas; see docs/internals/catalog.md.
+  virtual result<std::string> catalog(bool with_store);
+  /// Ends the wait of a node that cannot read stored data.
+  virtual result<void> accept_unreadable();
+  /// Converts records after this key for a moment.
+  virtual result<migration_step> migrate_state(const std::string& group, const std::string& after);
+  /// Scans the id's rows for a moment. True: its catalog entries are up to date.
+  virtual result<bool> refresh_catalog(const std::string& id, bool is_first_step,
+                                       bool is_broker_drained);
+  /// `only_reloads`: another node has erased the record.
+  virtual result<void> erase_state(const std::string& group, const std::string& key,
+                                   bool only_reloads);
 };
 
 /// Of each attempt to change something.

@@ -5,9 +5,11 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
+#include <coppice/runtime/base/response_window_private.hpp>
 #include <coppice/runtime/http/door_metrics_private.hpp>
 #include <coppice/runtime/http/error_status_private.hpp>
 #include <coppice/runtime/http/http_spans_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 #include <mutex>
@@ -100,7 +102,13 @@ door::door(const door_options& options, ref<request> to)
     incoming->arrived.clear();
   };
   server_options settings = for_anyone(options_);
-  settings.on_response = door_metrics{cell_->home().metrics, cell_->path()};
+  detail::node_context& context = detail::context_of(*cell_);
+  settings.on_response = [count = door_metrics{cell_->home().metrics, cell_->path()},
+                          &recent = context.get_or_create(context.responses)](
+                             unsigned status, std::chrono::steady_clock::duration took) mutable {
+    count(status, took);
+    recent.add(status >= 500, std::chrono::steady_clock::now());
+  };
   server_ = std::make_unique<server>(std::move(settings), server::later_handler{take});
   server_->start().value();
   log(*this, "listens", {{"address", server_->address()}});

@@ -197,6 +197,7 @@ http::node_status api_view::status() {
                           "` to resume it");
   add_dependencies(s);
   add_crashes(s);
+  add_build(s);
   s.warnings = detail::clock_monitor::of(detail::core_of(*of_.home)).warnings();
   s.allows_faults = of_.options.config->cluster.allow_faults;
   s.cut_from = shell.cut_peers();

@@ -49,7 +49,19 @@ class api_view final : public http::node_view {
   http::crash_listing crashes() override;
   result<std::uint64_t> release_quarantine(const std::string& report) override;
 
+  result<std::string> catalog(bool with_store) override;
+  result<void> accept_unreadable() override;
+  result<http::migration_step> migrate_state(const std::string& group,
+                                             const std::string& after) override;
+  result<bool> refresh_catalog(const std::string& id, bool is_first_step,
+                               bool is_broker_drained) override;
+  result<void> erase_state(const std::string& group, const std::string& key,
+                           bool only_reloads) override;
+
  private:
+  void add_build(http::node_status& to) const;
+  template <class E>
+  result<typename E::reply> ask_editor(E request);
   detail::crash_registry& crash_registry() const;
   void add_crashes(http::node_status& to) const;
   void add_crashes(std::vector<http::metric>& to) const;

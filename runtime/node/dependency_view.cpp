@@ -79,6 +79,8 @@ void api_view::add_dependencies(http::health_report& to) const {
   if (std::string why = of_.store->why_not_ready(); !why.empty())
     to.reasons.push_back(std::move(why));
   else if (of_.store->is_open()) add("the store", store_row(*of_.store));
+  if (std::string why = of_.catalog.why_not_ready(); !why.empty() && to.reasons.empty())
+    to.reasons.push_back(std::move(why));
   if (std::string loss = of_.store->health().rewind_report(); !loss.empty())
     to.degraded.push_back(std::move(loss));
   for (const auto& [queue, now] : of_.brokers.states())

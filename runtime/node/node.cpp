@@ -47,7 +47,9 @@ void finish_attempts(detail::core& home, milliseconds stop_deadline) {
 }  // namespace
 
 node::implementation::implementation(node_options given, children::builder to_build)
-    : options(with_file_settings(std::move(given))), build(std::move(to_build)), log(options) {
+    : options(without_files_if_describing(with_file_settings(std::move(given)))),
+      build(std::move(to_build)),
+      log(options) {
   system_options actors;
   actors.workers = options.workers;
   actors.spare_workers = options.spare_workers;
@@ -78,7 +80,9 @@ node::implementation::implementation(node_options given, children::builder to_bu
                 remark_about("store"));
   detail::durable_registry::of(detail::core_of(*home)).open_store = [this] {
     audit.start();
-    return store->engine();
+    store::address engine = store->engine();
+    catalog.start();
+    return engine;
   };
   detail::start_outbox_relay(*home);
   cluster_options part;
@@ -105,7 +109,8 @@ node::implementation::implementation(node_options given, children::builder to_bu
   };
   part.ready = [this] {
     const supervised_tree* const now = tree_now();
-    return now && now->up() && !handing_over && log.unready().empty();
+    return now && now->up() && !handing_over && log.unready().empty() &&
+           catalog.why_not_ready().empty();
   };
   const bool has_peers = part.nodes.size() > 1;
   if (has_peers) part.store = &*store;
@@ -182,6 +187,7 @@ result<void> node::implementation::serve() {
 
 result<void> node::implementation::plant() {
   if (tree) return error{errc::invalid, "a node can be started only once"};
+  if (!described_in.empty()) describe_and_exit();
   try {
     if (auto served = serve(); !served) return served;
     store->migrate_file();

@@ -33,8 +33,9 @@
 namespace coppice {
 
 namespace detail {
+class node_catalog;
 class queue_audit;
-}
+}  // namespace detail
 
 struct log_options {
   /// `info` shows what went wrong and what was done about it; starts of children are `debug`.
@@ -87,6 +88,8 @@ struct node_options {
   /// Stores and brokers besides those that the library includes, such as
   /// `coppice::engines::postgresql()`. `coppice::runtime` includes all, and `runtime_core` none.
   std::vector<const detail::engine*> engines{};
+  /// Lets the node become ready even if peers serve stored data that this build cannot read.
+  bool accept_unreadable = false;
 };
 
 /// Counted since the node's start.
@@ -151,6 +154,7 @@ class node {
  private:
   friend class program;
   friend class api_view;
+  friend class detail::node_catalog;
   friend class detail::queue_audit;
   struct implementation;
   std::unique_ptr<implementation> impl_;

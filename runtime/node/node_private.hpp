@@ -8,6 +8,7 @@
 #include <coppice/runtime/node/mode_file_private.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/node/node_brokers_private.hpp>
+#include <coppice/runtime/node/node_catalog_private.hpp>
 #include <coppice/runtime/node/node_log_private.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/node/queue_audit_private.hpp>
@@ -44,6 +45,11 @@ struct node::implementation {
   /// Why the node does not live any more; empty: it does. Any thread, until `stop`.
   std::vector<std::string> why_stuck();
 
+  // See `describe_variable`.
+  node_options without_files_if_describing(node_options given);
+  [[noreturn]] void describe_and_exit();
+
+  std::string described_in{}, described_store{};  ///< empty: the node is to run
   node_options options;
   children::builder build;
   node_log log;
@@ -52,6 +58,7 @@ struct node::implementation {
   std::optional<node_store> store;
   node_brokers brokers;
   detail::queue_audit audit{*this};
+  detail::node_catalog catalog{*this};
   std::optional<detail::mode_file> saved_modes;  ///< only with a cluster file
   std::unique_ptr<coppice::cluster> nodes;
   std::unique_ptr<detail::crash_monitor> crashes;

@@ -140,6 +140,9 @@ struct program::implementation {
     if (free("--tree"))
       app.add_flag("--tree", print_tree, "print the supervision tree at shutdown and on SIGUSR1");
     if (free("--json")) app.add_flag("--json", print_json, "like --tree, but print JSON");
+    if (free("--accept-unreadable"))
+      app.add_flag("--accept-unreadable", options.accept_unreadable,
+                   "become ready even if peers serve data that this build cannot read");
   }
 
   /// CLI11 takes -1, 010 and too large numbers for an unsigned option without a word.
@@ -327,8 +330,10 @@ struct program::implementation {
     const log_in_reach reach{*this, home.impl_->log};
     int code = 0;
     if (const auto up = start(home)) {
-      home.impl_->store->when_ready([this, &manager] {
-        manager.ready(name + (options.node.empty() ? "" : " as node " + options.node) + " is up");
+      home.impl_->store->when_ready([this, &manager, &catalog = home.impl_->catalog] {
+        catalog.when_ready([this, &manager] {
+          manager.ready(name + (options.node.empty() ? "" : " as node " + options.node) + " is up");
+        });
       });
       live(home);
       code = close(home);

@@ -24,7 +24,7 @@ result<http::state_keys_page> api_view::state_keys(const std::string& group,
                                                    const std::string& prefix,
                                                    const std::string& after, std::uint32_t limit) {
   if (const auto known =
-          detail::durable_registry::of(detail::core_of(*of_.home)).state_schema_of(group);
+          detail::durable_registry::of(detail::core_of(*of_.home)).state_type_of(group);
       !known)
     return known.error();
   auto scan = detail::key_scan::begin(group, {prefix, after, limit});
@@ -39,12 +39,11 @@ result<http::state_keys_page> api_view::state_keys(const std::string& group,
 }
 
 result<std::string> api_view::state_json(const std::string& group, const std::string& key) {
-  const auto schema =
-      detail::durable_registry::of(detail::core_of(*of_.home)).state_schema_of(group);
-  if (!schema) return schema.error();
+  const auto type = detail::durable_registry::of(detail::core_of(*of_.home)).state_type_of(group);
+  if (!type) return type.error();
   const auto record = read_store({detail::actor_record_key(group, key)});
   if (!record) return record.error();
-  auto state = detail::state_as_json(record->value, **schema);
+  auto state = detail::state_as_json(record->value, *type);
   if (state) return state;
   const std::string which = "the key '" + http::key_to_text(key) + "' of '" + group + "'";
   if (state.error().code() == errc::not_found)

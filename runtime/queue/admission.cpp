@@ -10,8 +10,9 @@
 
 namespace coppice::detail {
 
+constexpr std::size_t max_event_bytes = std::size_t{512} << 10;
+
 result<void> check_size(std::size_t bytes, const char* encoding_failure) {
-  constexpr std::size_t max_event_bytes = std::size_t{512} << 10;
   if (encoding_failure)
     return error_access::declined(
         error{errc::invalid, std::string{"the event cannot be encoded: "} + encoding_failure});
@@ -22,9 +23,14 @@ result<void> check_size(std::size_t bytes, const char* encoding_failure) {
                        ": store large data elsewhere and send a reference to it"});
 }
 
+std::size_t counted_size(std::string_view fields) {
+  return fields.size() > max_event_bytes ? largest_form_size(std::as_bytes(std::span{fields}))
+                                         : fields.size();
+}
+
 result<void> check_storable(const event_type& event, const schema& own, std::string_view fields,
                             const char* encoding_failure) {
-  if (auto fits = check_size(fields.size(), encoding_failure); !fits) return fits;
+  if (auto fits = check_size(counted_size(fields), encoding_failure); !fits) return fits;
   // Only containers can take much more memory than their encoding, or have colliding keys.
   if (own.shape.find_first_of("[(<") == std::string::npos) return {};
   reader from = bounded_reader(fields);

@@ -13,6 +13,8 @@ namespace coppice::detail {
 
 /// Fails if the message is too large. `encoding_failure`: why it could not be encoded, or null.
 result<void> check_size(std::size_t bytes, const char* encoding_failure);
+/// The limit applies to each version of an event.
+std::size_t counted_size(std::string_view fields);
 
 /// The same, and also fails with `limit` if a consumer could not read `fields` again.
 result<void> check_storable(const event_type& event, const schema& own, std::string_view fields,

@@ -83,6 +83,7 @@ ref<> add_queue(children& to, const queue_spec& spec, const ref<>& consumer,
   auto publisher = open_publisher(parent, spec.id, type.keyed);
   auto queue = make_limiter(parent, spec, consumer, type, publisher ? std::string{} : spec.id);
   ref<> partitions = add_registered_partitions(to, group, type, queue);
+  durable_registry::of(parent.home()).add_event(spec.id, type.fields);
   if (!publisher) {
     declare_queue(spec, *detail_ref::get(partitions), nullptr);
     return partitions;

@@ -74,10 +74,7 @@ delivery_limiter::delivery_limiter(cell& group, const queue_spec& how, cell_ptr 
           group, how, metric_kind::histogram, "coppice_queue_delay_seconds",
           "Time from enqueueing a message, or taking it from an outbox, to its first delivery.")),
       breaker_(new guard_rules{breaker_of(how)}) {
-  context_of(group).check_names_of(
-      what, {event_schema.names, [&fields](std::string_view shape, std::string_view names) {
-               return schema_conflict({shape, names}, fields);
-             }});
+  context_of(group).check_names_of(what, name_check_for(fields));
 }
 
 void delivery_limiter::observe_delay(std::int64_t ms) noexcept {

@@ -82,6 +82,8 @@ result<done> partition::enqueue(std::uint32_t key, const char* wrong) {
   }
   if (const auto fits = check_storable(limiter_->event, limiter_->event_schema, body, wrong); !fits)
     return refuse(fits.error());
+  if (other) record_.will_store_message(limiter_->spec.id, *other);
+  else record_.will_store(limiter_->spec.id, {data_role::message, &limiter_->event_schema});
   return admit(key, other, body);
 }
 

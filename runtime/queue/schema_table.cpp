@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/queue/detail/schema_table.hpp>
 
-#include <coppice/actors/codec/shape.hpp>
+#include <coppice/actors/detail/shape_versions_private.hpp>
 
 #include <string_view>
 
@@ -49,7 +49,7 @@ std::uint32_t schema_table::number_of(stored_schema of) {
     const stored_schema theirs = at(verdicts_.size());
     verdicts_.push_back(
         {theirs.shape.empty() ? "it is not an event of this queue" : schema_conflict(theirs, own_),
-         has_more_fields(theirs.shape, own_.shape)});
+         has_unknown_parts(own_.readable().shape, theirs.shape)});
   }
   return static_cast<std::uint32_t>(index_of(of));
 }

@@ -32,6 +32,17 @@ class wake_scope {
   detail::delivery& answers_;
 };
 
+/// A batch for a server cannot write a key twice, so each of a node's first commits would need a
+/// batch of its own.
+void drop_catalog_rows(const change& committed, std::span<change> waiting) {
+  for (const piece& row : committed.pieces) {
+    if (!row.key.starts_with(catalog_root)) continue;
+    for (change& next : waiting)
+      std::erase_if(next.pieces,
+                    [&row](const piece& x) { return x.key == row.key && x.value == row.value; });
+  }
+}
+
 }  // namespace
 
 batcher::batcher(opener open, std::shared_ptr<health> state)
@@ -244,6 +255,9 @@ bool batcher::write() {
         else slot.answer(written{rewinds_.to_caller((*done)[i].version)});
       }
     }
+    for (std::size_t i = 0; done && i < count && count < changes_.size(); ++i)
+      if ((*done)[i].version != 0)
+        drop_catalog_rows(changes_[i], std::span{changes_}.subspan(count));
     changes_.erase(changes_.begin(), changes_.begin() + static_cast<std::ptrdiff_t>(count));
     written_.erase(written_.begin(), written_.begin() + static_cast<std::ptrdiff_t>(count));
     if (alone > 0) --alone;

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/testing/memory_store.hpp>
 
+#include <coppice/runtime/catalog/scan_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/queue/outbox/relay_private.hpp>
 #include <coppice/runtime/single/detail/lease_manager.hpp>
 #include <coppice/runtime/store/batch_queue_private.hpp>
@@ -209,6 +211,16 @@ void memory_store::attach(coppice::system& home, const std::string& node) {
   detail::durable_registry& registry = detail::durable_registry::of(core);
   const auto user = std::make_shared<detail::durable_registry*>(&registry);
   registry.open_store = [address, user] { return store::address{address}; };
+  registry.on_group_added = [to = state_](const std::string& id, const detail::schema& own) {
+    detail::schema_census census;
+    const std::string rows = detail::catalog_prefix(id);
+    const store::record found =
+        to->records.read({{}, UINT32_MAX, rows, detail::end_of_prefix(rows)});
+    for (const store::piece& row : found.rows) census.add(row);
+    census.skip_range_of(detail::actor_record_key(id, {}));
+    if (auto row = detail::removed_fields_row(census.summary(), id, own))
+      to->records.write(detail::catalog_change({std::move(*row)}));
+  };
   std::erase_if(state_->users, [](const auto& other) { return other.expired(); });
   for (const auto& other : state_->users)
     if (const auto alive = other.lock(); alive && *alive != &registry)

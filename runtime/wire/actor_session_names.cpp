@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/shape_versions_private.hpp>
 #include <coppice/runtime/wire/exchange_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -32,6 +33,24 @@ void put_unresolved(writer& to, std::uint32_t correlation, errc code, std::strin
   to.unsigned_integer(correlation);
   to.unsigned_integer(static_cast<std::uint64_t>(code));
   to.text(why);
+}
+
+/// Earlier releases read five fields, which describe version 1 of the event.
+void put_table_entry(detail::writer& to, const event_type& event, bool is_allowed,
+                     const std::string& names) {
+  const std::string shape = event.wire ? detail::readable_shape(event.wire->write_shape) : "";
+  std::optional<detail::schema_node> first;
+  if (detail::has_versions(shape)) first = detail::first_version_of(detail::parse_shape(shape));
+  to.array(first ? 7 : names.empty() ? 4 : 5);
+  to.text(event.wire_name);
+  to.text(first ? detail::shape_text(*first) : shape);
+  to.text(event.wire && event.wire->reply_shape ? event.wire->reply_shape() : std::string{});
+  to.boolean(is_allowed);
+  if (first) {
+    to.text(detail::names_in(*first, names));
+    to.text(shape);
+  }
+  if (first || !names.empty()) to.text(names);
 }
 
 }  // namespace
@@ -262,16 +281,9 @@ void actor_session::announce(lane on, std::uint32_t correlation, const cell_ptr&
   to.unsigned_integer(handle);
   to.unsigned_integer(who->number());
   to.array(table.size());
-  for (std::size_t i = 0; i < table.size(); ++i) {
-    const event_type& event = *table[i];
-    const std::string names = detail::context_of(with_.home).names_of(event).names;
-    to.array(names.empty() ? 4 : 5);
-    to.text(event.wire_name);
-    to.text(event.wire ? event.wire->shape() : std::string{});
-    to.text(event.wire && event.wire->reply_shape ? event.wire->reply_shape() : std::string{});
-    to.boolean(allowed[i]);
-    if (!names.empty()) to.text(names);
-  }
+  for (std::size_t i = 0; i < table.size(); ++i)
+    put_table_entry(to, *table[i], allowed[i],
+                    detail::context_of(with_.home).names_of(*table[i]).readable_names);
   if (send_owed(on, to.bytes()) == outlet::outcome::too_large)
     say_unresolved(on, correlation, errc::limit,
                    "its table of events takes more bytes than limits.message_bytes");
@@ -296,7 +308,8 @@ bool actor_session::on_resolved(reader& from) {
     bool allowed = false;
     good = from.array(fields) && (fields >= 4 || from.fail("an event has too few fields")) &&
            from.text(name) && from.text(shape) && from.text(reply) && from.boolean(allowed);
-    if (reader rest = from; fields > 4) rest.text(names);
+    if (reader rest = from; fields > 4 && rest.text(names) && fields > 6 && rest.text(shape))
+      rest.text(names);
     good = good && skip_rest(from, fields - 4);
     if (good)
       n->table.push_back(

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/codec/shape.hpp>
+#include <coppice/actors/detail/shape_versions_private.hpp>
 #include <coppice/runtime/wire/proxy_base_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -176,8 +177,8 @@ proxy::way_for& proxy::way(const event_type& event) {
     const auto found = std::find_if(table_.begin(), table_.end(), [&](const table_entry& e) {
       return e.name == event.wire_name;
     });
-    const auto differ = [&](std::string_view part, std::string_view mine, std::string_view theirs) {
-      if (const auto how = detail::shapes_differ(mine, theirs))
+    const auto differ = [&](std::string_view part, const std::optional<std::string>& how) {
+      if (how)
         w.why = "the two nodes disagree about " + std::string{part} + ' ' +
                 std::string{event.wire_name} + ": " + *how;
     };
@@ -185,9 +186,11 @@ proxy::way_for& proxy::way(const event_type& event) {
       w.why = "the actor does not accept " + std::string{event.wire_name};
     } else {
       w.index = static_cast<std::uint32_t>(found - table_.begin());
-      differ("the event", event.wire->shape(), found->shape);
+      differ("the event", detail::cannot_read(found->shape, event.wire->shape(), false));
       if (w.why.empty() && event.wire->reply_shape)
-        differ("the reply to", event.wire->reply_shape(), found->reply_shape);
+        differ("the reply to",
+               detail::cannot_read(detail::readable_shape(event.wire->write_reply_shape),
+                                   found->reply_shape, true));
       if (w.why.empty() && !found->allowed) {
         w.refused = errc::denied;
         w.why = "this node may not send " + std::string{event.wire_name} + " to that actor";
@@ -212,7 +215,8 @@ void proxy::note_schema(way_for& w) const {
   }
   std::string shape = w.event->wire->shape();
   // The bytes of a ref mean something in this session only.
-  if (!detail::has_more_fields(shape, theirs.shape) || shape.find('r') != std::string::npos) return;
+  if (!detail::has_unknown_parts(theirs.shape, shape) || shape.find('r') != std::string::npos)
+    return;
   w.shape = std::move(shape);
   w.names = std::move(own.names);
 }
@@ -222,7 +226,7 @@ void proxy::put_event(draft& to, const node& x, const way_for& w) const {
   const bool asks = x.type->kind == node_kind::request;
   const detail::call_mark* const mark = asks ? static_cast<const request&>(x).mark() : nullptr;
   if (mark && mark->original &&
-      !detail::shapes_differ(table_[w.index].shape, mark->original->shape)) [[unlikely]] {
+      !detail::cannot_read(table_[w.index].shape, mark->original->shape, false)) [[unlikely]] {
     to.raw(std::as_bytes(std::span{mark->original->fields}));
     return put_route(to, x, event_schema{mark->original->shape, mark->original->names});
   }

@@ -340,7 +340,7 @@ void keyed_group::on(const reopen& r) {
   if (found == all_.end()) return;
   entry& e = found->second;
   if (!e.leaving) {
-    if (!serves(r.key)) leave(e);
+    if (!serves(r.key) || (r.passivates && !has_ended(e))) leave(e);
     return;
   }
   if (supervises(e)) return;  // another `reopen` will follow

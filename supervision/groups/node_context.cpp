@@ -21,6 +21,21 @@ field_name_check node_context::names_of(const event_type& event) {
   return found == name_checks_.end() ? field_name_check{} : found->second;
 }
 
+void node_context::note_child(const actor_type& type) {
+  if (last_child_.load(std::memory_order_relaxed) == &type) return;
+  const std::lock_guard lock{mutex_};
+  last_child_.store(&type, std::memory_order_relaxed);
+  for (const event_type* const event : type.events) {
+    const auto at = std::ranges::lower_bound(named_events_, event);
+    if (event->wire && (at == named_events_.end() || *at != event)) named_events_.insert(at, event);
+  }
+}
+
+std::vector<const event_type*> node_context::named_events() {
+  const std::lock_guard lock{mutex_};
+  return named_events_;
+}
+
 node_context& create_context(core& home) {
   auto made = std::make_unique<node_context>();
   core::extension* first = nullptr;

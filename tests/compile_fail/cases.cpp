@@ -632,4 +632,41 @@ void build(children& all) { all.external({.id = "a"}, {.command = {"true"}}); }
 struct risky : actor<> {};
 void build(children& all) { all.isolated<risky>({.id = "a"}, 7); }
 
+#elif CASE == 72
+// expect: needs `static T upgrade
+struct before {
+  int n = 0;
+};
+struct after {
+  static constexpr int schema_version = 2;
+  using previous_version = before;
+};
+const std::string shape = detail::shape_of<after>();
+
+#elif CASE == 73
+// expect: `downgrade` must be
+struct before {
+  int n = 0;
+};
+struct after {
+  static constexpr int schema_version = 2;
+  static after upgrade(const before&);
+  before downgrade() const;
+  using previous_version = before;
+};
+const std::string shape = detail::shape_of<after>();
+
+#elif CASE == 74
+// expect: cannot contain itself
+struct before {
+  int n = 0;
+};
+struct after {
+  std::vector<after> replies;
+  static constexpr int schema_version = 2;
+  static after upgrade(const before&);
+  using previous_version = before;
+};
+const std::string shape = detail::shape_of<after>();
+
 #endif

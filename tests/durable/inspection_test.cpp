@@ -95,7 +95,7 @@ std::string record_with(const State& state) {
 }
 template <class State>
 coppice::result<std::string> printed(const std::string& record) {
-  return coppice::detail::state_as_json(record, coppice::detail::schema_of<State>());
+  return coppice::detail::state_as_json(record, coppice::detail::state_type_of<State>());
 }
 
 struct comment {

@@ -8,7 +8,7 @@ import subprocess
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 from cluster import DEADLINE, Process, eventually, request, require
 
@@ -53,7 +53,7 @@ arguments = {json.dumps([listen_flag, f"127.0.0.1:{{{self.door}+n}}", *arguments
             self.coppice("cert", "init", "tls", "--cluster", "test")
             self.coppice("cert", "issue", "tls", "node")
 
-    def __enter__(self) -> "Launched":
+    def __enter__(self) -> Self:
         self.up.start("env", f"COPPICE_RUNTIME_DIR={self.folder / 'run'}", self.command, "up")
         try:
             eventually(self.check_healthy)

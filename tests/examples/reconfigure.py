@@ -207,6 +207,8 @@ def test_mistakes(build: Path) -> None:
         untouched = incarnations([beta])
         site.entries["alpha"]["arguments"] = ["--no-such-option"]
         site.coppice("restart", fails="alpha failed to start: exit code 2")
+        alpha.call("GET", "/stock?article=a")  # it was rolled back
+        site.coppice("stop", "alpha")
         site.coppice("start", "alpha", fails="failed to start: exit code 2")
         require(incarnations([beta]) == untouched, "the restart continued after a failure")
         for command in (["start", "alpha"], ["restart"]):

@@ -65,6 +65,25 @@ struct other_event {
   using reply = done;
 };
 
+/// Its build also has `migrated_state`.
+template <bool CanDowngrade>
+struct migrated {
+  static constexpr std::string_view name = "shop.refund";
+  std::size_t id = 0;
+  std::string owner, order;
+  static constexpr auto key = &migrated::order;
+  using reply = done;
+
+  static constexpr int schema_version = 2;
+  using previous_version = by_order;
+  static migrated upgrade(const by_order& x) { return {x.id, x.owner, x.order}; }
+  template <bool Can = CanDowngrade>
+    requires Can
+  static by_order downgrade(const migrated& x) {
+    return {x.id, x.order, x.owner};
+  }
+};
+
 /// A build is named after its event.
 enum class build : std::uint8_t {
   by_order,
@@ -72,10 +91,13 @@ enum class build : std::uint8_t {
   without_key,
   appended_field,
   moved_fields,
-  other_event
+  other_event,
+  migrated,
+  one_way
 };
 constexpr const char* build_names[] = {"by_order",       "by_owner",     "without_key",
-                                       "appended_field", "moved_fields", "other_event"};
+                                       "appended_field", "moved_fields", "other_event",
+                                       "migrated",       "one_way"};
 
 enum class route : std::uint8_t { queue, subscription, deliver, deliver_to_queue, reminder };
 constexpr const char* route_names[] = {"queue", "subscription", "deliver", "deliver_to_queue",
@@ -94,9 +116,10 @@ struct scenario : environment {
   bool uses_inbox() const { return via == route::deliver || via == route::reminder; }
   /// The builds can read each other's messages, so none may become a dead letter.
   bool is_compatible() const {
-    return std::ranges::all_of(
-        builds, [](build b) { return b == build::by_order || b == build::appended_field; });
+    return has_build(build::by_order) &&
+           (has_build(build::appended_field) || has_build(build::migrated));
   }
+  bool has_build(build which) const { return std::ranges::count(builds, which) > 0; }
 };
 
 void choose_options(scenario& s, random_source& random) {
@@ -118,6 +141,7 @@ scenario generate(std::uint64_t seed) {
   const auto any_build = [&] { return static_cast<build>(random.below(std::size(build_names))); };
   s.builds = {random.one_in(3) ? build::by_order : any_build(), any_build()};
   while (s.builds[1] == s.builds[0]) s.builds[1] = any_build();
+  if (s.builds[1] >= build::migrated && random.one_in(2)) s.builds[0] = build::by_order;
   s.via = static_cast<route>(random.below(std::size(route_names)));
   s.orders = random.pick({1u, 6u, 20u});
   s.owners = random.pick({1u, 1u, 5u});
@@ -178,6 +202,25 @@ struct observations {
 struct applied_messages {
   std::vector<std::size_t> ids;
 };
+/// The same field with another meaning.
+struct migrated_state {
+  static constexpr std::size_t offset = 1'000'000;
+  std::vector<std::size_t> ids;
+
+  static constexpr int schema_version = 2;
+  using previous_version = applied_messages;
+  static migrated_state upgrade(applied_messages old) {
+    for (std::size_t& id : old.ids) id += offset;
+    return {std::move(old.ids)};
+  }
+  static applied_messages downgrade(migrated_state now) {
+    for (std::size_t& id : now.ids) id -= offset;
+    return {std::move(now.ids)};
+  }
+};
+template <class E>
+constexpr bool is_migrated = requires { E::schema_version; };
+
 struct read_book {
   static constexpr std::string_view name = "shop.read_book";
   std::string book;
@@ -198,7 +241,8 @@ constexpr bool has_key = requires { E::key; };
 
 /// The group `books` has one for each key. An event without a key goes to the singleton `ledger`.
 template <class E>
-class book : public durable<applied_messages, E, store_message, read_book> {
+class book : public durable<std::conditional_t<is_migrated<E>, migrated_state, applied_messages>, E,
+                            store_message, read_book> {
  public:
   book(observations* seen, bool is_keyed) : seen_(*seen), is_keyed_(is_keyed) {}
 
@@ -213,7 +257,7 @@ class book : public durable<applied_messages, E, store_message, read_book> {
       if (is_keyed_ && seen_.planned.via != route::reminder && event.*E::key != this->key())
         seen_.report(event.id, "is handled under the key " + this->key());
     if (!seen_.is_consumer_ready && event.id % 4 != 0) return not_now("it is not ready");
-    this->change().ids.push_back(event.id);
+    this->change().ids.push_back(event.id + (is_migrated<E> ? migrated_state::offset : 0));
     return done{};
   }
   done on(const store_message& m) {
@@ -225,7 +269,10 @@ class book : public durable<applied_messages, E, store_message, read_book> {
     else deliver(*this, find_group<E>(*this, receiver()), event);
     return {};
   }
-  applied_messages on(const read_book&) { return this->state(); }
+  applied_messages on(const read_book&) {
+    if constexpr (is_migrated<E>) return migrated_state::downgrade(this->state());
+    else return this->state();
+  }
 
  private:
   std::string receiver() const {
@@ -316,6 +363,8 @@ addresses build_tree(build which, children& tree, observations& seen) {
     case build::appended_field: return build_tree<appended_field>(tree, seen);
     case build::moved_fields: return build_tree<moved_fields>(tree, seen);
     case build::other_event: return build_tree<other_event>(tree, seen);
+    case build::migrated: return build_tree<migrated<true>>(tree, seen);
+    case build::one_way: return build_tree<migrated<false>>(tree, seen);
   }
   return {};
 }
@@ -431,7 +480,7 @@ class experiment {
         state = nodes_.ask(0, from, read_book{key});
       }
       if (!state) return seen_.violations.push_back(key + ": " + state.error().message());
-      for (const std::size_t id : state->ids) all[id].insert(key);
+      for (const std::size_t id : state->ids) all.at(id).insert(key);
     };
     for (std::size_t i = 0; i < plan_.orders; ++i) read(refs_[0].books, order_key(i));
     for (std::size_t i = 0; i < plan_.owners; ++i) read(refs_[0].books, owner_key(i));

@@ -78,4 +78,12 @@ if [[ -z $scenario || $scenario == outbox-* ]]; then
   python3 -B -u "$root/tests/upgrade/outbox.py" "$work/9174f75/bin/coppice" "$work/outbox-9174f75" \
     "$current" "$work/outbox-current" ${scenario:+"$scenario"} || failed=1
 fi
+if [ -z "$scenario" ]; then
+  compile lockers-9174f75 "$work/9174f75" ../command/lockers/lockers.cpp
+  quietly cmake --build "$build" --parallel "$jobs" --target lockers
+  for name in there_and_back bad_builds; do
+    "$root/tests/examples/deployments_test.sh" "$build" --old "$work/lockers-9174f75" \
+      --only $name || failed=1
+  done
+fi
 exit $failed

@@ -96,6 +96,18 @@ export function problems(cluster) {
   }
   for (const text of disagreements(cluster))
     found.push({tone: 'warning', text: `Nodes disagree: ${text}`});
+  const builds = new Map();  // by service
+  for (const {name, summary} of cluster.nodes)
+    if (summary?.build)
+      builds.set(summary.build.service, [
+        ...(builds.get(summary.build.service) ?? []),
+        {name, id: summary.build.id.slice(0, 8)},
+      ]);
+  for (const rows of builds.values())
+    if (rows.some(row => row.id !== rows[0].id)) {
+      const list = rows.map(row => `${row.name} ${row.id}`).join(', ');
+      found.push({tone: 'warning', text: `Nodes run different builds: ${list}`});
+    }
   const report = (textsOf, view) => {
     const texts = collect(
       cluster,

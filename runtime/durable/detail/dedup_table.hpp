@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -59,8 +60,9 @@ class dedup_table {
 
   /// `names`: the hashes of the state's field names. They are kept in an entry without a node,
   /// because that is the one place in a record where older releases skip them.
-  void write(writer& to, std::string_view names) const;
-  bool read(reader& from, std::string& names);
+  /// `attachment` goes there too.
+  void write(writer& to, std::string_view names, std::span<const std::byte> attachment = {}) const;
+  bool read(reader& from, std::string& names, std::vector<std::byte>* attachment = nullptr);
 
   /// Stored as entries whose names begin with `#`, which older releases preserve.
   outbox_ledger outbox;

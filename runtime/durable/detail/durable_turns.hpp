@@ -8,9 +8,11 @@
 
 #include <concepts>
 #include <memory>
+#include <optional>
 #include <string>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 /// The typed part of a durable actor's turns: it calls the handlers, and tells the persister.
 namespace coppice {
@@ -51,8 +53,13 @@ struct durable_turns {
   /// Registers a group of `T`. Throws unless there is a store.
   template <class T>
   static void check(const cell& parent, const group_spec& spec) {
-    check(parent, spec,
-          is_queue_partition<T> ? nullptr : &state_schema(static_cast<const T*>(nullptr)));
+    state_type state;
+    std::vector<schema_use> events;
+    if constexpr (!is_queue_partition<T>) {
+      if constexpr (!is_topic_partition<T>) state = type_of_state(static_cast<const T*>(nullptr));
+      T::template events<stored_events>::template list<T>(events);
+    }
+    check(parent, spec, state, events);
   }
   /// Makes the group a receiver of outbox messages.
   template <class T>
@@ -142,11 +149,13 @@ struct durable_turns {
   }
 
  private:
-  static void check(const cell& parent, const group_spec& spec, const schema* of_state);
+  static void check(const cell& parent, const group_spec& spec, const state_type& state,
+                    const std::vector<schema_use>& events);
+  static void add_use(std::vector<schema_use>& to, const schema_use& use);
   static void declare(cell& group, const group_spec& spec, bool is_singleton, bool is_topic);
   template <class State, class... Es>
-  static const schema& state_schema(const durable<State, Es...>*) {
-    return schema_of<State>();
+  static state_type type_of_state(const durable<State, Es...>*) {
+    return state_type_of<State>();
   }
 
   /// Queues and topics leave idempotency keys to their consumers.
@@ -213,6 +222,10 @@ struct durable_turns {
   template <class... Es>
   struct stored_events {
     template <class T>
+    static void list([[maybe_unused]] std::vector<schema_use>& to) {
+      (list_uses<T, Es>(to), ...);
+    }
+    template <class T>
     static dispatch_result handle(T& object, stored_request* x, [[maybe_unused]] cell& here) {
       persister& k = persister_of(object);
       if (!k.is_readable()) return k.refuse_unreadable(x);
@@ -221,6 +234,18 @@ struct durable_turns {
       return dispatch_result::kept;
     }
   };
+
+  template <class T, class E>
+  static void list_uses([[maybe_unused]] std::vector<schema_use>& to) {
+    if constexpr (storable_event<E>) add_use(to, {data_role::message, &schema_of<E>()});
+    if constexpr (runs_once<T, E> && request_event<E>) {
+      if constexpr (encodable<E> && encodable<typename E::reply>) {
+        const std::string_view request = name_of_event(event_type_of<E>);
+        add_use(to, {data_role::request, &schema_of<E>(), request});
+        add_use(to, {data_role::reply, &schema_of<typename E::reply>(), request});
+      }
+    }
+  }
 
   /// False: `x` does not hold an `E`.
   template <class T, class E>
@@ -327,10 +352,13 @@ struct durable_turns {
   template <class T>
   task<> start(T& object) const {
     persister& k = object.keeper_;
-    auto asked = object.actor_base::ask(k.store_address(), k.load_request(),
-                                        longest_wait);  // waits out a store outage
-    auto found = co_await asked;
-    if (!k.load(found.value())) co_return;
+    for (std::optional<store::look> question = k.load_request(); question;) {
+      auto asked = object.actor_base::ask(k.store_address(), std::move(*question),
+                                          longest_wait);  // waits out a store outage
+      auto found = co_await asked;
+      question = k.load(found.value());
+    }
+    if (!k.is_readable()) co_return;
     k.begin(true, persister::trigger::start);
     if constexpr (requires { object.started(); }) {
       if constexpr (is_task<decltype(object.started())>) {

@@ -43,6 +43,10 @@ std::string idempotency_key_text(const Key& key) {
   }
 }
 
+inline std::string_view name_of_event(const event_type& event) {
+  return event.wire ? event.wire_name : event.type_name;
+}
+
 /// An event with an idempotency key, with its type erased.
 struct idempotent_event {
   template <has_idempotency_key E>
@@ -160,6 +164,7 @@ class idempotent_turn {
 
   persister& persister_;
   const schema &event_schema_, &reply_schema_;
+  const std::string_view request_;  ///< see `name_of_event`
   std::string key_;
   std::string request_prefix_;  ///< of the rows for the caller's request
   std::vector<std::uint64_t> fingerprint_, canonical_;

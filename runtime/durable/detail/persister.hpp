@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/durable/detail/catalog_entry.hpp>
 #include <coppice/runtime/durable/detail/commit_state.hpp>
 #include <coppice/runtime/durable/detail/dedup_table.hpp>
 #include <coppice/runtime/durable/detail/keyed_request.hpp>
@@ -85,13 +86,15 @@ class persister {
   const std::string& key() const noexcept { return place_->key; }
   const std::string& record() const noexcept { return place_->record; }
   const store::address& store_address() const noexcept { return place_->at; }
+  std::string_view group_id() const noexcept { return here_.parent()->id(); }
   cell& here() const noexcept { return here_; }
 
   // ---- loading ----------------------------------------------------------------------------------
   store::look load_request() const { return {place_->record}; }
-  /// Fills the state, and replays what the last incarnation had not committed. False: the record is
-  /// unreadable, and each event has to go to `refuse_unreadable`.
-  bool load(const store::record& found);
+  /// Fills the state, and replays what the last incarnation had not committed; or returns a further
+  /// read, whose result it needs instead.
+  std::optional<store::look> load(const store::record& found);
+  /// False: each event has to go to `refuse_unreadable`.
   bool is_readable() const noexcept { return !unreadable_; }
   dispatch_result refuse_unreadable(node* x);
 
@@ -189,6 +192,10 @@ class persister {
   // These two join the next commit, regardless of the current turn's outcome.
   void add_row_to_commit(store::piece x) { rows_.push_back(std::move(x)); }
   void defer_to_commit(deferred_output* x) noexcept { unsent_.add(x); }
+  /// Adds the schema's catalog row to the next commit, unless this process has committed it before.
+  void will_store(std::string_view id, const schema_use& use);
+  /// The same for a message that another build has encoded.
+  void will_store_message(std::string_view id, stored_schema of);
   /// See `durable::save_so_far`.
   task<> save();
   /// Waits until everything is committed, before the actor stops.
@@ -245,7 +252,7 @@ class persister {
   };
 
   // persister_load.cpp
-  result<void> decode_record(const stored_record& record);
+  result<void> decode_record(const stored_record& record, const store::record& found);
   /// `log`: of the record; null if it cannot be parsed.
   void resolve_last_commit(const commit_log* log, std::uint64_t version);
   /// Whether the record is no longer needed.
@@ -273,12 +280,14 @@ class persister {
   // persister_outbox.cpp
   void answer_stored(request_node<stored_message>* x, result<done> outcome);
   void stage_outbox();
+  void upgrade_reminder(stored_message& fired, const event_type& event, const schema& own);
   void add_outbox_to_commit();
   std::uint64_t counter_floor();
 
   // persister.cpp
   /// Starts a commit or releases output, if either is due.
   void advance();
+  void add_catalog_row(const catalog_entry& entry);
   void gather_or_advance();
   void start_commit(bool writes);
   void on_store_reply();
@@ -300,6 +309,7 @@ class persister {
   commit_state commits_;
   cause_ptr unreadable_;  ///< why the record is unreadable; null if it is readable
   bool input_paused_ = false, hinted_ = false, always_gathers_ = false;
+  bool has_read_catalog_ = false;
   bool sent_at_start_ = false;  ///< `started` has sent a message
 
   // The record.
@@ -331,6 +341,8 @@ class persister {
   commit_hook* hook_ = nullptr;
   output_list unsent_, sent_;
   std::vector<store::piece> rows_, sent_rows_;
+  std::uint64_t last_catalog_row_ =
+      0;  ///< its identity; spares a burst the work of adding it again
   turn_batch turns_, sent_turns_;
   tick sent_at_ = 0;  ///< of the first attempt
   commit_wait commit_;

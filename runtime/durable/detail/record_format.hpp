@@ -38,6 +38,8 @@ struct stored_record {
   std::string_view shape{};
   std::string names{};  ///< see `stored_schema`
   std::span<const std::byte> state{};
+  std::shared_ptr<const std::string>
+      joined{};  ///< owns the parts of a state that was stored in two
 };
 
 /// Reads the record's deduplication table into `table`. An empty `value` counts as erased.
@@ -47,8 +49,8 @@ result<stored_record> parse_record(std::string_view value, dedup_table& table);
 result<preserved_fields> decode_state(const stored_record& record, const state_codec& into);
 /// Fills the state from a record that `decode_state` has accepted, or that this build has written.
 result<void> decode_state_again(std::string_view value, const state_codec& into);
-/// Appends the fields that this build knows. False: they are nested too deeply.
-bool encode_state(const state_codec& from, std::vector<std::byte>& into);
+/// Appends the fields that this build knows. Returns why it cannot, or null.
+const char* encode_state(const state_codec& from, std::vector<std::byte>& into);
 
 /// What a record is to hold besides the deduplication table.
 struct record_content {
@@ -66,8 +68,37 @@ struct record_content {
 result<std::string> encode_record(const dedup_table& table, const state_codec& state,
                                   const record_content& content, std::vector<std::byte>& buffer);
 
-/// The state in a record as JSON, with the field names of `own`; see docs/operating/state.md. Text
+/// A state's type, for code that has no actor.
+struct state_type {
+  const schema* own = nullptr;
+  /// Decodes a state and encodes it again. False: it cannot be decoded.
+  bool (*recode)(reader& from, writer& to) = nullptr;
+  bool (*try_decode)(reader& from) = nullptr;  ///< as in `state_codec`
+};
+template <class State>
+bool try_decode_state(reader& from) {
+  return detail::decode(from, *std::make_unique<State>());
+}
+template <class State>
+state_type state_type_of() {
+  return {&schema_of<State>(),
+          [](reader& from, writer& to) {
+            const auto state = std::make_unique<State>();
+            if (!detail::decode(from, *state)) return false;
+            detail::encode(to, *state);
+            return true;
+          },
+          &try_decode_state<State>};
+}
+
+/// False if `convert_record` would certainly return empty text.
+bool needs_conversion(std::string_view value, const schema& own);
+/// The record with its state as this build writes it, and without newer versions. Empty text: it
+/// is like that already. Fails as `decode_state` and `encode_record` do.
+result<std::string> convert_record(std::string_view value, const state_type& type);
+
+/// The state in a record as JSON, with the fields of `type`; see docs/operating/state.md. Text
 /// is copied as it is, so the result may not be UTF-8. `not_found`: the record holds no state.
-result<std::string> state_as_json(std::string_view value, const schema& own);
+result<std::string> state_as_json(std::string_view value, const state_type& type);
 
 }  // namespace coppice::detail

@@ -2,7 +2,9 @@
 #pragma once
 
 #include <coppice/actors/result.hpp>
+#include <coppice/runtime/durable/detail/catalog_entry.hpp>
 #include <coppice/runtime/durable/detail/receiver.hpp>
+#include <coppice/runtime/durable/detail/record_format.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 
 #include <atomic>
@@ -20,7 +22,18 @@
 
 namespace coppice::detail {
 
-struct schema;
+/// What a group, queue or topic of this build stores.
+struct stored_types {
+  state_type state{};  ///< empty: it has no state of the program's
+  std::vector<schema_use> events{};
+  bool is_served = false;  ///< by this node
+};
+
+/// The last record of a group that an actor could not read.
+struct unreadable_record {
+  std::string key, why;
+  tick at = 0;
+};
 
 /// The durable groups of one actor system, and their way to the store.
 class durable_registry {
@@ -46,12 +59,23 @@ class durable_registry {
   const std::uint64_t writer_id;
   /// The number of this process's last commit.
   std::atomic<std::uint64_t> last_commit{0};
+  registered_entries registered;
+  /// For a store in a test, which has no node to keep its catalog. Called by `add`; may be null.
+  std::function<void(const std::string& id, const schema& state)> on_group_added;
 
   // These are thread-safe.
-  /// Fails if a group at another path has this id. `state`: null if operators cannot inspect it.
-  result<void> add(const std::string& id, const std::string& path, const schema* state);
+  /// Fails if a group at another path has this id.
+  result<void> add(const std::string& id, const std::string& path, stored_types types);
+  /// For a queue, after its partitions were added.
+  void add_event(const std::string& id, const schema& event);
+  /// By id.
+  std::map<std::string, stored_types> all_types() const;
   /// The error lists the groups that can be inspected.
-  result<const schema*> state_schema_of(const std::string& id) const;
+  result<state_type> state_type_of(const std::string& id) const;
+  void note_unreadable(core& home, const std::string& group, unreadable_record record);
+  void note_erased(const std::string& group, const std::string& key);
+  /// By group.
+  std::map<std::string, unreadable_record> unreadable() const;
   /// The ids of the groups that can be inspected.
   std::vector<std::string> inspectable_groups() const;
 
@@ -74,7 +98,7 @@ class durable_registry {
  private:
   struct entry {
     std::string path;
-    const schema* state;
+    stored_types types{};
   };
 
   mutable std::mutex mutex_;
@@ -82,6 +106,7 @@ class durable_registry {
   std::map<std::string, receiver_ptr> receivers_;  ///< by id
   std::map<const cell*, receiver_ptr> receivers_by_address_;
   std::map<std::string, std::shared_ptr<receiver_backlog>> backlogs_;  ///< by id
+  std::map<std::string, unreadable_record> unreadable_;
   std::set<std::string, std::less<>> hinted_;
 };
 

@@ -7,6 +7,8 @@
 
 #include <concepts>
 #include <cstddef>
+#include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -17,6 +19,8 @@
 /// only, so hashes of their names are stored with it. See docs/internals/codec.md.
 namespace coppice::detail {
 
+struct field_name_check;
+
 /// A schema as it is stored.
 struct stored_schema {
   std::string_view shape;
@@ -26,6 +30,8 @@ struct stored_schema {
   std::string_view event{};  ///< the event's name; empty: the writer recorded none
 
   bool operator==(const stored_schema&) const = default;
+  /// Of the shape and the names.
+  std::uint64_t hash() const;
 };
 
 /// The schema of a type of this build.
@@ -37,17 +43,26 @@ struct schema {
          std::string_view of_event = {}, key_reader of_key = nullptr);
 
   stored_schema as_stored() const noexcept { return {shape, names, event}; }
+  /// With every version that this build can read.
+  const schema& readable() const noexcept { return with_all_versions ? *with_all_versions : *this; }
 
   std::string shape;
   std::vector<std::string_view> fields;  ///< their names, in the order of the shape
   std::string names;  ///< as in `stored_schema`
   std::string_view event;  ///< the declared name; empty: the type has none
   key_reader key_in;  ///< null: the type is not an event with a key
+  std::uint64_t hash = 0;  ///< of `as_stored`
+  std::string_view key_field{};  ///< its name
+  /// A `schema_version` that does not count, because the type has no `previous_version`.
+  std::uint32_t ignored_version = 0;
+  std::shared_ptr<const schema> with_all_versions{};  ///< null: no part has versions
 };
 
-/// Why data with the stored schema cannot be read: it is another event, a type differs, or a name
-/// has moved. Empty if it can. Appended and renamed fields are no reason.
+/// Why data with the stored schema cannot be read: it is another event or version, a type differs,
+/// or a name has moved. Empty if it can. Appended and renamed fields are no reason.
 std::string schema_conflict(stored_schema stored, const schema& own);
+/// `own` must outlive the result.
+field_name_check name_check_for(const schema& own);
 
 /// Walks a type in the same order as `shape_of`.
 template <class T>
@@ -70,7 +85,14 @@ void collect_part_names([[maybe_unused]] std::vector<std::string_view>& to,
 template <class T>
 void collect_names(std::vector<std::string_view>& to, const enclosing* around) {
   constexpr wire_kind kind = kind_of<T>();
-  if constexpr (kind == wire_kind::aggregate) {
+  if constexpr (kind == wire_kind::aggregate && versioned_type<T>) {
+    const bool readable = wants_all_versions(around);
+    wire<T>::chain::for_each(readable, [&]<class V>(std::type_identity<V>, std::uint32_t mark) {
+      if (mark != 0) to.resize(to.size() + 2);  // the mark and the form have no names
+      collect_field_names<V>(to, {&type_mark<V>, readable ? &all_versions : nullptr},
+                             field_types<V>{}, std::make_index_sequence<field_count<V>>{});
+    });
+  } else if constexpr (kind == wire_kind::aggregate) {
     for (const enclosing* x = around; x; x = x->next)
       if (x->type == &type_mark<T>) return;
     collect_field_names<T>(to, {&type_mark<T>, around}, field_types<T>{},
@@ -94,15 +116,39 @@ std::string key_in_envelope(const node& x) {
   return key_of(static_cast<const event_node<E>&>(x).value);
 }
 
+template <auto Member>
+constexpr const char* signature_with_member() noexcept {
+  return __PRETTY_FUNCTION__;
+}
+
+/// What a schema is made of.
+struct schema_source {
+  std::string_view event;
+  shape_writer shape = nullptr;
+  void (*names)(std::vector<std::string_view>& to, const enclosing* around) = nullptr;
+  schema::key_reader key_in = nullptr;
+  const char* key_signature = "";
+  std::uint32_t ignored_version = 0;
+};
+const schema* new_schema(const schema_source& from);
+
 /// Never destroyed: a node in a global variable commits after function-local statics are gone.
 template <class T>
 const schema& schema_of() {
   static const schema* const made = [] {
-    std::vector<std::string_view> fields;
-    if constexpr (encodable<T>) collect_names<T>(fields, nullptr);
-    schema::key_reader key = nullptr;
-    if constexpr (event_with_stored_key<T>) key = &key_in_envelope<T>;
-    return new schema{shape_of<T>(), std::move(fields), wire_name<T>(), key};
+    schema_source from{wire_name<T>()};
+    if constexpr (checked_to_travel<T>()) {
+      from.shape = &wire<T>::shape;
+      from.names = &collect_names<T>;
+    }
+    if constexpr (event_with_stored_key<T>) {
+      from.key_in = &key_in_envelope<T>;
+      if constexpr (requires { signature_with_member<T::key>(); })
+        from.key_signature = signature_with_member<T::key>();
+    }
+    if constexpr (has_schema_version<T> && !versioned_type<T>)
+      from.ignored_version = static_cast<std::uint32_t>(T::schema_version);
+    return new_schema(from);
   }();
   return *made;
 }

@@ -144,7 +144,8 @@ void acknowledging_consumer::move_to_store(broker_intake::message&& m) {
                         // again.
                         m.again = stored.error().code() != errc::limit;
                         const auto fields = bridge_.codec.stored_fields(message_in(m));
-                        if (!fields || !check_size(fields->size(), nullptr)) intake_.release(m);
+                        if (!fields || !check_size(counted_size(*fields), nullptr))
+                          intake_.release(m);
                         intake_.retry(std::move(m));
                       });
 }

@@ -3,8 +3,10 @@
 
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/detail/deferral_scope.hpp>
 #include <coppice/actors/log.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/queue/admission_private.hpp>
@@ -120,9 +122,10 @@ void broker_bridge::enqueue(std::string body, std::optional<std::string> key,
     return context_->store_undecoded(std::move(newer), enqueue_timeout_ms,
                                      relay_to(std::move(slot)));
   }
-  result<void> fits = check_size(body.size(), encoding_failure);
-  if (fits && !context_->codec.bare)
-    fits = check_storable(queue_.event, queue_.event_schema, fields_in(body), nullptr);
+  const result<void> fits =
+      context_->codec.bare
+          ? check_size(body.size(), encoding_failure)
+          : check_storable(queue_.event, queue_.event_schema, fields_in(body), encoding_failure);
   if (!fits) return refuse(slot, fits.error());
   const std::size_t bytes = ordered_ ? ordered_->bytes() : unordered_ ? unordered_->bytes() : 0;
   if (unconfirmed() >= queue_.spec.most || bytes > max_unpublished_bytes)
@@ -134,9 +137,20 @@ void broker_bridge::enqueue(std::string body, std::optional<std::string> key,
   with.deferral = deferral_text(outgoing_deferral());
   // Other programs share a bare queue, and have their own names for its event.
   if (!context_->codec.bare) with.event = queue_.event_schema.event;
+  if (!context_->codec.bare && !std::exchange(is_registered_, true)) register_schema();
   if (unordered_) unordered_->add(std::move(body), std::move(slot), std::move(with));
   else enqueue_in_order({0, std::move(body), std::move(slot), std::move(with)});
   context_->request_poll();
+}
+
+/// Publishing does not wait for it, because a broker keeps working while the store is unavailable.
+void broker_bridge::register_schema() {
+  const schema_use use{data_role::broker_message, &queue_.event_schema};
+  const store::address at = durable_registry::of(context_->here.home()).open_store();
+  detail_asked::make(context_->here, detail_ref::get(at),
+                     catalog_change({use.entry_for(queue_.spec.id).as_row()}), longest_wait.count())
+      .then(
+          [this](const result<store::written>& outcome) { is_registered_ = outcome.has_value(); });
 }
 
 void broker_bridge::enqueue_in_order(broker_window::message m) {

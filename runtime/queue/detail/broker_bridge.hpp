@@ -58,6 +58,7 @@ class broker_bridge {
   broker_codec::on_stored relay_to(reply_slot<done> slot);
   void publish();
   void update_lag();
+  void register_schema();
 
   const std::unique_ptr<const bridge_context> context_;
   delivery_limiter& queue_;
@@ -70,6 +71,7 @@ class broker_bridge {
   std::unique_ptr<broker_consumer> consumer_;  ///< null: this node only enqueues
   std::size_t enqueued_in_flight_ = 0;  ///< on their way into the store
   tick next_lag_update_ = 0;
+  bool is_registered_ = false;  ///< the catalog has the schema, or is getting it
   bool publishing_fails_ = false;  ///< as last logged
 };
 

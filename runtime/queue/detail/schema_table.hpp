@@ -15,7 +15,7 @@ class schema_table {
  public:
   struct verdict {
     std::string conflict;  ///< why this build cannot read the schema; empty: it can
-    bool newer = false;  ///< it has more fields
+    bool newer = false;  ///< it has more fields, or a newer version
   };
 
   /// `entries`: see `partition_state::shapes`. `own`: the event's schema in this build. Both must

@@ -111,6 +111,7 @@ void deliver_encoded(persister& from, cell* to, const encoded_event& event) {
   if (accepted) accepted = check_turn_size(outbox, event.fields.size());
   if (accepted && !from.is_turn_refused()) accepted = check_backlog(from, *known);
   if (!accepted) return from.refuse_turn(accepted.error());
+  from.will_store(known->backlog->id, {data_role::message, &event.own});
   if (known->what != receiver::kind::queue)
     return outbox.add(wrap_for_inbox(*known, outbox.sender(), event));
   outbox.add(message_for_queue(known->backlog, outbox.sender(), event.key, event.own.as_stored(),

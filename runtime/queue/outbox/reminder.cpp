@@ -75,6 +75,7 @@ void set_reminder(persister& of, const reminder_time& when, const encoded_event&
   of.will_add_rows();
   if (const auto valid = check_reminder(outbox, when, event); !valid)
     return of.refuse_turn(valid.error());
+  of.will_store(of.group_id(), {data_role::reminder, &event.own});
   outbox.set_reminder(std::move(message), due, pack_context({.deferral = outgoing_deferral()}));
 }
 

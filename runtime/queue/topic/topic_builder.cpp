@@ -65,10 +65,7 @@ class subscription_writer final : public actor<store_subscription, subscription_
 std::shared_ptr<topic_context> declare_topic(const cell& parent, const group_spec& spec,
                                              const event_type& event, const schema& fields) {
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
-  context_of(parent).check_names_of(
-      event, {fields.names, [&fields](std::string_view shape, std::string_view names) {
-                return schema_conflict({shape, names}, fields);
-              }});
+  context_of(parent).check_names_of(event, name_check_for(fields));
   auto topic = std::make_shared<topic_context>(spec.id);
   queue_registry::of(parent.home()).add_topic(spec.id, topic);
   return topic;

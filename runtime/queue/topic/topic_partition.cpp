@@ -62,8 +62,12 @@ result<done> topic_publisher::publish(const encoded_event& event) {
     if (s.backlog->size() >= s.most) return backlog_is_full(*s.backlog, s.most);
   record_.will_add_rows();
   const deferral_scope forwarded;
-  for (const subscriber& s : subscribers_)
+  for (const subscriber& s : subscribers_) {
+    if (schema == event.own.as_stored())
+      record_.will_store(s.backlog->id, {data_role::message, &event.own});
+    else record_.will_store_message(s.backlog->id, schema);
     outbox.add(message_for_queue(s.backlog, outbox.sender(), event.key, schema, fields));
+  }
   send_to_feeds(event);
   return done{};
 }

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 /// The store: records under keys, each with the version of its last change. An engine is an actor
@@ -16,6 +17,9 @@ namespace coppice::store {
 /// that holds only its deduplication table. An engine deletes a tombstone a day after it was
 /// written. Under any other key this byte has no meaning, and the value never expires.
 inline constexpr std::uint64_t tombstone_format = 3;
+
+/// Begins the keys of the catalog. Many changes at once may carry the same row of it.
+inline constexpr std::string_view catalog_root = "k/";
 
 struct written {
   std::uint64_t version = 0;  ///< 0: the version was not `seen`, and nothing was written

@@ -84,6 +84,7 @@ using single_ref_of = typename single_ref_to<ref<>, bare_t<Es>...>::type;
 struct reopen {
   using runtime_only = void;
   std::string key;
+  bool passivates = false;  ///< an operator has changed the record of its actor
 };
 
 template <template <class...> class List>

@@ -17,6 +17,10 @@
 #include <unordered_map>
 #include <vector>
 
+namespace coppice {
+class children;
+}
+
 namespace coppice::detail {
 
 class clock_monitor;
@@ -24,12 +28,14 @@ class durable_registry;
 class mode_registry;
 class process_registry;
 class queue_registry;
+class response_window;
 
 /// Lets two nodes find out that their builds have the fields of an event in different places.
 struct field_name_check {
   std::string names;  ///< their hashes in this build
   /// Why this build would misread the other one's event; empty if it would not.
   std::function<std::string(std::string_view shape, std::string_view names)> conflict;
+  std::string readable_names{};  ///< those of all versions that this build can read
 };
 
 /// What the groups of one actor system know about the node that runs it. The node fills in the
@@ -43,6 +49,10 @@ class node_context final : public core::extension {
   void check_names_of(const event_type& event, field_name_check check);
   /// Empty unless `check_names_of` was called for the event.
   field_name_check names_of(const event_type& event);
+  /// A builder has added a child of this type.
+  void note_child(const actor_type& type);
+  /// The events of those children that can come from other nodes.
+  std::vector<const event_type*> named_events();
   /// One of the registries below, which is created at first use.
   template <class Registry>
   Registry& get_or_create(std::shared_ptr<Registry>& slot) {
@@ -61,12 +71,16 @@ class node_context final : public core::extension {
   std::atomic<std::uint64_t> last_term{0};
   /// Whether the store exists already or is configured. Null: it does if it can be opened.
   std::function<bool()> has_store;
+  /// Gets the builders of nested supervisors, while a program only describes itself.
+  std::vector<std::function<void(children&)>>* nested_builders = nullptr;
   fault_switches rules;
   internal_limits limits;
 
  private:
   std::mutex mutex_;
   std::unordered_map<const event_type*, field_name_check> name_checks_;
+  std::atomic<const actor_type*> last_child_{nullptr};
+  std::vector<const event_type*> named_events_;  ///< sorted
 
  public:
   // Last, because destroying the addresses in them may use the members above.
@@ -75,6 +89,7 @@ class node_context final : public core::extension {
   std::shared_ptr<mode_registry> modes;
   std::shared_ptr<clock_monitor> clocks;
   std::shared_ptr<process_registry> processes;
+  std::shared_ptr<response_window> responses;
 };
 
 node_context& create_context(core& home);

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/durable/detail/schema.hpp>
-
 #include <cstddef>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -25,5 +24,10 @@ struct schema_node {
 
 /// `shape` must be well-formed: one of this build, or one that `shapes_differ` has accepted.
 schema_node parse_shape(std::string_view shape);
+bool is_well_formed(std::string_view shape);
+/// The shape of a tree whose parts may have been replaced.
+std::string shape_text(const schema_node& of);
+/// The hashes of that tree's fields, out of those of the parsed shape.
+std::string names_in(const schema_node& of, std::string_view names);
 
 }  // namespace coppice::detail

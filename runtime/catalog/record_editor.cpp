@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/catalog/record_editor_private.hpp>
+
+#include <coppice/runtime/catalog/description_private.hpp>
+#include <coppice/runtime/catalog/scan_private.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/outbox_keys_private.hpp>
+
+#include <map>
+#include <memory>
+#include <optional>
+
+namespace coppice::detail {
+
+namespace {
+
+/// Requests wait behind a page's commit, so it is small.
+constexpr std::uint32_t records_per_page = 64;
+constexpr int max_edit_attempts = 20;
+constexpr std::chrono::milliseconds edit_timeout{3'000};
+
+/// Nothing: there is nothing to erase.
+std::optional<store::change> erasure_of(const erase_record& which, const store::record& found,
+                                        const receiver& group, const schema& own) {
+  dedup_table table;
+  const auto record = parse_record(found.value, table);
+  if (record && record->erased && table.outbox.reminders.empty()) return std::nullopt;
+  store::change erasure{actor_record_key(which.group, which.actor), found.version, {}};
+  for (const auto& [name, x] : std::exchange(table.outbox.reminders, {}))
+    erasure.pieces.push_back(
+        {reminder_key(which.group, x.due, x.nonce, erasure.key.substr(2)), {}});
+  const bool may_expire = group.what == receiver::kind::keyed && !table.has_unacknowledged();
+  std::vector<std::byte> buffer;
+  erasure.value =
+      encode_record(table, {nullptr, nullptr, nullptr, nullptr, own, false},
+                    {may_expire ? record_content::kind::tombstone : record_content::kind::erased},
+                    buffer)
+          .value();
+  return erasure;
+}
+
+}  // namespace
+
+class record_editor_actor final : public actor<convert_records, refresh_catalog, erase_record> {
+ public:
+  record_editor_actor()
+      : registry_(durable_registry::of(cell_->home())), store_(registry_.open_store()) {}
+
+  void on(const convert_records& request, reply_slot<converted_page> slot) {
+    const auto type = registry_.state_type_of(request.group);
+    if (!type && registry_.receiver_named(request.group)) return slot.answer(converted_page{});
+    if (!type) return slot.answer(type.error());
+    const std::string prefix = actor_record_key(request.group, {});
+    const auto work = std::make_shared<page>(page{request.group, *type, std::move(slot)});
+    ask(store_,
+        store::look{{},
+                    records_per_page,
+                    prefix + key_segment(request.after) + '\0',
+                    end_of_prefix(prefix)},
+        edit_timeout)
+        .then([this, work, key_at = prefix.size()](const result<store::record>& found) {
+          if (!found) return finish(*work, found.error());
+          for (const store::piece& row : found->rows) {
+            ++work->outcome.examined;
+            work->outcome.next = from_key_segment(row.key.substr(key_at));
+            if (!needs_conversion(row.value, *work->type.own)) continue;
+            ++work->in_flight;
+            convert(work, work->outcome.next, max_edit_attempts);
+          }
+          finish(*work, {});
+        });
+  }
+
+  task<result<refresh_progress>> on(const refresh_catalog& request) {
+    if (!registry_.receiver_named(request.id))
+      co_return error{errc::not_found,
+                      "this node has no group, queue or topic '" + request.id + "'"};
+    if (request.is_first_step) scans_.erase(request.id);
+    catalog_scan& scan = scans_.try_emplace(request.id, catalog_scan::of(request.id)).first->second;
+    if (auto question = scan.question()) {
+      auto asked = ask(store_, std::move(*question), edit_timeout);
+      const auto found = co_await asked;
+      if (!found) co_return found.error();
+      scan.take(*found);
+      co_return refresh_progress{};
+    }
+    auto asked = ask(store_, catalog_change(corrections(scan, request)), edit_timeout);
+    scans_.erase(request.id);
+    const auto written = co_await asked;
+    if (!written) co_return written.error();
+    co_return refresh_progress{true};
+  }
+
+  task<result<done>> on(const erase_record& request) {
+    const auto type = registry_.state_type_of(request.group);
+    if (!type) co_return type.error();
+    const receiver_ptr group = registry_.receiver_named(request.group);
+    for (int attempt = 0; group && attempt < max_edit_attempts; ++attempt) {
+      auto reading =
+          ask(store_, store::look{actor_record_key(request.group, request.actor)}, edit_timeout);
+      const auto found = co_await reading;
+      if (!found) co_return found.error();
+      auto erasure = erasure_of(request, *found, *group, *type->own);
+      if (!erasure && attempt == 0) co_return error{errc::not_found, "the key has no state"};
+      if (!erasure) co_return done{};
+      auto writing = ask(store_, std::move(*erasure), edit_timeout);
+      const auto written = co_await writing;
+      if (!written) co_return written.error();
+      if (written->version != 0) co_return done{};
+    }
+    co_return error{errc::later, "its actor keeps writing the record; try again"};
+  }
+
+ private:
+  struct page {
+    std::string group;
+    state_type type;
+    reply_slot<converted_page> slot;
+    converted_page outcome{};
+    std::size_t in_flight = 1;  ///< the scan, and then its records
+    result<void> of_store{};
+  };
+
+  static void finish(page& work, const result<void>& of_store) {
+    if (!of_store) work.of_store = of_store;
+    if (--work.in_flight > 0) return;
+    if (work.of_store) work.slot.answer(std::move(work.outcome));
+    else work.slot.answer(work.of_store.error());
+  }
+  static void leave_unchanged(page& work, const std::string& key, const error& why) {
+    work.outcome.failures.emplace_back(key, why.why() ? why.why()->what : why.message());
+    finish(work, {});
+  }
+
+  /// A scan returns no versions, so the record is read again.
+  void convert(const std::shared_ptr<page>& work, const std::string& key, int attempts) {
+    if (attempts == 0)
+      return leave_unchanged(*work, key, {errc::later, "another build keeps writing it"});
+    ask(store_, store::look{actor_record_key(work->group, key)}, edit_timeout)
+        .then([this, work, key, attempts](const result<store::record>& found) {
+          if (!found) return finish(*work, found.error());
+          auto value = convert_record(found->value, work->type);
+          if (!value) return leave_unchanged(*work, key, value.error());
+          if (value->empty()) return finish(*work, {});
+          write(work, key, attempts,
+                {actor_record_key(work->group, key), found->version, std::move(*value)});
+        });
+  }
+
+  void write(const std::shared_ptr<page>& work, const std::string& key, int attempts,
+             store::change change) {
+    store::piece row;
+    if (const schema_use use{data_role::state, work->type.own};
+        !registry_.registered.contains(use.identity(work->group))) {
+      row = use.entry_for(work->group).as_row();
+      change.pieces.push_back(row);
+    }
+    ask(store_, std::move(change), edit_timeout)
+        .then([this, work, key, attempts, row](const result<store::written>& written) {
+          if (!written && written.error().code() == errc::invalid)
+            return leave_unchanged(*work, key, written.error());
+          if (!written) return finish(*work, written.error());
+          if (written->version == 0) return convert(work, key, attempts - 1);
+          registry_.registered.on_committed(row);
+          ++work->outcome.converted;
+          finish(*work, {});
+        });
+  }
+
+  std::vector<store::piece> corrections(const catalog_scan& scan,
+                                        const refresh_catalog& request) const {
+    std::vector<catalog_entry> written;
+    const build_description build = describe_build(cell_->home());
+    for (const declared_type& type : build.types)
+      if (type.written.id == request.id) written.push_back(type.written);
+    std::vector<store::piece> rows = scan.unused_rows(written, request.is_broker_drained);
+    for (store::piece& row : scan.missing_rows()) rows.push_back(std::move(row));
+    return rows;
+  }
+
+  durable_registry& registry_;
+  const store::address store_;
+  std::map<std::string, catalog_scan> scans_;  ///< by id
+};
+
+record_editor start_record_editor(coppice::system& home) {
+  constexpr const char* id = "coppice.records";
+  if (const cell_ptr running = spawned(core_of(home), id))
+    return detail_ref::make<record_editor>(running.get());
+  return home.spawn<record_editor_actor>({.id = id});
+}
+
+void reload_actor(core& home, const std::string& group, const std::string& key) {
+  durable_registry& registry = durable_registry::of(home);
+  registry.note_erased(group, key);
+  if (const receiver_ptr known = registry.receiver_named(group);
+      known && registry.state_type_of(group))
+    known->address->send(new event_node<reopen>({key, true}));
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/catalog/scan_private.hpp>
+
+#include <coppice/runtime/durable/detail/receiver.hpp>
+#include <coppice/runtime/durable/row_codec_private.hpp>
+#include <coppice/runtime/durable/store_keys_private.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+constexpr std::uint32_t rows_per_page = 256;
+constexpr std::size_t sampled_rows = 512, sampled_bytes = std::size_t{4} << 20;
+
+/// Messages move from `o/` and `w/` to `q/`, and the records of partitions list their schemas.
+std::vector<std::string> all_roots() { return {"i/", "o/", "w/", "q/", "s/", "u/", "k/"}; }
+
+}  // namespace
+
+catalog_scan::catalog_scan(std::vector<std::string> prefixes, bool is_sample)
+    : prefixes_(std::move(prefixes)), is_sample_(is_sample), cursor_(prefixes_.front()) {}
+
+catalog_scan catalog_scan::sample() { return {all_roots(), true}; }
+catalog_scan catalog_scan::everything() { return {all_roots(), false}; }
+
+/// The catalog comes first, so that what is registered meanwhile does not count as unused. Messages
+/// are read twice, because a retry can move one to a row that the scan has passed.
+catalog_scan catalog_scan::of(const std::string& id) {
+  const std::string own = key_segment(id) + '/',
+                    inbox = key_segment(derived_id(id, ".inbox")) + '/';
+  std::vector<std::string> prefixes{"k/" + own, "i/" + own};
+  for (int pass = 0; pass < 2; ++pass)
+    prefixes.insert(prefixes.end(), {"o/" + own, "w/" + own, "q/" + inbox, "q/" + own});
+  prefixes.insert(prefixes.end(), {"s/" + inbox, "s/" + own});
+  return {std::move(prefixes), false};
+}
+
+std::optional<store::look> catalog_scan::question() const {
+  if (at_ == prefixes_.size()) return std::nullopt;
+  return store::look{{}, rows_per_page, cursor_, end_of_prefix(prefixes_[at_])};
+}
+
+void catalog_scan::take(const store::record& answer) {
+  if (answer.rows.empty() && ++at_ < prefixes_.size()) cursor_ = prefixes_[at_];
+  for (const store::piece& row : answer.rows) {
+    if (row.key < cursor_) continue;
+    cursor_ = row.key + '\0';
+    census_.add(row);
+    if (!is_sample_ || row.key.front() == 'u' || row.key.front() == 'k') continue;
+    if (range_.empty() || !row.key.starts_with(range_)) {
+      range_ = row.key.substr(0, row.key.find('/', 2) + 1);
+      range_rows_ = range_bytes_ = 0;
+    }
+    range_bytes_ += row.value.size();
+    if (range_.empty() || (++range_rows_ < sampled_rows && range_bytes_ < sampled_bytes)) continue;
+    census_.skip_range_of(row.key);
+    cursor_ = end_of_prefix(range_);
+  }
+}
+
+std::vector<store::piece> catalog_scan::missing_rows() const {
+  std::vector<store::piece> rows;
+  for (const auto& [identity, entry] : census_.found())
+    if (entry.role < data_role::dead_letter && !census_.registered().contains(identity))
+      rows.push_back(entry.as_row());
+  return rows;
+}
+
+std::vector<store::piece> catalog_scan::unused_rows(const std::vector<catalog_entry>& written,
+                                                    bool is_broker_drained) const {
+  std::vector<catalog_entry> used = written;
+  for (const auto& found : census_.found()) used.push_back(found.second);
+  std::vector<store::piece> rows;
+  for (const auto& [identity, entry] : census_.registered()) {
+    const auto is_same = [&x = entry](const catalog_entry& y) {
+      return x.as_stored() == y.as_stored();
+    };
+    if (std::ranges::none_of(used, is_same) &&
+        (is_broker_drained || entry.role != data_role::broker_message))
+      rows.push_back({entry.as_row().key, {}});
+  }
+  return rows;
+}
+
+std::optional<store::piece> removed_fields_row(const stored_schemas& stored,
+                                               const std::string& group, const schema& state) {
+  const removed_fields before =
+      stored.removed.contains(group) ? stored.removed.at(group) : removed_fields{};
+  removed_fields now = before;
+  for (const catalog_entry& entry : stored.entries)
+    if (entry.id == group && entry.role == data_role::state)
+      now.note_build(entry.as_stored(), state);
+  if (now == before) return std::nullopt;
+  return store::piece{removed_fields_key(group), row_value(now)};
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/catalog/census_private.hpp>
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace coppice::detail {
+
+/// Reads the store for a `schema_census`, page by page. Pure.
+class catalog_scan {
+ public:
+  /// The first rows of each group, queue and topic, and the catalog for the others.
+  static catalog_scan sample();
+  static catalog_scan everything();
+  /// All rows of one group, queue or topic.
+  static catalog_scan of(const std::string& id);
+
+  /// Nothing: the scan is complete.
+  std::optional<store::look> question() const;
+  void take(const store::record& answer);
+  const schema_census& census() const noexcept { return census_; }
+
+  /// The catalog's rows for schemas that were found, and that it lacks.
+  std::vector<store::piece> missing_rows() const;
+  /// After a scan `of` an id: deletions for the schemas that are neither found nor in `written`.
+  /// Those of messages on a broker, which no scan finds, are included if `is_broker_drained`.
+  std::vector<store::piece> unused_rows(const std::vector<catalog_entry>& written,
+                                        bool is_broker_drained) const;
+
+ private:
+  catalog_scan(std::vector<std::string> prefixes, bool is_sample);
+
+  std::vector<std::string> prefixes_;
+  bool is_sample_;
+  std::size_t at_ = 0;
+  std::string cursor_;
+  std::string range_;  ///< the root and id of the last row
+  std::size_t range_rows_ = 0, range_bytes_ = 0;
+  schema_census census_;
+};
+
+/// The row that updates the group's `removed_fields` for a running build; none if it is current.
+std::optional<store::piece> removed_fields_row(const stored_schemas& stored,
+                                               const std::string& group, const schema& state);
+
+}  // namespace coppice::detail

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/deploy/build_check.hpp>
+
+#include <coppice/runtime/command/deploy/inspection.hpp>
+#include <coppice/runtime/command/up_config.hpp>
+
+#include <algorithm>
+#include <filesystem>
+#include <ostream>
+
+namespace coppice::command {
+
+namespace {
+
+/// Most nodes have the same build, and the check compares all pairs.
+void add_distinct(std::vector<detail::build_description>& to, detail::build_description build) {
+  const std::string bytes = detail::encode_report({build});
+  if (std::ranges::none_of(to, [&](const auto& x) { return detail::encode_report({x}) == bytes; }))
+    to.push_back(std::move(build));
+}
+
+}  // namespace
+
+build_check::build_check(const cluster_config& config, const up_client& up,
+                         const std::string& config_path, const std::vector<node_row>& rows,
+                         const std::vector<rolling_task>& tasks)
+    : config_(config), up_(up) {
+  detail::catalog_report store = read_stored_schemas(config, up, rows);
+  plan_.stored = std::move(store.stored);
+  has_failed_ = !store.failure.empty();
+  if (has_failed_) unchecked_[store.failure] = "the store";
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    const node_row& row = rows[i];
+    const node_config& node = config.nodes[i];
+    if (row.absent) continue;
+    const auto entry = up.running_entry(row.name);
+    auto report =
+        entry && !row.build.empty() ? catalog_of(config, *entry, false) : error{errc::not_found};
+    previous_[row.name] = report ? report->build : detail::infer_build(plan_.stored);
+    if (row.trouble.empty()) add_distinct(plan_.running, previous_[row.name]);
+    const auto starts = [&row](const rolling_task& t) {
+      return t.node == row.name && t.action != node_action::leave_down;
+    };
+    if (std::ranges::any_of(tasks, starts))
+      add_program(
+          up.manages(node) && !up.is_legacy() ? up.context() : current_context(config_path, {}),
+          node, row);
+    else if (report) add_distinct(plan_.staying, std::move(report->build));
+    else plan_.knows_all_nodes = false;
+  }
+  found_ = check_deployment(plan_);
+}
+
+void build_check::add_program(const up_context& context, const node_config& node,
+                              const node_row& row) {
+  auto build = describe_program(context, node);
+  if (!build) {
+    std::string& names = unchecked_[sentence(build.error())];
+    names += (names.empty() ? "the program of " : ", ") + node.name;
+    has_failed_ = has_failed_ || build.error().code() != errc::not_found;
+    plan_.knows_all_nodes = false;
+    return;
+  }
+  // A service manager may give the node another directory, so only `up` is certain.
+  std::error_code differs;
+  if (up_.manages(node) && row.store_state == "available" && !build->store_file.empty() &&
+      !std::filesystem::equivalent(build->store_file, row.store_location, differs))
+    changed_store_ = node.name + " would open " + build->store_file +
+                     ", which is not the store that it uses now (" + row.store_location +
+                     "): name that with an absolute `file` in [store]";
+  add_distinct(plan_.next, std::move(*build));
+}
+
+void build_check::print(const terminal& to, bool is_verbose) const {
+  const auto list = [](std::ostream& out, const char* label, const std::set<std::string>& all) {
+    for (const std::string& text : all) out << label << text << '\n';
+  };
+  for (const auto& [why, what] : unchecked_)
+    to.out << "not checked: " << what << ": " << why << '\n';
+  list(to.err, "the new build cannot read ", found_.unreadable);
+  list(to.err, "neither build can read ", found_.unreadable_already);
+  list(to.out, "warning: ", found_.warnings);
+  list(to.out, "warning: no node would serve ", found_.unserved);
+  list(to.out, "warning: no rollback once the new build has written ", found_.prevents_rollback);
+  if (is_verbose && !plan_.next.empty()) {
+    if (has_passed()) to.out << "The new build can read all stored data.\n";
+    if (found_.prevents_rollback.empty() && !has_failed_) to.out << "It can be rolled back.\n";
+    list(to.out, "note: ", found_.old_versions);
+  }
+  to.out.flush();
+}
+
+std::set<std::string> build_check::unreadable_groups() const {
+  std::set<std::string> ids;
+  for (const detail::catalog_entry& entry : plan_.stored.entries)
+    for (const detail::build_description& build : plan_.next)
+      if (!why_unreadable(entry, build, plan_.stored).empty()) ids.insert(entry.id);
+  return ids;
+}
+
+std::set<std::string> build_check::rollback_obstacles(const std::vector<std::string>& nodes) const {
+  const bool is_foreseen =
+      plan_.knows_all_nodes && !has_failed_ && found_.prevents_rollback.empty();
+  if (is_foreseen) return {};
+  const detail::catalog_report now = read_stored_schemas(config_, up_, up_.survey().rows);
+  if (!now.failure.empty()) return found_.prevents_rollback;
+  std::set<std::string> all;
+  for (const std::string& node : nodes)
+    if (previous_.contains(node))
+      all.merge(newly_unreadable(plan_.stored, now.stored, previous_.at(node)));
+  return all;
+}
+
+}  // namespace coppice::command

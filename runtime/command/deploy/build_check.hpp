@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/catalog/deployment_check_private.hpp>
+#include <coppice/runtime/command/up_client.hpp>
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+namespace coppice::command {
+
+/// Compares the programs that a restart would start with the store and the running nodes.
+class build_check {
+ public:
+  /// The first two must outlive the check. `rows`: the nodes before any is touched.
+  build_check(const cluster_config& config, const up_client& up, const std::string& config_path,
+              const std::vector<node_row>& rows, const std::vector<rolling_task>& tasks);
+
+  /// `is_verbose`: also prints what is in order.
+  void print(const terminal& to, bool is_verbose) const;
+  /// Empty unless a program would open another store file.
+  const std::string& changed_store() const noexcept { return changed_store_; }
+  /// Whether data that the running nodes can read would be unreadable.
+  bool would_harm() const noexcept { return !found_.unreadable.empty(); }
+  /// Whether everything would be readable, and nothing that should be checkable has failed.
+  bool has_passed() const noexcept {
+    return !would_harm() && found_.unreadable_already.empty() && !has_failed_;
+  }
+  /// The groups in which unreadable records are no surprise.
+  std::set<std::string> unreadable_groups() const;
+  /// Reads the store again, and says what the previous builds of these nodes could not read now.
+  std::set<std::string> rollback_obstacles(const std::vector<std::string>& nodes) const;
+
+ private:
+  void add_program(const up_context& context, const node_config& node, const node_row& row);
+
+  const cluster_config& config_;
+  const up_client& up_;
+  detail::planned_deployment plan_;
+  std::map<std::string, detail::build_description> previous_;  ///< by node
+  std::map<std::string, std::string> unchecked_;  ///< what could not be checked, by the reason
+  detail::deployment_findings found_;
+  std::string changed_store_;
+  bool has_failed_ = false;
+};
+
+}  // namespace coppice::command

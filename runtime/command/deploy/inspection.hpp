@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/catalog/description_private.hpp>
+#include <coppice/runtime/command/up_client.hpp>
+
+#include <string>
+#include <vector>
+
+/// Asks programs, nodes and the store which types they have. Changes nothing.
+namespace coppice::command {
+
+/// Runs the node's program as far as its builders. `not_found`: it cannot describe itself, or is
+/// not on this machine.
+result<detail::build_description> describe_program(const up_context& context,
+                                                   const node_config& node);
+
+result<detail::catalog_report> catalog_of(const cluster_config& config, const node_config& node,
+                                          bool with_store);
+
+/// From a node that knows the catalog to be complete, or else from a snapshot of the store. If both
+/// fail, it returns what is known, with a `failure`.
+detail::catalog_report read_stored_schemas(const cluster_config& config, const up_client& up,
+                                           const std::vector<node_row>& rows);
+
+}  // namespace coppice::command

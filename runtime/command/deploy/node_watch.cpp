@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/deploy/node_watch.hpp>
+
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+namespace coppice::command {
+
+node_watch::node_watch(const cluster_config& config, const up_client& up,
+                       std::chrono::milliseconds duration, std::set<std::string> unreadable)
+    : config_(config),
+      up_(up),
+      duration_(duration),
+      baseline_{.unreadable = std::move(unreadable)} {
+  if (duration.count() == 0) return;
+  const cluster_counters first = sample(up_.survey().rows);
+  std::this_thread::sleep_for(duration / 3);
+  const std::vector<node_row> rows = up_.survey().rows;
+  baseline_.lifetime = sample(rows);
+  baseline_.recent = increase(first, baseline_.lifetime);
+  for (const node_row& row : rows)
+    baseline_.unreadable.insert(row.unreadable.begin(), row.unreadable.end());
+}
+
+cluster_counters node_watch::sample(const std::vector<node_row>& rows) const {
+  cluster_counters all;
+  for (const node_row& row : rows) {
+    const auto node = up_.running_entry(row.name);
+    if (!node || !row.trouble.empty()) continue;
+    if (const auto text = answer_of(config_, *node, "/metrics", std::chrono::seconds{5}))
+      all[row.name] = read_counters(*text);
+  }
+  return all;
+}
+
+std::string node_watch::judge_process(const node_row& now, bool judges_data,
+                                      bool is_last_look) const {
+  if (!now.trouble.empty())
+    return is_last_look ? now.name + " has died or hangs: " + now.trouble : "";
+  if (now.incarnation != incarnations_.at(now.name))
+    return now.name + " has died; see `coppice crashes`";
+  for (const std::string& group : now.unreadable)
+    if (judges_data && !baseline_.unreadable.contains(group))
+      return now.name + " meets unreadable records of '" + group + '\'';
+  if (!is_last_look || now.ready) return {};
+  return now.name + " is no longer ready" + (now.reasons.empty() ? "" : ": " + now.reasons.front());
+}
+
+std::string node_watch::watch(const node_row& started, bool judges_data) {
+  using clock = std::chrono::steady_clock;
+  constexpr std::chrono::milliseconds interval{250}, shortest_verdict{3'000};
+  if (duration_.count() == 0) return {};
+  incarnations_[started.name] = started.incarnation;
+  const cluster_counters first = sample(up_.survey().rows);
+  const clock::time_point since = clock::now();
+  for (bool is_last = false; !is_last;) {
+    std::this_thread::sleep_for(std::min(interval, duration_));
+    const clock::duration watched = clock::now() - since;
+    is_last = watched >= duration_;
+    const std::vector<node_row> rows = up_.survey().rows;
+    for (const node_row& row : rows) {
+      if (!incarnations_.contains(row.name)) continue;
+      std::string evidence = judge_process(row, judges_data, is_last);
+      if (evidence.empty() && judges_data && row.name == started.name &&
+          (is_last || watched >= shortest_verdict))
+        if (const std::string failures =
+                judge_failures(baseline_, increase(first, sample(rows)), row.name);
+            !failures.empty())
+          evidence = "since " + row.name + " was restarted, " + failures;
+      if (evidence.empty()) continue;
+      for (const std::string& incident : row.incidents) evidence += "\n  " + incident;
+      return evidence;
+    }
+  }
+  return {};
+}
+
+}  // namespace coppice::command

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// The builds of one service in one program, for docs/operating/deploying.md and
+// tests/examples/deployments.py. It also compiles with release 0.3, which knows no versions.
+#include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/http/routes.hpp>
+#include <coppice/runtime/node/node.hpp>
+
+#include <cstdlib>
+#include <stdexcept>
+
+struct status_v1 {
+  int battery = 0;
+  int signal = 0;
+  std::int64_t reports = 0;
+};
+struct status {
+  double battery = 0;
+  std::int64_t reports = 0;
+
+  static constexpr int schema_version = 2;
+  using previous_version = status_v1;  // may have a previous version of its own
+  static status upgrade(const status_v1& old) { return {1.0 * old.battery, old.reports}; }
+  static status_v1 downgrade(const status& now) {  // optional
+    return {static_cast<int>(now.battery), 0, now.reports};
+  }
+};
+struct edited_status {
+  double battery = 0;
+  std::int64_t reports = 0;
+};
+struct one_way_status {
+  double battery = 0;
+  std::int64_t reports = 0;
+
+  static constexpr int schema_version = 2;
+  using previous_version = status_v1;
+  static one_way_status upgrade(const status_v1& old) {
+    if (old.battery < 0) throw std::range_error{"the battery is negative"};
+    return {1.0 * old.battery, old.reports};
+  }
+};
+
+struct report_v1 {
+  static constexpr std::string_view name = "lockers.report";
+  std::string id, request;
+  int battery = 0;
+  static constexpr auto key = &report_v1::id;
+  static constexpr auto idempotency_key = &report_v1::request;
+  using reply = status_v1;
+};
+struct report {
+  static constexpr std::string_view name = "lockers.report";
+  std::string id, request;
+  double battery = 0;
+  static constexpr auto key = &report::id;
+  static constexpr auto idempotency_key = &report::request;
+  using reply = status;
+
+  static constexpr int schema_version = 2;
+  using previous_version = report_v1;
+  static report upgrade(const report_v1& x) { return {x.id, x.request, 1.0 * x.battery}; }
+  static report_v1 downgrade(const report& x) {
+    return {x.id, x.request, static_cast<int>(x.battery)};
+  }
+};
+
+template <class State, class Report>
+class locker : public coppice::durable<State, Report> {
+ public:
+  explicit locker(std::string bug) : bug_(std::move(bug)) {}
+
+  coppice::result<typename Report::reply> on(const Report& r) {
+    if (bug_ == "throws") throw std::runtime_error{"a bug"};
+    if (bug_ == "exits") std::_Exit(3);
+    State& now = this->change();
+    now.battery = r.battery;
+    ++now.reports;
+    if (bug_ == "writes") return coppice::error{coppice::errc::crashed, "a bug after a change"};
+    return typename Report::reply{.battery = r.battery, .reports = now.reports};
+  }
+
+ private:
+  const std::string bug_;
+};
+
+template <class State, class Report>
+void add_lockers(coppice::children& to, const std::string& bug, coppice::http::routes& api) {
+  api.post<Report>("/lockers/{id}", to.keyed<locker<State, Report>>("lockers", bug));
+}
+
+int main(int argc, char** argv) {
+  coppice::program program{"lockers", "Keeps the status of parcel lockers."};
+  std::string release = "first", bug;
+  coppice::http::door_options listener{.address = "127.0.0.1:0"};
+  program.option("--release", release, "first, edited, migrating or one-way");
+  program.option("--bug", bug, "none, or what the handler does: throws, exits or writes");
+  program.option("--door", listener.address, "where the API listens");
+  return program.run(argc, argv, [&](coppice::children& top) {
+    // The check has to find a group below a nested builder too.
+    top.supervise("service", [release, bug, listener](coppice::children& service) {
+      coppice::http::routes api;
+      if (release == "first") add_lockers<status_v1, report_v1>(service, bug, api);
+      else if (release == "edited") add_lockers<edited_status, report>(service, bug, api);
+      else if (release == "one-way") add_lockers<one_way_status, report>(service, bug, api);
+      else add_lockers<status, report>(service, bug, api);
+      service.add<coppice::http::door>({.id = "listener", .backoff = {}}, listener,
+                                       service.add<coppice::http::router>("api", api));
+    });
+  });
+}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/deploy/watch_rules.hpp>
+#include <coppice/runtime/command/status.hpp>
+
+#include <doctest/doctest.h>
+
+#include <random>
+
+using namespace coppice::command;
+
+namespace {
+
+bool is_worse(const watched_counters& before, const watched_counters& now) {
+  return !judge_failures({{{"a", before}}, {{"a", before}}}, {{"a", now}}, "a").empty();
+}
+
+}  // namespace
+
+TEST_CASE("a node is blamed for clearly more failures, but not for an earlier outage") {
+  CHECK(is_worse({1, {50, 0}}, {3, {150, 50}}));
+  CHECK(is_worse({1}, {3, {3, 3}}));
+  CHECK(is_worse({1, {}, {50, 0}}, {3, {}, {30, 30}}));
+  CHECK(is_worse({1}, {3, {}, {}, 5}));
+  CHECK_FALSE(is_worse({1, {50, 0}}, {3, {150, 4}}));
+  CHECK_FALSE(is_worse({1, {50, 50}}, {3, {150, 150}}));
+  CHECK_FALSE(is_worse({1, {}, {}, 10}, {3, {}, {}, 40}));
+}
+
+TEST_CASE("failures at the listener of another node count") {
+  CHECK_FALSE(judge_failures({}, {{"a", {3}}, {"b", {3, {90, 30}}}}, "a").empty());
+}
+
+TEST_CASE("an unchanged share of failures rarely stops a restart") {
+  std::mt19937 random{1};
+  for (const double share : {0.01, 0.1, 0.3, 0.8})
+    for (const int rate : {5, 30, 500}) {
+      const auto during = [&](int seconds) {
+        const int failed = std::binomial_distribution<>{rate * seconds, share}(random);
+        return cluster_counters{{"a", {1.0 * seconds, {1.0 * rate * seconds, 1.0 * failed}}}};
+      };
+      int alarms = 0;
+      for (int i = 0; i < 1'000; ++i)
+        alarms += judge_failures({during(600), during(1)}, during(3), "a").empty() ? 0 : 1;
+      CHECK_MESSAGE(alarms <= 5, share, " of ", rate);
+    }
+}
+
+TEST_CASE("the status names different builds of one service, but not of different services") {
+  std::vector<node_row> rows{{.name = "a", .service = "shop", .build = "1"},
+                             {.name = "b", .service = "mail", .build = "2"}};
+  CHECK(status_table(rows).find("different builds") == std::string::npos);
+  rows[1].service = "shop";
+  CHECK(status_table(rows).find("different builds: a 1, b 2") != std::string::npos);
+}

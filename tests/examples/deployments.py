@@ -1,0 +1,257 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Deploys the builds of tests/command/lockers on three nodes under load."""
+import argparse
+import contextlib
+import itertools
+import json
+import re
+import shutil
+import signal
+import sqlite3
+import sys
+import tempfile
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+from cluster import eventually, load, request, require, run_scenarios, shows
+from launched import Launched
+from servers import Servers
+
+parser = argparse.ArgumentParser(description=__doc__)
+parser.add_argument("build", type=Path)
+parser.add_argument("--only", metavar="SCENARIO")
+parser.add_argument("--server", choices=["etcd", "postgresql"], help="instead of a store file")
+parser.add_argument("--old", type=Path, help="the program built with 0.3, for the first build")
+parser.add_argument("--records", type=int, default=1_500, help="for the scenario many_records")
+OPTIONS = parser.parse_args()
+BUILD: Path = OPTIONS.build.resolve()
+PROGRAM = BUILD / "tests/command/lockers/lockers"
+
+
+class Lockers(Launched):
+    def __init__(self, settings: str = "", nodes: int = 3) -> None:
+        super().__init__(BUILD, str(PROGRAM), (nodes, nodes), settings=settings,
+                         arguments=["--release", "first", "--bug", "none"])
+        self.nodes = range(nodes)
+        self.numbers = itertools.count()
+        self.accepted: list[str] = []
+        self.edit("program = .*", 'program = "./lockers"')
+        self.install("first")
+
+    def edit(self, pattern: str, text: str) -> None:
+        file = self.folder / "cluster.toml"
+        file.write_text(re.sub(pattern, text, file.read_text()))
+
+    def install(self, release: str, bug: str = "none", binary: Path | None = None) -> None:
+        """Replaces the binary, as a linker or a package does."""
+        (self.folder / "lockers").unlink(missing_ok=True)
+        shutil.copy(binary or (release == "first" and OPTIONS.old) or PROGRAM, self.folder / "lockers")
+        self.edit('"--release.*]', f'"--release", "{release}", "--bug", "{bug}"]')
+
+    def restart(self, *arguments: str, code: int = 0) -> str:
+        return self.coppice("restart", "--watch", "100ms", *arguments, code=code)
+
+    def members(self, node: int) -> Any:
+        status, text = request(self.admin + node, "GET", "/api/members")
+        require(status == 200, text)
+        return json.loads(text)
+
+    def incarnations(self) -> list[str]:
+        return [self.members(node)["incarnation"] for node in self.nodes]
+
+    def report(self, key: str = "", battery: float = 7) -> int:
+        """Like a load balancer, tries another node only if a connection is refused or closed."""
+        number = next(self.numbers)
+        body = json.dumps({"request": "" if key else str(number), "battery": battery})
+        key = key or f"k{number % 20}"
+        for offset in range(6):
+            node = (number + offset) % len(self.nodes)
+            status, _ = request(self.door + node, "POST", f"/lockers/{key}", body)
+            if status:
+                break
+        if status == 200:
+            self.accepted.append(key)
+        return status
+
+    def succeed(self, key: str = "", battery: float = 7) -> None:
+        status = self.report(key, battery)
+        require(status == 200, f"a request has failed with {status}")
+
+    def state(self, key: str) -> Any:
+        body = json.dumps({"group": "lockers", "key": key})
+        return json.loads(request(self.admin, "POST", "/api/state/get", body)[1])
+
+    def check_counts(self) -> None:
+        for key, count in Counter(self.accepted).items():
+            require(self.state(key)["reports"] == count, f"{key}: {count} accepted, {self.state(key)}")
+
+    def fresh_keys(self) -> contextlib.AbstractContextManager[None]:
+        """Load that no crashed actor's backoff delays."""
+        return load([lambda: self.report(f"n{next(self.numbers)}")] * 4, 0.03)
+
+
+@contextlib.contextmanager
+def store_settings() -> Iterator[str]:
+    if not OPTIONS.server:
+        yield ""
+        return
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder).chmod(0o755)
+        with contextlib.closing(Servers(BUILD, OPTIONS.server, Path(folder) / "servers")) as servers:
+            yield f'[store]\nurl = "{servers.read_line()}"'
+
+
+@contextlib.contextmanager
+def running() -> Iterator[Lockers]:
+    with store_settings() as settings, Lockers(settings) as cluster:
+        cluster.succeed("old")
+        yield cluster
+
+
+def there_and_back() -> None:
+    with running() as cluster:
+        with load([cluster.succeed] * 3, 0.04):
+            before = cluster.incarnations()
+            cluster.install("edited")
+            shows(cluster.restart("--yes", code=1), "'lockers'.*`battery`.*integer.*real number.*previous_version")
+            cluster.install("one-way")
+            shows(cluster.restart("--check"), "no rollback .*state of 'lockers'")
+            cluster.install("migrating")
+            shows(cluster.restart("--check"), "can be rolled back", "version 1 .* still needed")
+            require(cluster.incarnations() == before, "a check has restarted a node")
+            cluster.restart()
+            for key in ("kept", "changed"):
+                cluster.succeed(key, 2.5)
+            cluster.install("first")
+            cluster.restart()
+            cluster.succeed("changed", 9)
+            cluster.install("migrating")
+            cluster.restart()
+            shows(cluster.coppice("state", "migrate", "lockers"), "[1-9][0-9]* converted, 0 failed")
+        require([cluster.state(key)["battery"] for key in ("kept", "changed")] == [2.5, 9], "a value is wrong")
+        cluster.check_counts()
+        print(f"{len(cluster.accepted)} requests, none failed or lost")
+
+
+def bad_builds() -> None:
+    with running() as cluster, cluster.fresh_keys():
+        untouched = cluster.incarnations()[1:]
+        for bug, binary, evidence in (("throws", None, "have failed|have crashed"),
+                                      ("exits", None, "has died|failed to start|have failed"),
+                                      ("none", Path("/bin/false"), "failed to start")):
+            cluster.install("migrating", bug, binary)
+            shows(cluster.coppice("restart", code=1), evidence, "node-0: is rolled back")
+            require(cluster.incarnations()[1:] == untouched, "a second node was restarted")
+            for _ in range(20):
+                cluster.succeed()
+        cluster.coppice("kill", "node-1")  # the file still holds the bad binary
+        eventually(cluster.check_healthy)
+        cluster.install("one-way", "writes")
+        shows(cluster.coppice("restart", code=1), "not rolled back: the previous build cannot read")
+        eventually(lambda: shows(cluster.coppice("status"), "HTTP responses .* 5xx"))
+        shows(cluster.coppice("state", "migrate", "lockers", code=1), "different types|earlier release")
+        cluster.install("one-way")  # the outage does not block its fix
+        cluster.restart()
+
+
+def held_back() -> None:
+    """Starts nodes as a service manager does, without a check."""
+    def deploy(release: str) -> None:
+        cluster.install(release)
+        before = cluster.members(0)["incarnation"]
+        request(cluster.admin, "POST", "/api/restart", "{}")
+        eventually(lambda: require(cluster.members(0)["incarnation"] != before, "it is the old process"))
+
+    with running() as cluster:
+        deploy("edited")
+        eventually(lambda: shows(str(cluster.members(0)["reasons"]), "held back.*`battery`"))
+        for _ in range(20):
+            cluster.succeed()
+        shows(cluster.restart("node-0", "--accept-unreadable"), "serves although")
+        require(500 in [cluster.report() for _ in range(20)], "no key is unreadable")
+        shows(cluster.coppice("status"), "'lockers' has unreadable records", "this build cannot read")
+        shows(request(cluster.admin + 1, "GET", "/api/dashboard/cluster")[1], "has unreadable records")
+        for number in range(20):
+            cluster.succeed(f"new{number}")
+        request(cluster.admin + 1, "POST", "/api/restart", "{}")
+        eventually(lambda: shows(cluster.log(), r"node-1 *\|.*this build cannot read"))
+        eventually(cluster.check_healthy)
+        deploy("first")  # node-1 can read the new records, and this build cannot
+        eventually(cluster.check_healthy)
+
+
+def moved_link() -> None:
+    cluster = Lockers('[store]\nfile = "current/test.db"', nodes=2)
+    link = cluster.folder / "current"
+    for name in ("1", "2"):
+        (cluster.folder / name).mkdir()
+    link.symlink_to("1")
+    with cluster:
+        cluster.restart("--check")
+        link.unlink()
+        link.symlink_to("2")
+        shows(cluster.restart(code=1), "now leads to .*/2/test.db", "No node was touched")
+        require(not list((cluster.folder / "2").iterdir()), "the check has created a file")
+        link.unlink()
+        link.symlink_to("1")
+
+
+def copy_record(backup: Path) -> None:
+    """Leaves a store as an earlier release would: many records, and no catalog."""
+    with contextlib.closing(sqlite3.connect(backup)) as db, db:
+        version, value = db.execute("SELECT version, value FROM records WHERE key = ?", [b"s/lockers/old"]).fetchone()
+        db.execute("DELETE FROM records WHERE key >= ? AND key < ?", [b"k/", b"k0"])
+        db.executemany("INSERT INTO records (key, version, value) VALUES (?, ?, ?)",
+                       ((b"s/lockers/r%07d" % n, version, value) for n in range(OPTIONS.records)))
+
+
+def p99_during(cluster: Lockers, work: Callable[[], object]) -> float:
+    times: list[float] = []
+
+    def timed() -> None:
+        since = time.monotonic()
+        cluster.succeed(f"k{len(times) % 20}")
+        times.append(1_000 * (time.monotonic() - since))
+
+    with load([timed] * 4, 0.02):
+        work()
+        eventually(lambda: require(times, "no request was made"))
+    return sorted(times)[len(times) * 99 // 100]
+
+
+def many_records() -> None:
+    with running() as cluster:
+        cluster.succeed("unconvertible", -1)
+        cluster.coppice("store", "backup", "copy.db")
+        cluster.up.stop(signal.SIGTERM)
+        copy_record(cluster.folder / "copy.db")
+        cluster.coppice("store", "restore", "copy.db")
+        cluster.install("one-way")
+        cluster.__enter__()
+        shows(cluster.restart("--check"), "state of 'lockers' is still needed.*state migrate lockers")
+        pause = OPTIONS.records / 20_000
+        time.sleep(pause)  # for the scan that fills the catalog
+        usual = p99_during(cluster, lambda: time.sleep(pause / 2))
+        since = time.monotonic()
+        migrate = cluster.spawn("state", "migrate", "lockers")
+        output: list[str] = []
+        loaded = p99_during(cluster, lambda: output.append(migrate.communicate(timeout=3_600)[0]))
+        peak = max(int(Path(f"/proc/{cluster.pid_of(f'node-{n}')}/status").read_text().split("VmHWM:")[1].split()[0])
+                   for n in cluster.nodes)
+        print(f"{OPTIONS.records} records in {time.monotonic() - since:.0f} s; p99 {loaded:.1f} ms, "
+              f"{usual:.1f} ms before; the largest node peaked at {peak // 1024} MiB")
+        require(migrate.returncode == 1, "a failed conversion is not reported")
+        shows(output[0], f" {OPTIONS.records + 1} converted, 1 failed", "unconvertible: unchanged: .*negative")
+        shows(cluster.restart("--check"), "state of 'lockers' is still needed")  # only the catalog knows
+        cluster.coppice("state", "erase", "lockers", "unconvertible", code=2)
+        cluster.coppice("state", "erase", "lockers", "unconvertible", "--yes")
+        eventually(lambda: shows(cluster.log(), "audit: state/erase lockers unconvertible"))
+        shows(cluster.coppice("state", "migrate", "lockers"), " 0 converted, 0 failed")
+        shows(cluster.restart("--check"), "state of 'lockers' can be deleted")
+
+
+sys.exit(run_scenarios({f.__name__: f for f in (there_and_back, bad_builds, held_back, moved_link, many_records)},
+                       OPTIONS.only))
