@@ -265,6 +265,7 @@ bool insert_arrived(reader& r, T& into, X&&... x) {
 template <class T>
 struct wire<T, wire_kind::set> : wire_value {
   using element = typename T::value_type;
+  static_assert(checked_container_key<element>());
   static std::byte* put(writer& w, std::byte* at, const T& x, unsigned level) {
     if (level >= max_levels) return w.too_deep(at);
     at = w.array(at, x.size());
@@ -290,6 +291,7 @@ template <class T>
 struct wire<T, wire_kind::map> : wire_value {
   using key = typename T::key_type;
   using mapped = typename T::mapped_type;
+  static_assert(checked_container_key<key>());
   static std::byte* put(writer& w, std::byte* at, const T& x, unsigned level) {
     if (level >= max_levels) return w.too_deep(at);
     at = w.map(at, x.size());
@@ -489,7 +491,7 @@ struct wire<T, wire_kind::aggregate> : wire_value {
       std::string form;
       wire_struct<V>::shape(form, readable ? &all_versions : nullptr);
       if (mark != 0) out += "t<v" + std::to_string(mark) + ">," + form + ',';
-      else if (form != "{}") out += form.substr(1, form.size() - 2) + ',';
+      else out += form.substr(1, form.size() - 2) + ',';
     });
     out.back() = '}';
   }

@@ -32,7 +32,6 @@ void choose_forms(schema_node& reading, schema_node& written, shape_match& match
   bool is_upgraded = false;
   if (has_marks(reading) || has_marks(written)) {
     form_map known = forms_of(reading), theirs = forms_of(written);
-    if (known.contains(1) && known[1].parts.empty()) theirs.try_emplace(1, known[1]);
     const auto common = std::find_if(theirs.rbegin(), theirs.rend(),
                                      [&](const auto& form) { return known.contains(form.first); });
     if (common == theirs.rend()) {

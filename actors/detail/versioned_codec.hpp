@@ -52,6 +52,25 @@ consteval bool holds_type() {
   }
 }
 
+template <class T, class... Above>
+consteval bool holds_versions();
+template <class... Above, class... Parts>
+consteval bool any_holds_versions(types<Parts...>) {
+  return (holds_versions<Parts, Above...>() || ...);
+}
+template <class T, class... Above>
+consteval bool holds_versions() {
+  if constexpr ((std::is_same_v<T, Above> || ...)) return false;
+  else return versioned_type<T> || any_holds_versions<T, Above...>(typename parts<T>::type{});
+}
+template <class Key>
+consteval bool checked_container_key() {
+  static_assert(!holds_versions<Key>(),
+                "coppice: a map's key or a set's element cannot have a `previous_version`, because "
+                "two could be converted to one: give the version to a struct around the container");
+  return true;
+}
+
 template <class T>
 consteval bool checked_versions() {
   static_assert(T::schema_version >= 2 && static_cast<std::uint64_t>(T::schema_version) >> 31 == 0,
@@ -72,6 +91,8 @@ consteval bool checked_versions() {
     static_assert(
         has_downgrade<T> || !requires { &T::downgrade; },
         "coppice: `downgrade` must be `static previous_version downgrade(const T&)`");
+    static_assert(versioned_type<previous> || field_count<previous> > 0,
+                  "coppice: a struct without fields needs no migration: just append the new ones");
     if constexpr (versioned_type<previous>) checked_versions<previous>();
   }
   static_assert(!holds_type<T, T>(),
@@ -108,7 +129,7 @@ struct version_chain {
   /// Reads all `count` elements of the array, and decodes the newest form that this build knows.
   static bool get(reader& r, T& x, const form_layout& layout, std::size_t count) {
     if constexpr (!versioned_type<T>) {
-      if (field_count<T> > 0 && layout.first_fields == 0 && count > 0) return r.fail(unknown);
+      if (layout.first_fields == 0 && count > 0) return r.fail(unknown);
       return Plain<T>::get_fields(r, x, layout.first_fields) &&
              skip(r, count - layout.first_fields);
     } else {

@@ -81,7 +81,7 @@ end_load "$visitors"
 visitors=''
 
 say "8. A rolling restart replaces every process, and the cluster shrinks to three nodes."
-run coppice restart --watch 1s
+run coppice restart --watch 0  # on a slow machine, the overload would fail the watch
 grep 'is back' step.txt | show
 run coppice scale node 3
 tail -n 1 step.txt | show

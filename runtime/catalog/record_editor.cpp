@@ -53,13 +53,12 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
     const std::string prefix = actor_record_key(request.group, {});
     const auto work = std::make_shared<page>(page{request.group, *type, std::move(slot)});
     ask(store_,
-        store::look{{},
-                    records_per_page,
-                    prefix + key_segment(request.after) + '\0',
-                    end_of_prefix(prefix)},
+        store::look{removed_fields_key(request.group), records_per_page,
+                    prefix + key_segment(request.after) + '\0', end_of_prefix(prefix)},
         edit_timeout)
         .then([this, work, key_at = prefix.size()](const result<store::record>& found) {
           if (!found) return finish(*work, found.error());
+          read_value(found->value, work->removed);
           for (const store::piece& row : found->rows) {
             ++work->outcome.examined;
             work->outcome.next = from_key_segment(row.key.substr(key_at));
@@ -116,6 +115,7 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
     std::string group;
     state_type type;
     reply_slot<converted_page> slot;
+    removed_fields removed{};
     converted_page outcome{};
     std::size_t in_flight = 1;  ///< the scan, and then its records
     result<void> of_store{};
@@ -139,6 +139,8 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
     ask(store_, store::look{actor_record_key(work->group, key)}, edit_timeout)
         .then([this, work, key, attempts](const result<store::record>& found) {
           if (!found) return finish(*work, found.error());
+          if (std::string why = work->removed.reuse_in(found->value, *work->type.own); !why.empty())
+            return leave_unchanged(*work, key, {errc::invalid, std::move(why)});
           auto value = convert_record(found->value, work->type);
           if (!value) return leave_unchanged(*work, key, value.error());
           if (value->empty()) return finish(*work, {});

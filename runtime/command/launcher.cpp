@@ -128,7 +128,7 @@ void launcher::ended(std::size_t at, process_end how, time_point now) {
   } else if (n.stopping) {
     const bool well =
         how.signal == 0 ? how.code == 0 || how.code == exit_restart : how.signal == SIGTERM;
-    badly_ = badly_ || !well;
+    badly_ = badly_ || (!well && !n.wanted);
     say(at, well ? "has stopped" : "has ended: " + text);
   } else {
     say(at, "has ended as it was asked to (" + text + "); it is " +

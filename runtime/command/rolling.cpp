@@ -42,7 +42,8 @@ std::string what_is_missing(const std::vector<node_row>& all, const std::string&
       return r.name + " does not answer: " + r.trouble +
              (is_seen_as(all, r.name, "up")
                   ? "; its peers report it as up: if its HTTP settings have changed, restart it on "
-                    "its own machine"
+                    "its own machine; if it hangs, run `coppice kill " +
+                        r.name + '`'
                   : "; if it was stopped, run `coppice start " + r.name + '`');
     if (!r.ready && r.name != but)
       return r.name + " is not ready" + (r.reasons.empty() ? "" : ": " + r.reasons.front());

@@ -3,7 +3,7 @@
 
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/base/quoting_private.hpp>
-#include <coppice/runtime/command/deploy/inspection.hpp>
+#include <coppice/runtime/command/deploy/inspection_private.hpp>
 #include <coppice/runtime/command/steer_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
 
@@ -188,6 +188,7 @@ int migrate_state(const cluster_config& config, const std::string& group, bool i
     return state_failure(
         sentence(outcome.error()) + (work.has_begun() ? "\nRepeat the command to continue." : ""),
         to);
+  to.out << "Messages are not converted; `coppice restart --check` says what needs an old type.\n";
   if (!work.has_failures()) return flush_state(to);
   return state_failure(
       "Deploy a build that can convert these records, or use `coppice state erase`.", to);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/deploy/node_watch.hpp>
-#include <coppice/runtime/command/deploy/rollback.hpp>
+#include <coppice/runtime/command/deploy/rollback_private.hpp>
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/steer_private.hpp>
 #include <coppice/runtime/command/store_check.hpp>
@@ -178,6 +178,7 @@ int restart_command::check_and_run(const restart_request& request) {
   check.print(to_, request.only_checks);
   if (request.only_checks) return check.has_passed() ? 0 : exit_failed;
   if (!check.would_harm() || request.accepts_unreadable) return run(check, request);
+  for (const node_row& row : before_) up_.pin_build(row.name, false);  // or a crash would deploy it
   to_.err << "No node was touched. To restart anyway, add --accept-unreadable.\n";
   return exit_failed;
 }
@@ -186,8 +187,8 @@ int restart_command::give_up(const build_check& check, const std::string& why,
                              const std::string& advice) {
   to_.err << why << std::endl;
   if (roll_back(up_, check, before_, restarted_, to_))
-    to_.err << "No further node was touched. The files still hold the change: fix or undo it "
-               "before the next `coppice restart`.\n";
+    to_.err << "No further node was touched. The files still hold the change: fix or undo it. "
+               "`coppice queue` shows any dead letters that it has left.\n";
   else to_.err << advice << '\n';
   return exit_failed;
 }
@@ -227,8 +228,8 @@ int restart_command::run(const build_check& check, const restart_request& reques
           *std::ranges::find(rows, next.node, &node_row::name), !request.accepts_unreadable);
       if (!evidence.empty())
         return give_up(check, evidence,
-                       "No further node was touched. Deploy the previous or a corrected build; "
-                       "`--watch 0` skips the watch.");
+                       "No further node was touched. Deploy a corrected build or, if the failures "
+                       "are expected, continue with `coppice restart --watch 0`.");
       steps.resume(std::chrono::steady_clock::now());
     }
     if (next.what == kind::wait) continue;

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/command/bring_up.hpp>
 #include <coppice/runtime/command/restart_plan.hpp>
 #include <coppice/runtime/command/up_config.hpp>
@@ -139,7 +140,7 @@ result<up_config::launch> up_config::from_kept_build(const std::string& node) {
   if (!fs::equivalent(binary, program_file(context_, process), differs))
     process.executable = binary;
   return launch{std::move(process),
-                "starting with the build that was kept for the rollback" +
+                "starting with its kept build, because the new one has failed" +
                     (path ? "" : ", but with the current cluster file: " + sentence(path.error()))};
 }
 

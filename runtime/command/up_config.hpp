@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/command/up.hpp>
 #include <coppice/runtime/command/up_state.hpp>
 #include <coppice/runtime/config/config.hpp>
@@ -11,6 +10,10 @@
 #include <set>
 #include <string>
 #include <vector>
+
+namespace coppice {
+class unique_fd;
+}
 
 /// The cluster file as `coppice up` uses it: read again whenever a node is started again.
 namespace coppice::command {

@@ -8,7 +8,6 @@
 #include <charconv>
 #include <cmath>
 #include <limits>
-#include <map>
 
 namespace coppice::detail {
 
@@ -103,32 +102,6 @@ class canonical_encoder {
   reader from_;
 };
 
-/// The index of each field's hash, by version and position. A later version is one field.
-auto hash_indexes(const schema_node& event) {
-  std::map<std::pair<std::uint32_t, std::size_t>, std::size_t> all;
-  for (std::size_t i = 0; i < event.parts.size(); ++i) {
-    const std::uint32_t version = version_in_mark(event.parts[i]);
-    if (version == 0) all[{1, i}] = i + 1;
-    else if (++i < event.parts.size()) all[{version, 0}] = i + 1;
-  }
-  return all;
-}
-
-/// Compares the versions that both events have.
-bool have_equal_forms(const fingerprint_view& a, const schema_node& shape_a,
-                      const fingerprint_view& b, const schema_node& shape_b) {
-  auto in_b = hash_indexes(shape_b);
-  for (const auto& [place, i] : hash_indexes(shape_a)) {
-    const std::size_t j = in_b[place];
-    if (j == 0 || i >= std::min(a.encoded.size(), a.canonical.size()) ||
-        j >= std::min(b.encoded.size(), b.canonical.size()) ||
-        shape_a.parts[i - 1].text != shape_b.parts[j - 1].text)
-      continue;
-    if (a.encoded[i] != b.encoded[j] && a.canonical[i] != b.canonical[j]) return false;
-  }
-  return true;
-}
-
 }  // namespace
 
 std::vector<std::uint64_t> encoded_fingerprint(std::string_view name,
@@ -160,8 +133,11 @@ bool have_equal_fields(const fingerprint_view& a, const fingerprint_view& b) {
     shape_a = parse_shape(a.shape);
     shape_b = parse_shape(b.shape);
   }
-  if (!shape_a.text.empty() && (has_marks(shape_a) || has_marks(shape_b)))
-    return have_equal_forms(a, shape_a, b, shape_b);
+  // A conversion may lose information, so the same request can have other hashes in two versions.
+  if (a.shape.empty() || b.shape.empty()
+          ? has_versions(a.shape) || has_versions(b.shape)
+          : a.shape != b.shape && (has_marks(shape_a) || has_marks(shape_b)))
+    return true;
   const std::size_t in_both_shapes = std::min(shape_a.parts.size(), shape_b.parts.size());
   const std::size_t hashes =
       std::min({a.encoded.size(), a.canonical.size(), b.encoded.size(), b.canonical.size()});

@@ -206,7 +206,8 @@ void idempotent_turn::check_content() {
                      "a request with the idempotency key '" + clipped(key_, 64) +
                          "' was executed, but this build cannot compare its fields: " + conflict});
     if (have_equal_fields({fingerprint_, canonical_, event_schema_.shape},
-                          {first.fingerprint, canonical_of(first), first.event_shape}))
+                          {first.fingerprint.size() > 1 ? first.fingerprint : canonical_of(first),
+                           canonical_of(first), first.event_shape}))
       return;
   }
   refuse(invalid_request(
@@ -275,9 +276,12 @@ deferral_scope tag_deferred_event(persister& from, const idempotent_event& event
            .is_own_request = handled.is_own_request}};
 }
 
-void idempotent_turn::remember_reply(std::span<const std::byte> bytes, bool is_encoded) {
-  if (is_encoded &&
-      (bytes.size() <= max_kept_reply_bytes || largest_form_size(bytes) <= max_kept_reply_bytes))
+void idempotent_turn::remember_reply(std::span<const std::byte> bytes, const char* failure) {
+  if (failure)
+    return write(
+        errc::unanswered,
+        std::string{"the request was executed, but its reply could not be kept: "} + failure);
+  if (bytes.size() <= max_kept_reply_bytes || largest_form_size(bytes) <= max_kept_reply_bytes)
     return write({}, std::string{as_text(bytes)});
   write(errc::unanswered, "the request was executed, but its reply was too large to be kept");
 }
@@ -294,6 +298,8 @@ void idempotent_turn::remember_error(const error& why) {
 }
 
 void idempotent_turn::write(errc code, std::string reply, std::uint8_t kind) {
+  // Release 0.3 would compare the hashes with those of another version.
+  if (event_schema_.with_all_versions) fingerprint_.resize(1);
   if (canonical_ == fingerprint_) canonical_.clear();
   idempotency_record record{std::move(fingerprint_), static_cast<std::uint8_t>(code),
                             std::move(reply),        kind,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/reminder_identity_private.hpp>
 
+#include <coppice/actors/detail/shape_versions_private.hpp>
 #include <coppice/runtime/durable/fingerprint_private.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
@@ -61,20 +62,24 @@ std::uint64_t reminder_fingerprint(const stored_message& x) {
 }
 
 std::string reminder_hashes(const stored_message& x) {
-  return schema_hash(x) + kind_hash(x) + value_hashes(x).back();
+  return schema_hash(x) + kind_hash(x) + value_hashes(x).back() +
+         (has_versions(x.shape) ? "v" : "");
 }
 
 bool is_same_reminder(const outbox_ledger::reminder& stored, const stored_message& x) {
   if (stored.fingerprint == reminder_fingerprint(x)) return true;
   const std::string& hashes = stored.schema;
-  if (hashes.size() < 3 * reminder_hash_digits) return has_appended_fields(x, stored.fingerprint);
+  if (hashes.size() < 3 * reminder_hash_digits)
+    return has_versions(x.shape) || has_appended_fields(x, stored.fingerprint);
   const auto part = [&hashes](std::size_t n) {
     return hashes.substr(n * reminder_hash_digits, reminder_hash_digits);
   };
   if (part(1) != kind_hash(x)) return false;
   // Values of two schemas cannot always be compared. A periodic reminder then keeps its schedule,
-  // but a one-time reminder might fire early with another's time.
-  if (x.period > 0 && part(0) != schema_hash(x)) return true;
+  // but a one-time reminder might fire early with another's time. A migration declares that they
+  // mean the same.
+  const bool is_migrated = has_versions(x.shape) || hashes.ends_with('v');
+  if ((x.period > 0 || is_migrated) && part(0) != schema_hash(x)) return true;
   return std::ranges::count(value_hashes(x), part(2)) > 0;
 }
 

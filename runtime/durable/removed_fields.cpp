@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/shape_versions_private.hpp>
 #include <coppice/runtime/durable/detail/catalog_entry.hpp>
+#include <coppice/runtime/durable/detail/record_format.hpp>
 
 #include <algorithm>
 #include <optional>
@@ -83,6 +84,12 @@ std::string removed_fields::reuse(stored_schema stored, const schema& own) const
              "` would get the value of a field that an earlier build has removed; put that field "
              "back under its old name, before the new one or in a `previous_version`";
   return {};
+}
+
+std::string removed_fields::reuse_in(std::string_view record, const schema& own) const {
+  dedup_table unused;
+  const auto parsed = parse_record(all.empty() ? "" : record, unused);
+  return parsed && !parsed->erased ? reuse({parsed->shape, parsed->names}, own) : std::string{};
 }
 
 bool has_renamed_fields(stored_schema stored, const schema& own) {

@@ -21,6 +21,7 @@ struct removed_fields {
   void note_build(stored_schema stored, const schema& own);
   /// Why `own` must not read such records; empty if it reuses no removed field's place.
   std::string reuse(stored_schema stored, const schema& own) const;
+  std::string reuse_in(std::string_view record, const schema& own) const;
 
   bool operator==(const removed_fields&) const = default;
 };

@@ -112,7 +112,10 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
                       for (const store::piece& row : found.rows) {
                         build_history history;
                         read_value(row.value, history);
-                        if (history.has_fingerprint(fingerprint_of(build_))) gate_.open();
+                        if (history.has_fingerprint(fingerprint_of(build_))) {
+                          gate_.open();
+                          catalog_.set_verdict({});
+                        }
                         if (row.key == history_prefix + of_.options.node) history_ = history;
                       }
                     });

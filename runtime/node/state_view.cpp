@@ -5,6 +5,8 @@
 #include <coppice/runtime/durable/detail/record_format.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/key_scan_private.hpp>
+#include <coppice/runtime/durable/removed_fields_private.hpp>
+#include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
@@ -41,9 +43,15 @@ result<http::state_keys_page> api_view::state_keys(const std::string& group,
 result<std::string> api_view::state_json(const std::string& group, const std::string& key) {
   const auto type = detail::durable_registry::of(detail::core_of(*of_.home)).state_type_of(group);
   if (!type) return type.error();
-  const auto record = read_store({detail::actor_record_key(group, key)});
+  const std::string catalog_row = detail::removed_fields_key(group);
+  const auto record =
+      read_store({detail::actor_record_key(group, key), 1, catalog_row, catalog_row + '\0'});
   if (!record) return record.error();
   auto state = detail::state_as_json(record->value, *type);
+  if (detail::removed_fields removed;
+      !record->rows.empty() && read_value(record->rows[0].value, removed))
+    if (std::string why = removed.reuse_in(record->value, *type->own); !why.empty())
+      state = error{errc::invalid, std::move(why)};
   if (state) return state;
   const std::string which = "the key '" + http::key_to_text(key) + "' of '" + group + "'";
   if (state.error().code() == errc::not_found)

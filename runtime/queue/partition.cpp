@@ -208,8 +208,11 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
   reader from = bounded_reader(e.body);
   request* const what = decode_delivery(e, from);
   if (!what)
-    return make_dead_letter(p, errc::invalid, false,
-                            std::string{"it is damaged: "} + from.failure());
+    return make_dead_letter(
+        p, errc::invalid, false,
+        std::string{limiter_->event_schema.with_all_versions ? "it cannot be read: "
+                                                             : "it is damaged: "} +
+            from.failure());
   p.route = policy_->route(*what, e.key);
   if (p.route.conflict) {
     destroy(what);

@@ -24,12 +24,17 @@ std::vector<std::byte> from_hex(const std::string& text) {
 TEST_CASE("ranks, a pool's maximum and the store are appended to what nodes tell each other") {
   std::vector<std::byte> bytes;
   detail::writer to{bytes};
-  detail::encode(to,
-                 hosting{"beta", {{"/a", 4, 7, false, 16}}, false, true, {"ab", 9, true, false}});
-  CHECK(bytes == from_hex("95a46265746191"
+  detail::encode(to, hosting{"beta",
+                             {{"/a", 4, 7, false, 16}},
+                             false,
+                             true,
+                             {"ab", 9, true, false},
+                             {detail::catalog_announcement::phase::complete, {5}}});
+  CHECK(bytes == from_hex("96a46265746191"
                           "95a22f610407c210"
                           "c2c3"
-                          "94a2616209c3c2"));
+                          "94a2616209c3c2"
+                          "92039105"));
   CHECK(std::string{hosting::name} == "coppice.hosting");
   CHECK_FALSE(detail::shapes_differ("{s,[{s,i}],b,b}", detail::shape_of<hosting>()));
   CHECK_FALSE(detail::shapes_differ("{}", detail::shape_of<hosting_heard>()));
@@ -51,4 +56,5 @@ TEST_CASE("what nodes of the first release tell of their groups is read") {
   CHECK(read.groups[1].max_copies == 0);
   CHECK(read.ready);
   CHECK(read.store.id.empty());
+  CHECK(read.catalog.now == detail::catalog_announcement::phase::earlier_release);
 }

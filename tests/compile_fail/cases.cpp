@@ -669,4 +669,23 @@ struct after {
 };
 const std::string shape = detail::shape_of<after>();
 
+#elif CASE == 75
+// expect: a struct without fields needs no migration
+struct before {};
+struct after {
+  static constexpr int schema_version = 2;
+  using previous_version = before;
+  static after upgrade(const before&);
+};
+const std::string shape = detail::shape_of<after>();
+
+#elif CASE == 76
+// expect: a map's key or a set's element cannot have a `previous_version`
+struct after {
+  static constexpr int schema_version = 2;
+  using previous_version = void;
+  bool operator<(const after&) const;
+};
+const std::string shape = detail::shape_of<std::map<after, int>>();
+
 #endif

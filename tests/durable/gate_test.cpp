@@ -138,7 +138,7 @@ TEST_CASE("half a turn is never written") {
   s.run.advance(10ms);
   CHECK(first.take()->total == 1);
   CHECK(s.store.waiting() == 0);
-  CHECK(s.store.all.all().size() == 1);
+  CHECK(s.store.all.read({{}, 9, "s/", "s0"}).rows.size() == 1);
   s.store.write_always();
   s.run.advance(2s);
   CHECK(second.take()->total == 11);

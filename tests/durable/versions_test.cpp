@@ -2,6 +2,8 @@
 // Values and records of types with versions, as other builds and release 0.3 read and write them.
 #include <coppice/actors/detail/shape_versions_private.hpp>
 #include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/durable/fingerprint_private.hpp>
+#include <coppice/runtime/durable/reminder_identity_private.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 
 #include <doctest/doctest.h>
@@ -150,6 +152,30 @@ TEST_CASE("the size limit applies to each form, and release 0.3 sees only the fi
 TEST_CASE("a `downgrade` that throws refuses the commit") {
   CHECK(loaded<cents>{cents{-1}}.commit().error().message().find("it is negative") !=
         std::string::npos);
+}
+
+TEST_CASE("a repeated request is compared only within one version, because conversions can lose") {
+  const auto is_repeat = [](const auto& first, const std::string& shape, const cents& second) {
+    const std::string a = row_value(first), b = row_value(second);
+    const auto of_a = encoded_fingerprint("e", std::as_bytes(std::span{a})),
+               of_b = encoded_fingerprint("e", std::as_bytes(std::span{b}));
+    return have_equal_fields({of_a, of_a, shape}, {of_b, of_b, shape_of<cents>()});
+  };
+  const euros lossy{1'000'003};
+  CHECK(is_repeat(lossy, shape_of<euros>(), cents::upgrade(lossy)));
+  CHECK(is_repeat(lossy, "", cents::upgrade(lossy)));  // a row of release 0.3
+  CHECK_FALSE(is_repeat(cents{301}, shape_of<cents>(), cents{302}));
+}
+
+TEST_CASE("`started` recognises its reminder after an upgrade and after a rollback") {
+  const auto message = []<class E>(const E& event) {
+    return stored_message{"a", "a", "e", shape_of<E>(), schema_of<E>().names, row_value(event)};
+  };
+  const stored_message old = message(euros{3}), now = message(taxed_cents{300});
+  CHECK(is_same_reminder({1, 1, reminder_fingerprint(old), reminder_hashes(old)}, now));
+  CHECK(is_same_reminder({1, 1, reminder_fingerprint(now), reminder_hashes(now)}, old));
+  CHECK_FALSE(is_same_reminder({1, 1, reminder_fingerprint(now), reminder_hashes(now)},
+                               message(taxed_cents{5})));
 }
 
 TEST_CASE("a damaged record with versions is read or refused") {

@@ -52,7 +52,7 @@ class Lockers(Launched):
         self.edit('"--release.*]', f'"--release", "{release}", "--bug", "{bug}"]')
 
     def restart(self, *arguments: str, code: int = 0) -> str:
-        return self.coppice("restart", "--watch", "100ms", *arguments, code=code)
+        return self.coppice("restart", "--watch", "0", *arguments, code=code)
 
     def members(self, node: int) -> Any:
         status, text = request(self.admin + node, "GET", "/api/members")
@@ -87,6 +87,14 @@ class Lockers(Launched):
     def check_counts(self) -> None:
         for key, count in Counter(self.accepted).items():
             require(self.state(key)["reports"] == count, f"{key}: {count} accepted, {self.state(key)}")
+
+    def check_first_state_is_registered(self) -> None:
+        backup = self.folder / "catalog.db"
+        backup.unlink(missing_ok=True)
+        self.coppice("store", "backup", backup.name)
+        with contextlib.closing(sqlite3.connect(backup)) as db:
+            rows = db.execute("SELECT value FROM records WHERE key BETWEEN ? AND ?", [b"k/", b"k0"])
+            require(any(b"lockers\0\xa0\xa7{i,i,i}" in value for value, in rows), "the catalog lacks it")
 
     def fresh_keys(self) -> contextlib.AbstractContextManager[None]:
         """Load that no crashed actor's backoff delays."""
@@ -123,6 +131,7 @@ def there_and_back() -> None:
             shows(cluster.restart("--check"), "can be rolled back", "version 1 .* still needed")
             require(cluster.incarnations() == before, "a check has restarted a node")
             cluster.restart()
+            eventually(cluster.check_first_state_is_registered)
             for key in ("kept", "changed"):
                 cluster.succeed(key, 2.5)
             cluster.install("first")
@@ -154,6 +163,7 @@ def bad_builds() -> None:
         eventually(lambda: shows(cluster.coppice("status"), "HTTP responses .* 5xx"))
         shows(cluster.coppice("state", "migrate", "lockers", code=1), "different types|earlier release")
         cluster.install("one-way")  # the outage does not block its fix
+        cluster.coppice("restart", "node-0")
         cluster.restart()
 
 
@@ -166,6 +176,11 @@ def held_back() -> None:
         eventually(lambda: require(cluster.members(0)["incarnation"] != before, "it is the old process"))
 
     with running() as cluster:
+        cluster.install("edited")
+        cluster.restart(code=1)
+        cluster.coppice("kill", "node-2")
+        eventually(lambda: shows(cluster.log(), "starting with its kept build"))
+        eventually(cluster.check_healthy)
         deploy("edited")
         eventually(lambda: shows(str(cluster.members(0)["reasons"]), "held back.*`battery`"))
         for _ in range(20):
@@ -234,6 +249,7 @@ def many_records() -> None:
         shows(cluster.restart("--check"), "state of 'lockers' is still needed.*state migrate lockers")
         pause = OPTIONS.records / 20_000
         time.sleep(pause)  # for the scan that fills the catalog
+        eventually(cluster.check_first_state_is_registered)
         usual = p99_during(cluster, lambda: time.sleep(pause / 2))
         since = time.monotonic()
         migrate = cluster.spawn("state", "migrate", "lockers")

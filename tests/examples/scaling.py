@@ -89,7 +89,7 @@ def absent_and_lost() -> None:
         require("it has node" in cluster.coppice("scale", "nod", "2", code=2), "no hint")
         require("--yes" in cluster.coppice("restart", code=2), "the only node was restarted")
         cluster.coppice("scale", "node", "2")
-        restarted = re.findall(r"(\S+): is back", cluster.coppice("restart", "--watch", "100ms"))
+        restarted = re.findall(r"(\S+): is back", cluster.coppice("restart", "--watch", "0"))
         require(restarted == ["node-0", "node-1"], f"restart has touched {restarted}")
         eventually(cluster.check_healthy)
         for command in ("status", "groups", "tree", "queue", "topic", "mode"):
@@ -108,7 +108,7 @@ def absent_and_lost() -> None:
         stray.send_signal(signal.SIGKILL)
         eventually(lambda: require(re.search(r"node-4 +lost", cluster.coppice("status", code=1)),
                                    "node-4 is not reported as lost"))
-        cluster.coppice("restart", "--watch", "100ms")
+        cluster.coppice("restart", "--watch", "0")
 
 
 def raised_min() -> None:
@@ -117,7 +117,7 @@ def raised_min() -> None:
         cluster.coppice("scale", "node", "2")
         file = cluster.folder / "cluster.toml"
         file.write_text(file.read_text().replace("min = 2", "min = 4"))
-        joined = re.findall(r"(\S+): has joined", cluster.coppice("restart", "--watch", "100ms"))
+        joined = re.findall(r"(\S+): has joined", cluster.coppice("restart", "--watch", "0"))
         require(joined == ["node-2", "node-3"], f"restart has started {joined}")
 
 

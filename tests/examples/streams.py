@@ -57,7 +57,7 @@ def feeds() -> None:
                 require(event == {"id": followed, "bidder": "x\n\ndata: y", "cents": 5, "number": 1},
                         f"the stream has {event}")
         eventually(check_streams)
-        cluster.coppice("restart", "--watch", "100ms")
+        cluster.coppice("restart", "--watch", "0")
         for stream in streams:
             try:
                 require(b"data" not in stream.read(), "a further event has arrived")

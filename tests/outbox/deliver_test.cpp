@@ -448,7 +448,7 @@ TEST_CASE("a group that uses none of this gets no inbox") {
   REQUIRE(s.run.ask(s.accounts, note{"bob", "asked"}));
   s.run.advance(1h);
   CHECK(s.run.ask(s.tree->root(), count_children{})->specs == 1);
-  CHECK(s.rows("") == 1);
+  CHECK(s.rows("") - s.rows("k/") == 1);
 }
 
 TEST_CASE("messages arrive after a graceful stop, an outage, and a restart of the supervisor") {

@@ -300,6 +300,8 @@ TEST_CASE("a new field does not get the value of a removed one, but a renamed fi
   REQUIRE(touch_with<with_errors>(s));
   REQUIRE(touch_with<euros>(s));
   CHECK(touch_with<with_doors>(s).error().message().find("`doors` would get") != std::string::npos);
+  const auto editor = detail::start_record_editor(s.run.system());
+  CHECK(s.run.ask(editor, detail::convert_records{"all"}).value().failures.size() == 1);
   REQUIRE(touch_with<with_errors>(s));
   CHECK(touch_with<with_doors>(s));
 }

@@ -167,7 +167,8 @@ TEST_CASE("what the first build with delivery logs has stored is understood") {
   CHECK(p.command(service::verb::letters).size() == 1);
   p.command(service::verb::retry);
   CHECK(p.applied == std::map<int, int>{{2, 1}});  // 0 is the dead letter, and had been applied
-  for (const auto& row : p.store.all.all()) CHECK(row.first.starts_with("s/"));
+  for (const auto& row : p.store.all.all())
+    CHECK((row.first.starts_with("s/") || row.first.starts_with("k/")));
 }
 
 TEST_CASE("a dead letter that was never applied is applied by a retry, after later messages") {

@@ -187,7 +187,8 @@ TEST_CASE("a letter can be looked at, put in again, and dropped") {
   CHECK(w.all(verb::drop).changed == 2);
   CHECK(w.value("coppice_queue_letters_deleted_total") == 2);
   CHECK(w.all(verb::look).dead == 0);
-  for (const auto& [key, value] : w.store.all.all()) CHECK(key.starts_with("s/"));
+  for (const auto& [key, value] : w.store.all.all())
+    CHECK((key.starts_with("s/") || key.starts_with("k/")));
 }
 
 TEST_CASE("not_now costs no try") {
@@ -224,7 +225,8 @@ TEST_CASE("whatever becomes of them, in the end each event has been handled") {
     w.store.write_always();
     CHECK(w.until([&] { return w.value("coppice_queue_handled_total") == 1'500; }, 60s));
     CHECK(w.today.handled == all);
-    for (const auto& [key, value] : w.store.all.all()) CHECK(key.starts_with("s/"));
+    for (const auto& [key, value] : w.store.all.all())
+      CHECK((key.starts_with("s/") || key.starts_with("k/")));
   }
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/command/deploy/build_check.hpp>
+#include <coppice/runtime/command/deploy/build_check_private.hpp>
 
-#include <coppice/runtime/command/deploy/inspection.hpp>
+#include <coppice/runtime/command/deploy/inspection_private.hpp>
 #include <coppice/runtime/command/up_config.hpp>
 
 #include <algorithm>
@@ -53,7 +53,11 @@ build_check::build_check(const cluster_config& config, const up_client& up,
 
 void build_check::add_program(const up_context& context, const node_config& node,
                               const node_row& row) {
-  auto build = describe_program(context, node);
+  // A program that hangs would take its whole timeout again for each node.
+  auto build = failed_programs_.contains(node.program) ? failed_programs_.at(node.program)
+                                                       : describe_program(context, node);
+  if (!build && build.error().code() != errc::not_found)
+    failed_programs_.emplace(node.program, build.error());
   if (!build) {
     std::string& names = unchecked_[sentence(build.error())];
     names += (names.empty() ? "the program of " : ", ") + node.name;
@@ -79,13 +83,18 @@ void build_check::print(const terminal& to, bool is_verbose) const {
     to.out << "not checked: " << what << ": " << why << '\n';
   list(to.err, "the new build cannot read ", found_.unreadable);
   list(to.err, "neither build can read ", found_.unreadable_already);
-  list(to.out, "warning: ", found_.warnings);
+  if (!would_harm()) list(to.out, "warning: ", found_.warnings);
   list(to.out, "warning: no node would serve ", found_.unserved);
-  list(to.out, "warning: no rollback once the new build has written ", found_.prevents_rollback);
+  if (is_verbose || !would_harm())
+    list(to.out, "warning: no rollback once the new build has written ", found_.prevents_rollback);
   if (is_verbose && !plan_.next.empty()) {
-    if (has_passed()) to.out << "The new build can read all stored data.\n";
-    if (found_.prevents_rollback.empty() && !has_failed_) to.out << "It can be rolled back.\n";
+    if (std::ranges::any_of(plan_.running, &detail::build_description::is_inferred))
+      to.out << "not checked: the events and replies that nodes of an earlier release exchange\n";
+    if (found_.prevents_rollback.empty() && !has_failed_)
+      to.out << "The new build can be rolled back.\n";
     list(to.out, "note: ", found_.old_versions);
+    to.out << (has_passed() ? "The new build can read all stored data.\n"
+                            : "The check has failed.\n");
   }
   to.out.flush();
 }

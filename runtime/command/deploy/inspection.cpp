@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/command/deploy/inspection.hpp>
+#include <coppice/runtime/command/deploy/inspection_private.hpp>
 
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/runtime/base/quoting_private.hpp>
@@ -111,12 +111,12 @@ result<detail::build_description> describe_program(const up_context& context,
   auto report = detail::decode_report(bytes.str());
   if (report && report->failure.empty()) return std::move(report->build);
   output.resize(output.find_last_not_of('\n') + 1);
-  return error{
-      errc::failed,
-      detail::escaped(report ? "a builder has failed: " + report->failure
-                             : file + " has not described itself (" +
-                                   (failure.empty() ? "exit code 0" : failure) + "): " + output,
-                      detail::escape_style::line)};
+  return error{errc::failed,
+               detail::escaped(report ? "a builder has failed: " + report->failure
+                                      : file + " has not described itself (" +
+                                            (failure.empty() ? "exit code 0" : failure) +
+                                            (output.empty() ? ")" : "): ") + output,
+                               detail::escape_style::line)};
 }
 
 result<detail::catalog_report> catalog_of(const cluster_config& config, const node_config& node,

@@ -47,12 +47,33 @@ std::string node_watch::judge_process(const node_row& now, bool judges_data,
   return now.name + " is no longer ready" + (now.reasons.empty() ? "" : ": " + now.reasons.front());
 }
 
+/// The restart itself can overload the cluster for a moment, so failures without crashes have to
+/// go on for a second period.
+std::string node_watch::judge_traffic(const std::string& node, const std::vector<node_row>& rows,
+                                      cluster_counters& since) const {
+  const cluster_counters now = sample(rows);
+  cluster_counters watched = increase(since, now);
+  std::string failures = judge_failures(baseline_, watched, node);
+  if (!failures.empty() && watched[node].crashes == 0) {
+    std::this_thread::sleep_for(shortest_verdict);
+    since = now;
+    const cluster_counters further = increase(now, sample(rows));
+    const auto has_traffic = [](const auto& x) {
+      return x.second.responses.all + x.second.deliveries.all > 0;
+    };
+    if (std::ranges::any_of(further, has_traffic))
+      failures = judge_failures(baseline_, further, node);
+  }
+  return failures.empty() ? failures
+                          : "since " + node + " was restarted, " + failures + "; see its log";
+}
+
 std::string node_watch::watch(const node_row& started, bool judges_data) {
   using clock = std::chrono::steady_clock;
-  constexpr std::chrono::milliseconds interval{250}, shortest_verdict{3'000};
+  constexpr std::chrono::milliseconds interval{250};
   if (duration_.count() == 0) return {};
   incarnations_[started.name] = started.incarnation;
-  const cluster_counters first = sample(up_.survey().rows);
+  cluster_counters first = sample(up_.survey().rows);
   const clock::time_point since = clock::now();
   for (bool is_last = false; !is_last;) {
     std::this_thread::sleep_for(std::min(interval, duration_));
@@ -64,10 +85,7 @@ std::string node_watch::watch(const node_row& started, bool judges_data) {
       std::string evidence = judge_process(row, judges_data, is_last);
       if (evidence.empty() && judges_data && row.name == started.name &&
           (is_last || watched >= shortest_verdict))
-        if (const std::string failures =
-                judge_failures(baseline_, increase(first, sample(rows)), row.name);
-            !failures.empty())
-          evidence = "since " + row.name + " was restarted, " + failures;
+        evidence = judge_traffic(row.name, rows, first);
       if (evidence.empty()) continue;
       for (const std::string& incident : row.incidents) evidence += "\n  " + incident;
       return evidence;

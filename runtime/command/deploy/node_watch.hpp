@@ -23,6 +23,10 @@ class node_watch {
   std::string watch(const node_row& started, bool judges_data);
 
  private:
+  static constexpr std::chrono::milliseconds shortest_verdict{3'000};
+
+  std::string judge_traffic(const std::string& node, const std::vector<node_row>& rows,
+                            cluster_counters& since) const;
   cluster_counters sample(const std::vector<node_row>& rows) const;
   std::string judge_process(const node_row& now, bool judges_data, bool is_last_look) const;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/command/deploy/rollback.hpp>
+#include <coppice/runtime/command/deploy/rollback_private.hpp>
 
 #include <coppice/runtime/command/steer_private.hpp>
 

@@ -133,7 +133,7 @@ class idempotent_turn {
     std::vector<std::byte> bytes;
     writer to{bytes};
     encode(to, *outcome);
-    remember_reply(bytes, to.ok());
+    remember_reply(bytes, to.failure());
   }
 
  private:
@@ -152,7 +152,7 @@ class idempotent_turn {
   void refuse(const error& why);
   std::optional<error> stored_error() const;
   static error unreadable_reply(const std::string& why);
-  void remember_reply(std::span<const std::byte> bytes, bool is_encoded);
+  void remember_reply(std::span<const std::byte> bytes, const char* failure);
   void remember_error(const error& why);
   void write(errc code, std::string reply, std::uint8_t kind = 0);
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/command/deploy/build_check.hpp>
+#include <coppice/runtime/command/deploy/build_check_private.hpp>
 
 #include <string>
 #include <vector>

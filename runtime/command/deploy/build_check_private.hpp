@@ -41,6 +41,7 @@ class build_check {
   detail::planned_deployment plan_;
   std::map<std::string, detail::build_description> previous_;  ///< by node
   std::map<std::string, std::string> unchecked_;  ///< what could not be checked, by the reason
+  std::map<std::string, error> failed_programs_;
   detail::deployment_findings found_;
   std::string changed_store_;
   bool has_failed_ = false;
