@@ -106,9 +106,9 @@ set_source_files_properties(http/event_streams.cpp http/json_document.cpp http/j
                             PROPERTIES UNITY_GROUP routes)
 set_source_files_properties(trace/http_collector.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # Of a file that is included g++ wants no base with a type of its own, and no parameter that is named
-# like a type of its neighbours. For json.cpp see there. secret.cpp and config.cpp define one name.
+# like a type of its neighbours. For json.cpp see there. secret.cpp and text.cpp reuse their names.
 set_source_files_properties(cluster/group_hosts.cpp config/liveness_options.cpp base/json.cpp
-                            config/secret.cpp wire/association.cpp
+                            config/secret.cpp config/text.cpp wire/association.cpp
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(NOT "$CACHE{CMAKE_UNITY_BUILD}" STREQUAL "OFF")  # clang-tidy needs each file's own options
   set_target_properties(coppice_wire coppice_http PROPERTIES

@@ -72,6 +72,7 @@ batch(queue commit_size crash node_stop overload queue two_processes)
 batch(single killed lease single)
 
 batch(outbox backlog deferral deliver fairness idempotency record reminder topic)
+batch(outbox changed_build migration)
 
 batch(routes json routes)
 

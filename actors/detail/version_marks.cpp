@@ -64,9 +64,9 @@ std::uint64_t hash_of_values(reader& from, std::size_t count, unsigned level) no
     const container_head head = read_head(from, level);
     for (const std::byte b : start.first(start.size() - from.left()))
       hash = (hash ^ std::to_integer<unsigned>(b)) * prime;
-    const std::size_t step = head.is_map ? 2 : head.values;
-    for (std::size_t i = 0; i < head.values && from.ok(); i += step)
-      hash += hash_of_values(from, step, level + 1);
+    const std::size_t stride = head.is_map ? 2 : head.values;
+    for (std::size_t i = 0; i < head.values && from.ok(); i += stride)
+      hash += hash_of_values(from, stride, level + 1);
   }
   for (int round = 0; round < 2; ++round) hash = (hash ^ hash >> 32) * 0xd6e8feb86659fd93;
   return hash ^ hash >> 32;
