@@ -76,11 +76,12 @@ void schema_census::skip_range_of(std::string_view key) {
   if (root == 'i') skipped_.insert({{id, data_role::request}, {id, data_role::reply}});
   if (root == 'o' || root == 'q') skipped_.emplace(receiver_of_queue(id), data_role::message);
   if (root == 'w' || root == 'q') skipped_.emplace(receiver_of_queue(id), data_role::reminder);
+  if (root == 'q') skipped_.emplace(receiver_of_queue(id), data_role::dead_letter);
 }
 
-void schema_census::note(catalog_entry entry) {
+void schema_census::note(const catalog_entry& entry) {
   const std::uint64_t identity = entry.identity();
-  if (found_.size() < max_entries) found_.try_emplace(identity, std::move(entry));
+  if (found_.size() < max_entries) found_.try_emplace(identity, entry);
   else has_overflowed_ = true;
 }
 

@@ -42,7 +42,7 @@ class schema_census {
   stored_schemas summary() const;
 
  private:
-  void note(catalog_entry entry);
+  void note(const catalog_entry& entry);
   void add_record(const std::string& id, std::string_view key, const std::string& value);
   void add_outbox_row(const std::string& id, const std::string& value);
   void add_queue_row(const std::string& queue, std::string_view rest, const std::string& value);

@@ -79,6 +79,18 @@ void list_old_versions(const schema_node& of, const std::string& subject, bool i
   for (const schema_node& part : of.parts) list_old_versions(part, subject, true, to);
 }
 
+/// No scan sees a broker, and neither earlier releases nor other programs register their messages.
+std::string broker_caveat(const planned_deployment& plan, const build_description& next,
+                          const std::string& shape) {
+  std::string text;
+  for (const declared_type& type : next.types)
+    if (plan.on_brokers.contains(type.written.id) &&
+        type.readable_shape.find(shape) != std::string::npos)
+      text += ", and so do older messages on the broker of '" + type.written.id +
+              "', which cannot be inspected";
+  return text;
+}
+
 void check_old_versions(const planned_deployment& plan, const build_description& next,
                         deployment_findings& found) {
   old_version_map subjects, needs;
@@ -114,7 +126,8 @@ void check_old_versions(const planned_deployment& plan, const build_description&
       found.old_versions.insert(which + " is still needed: " + needs[version]);
     else if (is_certain)
       found.old_versions.insert(which +
-                                " can be deleted from the program; older backups still need it");
+                                " can be deleted from the program; older backups still need it" +
+                                broker_caveat(plan, next, version.first));
   }
 }
 

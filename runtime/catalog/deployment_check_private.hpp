@@ -16,6 +16,7 @@ struct planned_deployment {
   std::vector<build_description> next{};  ///< of the nodes that are to be started
   std::vector<build_description> staying{};  ///< of the others
   bool knows_all_nodes = true;  ///< each is in `next` or in `staying`
+  std::set<std::string> on_brokers{};  ///< the ids of queues
 };
 
 /// Sentences.

@@ -204,7 +204,8 @@ std::string why_unreadable(const catalog_entry& entry, const build_description& 
     if (why.empty()) return {};
     return subject_of(entry, type->name) + ": " + why +
            (entry.role == data_role::broker_message
-                ? ". If the broker has none left, see `coppice state migrate --drained`"
+                ? ". If the broker has none left, run `coppice state migrate --drained` or, while "
+                  "nodes still write them, use --accept-unreadable"
                 : "");
   }
   if (build.is_inferred) {

@@ -46,7 +46,8 @@ struct erase_record {
 using record_editor = ref<convert_records, refresh_catalog, erase_record>;
 /// The system must have a store.
 record_editor start_record_editor(coppice::system& home);
-/// Passivates the key's actor on this node, which may not have noticed a change of its record.
+/// Tells the key's actor on this node, which may not notice it otherwise, that its record has
+/// changed.
 void reload_actor(core& home, const std::string& group, const std::string& key);
 
 }  // namespace coppice::detail

@@ -15,8 +15,10 @@ std::string rollout_gate::decide(const std::vector<unreadable_entry>& unreadable
           std::ranges::count(peer.said.unreadable, entry.identity) > 0)
         continue;
       waits_until_ = now + peer_wait_ms;
+      const bool is_known = peer.said.now != catalog_announcement::phase::earlier_release;
       return "the node is held back, because " + peer.name +
-             " can read what this build cannot: " + entry.why +
+             (is_known ? " can" : " may be able to") +
+             " read what this build cannot: " + entry.why +
              ". Deploy another build, or start this one with --accept-unreadable";
     }
   if (!waits_until_) waits_until_ = now + peer_wait_ms;

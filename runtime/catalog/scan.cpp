@@ -64,7 +64,7 @@ void catalog_scan::take(const store::record& answer) {
 std::vector<store::piece> catalog_scan::missing_rows() const {
   std::vector<store::piece> rows;
   for (const auto& [identity, entry] : census_.found())
-    if (entry.role < data_role::dead_letter && !census_.registered().contains(identity))
+    if (entry.role != data_role::subscription && !census_.registered().contains(identity))
       rows.push_back(entry.as_row());
   return rows;
 }
@@ -76,7 +76,8 @@ std::vector<store::piece> catalog_scan::unused_rows(const std::vector<catalog_en
   std::vector<store::piece> rows;
   for (const auto& [identity, entry] : census_.registered()) {
     const auto is_same = [&x = entry](const catalog_entry& y) {
-      return x.as_stored() == y.as_stored();
+      return x.as_stored() == y.as_stored() &&
+             (x.role == data_role::dead_letter) == (y.role == data_role::dead_letter);
     };
     if (std::ranges::none_of(used, is_same) &&
         (is_broker_drained || entry.role != data_role::broker_message))

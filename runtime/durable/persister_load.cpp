@@ -97,6 +97,19 @@ dispatch_result persister::refuse_unreadable(node* x) {
   return dispatch_result::kept;
 }
 
+dispatch_result persister::on_record_changed() {
+  if (unreadable_) {
+    last_request_at_ = here_.now() - read_again_ms - 1;
+    return dispatch_result::done;
+  }
+  commits_.on_shared();
+  begin(false);
+  defer(new deferred_check);
+  commits_.drain();  // stale reads wait too
+  end(nullptr);
+  return dispatch_result::done;
+}
+
 bool persister::is_deletable() const noexcept {
   return !dedup_.outlives_state() && dedup_.commits.has_only(registry_.writer_id);
 }

@@ -24,6 +24,11 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
 
   void started() { send_after("poll", starting_poll, catalog_poll_due{}); }
 
+  /// A failure of the check must not keep the service down.
+  void stopping(const exit_reason& why) {
+    if (why.what() == exit_reason::kind::crashed) catalog_.set_verdict({});
+  }
+
   void on(const catalog_poll_due&) {
     const bool up = of_.tree_now() && of_.tree->up() && of_.store->is_open() &&
                     of_.store->why_not_ready().empty();
@@ -35,7 +40,9 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
                catalog_poll_due{});
     if (!up) return;
     follow_peers();
+    if (!hosts_ || of_.options.accept_unreadable || catalog_.is_accepted_) gate_.open();
     if (has_compared_) decide();
+    else if (gate_.is_open()) catalog_.set_verdict({});
     const bool is_due = !unreadable_.empty() && cell_->now() > compared_at_ + compare_again_ms;
     if (!is_sampling_ && (catalog_.is_outdated_.exchange(false) || is_due)) begin_sample();
   }
@@ -96,6 +103,9 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
             return continue_sample();
           }
           is_sampling_ = false;
+          if (!has_compared_ && !gate_.is_open())
+            catalog_.set_verdict("the node cannot compare its build with the stored data: " +
+                                 page.error().message());
           catalog_.compare_again();
         });
   }
@@ -155,7 +165,6 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   }
 
   void decide() {
-    if (!hosts_ || of_.options.accept_unreadable || catalog_.is_accepted_) gate_.open();
     const std::string why_not =
         gate_.decide(unreadable_, stored_.is_complete, peers_, cell_->now());
     if (why_not.empty() && !has_noted_build_) note_build();

@@ -339,8 +339,12 @@ void keyed_group::on(const reopen& r) {
   const auto found = all_.find(r.key);
   if (found == all_.end()) return;
   entry& e = found->second;
+  if (r.is_record_changed) {
+    if (!e.leaving && !has_ended(e)) e.actor->send(new event_node<reopen>(reopen{r}));
+    return;
+  }
   if (!e.leaving) {
-    if (!serves(r.key) || (r.passivates && !has_ended(e))) leave(e);
+    if (!serves(r.key)) leave(e);
     return;
   }
   if (supervises(e)) return;  // another `reopen` will follow

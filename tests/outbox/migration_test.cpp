@@ -290,6 +290,11 @@ TEST_CASE("erasing a record removes its reminders, and its active actor forgets 
   REQUIRE(s.run.ask(s.editor, detail::erase_record{"purses", "bob"}));
   detail::reload_actor(detail::core_of(s.run.system()), "purses", "bob");
   CHECK(s.pay<euros>("bob", 0) == 0);
+  REQUIRE(s.run.ask(s.editor, detail::erase_record{"purses", "ann"}));
+  const auto to = detail_ref::make<ref<credit<euros>>>(detail_ref::get(s.group));
+  for (int i = 0; i < 3; ++i) s.run.send(to, credit<euros>{"ann", {10}});
+  detail::reload_actor(detail::core_of(s.run.system()), "purses", "ann");
+  CHECK(s.pay<euros>("ann", 0) == 30);  // its mailbox is kept
   CHECK(s.store.records().read({{}, 1, "w/", "w0"}).rows.empty());
   CHECK(s.run.ask(s.editor, detail::erase_record{"purses", "bob"}).error().code() ==
         errc::not_found);

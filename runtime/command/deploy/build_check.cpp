@@ -48,6 +48,7 @@ build_check::build_check(const cluster_config& config, const up_client& up,
     else if (report) add_distinct(plan_.staying, std::move(report->build));
     else plan_.knows_all_nodes = false;
   }
+  for (const queue_config& queue : config.queues) plan_.on_brokers.insert(queue.name);
   found_ = check_deployment(plan_);
 }
 
@@ -90,6 +91,8 @@ void build_check::print(const terminal& to, bool is_verbose) const {
   if (is_verbose && !plan_.next.empty()) {
     if (std::ranges::any_of(plan_.running, &detail::build_description::is_inferred))
       to.out << "not checked: the events and replies that nodes of an earlier release exchange\n";
+    if (!plan_.on_brokers.empty())
+      to.out << "not checked: what earlier releases and other programs have left on brokers\n";
     if (found_.prevents_rollback.empty() && !has_failed_)
       to.out << "The new build can be rolled back.\n";
     list(to.out, "note: ", found_.old_versions);

@@ -213,6 +213,8 @@ struct durable_turns {
 
   template <class T>
   static dispatch_result dispatch(void* object, node* x, cell& here) {
+    if (x->type->event == &event_type_of<reopen>) [[unlikely]]
+      return persister_of(*static_cast<T*>(object)).on_record_changed();
     if (x->type != &stored_request::as_request) [[likely]]
       return T::template events<handlers>::template dispatch<T>(object, x, here);
     return T::template events<stored_events>::handle(*static_cast<T*>(object),

@@ -97,6 +97,8 @@ class persister {
   /// False: each event has to go to `refuse_unreadable`.
   bool is_readable() const noexcept { return !unreadable_; }
   dispatch_result refuse_unreadable(node* x);
+  /// Checks the record's version. If it has changed, the actor restarts and keeps its messages.
+  dispatch_result on_record_changed();
 
   // ---- turns ------------------------------------------------------------------------------------
   /// True if the request must not reach its handler: it is a duplicate, or has to be sent again.

@@ -84,7 +84,7 @@ using single_ref_of = typename single_ref_to<ref<>, bare_t<Es>...>::type;
 struct reopen {
   using runtime_only = void;
   std::string key;
-  bool passivates = false;  ///< an operator has changed the record of its actor
+  bool is_record_changed = false;  ///< by an operator; the key's durable actor gets it too
 };
 
 template <template <class...> class List>
