@@ -205,12 +205,12 @@ int erase_state(const cluster_config& config, const std::string& group, const st
   }
   boost::json::object body{{"group", group}, {"key", key_argument(key)}, {"action", "erase"}};
   const auto answer = state_reader{config}.post("/api/state/erase", body);
-  if (!answer) return state_failure(sentence(answer.error()), to);
-  // Only stale reads need this; any other request finds the record changed.
+  // For stale reads on the other nodes. A request that has timed out may have erased it too.
   body["action"] = "reload";
   for (const node_config& node : config.nodes)
     if (const auto call = reach(config, node, "/api/state/erase"); call && config.nodes.size() > 1)
       (void)http::post(*call, boost::json::serialize(body));
+  if (!answer) return state_failure(sentence(answer.error()), to);
   to.out << group << ": " << key_argument(key) << " is erased\n";
   return flush_state(to);
 }

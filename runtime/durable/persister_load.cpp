@@ -99,13 +99,12 @@ dispatch_result persister::refuse_unreadable(node* x) {
 
 dispatch_result persister::on_record_changed() {
   if (unreadable_) {
-    last_request_at_ = here_.now() - read_again_ms - 1;
+    here_.kill(exit_reason{exit_reason::kind::renewed, unreadable_});
     return dispatch_result::done;
   }
   commits_.on_shared();
   begin(false);
   defer(new deferred_check);
-  commits_.drain();  // stale reads wait too
   end(nullptr);
   return dispatch_result::done;
 }

@@ -340,7 +340,9 @@ void keyed_group::on(const reopen& r) {
   if (found == all_.end()) return;
   entry& e = found->second;
   if (r.is_record_changed) {
-    if (!e.leaving && !has_ended(e)) e.actor->send(new event_node<reopen>(reopen{r}));
+    // A notice fits into a full mailbox.
+    auto* const notice = new notice_node<reopen>{reopen{r}, e.actor->incarnation()};
+    if (e.leaving || e.actor->push(notice) != lane::outcome::put) destroy(notice);
     return;
   }
   if (!e.leaving) {

@@ -266,7 +266,11 @@ TEST_CASE("a migration starts no actor, and keeps a record whose conversion thro
   CHECK(s.starts == 0);
   CHECK(s.store.records().read({"s/purses/zoe"}).value == before);
   CHECK_FALSE(s.check(second, last).unreadable.empty());
+  CHECK_FALSE(s.ask(s.group, deposit<cents>{"zoe"}));
   REQUIRE(s.run.ask(s.editor, detail::erase_record{"purses", "zoe"}));
+  detail::reload_actor(detail::core_of(s.run.system()), "purses", "zoe");
+  s.run.advance(1s);
+  CHECK(s.starts == 2);  // without a message, as a singleton needs it
   CHECK(s.migrate().converted == 0);
   CHECK(s.check(second, last).unreadable.empty());
 }
