@@ -6,6 +6,7 @@
 
 #include <poll.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -206,4 +207,18 @@ TEST_CASE("the store process answers nothing while its file is missing, and then
     before.line.put(hello{protocol, "alpha"});
   } while (!before.next(before.greeted) && std::chrono::steady_clock::now() < deadline);
   CHECK(before.ask({.changes = {}, .looks = {{"k"}}}).looks[0].value == "1");
+}
+
+TEST_CASE("a connection that reads one reply at a time does not keep the earlier ones") {
+  int ends[2];
+  REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == 0);
+  coppice::store::framed_connection sender{ends[0]}, receiver{ends[1]};
+  std::string reply(1'000, 'x');
+  for (int i = 0; i < 10; ++i) {
+    sender.put(reply);
+    sender.send();
+    receiver.receive();
+    REQUIRE(receiver.get(reply));
+  }
+  CHECK(receiver.input_buffer_size() < 2 * reply.size());
 }

@@ -113,6 +113,8 @@ void store_client::refuse_pieces(request_queue::entry& in) {
   std::vector<change> all = std::exchange(in.what.changes, {});
   std::vector<reply_slot<written>> slots = std::exchange(in.changes, {});
   for (std::size_t i = 0; i < all.size(); ++i) {
+    std::erase_if(all[i].pieces,
+                  [](const piece& row) { return row.key.starts_with(catalog_root); });
     if (all[i].pieces.empty()) {
       in.what.changes.push_back(std::move(all[i]));
       in.changes.push_back(std::move(slots[i]));

@@ -99,6 +99,8 @@ void framed_connection::send() {
 }
 
 void framed_connection::receive() {
+  in_.erase(in_.begin(), in_.begin() + static_cast<std::ptrdiff_t>(read_));
+  read_ = 0;
   std::array<std::byte, 65'536> some;
   while (is_open()) {
     const ssize_t got = ::recv(socket(), some.data(), some.size(), MSG_DONTWAIT);
@@ -106,15 +108,11 @@ void framed_connection::receive() {
     else if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) break;
     else if (got == 0 || errno != EINTR) return close();
     if (got < static_cast<ssize_t>(some.size())) break;
-    if (in_.size() - read_ > 2 * max_bytes) return close();  // no valid peer sends this much
+    if (in_.size() > 2 * max_bytes) return close();  // no valid peer sends this much
   }
 }
 
 std::span<const std::byte> framed_connection::next() {
-  if (read_ == in_.size()) {
-    in_.clear();
-    read_ = 0;
-  }
   const std::size_t left = in_.size() - read_;
   if (left < 4) return {};
   std::size_t size = 0;
@@ -123,13 +121,7 @@ std::span<const std::byte> framed_connection::next() {
     close();
     return {};
   }
-  if (left < 4 + size) {
-    if (read_ > 0) {
-      in_.erase(in_.begin(), in_.begin() + static_cast<std::ptrdiff_t>(read_));
-      read_ = 0;
-    }
-    return {};
-  }
+  if (left < 4 + size) return {};
   read_ += 4 + size;
   return std::span{in_}.subspan(read_ - size, size);
 }

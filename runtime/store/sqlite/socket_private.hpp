@@ -78,6 +78,7 @@ class framed_connection {
   void send();
   /// Reads the available bytes.
   void receive();
+  std::size_t input_buffer_size() const noexcept { return in_.size(); }
   bool has_more_to_write() const noexcept { return written_ < out_.size(); }
   /// False: the next message is incomplete, or is malformed, which closes the connection.
   template <class T>
