@@ -6,10 +6,6 @@
 
 namespace coppice {
 
-namespace {
-constexpr std::uint8_t invalid_request_kind = 255;  // never a `failure_kind`
-}  // namespace
-
 error fail(failure_kind kind, std::string what) {
   return error{errc::failed,
                detail::cause_of_kind(static_cast<std::uint8_t>(kind), std::move(what))};

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 /// Lets a handler say why it refuses a request, so that a caller need not parse the message.
 ///
@@ -32,6 +33,11 @@ cause_ptr cause_of_kind(std::uint8_t kind, std::string what, std::string where =
 /// service, such as an unreadable record, which an HTTP client must not be blamed for or told.
 error invalid_request(std::string what);
 bool is_invalid_request(const error& e) noexcept;
+inline constexpr std::uint8_t invalid_request_kind = 255;  ///< never a `failure_kind`
+/// The end of the text for a reused idempotency key. A kind of its own would be unknown to the
+/// nodes of release 0.3.
+inline constexpr std::string_view reused_key_text =
+    "' was used for a request with other content; use a new key for each request";
 }  // namespace detail
 
 }  // namespace coppice

@@ -11,6 +11,7 @@
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <cmath>
 #include <functional>
 #include <string>
 #include <thread>
@@ -42,6 +43,7 @@ struct overload_spec {
   std::string row;
   double factor = 5;  ///< of capacity
   double critical_share = 0;
+  bool includes_onset = false;  ///< in the latency of the unrelated key
 };
 
 struct receiver_set {
@@ -115,20 +117,50 @@ void measure(const overload_spec& spec, const receiver_builder& build) {
     report_receiver(spec, unrelated > 1 ? "@" + receivers.names[i] : "", of_stream(schedule, i),
                     capacity[i]);
   const request_list measured = due_in(schedule, sustained);
-  report(spec.row + "_unrelated_p99", latency_p99(of_stream(measured, unrelated)), "ms");
+  report(spec.row + "_unrelated_p99",
+         latency_p99(
+             of_stream(spec.includes_onset ? due_in(schedule, overload) : measured, unrelated)),
+         "ms");
   report(spec.row + "_rss", growth / (1 << 20), "MiB");
   report(spec.row + "_lag_p99", lag_p99(measured), "ms");
 }
 
-void measure_side_by_side(const overload_spec& spec) {
-  measure(spec, [](children& top, execution_log* executions, receiver_set& all) {
-    all.add("durable_key", {top.keyed<durable_handler>("accounts", executions)});
-    all.add("pool", {top.replicas<serial_handler>(
-                        {.id = "pool", .copies = concurrency, .in_hand = 1}, executions)});
-    all.add("mailbox", {top.add<serial_handler>("mailbox", executions)});
-    const job_ref target = top.add<concurrent_handler>("target", executions);
-    all.add("guard", {top.guard({.id = "guard", .in_hand = concurrency}, target)});
-  });
+void add_each_kind(children& top, execution_log* executions, receiver_set& all) {
+  all.add("durable_key", {top.keyed<durable_handler>("accounts", executions)});
+  all.add("pool", {top.replicas<serial_handler>({.id = "pool", .copies = concurrency, .in_hand = 1},
+                                                executions)});
+  all.add("mailbox", {top.add<serial_handler>("mailbox", executions)});
+  const job_ref target = top.add<concurrent_handler>("target", executions);
+  all.add("guard", {top.guard({.id = "guard", .in_hand = concurrency}, target)});
+}
+
+void measure_side_by_side(const overload_spec& spec) { measure(spec, &add_each_kind); }
+
+/// For each stream, its lowest goodput in a window of two deadlines after the first deadline.
+std::vector<double> worst_windows(loaded_node& service, const std::vector<destination>& streams,
+                                  const std::vector<double>& capacity, double factor,
+                                  bool is_ramp) {
+  const int ramp = is_ramp ? 6 : 0;  // in deadlines
+  // A backlog of one deadline forms in 1 / (factor - 1) deadlines.
+  const double end = (ramp + 4 + 1.2 / (factor - 1)) * request_deadline;
+  std::vector<arrivals> load;
+  for (std::uint32_t i = 0; i < streams.size(); ++i)
+    for (int step = 0; step <= ramp; ++step)
+      load.push_back(
+          {.stream = i,
+           .during = {step * request_deadline, step < ramp ? (step + 1) * request_deadline : end},
+           .per_second = capacity[i] * std::pow(factor, (step + 1.0) / (ramp + 1)),
+           .is_regular = true});
+  request_list schedule = make_schedule(load);
+  service.run(schedule, streams);
+  std::vector<double> worst = capacity;
+  for (std::uint32_t i = 0; i < streams.size(); ++i) {
+    const request_list own = of_stream(schedule, i);
+    for (int ms = 0; ms + 3 * request_deadline <= end; ms += 50)
+      worst[i] =
+          std::min(worst[i], goodput(own, {ms + request_deadline, ms + 3 * request_deadline}));
+  }
+  return worst;
 }
 
 // ---- over HTTP ---------------------------------------------------------------------------------
@@ -137,13 +169,13 @@ constexpr std::chrono::milliseconds http_deadline{static_cast<int>(request_deadl
 /// More than the load can have in flight, so that no request waits in the client.
 constexpr std::uint32_t client_connections = 1'000;
 
-/// Serves a request by passing the job in its query to the keyed group.
+/// Serves a request by passing the job in its URL to the keyed group.
 class job_endpoint : public actor<interleaved<http::request>> {
  public:
   explicit job_endpoint(job_ref accounts) : accounts_(std::move(accounts)) {}
 
   task<result<http::response>> on(const http::request& r) {
-    const job asked_for{std::stoull(r.query.at("account")),
+    const job asked_for{std::stoull(r.path.substr(1)),
                         static_cast<workload>(std::stoi(r.query.at("work"))),
                         std::stoull(r.query.at("number"))};
     auto asking = ask(accounts_, asked_for, http_deadline);
@@ -169,8 +201,8 @@ class job_client : public actor<job, critical_job> {
   }
   template <class Job>
   void on(const Job& j, reply_slot<done> caller) {
-    const std::string query = "?account=" + std::to_string(j.account) +
-                              "&work=" + std::to_string(static_cast<int>(j.work)) +
+    const std::string query = std::to_string(j.account) +
+                              "?work=" + std::to_string(static_cast<int>(j.work)) +
                               "&number=" + std::to_string(j.number);
     ask(web_, http::fetch{.method = "POST", .url = url_ + query}, http_deadline)
         .then([caller = std::move(caller)](const result<http::response>& r) mutable {
@@ -194,6 +226,20 @@ void raise_open_file_limit() {
   check(::setrlimit(RLIMIT_NOFILE, &files) == 0, "cannot raise the limit on open files");
 }
 
+void measure_over_http(const overload_spec& spec) {
+  raise_open_file_limit();
+  measure(spec, [](children& top, execution_log* executions, receiver_set& all) {
+    const job_ref accounts = top.keyed<durable_handler>("accounts", executions);
+    const auto listener =
+        top.add<http::door>("listener", http::door_options{.address = "127.0.0.1:0"},
+                            ref<http::request>{top.add<job_endpoint>("endpoint", accounts)});
+    const auto web = top.add<http::client>(
+        "web",
+        http::client_options{.connections = client_connections, .per_host = client_connections});
+    all.add("durable_key", {top.add<job_client>("client", listener, web)});
+  });
+}
+
 }  // namespace
 
 void overload_5x(std::chrono::seconds) { measure_side_by_side({"overload_5x"}); }
@@ -206,18 +252,29 @@ void overload_critical(std::chrono::seconds) {
   measure_side_by_side({.row = "overload_critical", .critical_share = 0.1});
 }
 
-void overload_http(std::chrono::seconds) {
-  raise_open_file_limit();
-  measure({"overload_http"}, [](children& top, execution_log* executions, receiver_set& all) {
-    const job_ref accounts = top.keyed<durable_handler>("accounts", executions);
-    const auto listener =
-        top.add<http::door>("listener", http::door_options{.address = "127.0.0.1:0"},
-                            ref<http::request>{top.add<job_endpoint>("endpoint", accounts)});
-    const auto web = top.add<http::client>(
-        "web",
-        http::client_options{.connections = client_connections, .per_host = client_connections});
-    all.add("durable_key", {top.add<job_client>("client", listener, web)});
-  });
+void overload_http(std::chrono::seconds) { measure_over_http({"overload_http"}); }
+
+void overload_hot_key(std::chrono::seconds) {
+  measure_over_http({.row = "overload_hot_key", .factor = 20, .includes_onset = true});
+}
+
+void overload_sweep(std::chrono::seconds) {
+  receiver_set receivers;
+  loaded_node service{
+      [&](children& top, execution_log* log) { add_each_kind(top, log, receivers); }};
+  const std::vector<destination> streams = std::move(receivers.destinations);
+  const std::vector<double> capacity = service.measure_capacity(streams);
+  for (const int percent : {105, 115, 150, 200, 500, 2'000})
+    for (const bool is_ramp : {false, true}) {
+      const auto worst = worst_windows(service, streams, capacity, percent / 100.0, is_ramp);
+      for (std::size_t i = 0; i < worst.size(); ++i) {
+        const std::string name = "overload_sweep@" + receivers.names[i] +
+                                 (is_ramp ? "_ramp_" : "_step_") + std::to_string(percent);
+        report(name, worst[i], "replies/s");
+        report_reference(name, capacity[i], "replies/s");
+      }
+      std::this_thread::sleep_for(1'100ms);  // until the receivers have forgotten the overload
+    }
 }
 
 void overload_cpu(std::chrono::seconds) {

@@ -11,5 +11,7 @@ void overload_20x(std::chrono::seconds);
 void overload_critical(std::chrono::seconds);
 void overload_http(std::chrono::seconds);
 void overload_cpu(std::chrono::seconds);
+void overload_sweep(std::chrono::seconds);
+void overload_hot_key(std::chrono::seconds);
 
 }  // namespace coppice::bench

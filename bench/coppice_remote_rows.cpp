@@ -368,6 +368,8 @@ constexpr row<std::chrono::seconds> rows[] = {
     {"overload_critical", &overload_critical},
     {"overload_http", &overload_http},
     {"overload_cpu", &overload_cpu},
+    {"overload_sweep", &overload_sweep},
+    {"overload_hot_key", &overload_hot_key},
     {"pool_growth", &pool_growth},
     {"isolated_ask", &isolated_ask},
     {"isolated_restart", &isolated_restart},

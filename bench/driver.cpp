@@ -94,6 +94,8 @@ constexpr target targets[] = {
     {"overload_critical", {}, {}, 0.9},
     {"overload_http", {}, {}, 0.9},
     {"overload_cpu", {}, {}, 0.9},
+    {"overload_sweep", {}, {}, 0.9},
+    {"overload_hot_key", {}, {}, 0.9},
     {"isolated_ask", {}, 1.0, 1 / 3.0},
     {"isolated_poison", {}, {}, 0.8},
 };

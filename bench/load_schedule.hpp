@@ -47,6 +47,7 @@ struct arrivals {
   double per_second = 0;
   std::uint32_t keys = 1;  ///< each request has a random key below this
   double critical_share = 0;
+  bool is_regular = false;  ///< equal gaps instead, so that no short window has a lower load
 };
 
 /// The requests of all processes in the order of their times. The seed is fixed.
@@ -60,7 +61,7 @@ inline request_list make_schedule(const std::vector<arrivals>& processes) {
     std::bernoulli_distribution is_critical{each.critical_share};
     for (double due = each.during.begin + gap(random); due < each.during.end;) {
       all.push_back({due, each.stream, key(random), is_critical(random)});
-      due += gap(random);
+      due += each.is_regular ? 1 / gap.lambda() : gap(random);
     }
   }
   std::sort(all.begin(), all.end(), [](const auto& a, const auto& b) { return a.due < b.due; });

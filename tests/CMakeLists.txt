@@ -219,6 +219,7 @@ endif()
 # The pages of docs/operating, each run as it stands.
 if(COPPICE_EXAMPLES)
   file(GLOB pages CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/docs/operating/*.md)
+  list(FILTER pages EXCLUDE REGEX "/credentials.md$")  # examples/access.py runs it under load
   foreach(page IN LISTS pages)
     cmake_path(GET page STEM name)
     set(runner run.sh)

@@ -21,11 +21,14 @@ class admission_control {
   admission_control(cell& receiver, tick max_wait) noexcept
       : receiver_(receiver), max_wait_(max_wait), rules_(static_cast<double>(max_wait)) {}
 
-  /// While false, only `on_backlog`, `on_miss` and `on_max_wait` have an effect.
+  /// While false, only `on_wait`, `on_backlog`, `on_miss` and `on_max_wait` have an effect.
   bool is_active() const noexcept { return rules_.is_active(); }
   tick max_wait() const noexcept { return max_wait_; }
 
   // See `load_shedder`. `until` is the request's deadline.
+  void on_wait() noexcept {
+    if (!is_active()) rules_.on_wait(now());
+  }
   void on_backlog() noexcept { rules_.on_backlog(now()); }
   void on_miss() noexcept { rules_.on_miss(now()); }
   void on_start(std::uint32_t concurrency) noexcept {
@@ -36,10 +39,15 @@ class admission_control {
   }
   void on_down() noexcept { rules_.on_down(); }
   bool tighten() noexcept { return is_active() && rules_.tighten(now()); }
+  void relax(tick until, std::size_t behind) {
+    if (is_active()) rules_.relax(now(), describe(priority_level::normal, until, behind));
+  }
   bool admit(priority_level priority, tick until, std::size_t ahead);
   bool may_start(priority_level priority, tick until, std::size_t behind);
   /// A request is refused because it has waited for `max_wait`.
   void on_max_wait(priority_level priority);
+  /// Counts a request that the caller sheds for a reason of its own.
+  bool report_refusal(priority_level priority);
 
   /// The cause for the error `overloaded`, after `admit` or `may_start`.
   const cause_ptr& shed_cause();
@@ -48,7 +56,6 @@ class admission_control {
  private:
   double now() const noexcept;
   load_shedder::request describe(priority_level priority, tick until, std::size_t others) const;
-  bool report_refusal(priority_level priority);
 
   cell& receiver_;
   const tick max_wait_;

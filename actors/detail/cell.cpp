@@ -293,6 +293,7 @@ bool cell::run(std::uint32_t budget, std::uint32_t& handled) {
       continue;
     }
     if (!x) {
+      had_backlog_ = false;
       if (is_shedding()) [[unlikely]]
         note_idle();
       mark(nullptr);
@@ -412,7 +413,11 @@ bool cell::not_for_us(node* x) noexcept {
     }
     case node_kind::request: {
       auto* r = static_cast<request*>(x);
-      if (r->until > now()) break;
+      if (const tick at = now(); r->until > at) {
+        if (static_cast<std::uint16_t>(at) != sampled_at_) [[unlikely]]
+          sample_backlog(*r);
+        break;
+      }
       leaves_mailbox(*x);
       if (!type_->proxy && r->type->event->priority != never_shed) note_miss();
       answer_failed(r, errc::expired, make_cause("its deadline had passed in the mailbox", path()));

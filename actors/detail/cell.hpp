@@ -489,6 +489,8 @@ class cell {
   bool begin_request(request& r) noexcept;
   bool runs_delivery() const noexcept;
 
+  friend class held_weight;
+
   // Load shedding: cell_shedding.cpp.
   static constexpr std::uint8_t evicts_oldest = 1, sheds = 2, times_turn = 4;  // of `screening_`
   static constexpr std::uint8_t stalls = 8, overruns = 16;
@@ -496,6 +498,8 @@ class cell {
   mailbox_shedding& start_shedding(std::uint32_t max_wait_ms = 0);
   lane::outcome push_or_shed(node* x) noexcept;
   void note_miss();
+  void sample_backlog(const request& next);
+  void stop_shedding_if_inactive() noexcept;
   bool shed_at_start(node* x);
   bool shed_if_overdue(const arrival_node& arrival, node* x);
   void shed_waiting();
@@ -591,6 +595,8 @@ class cell {
   std::uint32_t seq_ = 0;
   std::uint32_t shutdown_ms_;
   std::atomic<std::uint32_t> waiting_count_{0};  ///< written by the thread that runs the cell
+  /// The low bits of the time and of `handled` at the last `sample_backlog`.
+  std::uint16_t sampled_at_ = 0, handled_at_sample_ = 0;
   std::uint8_t id_size_ = 0;
   std::atomic<cell_state> state_{cell_state::down};
   std::atomic<bool> traps_{false};
@@ -613,6 +619,7 @@ class cell {
   bool has_run_ : 1;  ///< since the mailbox was cleared
   bool is_cleared_ : 1;  ///< the mailbox: what waits in it is for the next incarnation
   bool continues_asks_ : 1;  ///< its place in a call chain does not prove that it waits
+  bool had_backlog_ : 1 = false;  ///< at the last `sample_backlog`, and it was not idle since
 };
 
 inline void retain(cell* x) noexcept { x->references_.fetch_add(1, std::memory_order_relaxed); }

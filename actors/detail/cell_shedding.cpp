@@ -82,13 +82,38 @@ void cell::note_miss() {
   s.admission.on_miss();
 }
 
+/// Called at most once per tick. Measuring costs each sender a lock, so it begins only if the
+/// backlog seems to take a good part of a request's time.
+void cell::sample_backlog(const request& next) {
+  const tick at = now();
+  const auto elapsed = static_cast<std::uint16_t>(at - sampled_at_);
+  const auto messages = static_cast<std::uint16_t>(handled() - handled_at_sample_);
+  const bool was_backlogged = had_backlog_;
+  sampled_at_ = static_cast<std::uint16_t>(at);
+  handled_at_sample_ = static_cast<std::uint16_t>(handled());
+  had_backlog_ = depth() > 1;
+  if (!was_backlogged || !had_backlog_ || messages == 0 || type_->proxy ||
+      next.type->event->priority == never_shed ||
+      4 * tick{elapsed} * depth() / messages < next.until - at)
+    return;
+  mailbox_shedding& s = start_shedding();
+  const std::lock_guard lock{s.mutex};
+  s.admission.on_wait();
+}
+
+/// Requires the mutex.
+void cell::stop_shedding_if_inactive() noexcept {
+  const admission_control& admission = extras_->shedding->admission;
+  if (!admission.is_active() && admission.max_wait() == 0)
+    screening_.fetch_and(static_cast<std::uint8_t>(~sheds), std::memory_order_relaxed);
+}
+
 void cell::note_idle() noexcept {
   if (depth() > 0) return;  // they wait for a turn to end
   mailbox_shedding& s = *extras_->shedding;
   const std::lock_guard lock{s.mutex};
   s.admission.on_idle();
-  if (!s.admission.is_active() && s.admission.max_wait() == 0)
-    screening_.fetch_and(static_cast<std::uint8_t>(~sheds), std::memory_order_relaxed);
+  stop_shedding_if_inactive();
 }
 
 void cell::note_down() noexcept {
@@ -116,6 +141,8 @@ bool cell::shed_at_start(node* x) {
   for (const turn* t = turns_; t; t = t->next) ++open_turns;
   s.admission.on_start(open_turns >= max_turns ? open_turns : 1);
   const bool is_stricter = s.admission.tighten();
+  if (priority != never_shed) s.admission.relax(deadline_in_mailbox(*x), behind);
+  stop_shedding_if_inactive();
   lock.unlock();
   if (is_stricter) shed_waiting();
   return false;

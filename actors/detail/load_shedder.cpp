@@ -13,6 +13,8 @@ constexpr double min_shedder_samples = 3;
 constexpr double sample_window = 2'000, min_window_samples = 8;
 /// A request is at risk if the simulated queue would use this share of the time that it may wait.
 constexpr double at_risk_share = 0.9;
+/// A backlog is not worth measuring while it takes less than this share of a request's time.
+constexpr double harmless_share = 1.0 / 16;
 /// The short queue holds this many requests, or this much work if that is more.
 constexpr double short_queue_requests = 16, short_queue_time = 10;
 /// Optional requests may use this share of the short queue.
@@ -23,23 +25,56 @@ constexpr double short_queue_decay = 5'000, max_short_queue_scale = 1'024;
 
 }  // namespace
 
-void load_shedder::on_backlog(double now) noexcept {
+void load_shedder::on_wait(double now) noexcept {
   if (!episode_) episode_ = episode{.began = now};
 }
 
+void load_shedder::on_backlog(double now) noexcept {
+  on_wait(now);
+  if (episode_) episode_->has_optional = true;
+}
+
 void load_shedder::on_miss(double now) noexcept {
-  on_backlog(now);
-  // One stall makes many requests miss at once, and is no overload.
-  episode_->missed_again |= episode_->missed && (episode_->running || episode_->starts > 0);
+  // A miss that was not predicted follows a stall, which must not count as service time.
+  if (!episode_ || !(episode_->was_at_risk || episode_->has_optional))
+    episode_ = episode{.began = now};
   episode_->missed = true;
+  note_risk();
+}
+
+/// One stall affects many requests at once, and is no overload.
+void load_shedder::note_risk() noexcept {
+  if (!episode_) return;
+  episode_->is_overloaded |= episode_->started_since_risk;
+  episode_->was_at_risk = true;
+}
+
+/// Leaves out the longest interval and the current one, which may be stalls.
+void load_shedder::predict(const request& r) noexcept {
+  if (!episode_ || episode_->starts < min_shedder_samples || r.priority == never_shed) return;
+  const episode& e = *episode_;
+  const double step = (e.busy_time - e.longest_interval) / (e.starts - 1);
+  if (r.others > 0 && (r.others + 1 + e.concurrency) * step > at_risk_share * r.time_left)
+    note_risk();
+}
+
+void load_shedder::relax(double now, const request& r) noexcept {
+  if (!episode_) return;
+  const episode& e = *episode_;
+  if (!e.was_at_risk && !e.has_optional && e.starts >= min_window_samples &&
+      r.others * interval(now) < harmless_share * r.time_left)
+    episode_.reset();
 }
 
 void load_shedder::account(double now) noexcept {
   episode& e = *episode_;
-  if (e.busy_since) e.busy_time += now - *e.busy_since;
+  const double elapsed = now - e.busy_since.value_or(now);
+  e.busy_time += elapsed;
+  e.longest_interval = std::max(e.longest_interval, elapsed);
   e.starts += e.running;
   if (e.busy_time >= sample_window && e.starts >= min_window_samples) {
     e.busy_time /= 2;
+    e.longest_interval /= 2;
     e.starts /= 2;
   }
 }
@@ -51,6 +86,7 @@ void load_shedder::on_start(double now, std::uint32_t concurrency) noexcept {
   e.is_down = false;
   e.busy_since = now;
   e.running = true;
+  e.started_since_risk = e.was_at_risk;
   e.concurrency = concurrency;
   if (e.scale > 1 && now - e.scaled_at >= short_queue_decay) {
     e.scale /= 2;
@@ -97,7 +133,8 @@ bool load_shedder::tighten(double now) noexcept {
   if (!episode_) return false;
   episode& e = *episode_;
   if (now - e.began < sustained || e.starts < min_shedder_samples) return false;
-  const level next = e.missed_again ? level::sheds_all : level::sheds_optional;
+  if (!e.is_overloaded && !e.missed && !e.has_optional) return false;
+  const level next = e.is_overloaded ? level::sheds_all : level::sheds_optional;
   if (next == e.sheds) return false;
   e.sheds = next;
   e.simulated_until = now;
@@ -106,7 +143,10 @@ bool load_shedder::tighten(double now) noexcept {
 
 bool load_shedder::admit(double now, const request& r) noexcept {
   if (episode_ && is_over(now)) episode_.reset();
-  if (!episode_ || episode_->is_down || episode_->sheds == level::measuring) return true;
+  if (!episode_ || episode_->is_down) return true;
+  const level sheds = episode_->sheds;
+  if (sheds != level::sheds_all && r.priority != priority_level::optional) predict(r);
+  if (sheds == level::measuring) return true;
   if (!fits(now, r)) return refuse(now);
   if (!episode_->busy_since) episode_->busy_since = now;
   return true;

@@ -11,9 +11,11 @@ namespace coppice::detail {
 
 /// Decides which requests one queue refuses under overload. Pure; all times are in milliseconds.
 ///
-/// It is inactive, and needs no events, until a request misses its deadline. It then measures how
-/// fast the queue drains, and sheds only if the queue stays non-empty for `sustained` (the test of
-/// CoDel; Nichols and Jacobson, 2012) and deadlines are missed again.
+/// It is inactive, and needs no events, until a backlog forms or a request misses its deadline. It
+/// then measures how fast the queue drains, and sheds only if the queue stays non-empty for
+/// `sustained` (the test of CoDel; Nichols and Jacobson, 2012) and deadlines are repeatedly missed
+/// or at risk. Misses alone would come too late: under a mild overload, all requests start in time
+/// and finish late for a long while before the first one expires in the queue.
 ///
 /// Admitting all that can still meet its deadline would make every request wait for its whole
 /// deadline. So that queue is only simulated. A request that would be at risk in the simulated
@@ -34,7 +36,9 @@ class load_shedder {
   explicit load_shedder(double max_wait = 0) noexcept
       : max_wait_(max_wait > 0 ? max_wait : std::numeric_limits<double>::infinity()) {}
 
-  /// Activates it without a miss, because an optional request has met a backlog.
+  /// Activates it, because requests wait.
+  void on_wait(double now) noexcept;
+  /// The same for an optional request.
   void on_backlog(double now) noexcept;
   /// A request has waited beyond its deadline or `max_wait`.
   void on_miss(double now) noexcept;
@@ -53,6 +57,8 @@ class load_shedder {
   /// True if shedding has just become stricter. The caller then passes all waiting messages to
   /// `admit`, in their order.
   bool tighten(double now) noexcept;
+  /// Deactivates it if the backlog behind this starting request is far from any deadline.
+  void relax(double now, const request& r) noexcept;
 
   bool is_active() const noexcept { return episode_.has_value(); }
   /// The mean time between two starts while the receiver is busy.
@@ -63,9 +69,10 @@ class load_shedder {
   struct episode {
     double began;
     level sheds = level::measuring;
-    bool missed = false, missed_again = false;
-
+    bool has_optional = false, missed = false;
+    bool was_at_risk = false, started_since_risk = false, is_overloaded = false;
     double busy_time = 0, starts = 0;  ///< both decay
+    double longest_interval = 0;  ///< a part of `busy_time`
     bool is_down = true;  ///< also at first: a miss may come in the middle of an outage
     std::optional<double> busy_since{};
     bool running = false;  ///< a message has started and is not yet counted in `starts`
@@ -79,6 +86,8 @@ class load_shedder {
   };
 
   void account(double now) noexcept;
+  void note_risk() noexcept;
+  void predict(const request& r) noexcept;
   bool is_over(double now) const noexcept;
   bool fits(double now, const request& r) noexcept;
   bool refuse(double now) noexcept;

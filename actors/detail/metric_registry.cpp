@@ -194,7 +194,7 @@ std::optional<double> metric_registry::value(std::string_view name,
   if (found == families_.end() || (found->second.kind == metric_kind::histogram) != (sum || count))
     return std::nullopt;
   const auto one = found->second.series.find(sorted(labels));
-  if (one == found->second.series.end()) return std::nullopt;
+  if (one == found->second.series.end() || one->second->is_absent) return std::nullopt;
   if (!count) return one->second->sum();
   const auto& buckets = one->second->buckets;
   return static_cast<double>(std::accumulate(buckets.begin(), buckets.end(), std::uint64_t{0}));
@@ -206,6 +206,7 @@ std::vector<metric_reading> metric_registry::read() const {
   for (const auto& [name, of] : families_) {
     metric_reading& one = all.emplace_back(metric_reading{name, of.help, of.kind, {}});
     for (const auto& [labels, series] : of.series) {
+      if (series->is_absent) continue;
       auto& sample = one.samples.emplace_back(metric_reading::sample{labels, series->sum(), {}});
       for (std::size_t i = 0; i < sample.buckets.size(); ++i)
         sample.buckets[i] = series->buckets[i].load(std::memory_order_relaxed);

@@ -35,6 +35,7 @@ class alignas(64) metric_series {
  public:
   std::atomic<double> value{0};  ///< for a histogram: the sum of all observations
   std::array<std::atomic<std::uint64_t>, metric_bounds.size() + 1> buckets{};  ///< not cumulative
+  std::atomic<bool> is_absent{false};  ///< its value is unknown, so it is not shown
 
   void add(double amount) noexcept { value.fetch_add(amount, std::memory_order_relaxed); }
   /// For a histogram.

@@ -12,7 +12,7 @@ namespace coppice::detail {
 namespace {
 
 constexpr std::size_t traceparent_size = 55, packed_context_size = 26, deferral_size = 46;
-constexpr unsigned sampled_flag = 1, untraced_flag = 2;
+constexpr unsigned sampled_flag = 1, untraced_flag = 2, random_flag = 4, state_flag = 8;
 
 /// W3C Trace Context allows only lower case.
 std::optional<std::uint64_t> lower_hex_value(std::string_view text) noexcept {
@@ -51,7 +51,8 @@ std::optional<trace_id> parse_trace_id(std::string_view text) noexcept {
 }
 
 std::string to_traceparent(const trace_context& x) {
-  return "00-" + hex_of(x.trace) + '-' + hex_of(x.parent) + (x.sampled ? "-01" : "-00");
+  return "00-" + hex_of(x.trace) + '-' + hex_of(x.parent) + "-0" +
+         std::to_string((x.sampled ? 1 : 0) | (x.has_random_id ? 2 : 0));
 }
 
 std::optional<trace_context> parse_traceparent(std::string_view text) noexcept {
@@ -66,7 +67,16 @@ std::optional<trace_context> parse_traceparent(std::string_view text) noexcept {
   // Only a later version may append fields.
   if (text.size() > traceparent_size && (*version == 0 || text[traceparent_size] != '-'))
     return std::nullopt;
-  return trace_context{*trace, *parent, (*flags & 1) != 0};
+  return trace_context{*trace, *parent, (*flags & 1) != 0, 0, {}, (*flags & 2) != 0};
+}
+
+std::shared_ptr<const std::string> parse_tracestate(std::string_view text) {
+  constexpr std::size_t max_bytes = 512;  // W3C Trace Context, 3.3.1.5
+  if (text.size() > max_bytes) text = text.substr(0, text.rfind(',', max_bytes));
+  const auto is_allowed = [](char c) { return (c >= ' ' && c <= '~') || c == '\t'; };
+  if (text.empty() || text.size() > max_bytes || !std::all_of(text.begin(), text.end(), is_allowed))
+    return nullptr;
+  return std::make_shared<const std::string>(text);
 }
 
 std::string deferral_text(const deferral_tag& x) {
@@ -95,9 +105,18 @@ std::string pack_context(const trace_context& x) {
   // Release 0.3 takes a message with the trace id 0 for malformed.
   for (const std::uint64_t word : {x.trace.high, is_untraced ? 1 : x.trace.low, x.parent})
     append_big_endian(bytes, word);
-  bytes += static_cast<char>((x.sampled ? sampled_flag : 0) | (is_untraced ? untraced_flag : 0));
+  bytes += static_cast<char>((x.sampled ? sampled_flag : 0) | (is_untraced ? untraced_flag : 0) |
+                             (x.has_random_id ? random_flag : 0));
   bytes += static_cast<char>(x.depth);
   return bytes += deferral_text(x.deferral);
+}
+
+std::string pack_context_for_peer(const trace_context& x) {
+  std::string bytes = pack_context(x);
+  if (!x.state || bytes.empty()) return bytes;
+  bytes[24] = static_cast<char>(bytes[24] | state_flag);
+  bytes.resize(packed_context_size + deferral_size, '0');
+  return bytes + *x.state + '\0';
 }
 
 std::optional<trace_context> unpack_context(std::string_view bytes) noexcept {
@@ -107,8 +126,16 @@ std::optional<trace_context> unpack_context(std::string_view bytes) noexcept {
   const unsigned flags = static_cast<unsigned char>(bytes[24]);
   const deferral_tag tag = parse_deferral(bytes.substr(packed_context_size));
   if (tag && (flags & untraced_flag) != 0) return trace_context{.deferral = tag};
-  return trace_context{trace, big_endian_at(bytes, 16), (flags & sampled_flag) != 0,
-                       static_cast<std::uint8_t>(bytes[25]), tag};
+  const std::string_view state =
+      bytes.substr(std::min(bytes.size(), packed_context_size + deferral_size));
+  return trace_context{
+      trace,
+      big_endian_at(bytes, 16),
+      (flags & sampled_flag) != 0,
+      static_cast<std::uint8_t>(bytes[25]),
+      tag,
+      (flags & random_flag) != 0,
+      (flags & state_flag) != 0 ? parse_tracestate(state.substr(0, state.find('\0'))) : nullptr};
 }
 
 }  // namespace coppice::detail

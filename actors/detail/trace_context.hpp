@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -35,6 +36,8 @@ struct trace_context {
   bool sampled = false;  ///< false: the context is passed on, and no span is recorded
   std::uint8_t depth = 0;
   deferral_tag deferral{};
+  bool has_random_id = false;  ///< the flag of W3C Trace Context, level 2
+  std::shared_ptr<const std::string> state{};  ///< the header `tracestate`; null: none
   bool operator==(const trace_context&) const = default;
 };
 
@@ -46,6 +49,8 @@ std::optional<trace_id> parse_trace_id(std::string_view text) noexcept;
 /// The W3C header, which has no depth. An invalid one gives nothing.
 std::string to_traceparent(const trace_context& x);
 std::optional<trace_context> parse_traceparent(std::string_view text) noexcept;
+/// Drops the entries beyond 512 bytes. Null if none is left, or the text is not printable ASCII.
+std::shared_ptr<const std::string> parse_tracestate(std::string_view text);
 
 /// A tag in hexadecimal digits, or the empty text for none. An invalid text gives none.
 std::string deferral_text(const deferral_tag& x);
@@ -54,6 +59,8 @@ deferral_tag parse_deferral(std::string_view text) noexcept;
 /// The binary form, for the wire and the store; empty without a trace and a tag. Later releases may
 /// append bytes.
 std::string pack_context(const trace_context& x);
+/// The same with its `state`, which is not stored.
+std::string pack_context_for_peer(const trace_context& x);
 std::optional<trace_context> unpack_context(std::string_view bytes) noexcept;
 
 }  // namespace coppice::detail

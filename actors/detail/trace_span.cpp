@@ -30,7 +30,8 @@ trace_context trace_span::context() const noexcept {
   const deferral_tag tag = begun ? deferral_tag{} : origin.deferral;
   if (!is_in_trace()) return {.deferral = tag};
   const auto depth = static_cast<std::uint8_t>(origin.depth + (begun ? 1 : 0));
-  return {origin.trace, id != 0 ? id : origin.parent, origin.sampled, depth, tag};
+  return {origin.trace, id != 0 ? id : origin.parent, origin.sampled, depth,
+          tag,          origin.has_random_id,         origin.state};
 }
 
 void trace_span::fail(std::string_view outcome, const cause_ptr& why, const cell* at) {

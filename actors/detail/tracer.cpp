@@ -45,7 +45,7 @@ bool tracer::admit_forced() noexcept {
 owned_span tracer::enter(const std::optional<trace_context>& caller, span_kind kind) {
   if (!caller || caller->trace == trace_id{}) return resume(caller, kind);
   trace_context from = *caller;
-  from.sampled = draw_sample() || (caller->sampled && admit_forced());
+  from.sampled = caller->sampled && (draw_sample() || admit_forced());
   if (caller->sampled && !from.sampled) from.parent = new_id();  // W3C Trace Context, 3.4
   return resume(from, kind);
 }

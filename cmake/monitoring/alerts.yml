@@ -47,6 +47,16 @@ groups:
           summary: "Node {{ $labels.instance }} of {{ $labels.job }} is not ready."
           runbook_url: docs/operating/alerts.md#coppicenodenotready
 
+      # The list that `coppice status` and the dashboard show.
+      - alert: CoppiceProblem
+        expr: max by (job, kind, subject) (coppice_problem) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} has the problem {{ $labels.kind }}{{ with $labels.subject }} in {{ . }}{{ end }}."
+          runbook_url: docs/operating/alerts.md#coppiceproblem
+
       - alert: CoppiceCrashLoop
         expr: increase(coppice_restarts_total[5m]) > 10 or coppice_parked > 0
         for: 10m
@@ -145,6 +155,17 @@ groups:
         annotations:
           summary: "The Kafka lag of queue {{ $labels.queue }} in {{ $labels.job }} has grown to {{ $value }}."
           runbook_url: docs/operating/alerts.md#coppicekafkalaggrowing
+
+      - alert: CoppiceKafkaStalled
+        expr: |
+          max by (job, queue) (coppice_queue_lag) > 0
+          unless sum by (job, queue) (increase(coppice_queue_handled_total[5m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Queue {{ $labels.queue }} in {{ $labels.job }} has a Kafka lag, and handles nothing."
+          runbook_url: docs/operating/alerts.md#coppicekafkastalled
 
       # The second condition finds a loss that a new process has counted before its first scrape.
       - alert: CoppiceKafkaRecordsLost

@@ -54,6 +54,8 @@ struct engine {
   /// The mistakes in `queue_config::properties`, each continuing the sentence "queue.properties ".
   /// Null if the engine has no properties.
   std::vector<std::string> (*check_queue)(const queue_config& to) = nullptr;
+  /// Sentences about settings that are valid, but may fail. Null: there are none.
+  std::vector<std::string> (*queue_warnings)(const queue_config& to) = nullptr;
 
   std::size_t max_value_bytes = 0;  ///< of a store's row; 0: any that the runtime writes
 };

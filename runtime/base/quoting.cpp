@@ -21,6 +21,9 @@ std::string escaped(std::string_view text, escape_style style) {
     // Some terminals also interpret U+0080 to U+009F as control characters.
     if (byte == 0xc2 && i + 1 < text.size() && static_cast<unsigned char>(text[i + 1]) < 0xa0)
       append_hex(out += "\\u", static_cast<unsigned char>(text[++i]), 4, letters);
+    else if (style == escape_style::terminal &&
+             std::string_view{"\n\t\"\\"}.find(text[i]) != std::string_view::npos)
+      out += text[i];
     else if (byte == '\n') out += "\\n";
     else if (byte == '\t') out += "\\t";
     else if (byte == '\r' && style != escape_style::toml) out += "\\r";

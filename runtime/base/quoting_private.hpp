@@ -10,7 +10,8 @@
 namespace coppice::detail {
 
 /// `toml` and `json` are for the inside of a string, and also escape quotes and backslashes.
-enum class escape_style : std::uint8_t { line, json, toml };
+/// `terminal` keeps newlines and tabs.
+enum class escape_style : std::uint8_t { line, json, toml, terminal };
 
 /// Escapes control characters, so that the text stays on one line and cannot control a terminal.
 /// Does not repair invalid UTF-8.

@@ -69,6 +69,15 @@ std::size_t bad_port_at(std::string_view url, std::size_t from) {
   return nowhere;
 }
 
+/// Whether the only '@' is in the option `user` of a PostgreSQL URL, as Azure's user names have it.
+bool has_at_only_in_user_option(std::string_view url) {
+  const std::size_t at = url.find('@'), begin = after_scheme(url), query = url.find('?');
+  if (!url.starts_with("postgres") || at == nowhere || at != url.rfind('@') || query > at)
+    return false;
+  return url.find('/', begin) < query && bad_port_at(url, begin) == nowhere &&
+         url.substr(url.find_last_of("?&", at) + 1).starts_with("user=");
+}
+
 result<url_host> parse_host(std::string_view text, std::uint16_t default_port) {
   std::string_view name = text.substr(0, text.find(':')), port = text.substr(name.size());
   if (text.starts_with('[')) {
@@ -183,10 +192,11 @@ result<server_url> parse_url(std::string_view text) {
 }
 
 bool has_password(std::string_view url) {
+  const bool may_have_user_info = !has_at_only_in_user_option(url);
   url.remove_prefix(after_scheme(url));
   // The user name may contain an unescaped '@', and the password a '/'.
   const std::size_t at = url.rfind('@', url.find_first_of("/?", url.find('@')));
-  if (at != nowhere && url.find(':') < at) return true;
+  if (may_have_user_info && at != nowhere && url.find(':') < at) return true;
   if (contains(url, "password=")) return true;
   const auto options = split_at(url.substr(std::min(url.find('?'), url.size())), '&');
   return std::any_of(options.begin(), options.end(), [](std::string_view option) {
@@ -200,7 +210,7 @@ std::string redacted(std::string_view url) {
   const std::string lower = in_small_letters(url);
   const std::size_t colon = std::min(lower.find(':', begin), lower.find("%3a", begin));
   const std::size_t at = url.find('@', colon) != nowhere ? url.rfind('@') : url.rfind("%40");
-  const bool in_user_info = at != nowhere && colon < at;
+  const bool in_user_info = at != nowhere && colon < at && !has_at_only_in_user_option(url);
   // Everything from here on is hidden, because the end of an unescaped password is unknown.
   const std::size_t tail =
       std::min(secret_option_at(url), bad_port_at(url, in_user_info ? at : begin));

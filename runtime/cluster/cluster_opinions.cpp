@@ -49,7 +49,9 @@ void cluster_shell::carry_out(detail::liveness_actions& todo) {
       }
       const bool bad = change.to == opinion::suspect || change.to == opinion::unreachable;
       note(p, bad ? weight::warning : weight::info,
-           "node " + change.peer + " is " + std::string{name(change.to)} + ": " + change.reason);
+           change.to == opinion::left ? "node " + change.reason
+                                      : "node " + change.peer + " is " +
+                                            std::string{name(change.to)} + ": " + change.reason);
       tell({change.peer, to_string(change.incarnation), change.from, change.to, change.reason});
       // The peer hangs or the network drops packets, so the connection would never report its end.
       // Treat it as lost: the session limit starts to run, and another connection is attempted.

@@ -2,6 +2,7 @@
 #include <coppice/runtime/cluster/mode_sync_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/cluster/mode_update_schedule_private.hpp>
 
@@ -9,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <set>
 #include <utility>
 
 namespace coppice::detail {
@@ -24,15 +26,31 @@ struct send_mode_updates {};
 /// Shared with the actor, which may outlive the cluster.
 struct mode_sync::shared_state {
   shared_state(core& home, const cluster_options& options, coppice::wire::exchange& exchange)
-      : registry(mode_registry::of(home)),
+      : runtime(home),
+        registry(mode_registry::of(home)),
         node(options.node),
         log(options.log),
         save(options.save_mode_overrides),
         actors(&exchange) {}
 
+  /// A stamp at the end of its range could never be superseded. The limit moves with the clock, and
+  /// is so far ahead that a wrong clock does not reach it.
+  bool is_implausible(const mode_override& o, const std::string& source) {
+    using std::chrono::microseconds;
+    const microseconds limit =
+        std::chrono::duration_cast<microseconds>(runtime.wall_time().time_since_epoch()) +
+        std::chrono::years{1'000};
+    if (o.stamp <= static_cast<std::uint64_t>(limit.count())) return false;
+    const std::string mode = shortened(o.name);
+    if (log && implausible.size() < mode_overrides::max_names && implausible.insert(mode).second)
+      log(log_weight::warning, "ignoring the override of mode " + mode + ' ' + source +
+                                   ": its stamp is implausibly far in the future");
+    return true;
+  }
   /// Requires the mutex, so that the registry and the file get the changes in the same order.
   /// Returns true if anything has changed.
-  bool apply(const std::vector<mode_override>& others, const std::string& source) {
+  bool apply(std::vector<mode_override> others, const std::string& source) {
+    std::erase_if(others, [&](const mode_override& o) { return is_implausible(o, source); });
     const std::vector<mode_override> changes = overrides.merge(others);
     for (const mode_override& change : changes) {
       registry.set(change.name, change.setting);
@@ -46,10 +64,12 @@ struct mode_sync::shared_state {
     if (apply(others, source) && save) save(overrides.all());
   }
 
+  core& runtime;
   mode_registry& registry;
   const std::string node;
   std::mutex mutex;
   mode_overrides overrides;
+  std::set<std::string> implausible;  ///< the modes whose ignored overrides have been logged
   // These are empty once the cluster is gone.
   cluster_log::sink log;
   std::function<void(const std::vector<mode_override>&)> save;

@@ -2,6 +2,7 @@
 #include <coppice/runtime/command/backup.hpp>
 
 #include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/command/escaping_stream.hpp>
 #include <coppice/runtime/command/restored_leases.hpp>
 #include <coppice/runtime/command/running_nodes.hpp>
 #include <coppice/runtime/command/store_access_private.hpp>
@@ -29,7 +30,8 @@ namespace {
 class progress_line {
  public:
   explicit progress_line(std::ostream& err)
-      : err_(err), visible_(&err == &std::cerr && ::isatty(STDERR_FILENO)) {}
+      : err_(escaping_stream::unescaped(err)),
+        visible_(&err_ == &std::cerr && ::isatty(STDERR_FILENO)) {}
 
   bool is_visible() const noexcept { return visible_; }
   void show(const std::string& text) {

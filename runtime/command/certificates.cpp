@@ -33,4 +33,19 @@ int issue_certificates(const std::string& folder, const std::vector<std::string>
   return 0;
 }
 
+int revoke_certificates(const std::string& folder, const std::vector<std::string>& names,
+                        const terminal& to) {
+  std::vector<std::filesystem::path> files{names.begin(), names.end()};
+  for (std::filesystem::path& file : files)
+    if (file.native().find_first_of("./") == std::string::npos) file = folder / (file += ".crt");
+  const auto list = wire::revoke_certificates(folder, files);
+  if (!list) {
+    to.err << sentence(list.error()) << '\n';
+    return exit_failed;
+  }
+  for (const std::filesystem::path& file : files) to.out << file.string() << " is revoked\n";
+  to.out << list->string() << ": takes effect on the nodes that have it as tls.crl\n";
+  return 0;
+}
+
 }  // namespace coppice::command

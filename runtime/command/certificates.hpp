@@ -15,4 +15,8 @@ int issue_certificates(const std::string& folder, const std::vector<std::string>
                        const cluster_config& config, const wire::certificate_options& options,
                        const terminal& to);
 
+/// `coppice cert revoke`. Each name is that of a certificate in the folder, or the path of one.
+int revoke_certificates(const std::string& folder, const std::vector<std::string>& names,
+                        const terminal& to);
+
 }  // namespace coppice::command

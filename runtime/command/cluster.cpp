@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/cluster.hpp>
 #include <coppice/runtime/config/formats.hpp>
+#include <coppice/runtime/node/cluster_setup_private.hpp>
+#include <coppice/runtime/wire/tls_context_private.hpp>
 
 #include <netdb.h>
 #include <sys/socket.h>
@@ -50,6 +52,12 @@ std::vector<node_config> nodes_of_range(const cluster_config& config, std::strin
 
 namespace {
 
+bool is_revoked(const cluster_config& config, const node_config& node) {
+  std::vector<std::string> remarks;
+  const auto context = wire::tls_context::load(socket_part(config, node.name), remarks);
+  return context && (*context)->is_own_revoked();
+}
+
 /// A user who can run this command as a node's user may do what that node may.
 result<http::certificates> own_certificates(const cluster_config& config) {
   std::vector<node_config> nodes = config.nodes;
@@ -60,10 +68,14 @@ result<http::certificates> own_certificates(const cluster_config& config) {
     http::certificates own{config.cluster.name, for_node(config.tls.ca, n.name),
                            for_node(config.tls.certificate, n.name),
                            for_node(config.tls.key, n.name)};
+    // An operator's machine need not have the list.
+    if (std::string crl = for_node(config.tls.crl, n.name); wire::revocation_list::read(crl))
+      own.crl = std::move(crl);
     // One file for all, as when it was chosen: what is wrong with it is told when it is read.
     const bool one_for_all = own.certificate == config.tls.certificate;
     if (one_for_all ||
-        (::access(own.certificate.c_str(), R_OK) == 0 && ::access(own.key.c_str(), R_OK) == 0))
+        (::access(own.certificate.c_str(), R_OK) == 0 && ::access(own.key.c_str(), R_OK) == 0 &&
+         (own.crl.empty() || !is_revoked(config, n))))
       return own;
   }
   return error{errc::invalid,

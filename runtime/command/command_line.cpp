@@ -6,6 +6,7 @@
 #include <coppice/runtime/command/chaos/chaos_flags.hpp>
 #include <coppice/runtime/command/command_line.hpp>
 #include <coppice/runtime/command/crashes.hpp>
+#include <coppice/runtime/command/escaping_stream.hpp>
 #include <coppice/runtime/command/flag_values.hpp>
 #include <coppice/runtime/command/groups.hpp>
 #include <coppice/runtime/command/health.hpp>
@@ -54,6 +55,7 @@ struct options {
   std::string file = default_file();
   std::string what{};
   std::vector<std::string> nodes{};
+  bool strict = false;
   std::string certificate{};
   std::string key{};
   up_request up{};
@@ -205,11 +207,13 @@ void command_line::cluster_commands() {
 
   CLI::App* status =
       command(app_, "status", "Shows the state of each node and its view of its peers.", [this] {
-        return with_present(
-            [this](const cluster_config& c) { return show_status(c, o_.nodes, o_.json, to_); });
+        return with_present([this](const cluster_config& c) {
+          return show_status(c, o_.nodes, {o_.json, o_.strict}, to_);
+        });
       });
   takes_file(status, true);
   takes_certificate(status);
+  status->add_flag("--strict", o_.strict, "exit with 1 also if a ready node reports a problem");
   status->add_option("--node", o_.nodes, "show only these nodes")->delimiter(',');
   status->add_flag("--json", o_.json, "print each node's response as a JSON object");
 
@@ -548,7 +552,7 @@ void command_line::config_commands() {
 }
 
 void command_line::certificate_commands() {
-  CLI::App* cert = app_.add_subcommand("cert", "Creates a cluster's TLS certificates.");
+  CLI::App* cert = app_.add_subcommand("cert", "Creates and revokes a cluster's TLS certificates.");
   cert->require_subcommand(1);
   const auto common = [this](CLI::App* on) {
     on->add_option("folder", o_.folder, "directory of the certificates and keys")
@@ -575,6 +579,14 @@ void command_line::certificate_commands() {
           "--address", o_.addresses,
           "addresses of the machine, for other servers that use the same certificate, such as etcd")
       ->delimiter(',');
+  CLI::App* revoke = command(*cert, "revoke", "Adds certificates to the revocation list ca.crl.",
+                             [this] { return revoke_certificates(o_.folder, o_.nodes, to_); });
+  revoke->add_option("folder", o_.folder, "directory of the certificate authority")
+      ->type_name("DIRECTORY")
+      ->required();
+  revoke->add_option(
+      "certificate", o_.nodes,
+      "names of certificates in that directory, or files; none: only create the list");
 }
 
 void command_line::help_command() {
@@ -733,7 +745,9 @@ int command_line::issue(bool file_was_named) {
 }  // namespace
 
 int run(int argc, const char* const* argv, const terminal& to) {
-  command_line line{to};
+  escaping_stream out{to.out}, err{to.err};
+  const terminal escaped{out, err};
+  command_line line{escaped};
   return line.run(argc, argv);
 }
 

@@ -148,6 +148,7 @@ result<node_row> read_members(std::string_view text) {
                                      {"unreadable", &row.unreadable}})
       if (const auto* list = body.as_object().if_contains(name))
         for (const auto& line : list->as_array()) into->push_back(as_text(line));
+    row.has_problems = body.as_object().contains("problems") || !row.degraded.empty();
     if (const auto* config = body.as_object().if_contains("config")) {
       row.program = as_text(config->at("program"));
       row.config_digest = as_text(config->at("digest"));
@@ -236,8 +237,9 @@ std::vector<node_row> look_at_all(const cluster_config& config) {
   return rows;
 }
 
-int show_status(const cluster_config& config, const std::vector<std::string>& names, bool as_json,
-                const terminal& to) {
+int show_status(const cluster_config& config, const std::vector<std::string>& names,
+                status_options how, const terminal& to) {
+  const bool as_json = how.as_json;
   const auto nodes = chosen(config, names);
   if (!nodes) {
     to.err << sentence(nodes.error()) << '\n';
@@ -254,7 +256,9 @@ int show_status(const cluster_config& config, const std::vector<std::string>& na
   if (!as_json) to.out << status_table(rows) << (names.empty() ? range_lines(*nodes, rows) : "");
   if (std::all_of(rows.begin(), rows.end(), [](const node_row& r) { return !r.trouble.empty(); }))
     to.err << "No node answers. If none runs: `coppice up` starts them.\n";
-  const bool all = std::all_of(rows.begin(), rows.end(), [](const node_row& r) { return r.ready; });
+  const bool all = std::all_of(rows.begin(), rows.end(), [&how](const node_row& r) {
+    return r.ready && !(how.is_strict && r.has_problems);
+  });
   return all ? 0 : exit_failed;
 }
 

@@ -39,6 +39,7 @@ struct node_row {
   bool absent = false;  ///< it is optional, and no process is known to run as it
   std::string service{}, build{};  ///< see `http::node_status`; empty from an older release
   std::vector<std::string> unreadable{}, incidents{};
+  bool has_problems = false;
 };
 
 /// Whether any of these nodes has that opinion of the named one.
@@ -57,8 +58,12 @@ std::string duration_text(std::chrono::milliseconds time);
 /// What every node says at the moment.
 std::vector<node_row> look_at_all(const cluster_config& config);
 
+struct status_options {
+  bool as_json = false;
+  bool is_strict = false;  ///< any problem is a failure
+};
 /// 0: every node is ready.
-int show_status(const cluster_config& config, const std::vector<std::string>& nodes, bool json,
-                const terminal& to);
+int show_status(const cluster_config& config, const std::vector<std::string>& nodes,
+                status_options how, const terminal& to);
 
 }  // namespace coppice::command

@@ -55,6 +55,7 @@ struct tls_config {
   std::string certificate{};
   std::string key{};
   bool insecure = false;
+  std::string crl{};
 
   bool operator==(const tls_config&) const = default;
 };

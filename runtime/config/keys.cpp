@@ -85,6 +85,13 @@ constexpr key tls_keys[] = {
              "impersonate any node.",
      .why = "Disabling encryption must be an explicit choice.",
      .agreed = true},
+    {.name = "crl",
+     .field = bind<&cluster_config::tls, &tls_config::crl>(),
+     .what = "The PEM list of revoked certificates, which `coppice cert revoke` writes.",
+     .why = "A node does not start without the file, so there is no default.",
+     .range = text_length,
+     .looks = &file_path_per_node,
+     .example = "\"certificates/ca.crl\""},
 };
 
 // ---- [[node]] -----------------------------------------------------------------------------------
@@ -424,7 +431,7 @@ constexpr key http_keys[] = {
     {.name = "connections",
      .field = bind<&cluster_config::http, &http_config::connections>(),
      .what = "The maximum number of concurrent HTTP connections. At the limit, a new connection "
-             "replaces the longest-idle one, or is refused if none is idle.",
+             "replaces the longest-idle one, or else the oldest unfinished request.",
      .why = "The default is sized for scrapers, probes and a few operators.",
      .unit = "connections",
      .range = {1, 10'000}},
@@ -646,7 +653,8 @@ constexpr key queue_keys[] = {
      .agreed = true},
     {.name = "sasl",
      .field = bind<&cluster_config::queues, &queue_config::sasl>(),
-     .what = "For Kafka, the SASL mechanism with which the user in `url` logs in.",
+     .what = "For Kafka, the SASL mechanism with which the user in `url` logs in. SCRAM with Kafka "
+             "4 needs librdkafka 2.6.1.",
      .why = "The default is plain, which sends the password unencrypted unless `url` is "
             "kafka+ssl://.",
      .range = text_length,

@@ -193,6 +193,7 @@ void check_tls(reading& of) {
         of.wrong.add(of.nearest_place("node.http_tls", i),
                      "node.http_tls is true although tls.insecure leaves no certificates to show; "
                      "expected [tls] with ca, certificate and key");
+    if (!tls.crl.empty()) given.emplace_back("tls.crl");
     if (!given.empty())
       of.wrong.add(of.nearest_place("tls.insecure"), "tls.insecure is true although there is " +
                                                          listed(given, "and") +

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <system_error>
@@ -28,7 +29,9 @@ result<std::string> from_environment(const std::string& name) {
   if (!*found)
     return refused("a secret is missing: the environment variable " + detail::shortened(name) +
                    " is empty");
-  return std::string{found};
+  // `kubectl create secret --from-file` keeps the final newline of its file.
+  const std::string_view text = found;
+  return std::string{text.substr(0, std::max<std::size_t>(text.find_last_not_of("\r\n") + 1, 1))};
 }
 
 /// A mark of the byte order in front, blanks and empty lines at the end: nobody sees them.

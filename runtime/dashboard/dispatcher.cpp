@@ -23,8 +23,10 @@ std::optional<node_reply> refusal_if_away(const std::vector<member>& members,
                                           const std::string& node) {
   for (const member& m : members)
     if (m.name == node && m.opinion != opinion::up && m.opinion != opinion::suspect)
-      return error_reply(502, "node " + node + " is " + std::string{name(m.opinion)} +
-                                  (m.reason.empty() ? "" : ": " + m.reason));
+      return error_reply(502, m.opinion == opinion::left
+                                  ? "node " + m.reason
+                                  : "node " + node + " is " + std::string{name(m.opinion)} +
+                                        (m.reason.empty() ? "" : ": " + m.reason));
   return std::nullopt;
 }
 

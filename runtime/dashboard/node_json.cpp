@@ -151,7 +151,7 @@ std::string summary_json(const summary_parts& parts) {
   const json::value groups = json::parse(to_utf8(parts.groups));
   const json::object& node = members.as_object();
   json::object body{{"at_ms", parts.at_ms}, {"live", parts.live}};
-  for (const char* key : {"node", "incarnation", "up_ms", "ready", "store", "incidents", "build"})
+  for (const char* key : {"node", "incarnation", "up_ms", "ready", "store", "problems", "build"})
     if (const json::value* const value = node.if_contains(key)) body[key] = *value;
   for (const char* key : {"reasons", "degraded", "missing", "brokers", "modes", "overloaded"})
     body[key] = node.contains(key) ? node.at(key) : json::array{};

@@ -89,10 +89,11 @@ class peers::messenger final
     const std::lock_guard lock{state_->mutex};
     if (!state_->timeline || change.to == opinion::unknown) return;
     const std::string status =
-        change.to == opinion::left ? "has left" : "is " + std::string{name(change.to)};
-    state_->timeline->add(
-        event_kind::member, change.node,
-        change.node == state_->node ? "has started" : status + ": " + change.reason);
+        change.to == opinion::left
+            ? change.reason.substr(change.reason.find(' ') + 1)  // after the name: "has left: ..."
+            : "is " + std::string{name(change.to)} + ": " + change.reason;
+    state_->timeline->add(event_kind::member, change.node,
+                          change.node == state_->node ? "has started" : status);
   }
 
  private:

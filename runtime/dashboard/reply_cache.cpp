@@ -15,7 +15,15 @@ std::optional<std::uint64_t> reply_cache::begin(const key& read, time_point now)
   std::erase_if(entries_, [now](const auto& each) {
     return now - std::max(each.second.sent_at, each.second.replied_at) >= kept_for;
   });
-  if (entries_.size() == max_entries && !entries_.contains(read)) return std::nullopt;
+  if (entries_.size() == max_entries && !entries_.contains(read)) {
+    const auto rank = [](const auto& each) {
+      return std::tuple{each.first.route == "summary",
+                        std::max(each.second.sent_at, each.second.replied_at)};
+    };
+    entries_.erase(
+        std::min_element(entries_.begin(), entries_.end(),
+                         [&](const auto& a, const auto& b) { return rank(a) < rank(b); }));
+  }
   entry& e = entries_[read];
   if (e.ticket != 0 || (e.reply && now - e.replied_at < fresh_for)) return std::nullopt;
   e.sent_at = now;

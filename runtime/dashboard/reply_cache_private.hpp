@@ -33,10 +33,11 @@ class reply_cache {
     time_point sent_at{};
   };
 
-  /// Returns a ticket if the caller must send the request.
+  /// Returns a ticket if the caller must send the request. A full cache evicts its oldest entry,
+  /// but keeps the summaries.
   std::optional<std::uint64_t> begin(const key& read, time_point now);
   void finish(const key& read, std::uint64_t ticket, node_reply reply, time_point now);
-  /// Null: the cache is full.
+  /// Null: it has been evicted.
   const entry* find(const key& read) const;
   /// When the oldest request in flight to the same lane of the same node was sent. Deadlines count
   /// from then, so that a stalled node delays one caller, and not each of them in turn.

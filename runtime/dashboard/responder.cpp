@@ -90,9 +90,11 @@ node_reply responder::execute(executor& on, const route& what, const node_reques
     if (!tree || !tree->up()) return error_reply(409, "the tree is not running", "try again later");
     return what.name == "search" ? search(*tree, request.query) : children(*tree, request.query);
   }
-  if (what.name == "kill" && names_a_node(request.body))
-    return error_reply(400, "the dashboard kills only actors",
-                       "use `coppice kill` to kill the process of a node");
+  if (what.name == "kill" && names_a_node(request.body)) {
+    constexpr const char* why = "the dashboard kills only actors";
+    node_.audit({"kill", {}, request.user, false, why});
+    return error_reply(400, why, "use `coppice kill` to kill the process of a node");
+  }
   return call_api(on.api, what.is_post() ? "POST" : "GET", request);
 }
 

@@ -6,9 +6,7 @@
 #include <coppice/runtime/dashboard/static_files_private.hpp>
 #include <coppice/runtime/http/api_authorisation_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
-#include <coppice/runtime/http/target_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
-#include <coppice/runtime/wire/handshake.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -58,7 +56,7 @@ http::response service::operator()(const http::request& asked) {
   if (is_static_path(asked.path)) return serve_static(asked, embedded_files());
   const std::string what = asked.path.substr(api_prefix.size());
   if (!asked.authorised) {
-    if (asked.method == "POST")
+    if (asked.method == "POST" || asked.query.contains("number"))
       audit_(http::refused_attempt("dashboard/" + for_audit(what), asked));
     return http::not_allowed(asked);
   }
@@ -77,7 +75,7 @@ node_reply service::about_cluster(const std::string& what, const http::request& 
     return all;
   };
   if (what == "cluster")
-    return {200, cluster_json({cluster_, node_, is_admin_, may_post(asked)}, read({"summary"}))};
+    return {200, cluster_json({cluster_, node_, is_admin_, !asked.read_only}, read({"summary"}))};
   if (what == "timeline") {
     if (!asked.query.contains("node")) return {200, merged_timeline_json(read({"timeline"}))};
     const node_entry* const one = find_node(asked.query.at("node"));
@@ -114,42 +112,30 @@ http::response service::about_node(const std::string& place, const http::request
   if (!what) return http::refusal(404, "there is no " + asked.path, "see docs/operating/api.md");
   const std::string_view method = what->is_post() ? "POST" : "GET";
   if (asked.method != method) return wrong_method(asked, method);
-  if (what->is_post()) return as_response(act(*target, asked, request.route));
-  if (needs_admin(request) && node != node_) {
-    if (!is_admin_) return as_response({403, not_admin_json(node_, *target)});
-    if (!may_post(asked)) return http::not_allowed(asked);  // it would borrow this node's role
-  }
-  return as_response(std::move(nodes_.read({target, 1}, request).front().reply));
+  if (!needs_admin(request))
+    return as_response(std::move(nodes_.read({target, 1}, request).front().reply));
+  if (!asked.read_only) return as_response(act(*target, asked, request));
+  audit_(http::refused_attempt("dashboard/" + request.route, asked));
+  return http::not_allowed(asked);
 }
 
 /// The node that executes an action audits it. The serving node also audits what it passes on.
-node_reply service::act(const node_entry& target, const http::request& asked,
-                        const std::string& action) {
-  const std::string user = http::who(asked);
-  if (target.name == node_) return nodes_.act(target, {action, {}, asked.body, user});
-  const bool is_about_node = asked.body.empty() || asked.body == "{}";
+node_reply service::act(const node_entry& target, const http::request& asked, node_request action) {
+  const std::string user = action.user = http::who(asked);
+  action.body = asked.body;
+  if (target.name == node_) return nodes_.act(target, action);
+  const std::string& what = asked.method == "POST" ? asked.body : asked.target;
   const std::string subject =
-      is_about_node ? target.name : for_audit(asked.body) + " on node " + target.name;
+      what.empty() || what == "{}" ? target.name : for_audit(what) + " on node " + target.name;
   if (!is_admin_) {
-    audit_({action, subject, user, false, "this node does not have the admin role"});
+    audit_({action.route, subject, user, false, "this node does not have the admin role"});
     return {403, not_admin_json(node_, target)};
   }
-  node_reply reply =
-      http::is_utf8(asked.body)
-          ? nodes_.act(target, {action, {}, asked.body, user + " through node " + node_})
-          : error_reply(400, "the body is not valid UTF-8");
-  audit_({action, subject, user, true, reply.status < 300 ? "done" : for_audit(reply.body)});
+  action.user += " through node " + node_;
+  node_reply reply = http::is_utf8(asked.body) ? nodes_.act(target, action)
+                                               : error_reply(400, "the body is not valid UTF-8");
+  audit_({action.route, subject, user, true, reply.status < 300 ? "done" : for_audit(reply.body)});
   return reply;
-}
-
-/// Without TLS, a client that may read may also POST.
-bool service::may_post(const http::request& asked) const {
-  if (asked.certificate.empty()) return true;
-  const std::string shown = value_in(asked.headers, "authorization");
-  return (options_.token && http::same_secret(http::bearer_token(shown), *options_.token)) ||
-         std::any_of(options_.admins.begin(), options_.admins.end(), [&](const std::string& admin) {
-           return coppice::wire::same_name(admin, asked.certificate);
-         });
 }
 
 }  // namespace coppice::dashboard

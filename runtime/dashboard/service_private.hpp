@@ -4,7 +4,6 @@
 #include <coppice/runtime/dashboard/dispatcher_private.hpp>
 #include <coppice/runtime/http/http.hpp>
 
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,9 +12,6 @@ namespace coppice::dashboard {
 
 struct service_options {
   std::vector<node_entry> nodes;  ///< all of the cluster
-  /// As in the `http::server_options` of this node.
-  std::optional<std::string> token{};
-  std::vector<std::string> admins{};
 };
 
 /// Serves the page and the routes below `/api/dashboard/`, and answers the peers' dashboards. A
@@ -28,7 +24,7 @@ class service {
   static bool serves(const http::request& asked);
   /// Whether the answer needs no wait, and may be given by any thread at any time.
   static bool at_once(const http::request& asked);
-  /// Except for `at_once`, for one thread at a time.
+  /// Except for `at_once` and requests that are not authorised, for one thread at a time.
   http::response operator()(const http::request& asked);
   /// Before the cluster stops, so that a peer that has restarted this node still gets its reply.
   void stop() { nodes_.stop(); }
@@ -36,11 +32,10 @@ class service {
  private:
   node_reply about_cluster(const std::string& what, const http::request& asked);
   http::response about_node(const std::string& place, const http::request& asked);
-  node_reply act(const node_entry& target, const http::request& asked, const std::string& action);
+  node_reply act(const node_entry& target, const http::request& asked, node_request action);
   /// Null: there is none.
   const node_entry* find_node(const std::string& name) const;
   node_reply no_such_node(const std::string& name) const;
-  bool may_post(const http::request& asked) const;
 
   const service_options options_;
   const std::string cluster_, node_;

@@ -71,7 +71,7 @@ void timeline_recorder::on_death(const detail::death_report& r, const std::strin
 
 void timeline_recorder::on_audit(const http::audit_record& a) noexcept {
   // Reads change nothing, and their records name keys to users who may not list them.
-  if (!a.allowed || a.action.starts_with("state/")) return;
+  if (!a.allowed || a.action.starts_with("state/") || a.action.starts_with("letters")) return;
   add(event_kind::action, a.target, a.action + " requested by " + a.peer + ": " + a.outcome);
 }
 

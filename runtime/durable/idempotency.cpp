@@ -210,9 +210,8 @@ void idempotent_turn::check_content() {
                            canonical_of(first), first.event_shape}))
       return;
   }
-  refuse(invalid_request(
-      "the idempotency key '" + clipped(key_, 64) +
-      "' was used for a request with other content; use a new key for each request"));
+  refuse(
+      invalid_request("the idempotency key '" + clipped(key_, 64) + std::string{reused_key_text}));
 }
 
 void idempotent_turn::refuse(const error& why) {

@@ -220,10 +220,12 @@ void persister::end(deferred_output* x) {
   remember_outcome(x);
   if (turn_.by == trigger::start) sent_at_start_ = !turn_output_.empty();
   const bool is_from_inbox = x && x->asked() && stored_in(*x->asked());
+  const node* const message = x ? x->event() : nullptr;
+  const std::uint32_t kib = message ? weight_of(*message) : 0;
   if (x) turn_output_.add(owned.release());
   stage_turn(x);
   replays_read_ = false;
-  commits_.on_turn_ended();
+  commits_.on_turn_ended(kib);
   pace_replay();
   if (commits_.is_congested()) update_input();
   // A replay commits at once, or the failing turns behind it could roll it back forever.

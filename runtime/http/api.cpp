@@ -227,7 +227,7 @@ response api::operator()(const request& asked) {
       return no;
     }
     if (!e.for_everyone && !asked.authorised) {
-      if (e.method == "POST")
+      if (e.method == "POST" || (e.path == "/api/letters" && asked.query.contains("number")))
         impl_->tell(refused_attempt(asked.path.substr(asked.path.find('/', 1) + 1), asked));
       return not_allowed(asked);
     }
@@ -309,6 +309,11 @@ response api::implementation::members() {
   if (!me.build.empty())
     body["build"] = json::object{{"id", me.build}, {"service", to_utf8(me.service)}};
   if (!me.unreadable.empty()) body["unreadable"] = as_array(me.unreadable);
+  json::array problems;
+  for (const problem_row& one : me.problems)
+    problems.push_back(json::object{
+        {"kind", one.kind}, {"subject", to_utf8(one.subject)}, {"text", to_utf8(one.text)}});
+  if (!problems.empty()) body["problems"] = std::move(problems);
   if (const auto modes = node.modes()) add_modes(*modes, body);
   return as_json(body);
 }
@@ -355,6 +360,7 @@ response api::implementation::groups() {
                      {"running", g.running},        {"in_hand", g.in_hand},
                      {"elsewhere", g.elsewhere},    {"waiting", g.waiting},
                      {"places", std::move(places)}, {"sent_again", g.sent_again}};
+    if (g.is_singleton) row["singleton"] = true;
     if (g.last_asks > 0)
       row["last_failover"] = json::object{{"asks", g.last_asks},
                                           {"slowest_us", g.last_slowest.count()},
@@ -391,7 +397,14 @@ response api::implementation::letters(const request& asked) {
   if (queue.empty() || !number)
     return refusal(400, "the query needs a queue, and `number` must be valid",
                    "?queue=hooks&number=17");
+  if (*number != 0 && asked.read_only) {
+    tell(refused_attempt("letters/get", asked));
+    return not_allowed(asked);
+  }
   const auto found = node.letters(queue, *number);
+  if (*number != 0)
+    tell({"letters/get", queue + ' ' + text, who(asked), true,
+          found ? "done" : found.error().message()});
   if (!found) return refusal_of(found.error());
   json::array all;
   for (const letter_row& l : *found) {
@@ -482,14 +495,16 @@ response api::implementation::list_state(const request& asked) {
   constexpr std::string_view example =
       R"({"group":"pages","prefix":"a","after":"ab","limit":"100"})";
   std::string why;
-  const auto texts = texts_in(asked.body, why);
-  if (!texts) return refusal(400, why, example);
-  const std::string group = value_of(*texts, "group");
-  const auto limit = number_in(texts->contains("limit") ? texts->at("limit") : "1000");
-  if (group.empty() || !limit)
-    return refusal(400, "the body needs a group, and `limit` must be a positive number", example);
+  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
+  const std::string group = value_of(texts, "group");
+  const auto limit = number_in(texts.contains("limit") ? texts.at("limit") : "1000");
+  if (group.empty() || !limit) {
+    if (why.empty()) why = "the body needs a group, and `limit` must be a positive number";
+    tell({"state/list", group, who(asked), true, why});
+    return refusal(400, why, example);
+  }
   const auto page = node.state_keys(
-      group, key_from_text(value_of(*texts, "prefix")), key_from_text(value_of(*texts, "after")),
+      group, key_from_text(value_of(texts, "prefix")), key_from_text(value_of(texts, "after")),
       static_cast<std::uint32_t>(std::min<std::uint64_t>(*limit, UINT32_MAX)));
   tell({"state/list", group, who(asked), true, page ? "done" : page.error().message()});
   if (!page) return refusal_of(page.error());
@@ -501,11 +516,13 @@ response api::implementation::list_state(const request& asked) {
 response api::implementation::get_state(const request& asked) {
   constexpr std::string_view example = R"({"group":"pages","key":"home"})";
   std::string why;
-  const auto texts = texts_in(asked.body, why);
-  if (!texts) return refusal(400, why, example);
-  const std::string group = value_of(*texts, "group"), key = key_from_text(value_of(*texts, "key"));
-  if (group.empty() || key.empty())
-    return refusal(400, "the body needs a group and a key", example);
+  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
+  const std::string group = value_of(texts, "group"), key = key_from_text(value_of(texts, "key"));
+  if (group.empty() || key.empty()) {
+    if (why.empty()) why = "the body needs a group and a key";
+    tell({"state/get", group, who(asked), true, why});
+    return refusal(400, why, example);
+  }
   const auto state = node.state_json(group, key);
   tell({"state/get", group + ' ' + key_to_text(key), who(asked), true,
         state ? "done" : state.error().message()});

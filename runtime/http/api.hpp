@@ -71,6 +71,13 @@ struct dependency_row {
   std::string identity{};  ///< of a store that has been reached
 };
 
+/// Something that needs an operator although the node runs; see docs/operating/alerts.md.
+struct problem_row {
+  std::string kind;
+  std::string subject;  ///< a queue or group; empty: the node
+  std::string text;
+};
+
 struct node_status {
   std::string name;
   std::string cluster{};
@@ -92,6 +99,7 @@ struct node_status {
   std::vector<std::string> last_crashes{}, incidents{};
   std::string service{}, build{};  ///< the name of its tree, and a hash of its binary
   std::vector<std::string> unreadable{};  ///< the groups whose records it has lately failed to read
+  std::vector<problem_row> problems{};
 };
 
 /// Another node as this one sees it.
@@ -121,6 +129,7 @@ struct group_row {
   std::uint32_t last_asks = 0;  ///< of those, at the last loss; 0: there was none
   std::chrono::microseconds last_slowest{0};
   std::chrono::milliseconds last_ago{0};
+  bool is_singleton = false;
 };
 struct group_report {
   bool draining = false;

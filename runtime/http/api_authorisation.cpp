@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/api_authorisation_private.hpp>
 
+#include <coppice/actors/detail/clipped.hpp>
+#include <coppice/runtime/http/text_private.hpp>
+
 #include <utility>
 
 namespace coppice::http {
@@ -27,6 +30,11 @@ audit_record refused_attempt(std::string action, const request& asked) {
           who(asked),
           false,
           asked.certificate.empty() ? "no valid token" : "no admin certificate and no valid token"};
+}
+
+audit_record refused_by_server(const request& asked, const response& with) {
+  return {asked.method, to_utf8(detail::clipped(asked.target, 100)), who(asked), false,
+          with.body.substr(0, with.body.find('\n'))};
 }
 
 }  // namespace coppice::http

@@ -12,5 +12,7 @@ namespace coppice::http {
 std::string who(const request& asked);
 response not_allowed(const request& asked);
 audit_record refused_attempt(std::string action, const request& asked);
+/// For `server_options::on_refused`.
+audit_record refused_by_server(const request& asked, const response& with);
 
 }  // namespace coppice::http

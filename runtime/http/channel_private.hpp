@@ -47,6 +47,10 @@ class channel : public std::enable_shared_from_this<channel> {
   std::string peer() const { return tls_ ? tls_->peer() : std::string{}; }
   /// Of a `protocol_error`, said of the peer: "it showed no certificate".
   std::string why() const { return tls_ ? tls_->why() : std::string{}; }
+  /// See `tls_stream::recheck`.
+  std::string recheck(const std::shared_ptr<const wire::tls_context>& current) {
+    return tls_ ? tls_->recheck(current) : std::string{};
+  }
 
  private:
   void shake_hands(std::function<void(error_code)> then);

@@ -93,7 +93,7 @@ result<void> exchange::connect() {
 result<void> exchange::secure() {
   wire::socket_options files;
   files.cluster = call_.tls->cluster;
-  files.tls = {call_.tls->ca, call_.tls->certificate, call_.tls->key};
+  files.tls = {call_.tls->ca, call_.tls->certificate, call_.tls->key, false, call_.tls->crl};
   std::vector<std::string> remarks;  // are the operator's affair
   auto context = wire::tls_context::load(files, remarks);
   if (!context) return wrong(errc::invalid, to_string(context.error().why()));

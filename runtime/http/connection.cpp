@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/connection_private.hpp>
+#include <coppice/runtime/http/error_status_private.hpp>
 #include <coppice/runtime/http/message_private.hpp>
 #include <coppice/runtime/http/target_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
@@ -102,6 +103,23 @@ void connection::on_tick(clock::time_point now) {
   }
 }
 
+bool connection::is_replaceable(clock::time_point recently) const noexcept {
+  if (waiting() || home_.options.for_anyone) return waiting();
+  return phase_ == phase::reading || phase_ == phase::draining ||
+         (phase_ == phase::responding && (!is_privileged_ || since_ < recently));
+}
+
+void connection::check_credentials(const std::shared_ptr<const wire::tls_context>& current) {
+  if (phase_ == phase::closed) return;
+  std::string why;
+  if (current) why = channel_->recheck(current);
+  else if (phase_ == phase::streaming && is_privileged_ && !may_post())
+    why = "its token has been replaced";
+  if (why.empty()) return;
+  home_.tell(peer_ + " was disconnected: " + why);
+  close();
+}
+
 // ---- TLS
 
 void connection::secure() {
@@ -127,7 +145,9 @@ void connection::secure() {
 
 void connection::expect_request(milliseconds within) {
   phase_ = phase::waiting;
-  deadline_ = clock::now() + within;
+  since_ = clock::now();
+  deadline_ = since_ + within;
+  is_privileged_ = false;
   continued_ = false;
   with_body_ = true;
   header_.reset();
@@ -284,14 +304,14 @@ std::optional<response> connection::check_method() const {
   return std::nullopt;
 }
 
-bool connection::may(bool post, std::string_view authorization) const {
-  const auto& token = home_.options.token;
-  const bool knows_token = token && same_secret(bearer_token(authorization), *token);
-  if (!home_.tls) return token ? knows_token : from_this_machine_;
+bool connection::may_post() const {
+  const bool knows_token =
+      header_ && home_.accepts_token(view_of((*header_)[bhttp::field::authorization]));
+  if (!home_.tls) return home_.options.token ? knows_token : from_this_machine_;
   const auto& admins = home_.options.admins;
-  return !post || knows_token || std::any_of(admins.begin(), admins.end(), [this](const auto& one) {
-    return wire::same_name(one, certificate_);
-  });
+  return knows_token || std::any_of(admins.begin(), admins.end(), [this](const auto& one) {
+           return wire::same_name(one, certificate_);
+         });
 }
 
 void connection::handle_request() {
@@ -299,7 +319,7 @@ void connection::handle_request() {
   const auto& message = *header_;
   const bool keep = keep_, with_body = with_body_;
   const auto refuse_this = [&](response no) {
-    home_.counted.refused.fetch_add(1, std::memory_order_relaxed);
+    count_refusal(no);
     respond(std::move(no), keep, with_body);
   };
   if (auto no = validate_request()) return refuse_this(std::move(*no));
@@ -321,13 +341,15 @@ void connection::handle_request() {
   asked.accept = std::string{message[bhttp::field::accept]};
   asked.peer = peer_;
   asked.certificate = certificate_;
-  const auto& shown = message[bhttp::field::authorization];
-  asked.authorised =
-      !home_.options.for_anyone && may(asked.method == "POST", {shown.data(), shown.size()});
+  if (!home_.options.for_anyone) {
+    is_privileged_ = may_post();
+    asked.read_only = !is_privileged_ && home_.tls && asked.method != "POST";
+    asked.authorised = is_privileged_ || asked.read_only;
+  }
   for (const auto& field : message) {
     const auto& name = field.name_string();
     std::string& value = asked.headers[small_letters({name.data(), name.size()})];
-    if (!value.empty()) value += ", ";
+    if (!value.empty()) value += field.name() == bhttp::field::cookie ? "; " : ", ";
     value.append(field.value().data(), field.value().size());
   }
 
@@ -340,6 +362,7 @@ void connection::handle_request() {
 
 void connection::hand_over_for_later(request asked) {
   at_work(true);
+  if (home_.ending && is_event_source(asked)) return respond(reconnect_later(), false, with_body_);
   if (home_.ending) return refuse(503, "the service is stopping", {});
   phase_ = phase::handling;
   deadline_ = clock::now() + home_.options.answer_within;
@@ -384,12 +407,30 @@ void connection::hand_over(request asked, bool keep, bool with_body) {
 }
 
 void connection::refuse(unsigned status, std::string_view error, std::string_view hint) {
+  response refused = refusal(status, error, hint);
+  count_refusal(refused);
+  respond(std::move(refused), false, with_body_);
+}
+
+void connection::count_refusal(const response& with) const {
   home_.counted.refused.fetch_add(1, std::memory_order_relaxed);
-  respond(refusal(status, error, hint), false, with_body_);
+  if (!home_.options.on_refused || !parser_) return;
+  const auto& head = header_ ? *header_ : parser_->get().base();
+  home_.options.on_refused({.method = std::string{head.method_string()},
+                            .path = {},
+                            .peer = peer_,
+                            .certificate = certificate_,
+                            .target = std::string{head.target()}},
+                           with);
 }
 
 void connection::respond(response answer, bool keep, bool with_body) {
+  if (phase_ == phase::closed) {  // by `check_credentials`, while the handler ran
+    if (answer.records) answer.records->detach();
+    return answer.afterwards ? answer.afterwards() : void();
+  }
   phase_ = phase::responding;
+  since_ = clock::now();
   timed_out_ = false;
   afterwards_ = std::exchange(answer.afterwards, nullptr);
   if (answer.status < 200 || answer.status > 999) {
@@ -450,7 +491,7 @@ bool connection::has_left() {
 
 void connection::on_written() {
   at_work(false);
-  body_ = {};
+  std::string{}.swap(body_);  // an assignment would keep its memory
   if (auto f = std::exchange(afterwards_, nullptr)) f();
   if (phase_ == phase::closed) return;
   if (!keep_ || home_.ending) return drain();
@@ -517,7 +558,7 @@ void connection::write_records(std::string records, bool last) {
   body_ = std::move(records);
   if (last && chunked_) body_ += "0\r\n\r\n";
   write(head_, body_, [this, last] {
-    body_ = {};
+    std::string{}.swap(body_);
     if (!last) return write_stream();
     records_->detach();
     at_work(false);

@@ -30,13 +30,18 @@ class connection : public std::enable_shared_from_this<connection> {
   void end_stream();
   void on_tick(clock::time_point now);
   bool waiting() const noexcept { return phase_ == phase::waiting; }
-  clock::time_point deadline() const noexcept { return deadline_; }
+  /// When it became idle, or began its response.
+  clock::time_point since() const noexcept { return since_; }
+  /// Whether a new connection may take its place. A response is slow if it began before `recently`.
+  bool is_replaceable(clock::time_point recently) const noexcept;
+  /// Closes it if its certificate, or the token of its stream, has been withdrawn.
+  void check_credentials(const std::shared_ptr<const wire::tls_context>& current);
 
  private:
   enum class phase : std::uint8_t {
-    waiting,     ///< for the TLS handshake or a request's first byte
-    reading,     ///< a request
-    handling,    ///< the request is queued or being handled
+    waiting,  ///< for the TLS handshake or a request's first byte
+    reading,  ///< a request
+    handling,  ///< the request is queued or being handled
     responding,  ///< the response is being written
     streaming,
     draining,  ///< output is complete; further input is discarded
@@ -62,7 +67,8 @@ class connection : public std::enable_shared_from_this<connection> {
   std::optional<response> check_host() const;
   std::optional<response> check_method() const;
   std::optional<response> validate_request();
-  bool may(bool post, std::string_view authorization) const;
+  bool may_post() const;
+  void count_refusal(const response& with) const;
   void refuse(unsigned status, std::string_view error, std::string_view hint);
   void respond(response answer, bool keep, bool with_body = true);
   void report_response(unsigned status) const;
@@ -88,7 +94,7 @@ class connection : public std::enable_shared_from_this<connection> {
   /// Taken from the parser before the body, because the parser adds trailers to its own fields.
   std::optional<boost::beast::http::request_header<>> header_;
   phase phase_ = phase::waiting;
-  clock::time_point deadline_{};
+  clock::time_point deadline_{}, since_{};
   clock::time_point request_began_ = clock::now();  ///< when its first byte was read
   bool timed_out_ = false;
   bool continued_ = false;  ///< 100 Continue was sent
@@ -97,6 +103,7 @@ class connection : public std::enable_shared_from_this<connection> {
   bool with_body_ = true;  ///< the current request is not a HEAD
   std::uint64_t number_ = 0;  ///< sequence number of the last deferred request
   bool busy_ = false;
+  bool is_privileged_ = false;  ///< the client of the current request may POST
   std::string head_, body_;  ///< of the response
   std::shared_ptr<stream> records_;
   std::function<void()> afterwards_;

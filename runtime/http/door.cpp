@@ -9,9 +9,11 @@
 #include <coppice/runtime/http/door_metrics_private.hpp>
 #include <coppice/runtime/http/error_status_private.hpp>
 #include <coppice/runtime/http/http_spans_private.hpp>
+#include <coppice/runtime/http/slot_queue_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <mutex>
 #include <utility>
 #include <vector>
@@ -62,6 +64,8 @@ server_options for_anyone(const door_options& o) {
 
 /// How often a stopping listener checks whether all requests are answered.
 constexpr milliseconds drain_poll_interval{5};
+/// How often a listener with waiting requests looks for those whose clients have left.
+constexpr milliseconds departure_poll_interval{50};
 
 }  // namespace
 
@@ -70,6 +74,7 @@ struct door::arrival {
   way_back answer;
   steady_clock::time_point until;
   detail::owned_span trace{};
+  std::uint16_t flow = slot_queue<request>::flow_of(what.path);
 
   milliseconds time_left() const {
     return std::chrono::duration_cast<milliseconds>(until - steady_clock::now());
@@ -81,12 +86,18 @@ struct door::arrival {
 struct door::request_inbox {
   std::mutex mutex;
   std::vector<arrival> arrived;
+  std::atomic<bool> was_full{false};
+};
+
+struct door::wait_queue : slot_queue<arrival> {
+  using slot_queue::slot_queue;
 };
 
 door::door(const door_options& options, ref<request> to)
     : options_(checked(options)),
       to_(std::move(to)),
       request_inbox_(std::make_shared<request_inbox>()),
+      waiting_requests_(std::make_unique<wait_queue>(options_.in_hand)),
       admission_(std::make_unique<detail::admission_control>(*cell_, options_.max_wait.count())) {
   const auto take = [incoming = request_inbox_, here = detail::cell_ptr{cell_},
                      within = options_.deadline](request r, way_back back) {
@@ -109,6 +120,11 @@ door::door(const door_options& options, ref<request> to)
     count(status, took);
     recent.add(status >= 500, std::chrono::steady_clock::now());
   };
+  settings.on_full = [incoming = request_inbox_, here = detail::cell_ptr{cell_}] {
+    if (incoming->was_full.exchange(true)) return;
+    auto* const bell = new detail::event_node<door_bell>({});
+    if (here->push(bell) != detail::lane::outcome::put) detail::destroy(bell);
+  };
   server_ = std::make_unique<server>(std::move(settings), server::later_handler{take});
   server_->start().value();
   log(*this, "listens", {{"address", server_->address()}});
@@ -118,7 +134,7 @@ door::~door() = default;
 
 door_state door::on(const look_at_door&) {
   return {server_->address(), server_->counts(), in_hand_,
-          static_cast<std::uint32_t>(waiting_requests_.size())};
+          static_cast<std::uint32_t>(waiting_requests_->size())};
 }
 
 void door::on(const door_bell&) { serve(); }
@@ -135,42 +151,60 @@ task<> door::stopping(const exit_reason& why) {
 void door::serve() {
   take_arrivals();
   drop_overdue();
-  if (admission_->tighten()) shed_waiting();
-  while (in_hand_ < options_.in_hand && !waiting_requests_.empty()) {
-    arrival a = std::move(waiting_requests_.front());
-    waiting_requests_.pop_front();
-    start(std::move(a));
+  bool is_stricter = admission_->tighten();
+  if (request_inbox_->was_full && request_inbox_->was_full.exchange(false)) {
+    is_stricter |= cell_->now() >= crowded_until_;
+    crowded_until_ = cell_->now() + static_cast<detail::tick>(detail::load_shedder::calm);
+  }
+  if (is_stricter || cell_->now() >= next_review_) review_waiting(is_stricter);
+  while (in_hand_ < options_.in_hand && !waiting_requests_->empty()) {
+    arrival a = waiting_requests_->start();
+    if (const auto flow = a.flow; !start(std::move(a))) waiting_requests_->finish(flow);
   }
   if (in_hand_ < options_.in_hand) {
     admission_->on_idle();
     timing_out_since_.reset();
   }
-  if (waiting_requests_.empty() || options_.max_wait == milliseconds{0}) return;
-  const milliseconds waited = options_.deadline - waiting_requests_.front().time_left();
+  if (waiting_requests_->empty()) return;
+  admission_->on_wait();
   if (cell_->now() < wake_at_) return;
-  wake_at_ = cell_->now() + (options_.max_wait - waited).count();
-  send_after("max_wait", options_.max_wait - waited, door_bell{});
+  const milliseconds waited = options_.deadline - waiting_requests_->oldest().time_left();
+  const milliseconds delay = options_.max_wait == milliseconds{0}
+                                 ? departure_poll_interval
+                                 : std::min(departure_poll_interval, options_.max_wait - waited);
+  wake_at_ = cell_->now() + delay.count();
+  send_after("max_wait", delay, door_bell{});
 }
 
 void door::take_arrivals() {
   std::unique_lock lock{request_inbox_->mutex};
   std::vector<arrival> arrived = std::exchange(request_inbox_->arrived, {});
   lock.unlock();
-  for (arrival& a : arrived) {
-    // Requests for which a slot is free do not wait.
-    const bool has_slot = in_hand_ + waiting_requests_.size() < options_.in_hand;
-    if (has_slot ||
-        admission_->admit(detail::priority_level::normal, cell_->deadline_in(a.time_left().count()),
-                          waiting_requests_.size()))
-      waiting_requests_.push_back(std::move(a));
-    else shed(a);
+  for (arrival& a : arrived) admit(std::move(a));
+}
+
+void door::admit(arrival a) {
+  constexpr auto normal = detail::priority_level::normal;
+  const auto flow = a.flow;
+  const std::size_t present = in_hand_ + waiting_requests_->size();
+  if (present < options_.in_hand) return waiting_requests_->add(flow, std::move(a));
+  // The waiting requests of one path must not use up the connections.
+  if (cell_->now() < crowded_until_ && waiting_requests_->is_heavy(flow) &&
+      2 * present >= options_.connections + options_.in_hand) {
+    crowded_until_ = cell_->now() + static_cast<detail::tick>(detail::load_shedder::calm);
+    admission_->report_refusal(normal);
+    return shed(a);
   }
+  if (!admission_->admit(normal, cell_->deadline_in(a.time_left().count()),
+                         waiting_requests_->ahead_of(flow)))
+    return shed(a);
+  waiting_requests_->add(flow, std::move(a));
 }
 
 /// The server itself answers a request whose deadline has passed.
 void door::drop_overdue() {
-  for (; !waiting_requests_.empty(); waiting_requests_.pop_front()) {
-    const arrival& a = waiting_requests_.front();
+  for (; !waiting_requests_->empty(); waiting_requests_->take_oldest()) {
+    const arrival& a = waiting_requests_->oldest();
     const milliseconds left = a.time_left();
     if (left <= milliseconds{0}) {
       admission_->on_miss();
@@ -185,38 +219,50 @@ void door::drop_overdue() {
   }
 }
 
-void door::shed_waiting() {
-  for (arrival& a : std::exchange(waiting_requests_, {})) {
-    if (admission_->admit(detail::priority_level::normal, cell_->deadline_in(a.time_left().count()),
-                          waiting_requests_.size()))
-      waiting_requests_.push_back(std::move(a));
-    else shed(a);
+/// Frees the requests whose clients have left. `is_stricter`: the others need a new admission.
+void door::review_waiting(bool is_stricter) {
+  next_review_ = cell_->now() + departure_poll_interval.count();
+  std::vector<arrival> all;
+  while (!waiting_requests_->empty()) all.push_back(waiting_requests_->take_oldest());
+  for (arrival& a : all) {
+    const auto flow = a.flow;
+    if (!a.answer.wanted()) note_refused(a.trace, *cell_, errc::expired);
+    else if (is_stricter) admit(std::move(a));
+    else waiting_requests_->add(flow, std::move(a));
   }
 }
 
-void door::start(arrival a) {
+/// False: the request takes no slot.
+bool door::start(arrival a) {
   const milliseconds left = a.time_left();
-  if (left <= milliseconds{0} || !a.answer.wanted())
-    return note_refused(a.trace, *cell_, errc::expired);
+  if (left <= milliseconds{0} || !a.answer.wanted()) {
+    note_refused(a.trace, *cell_, errc::expired);
+    return false;
+  }
   if (!admission_->may_start(detail::priority_level::normal, cell_->deadline_in(left.count()),
-                             waiting_requests_.size()))
-    return shed(a);
+                             waiting_requests_->size())) {
+    shed(a);
+    return false;
+  }
+  const bool is_stream = is_event_source(a.what);
   admission_->on_start(++in_hand_);
   const bool starts_late = 2 * left < options_.deadline;
   if (a.trace) detail::begin_span(a.trace, *cell_);
   const detail::trace_scope scope{a.trace};
   ask(to_, std::move(a.what), left)
-      .then([this, starts_late, to = std::move(a.answer),
+      .then([this, starts_late, is_stream, flow = a.flow, to = std::move(a.answer),
              trace = std::move(a.trace)](result<response> r) mutable {
         --in_hand_;
+        waiting_requests_->finish(flow);
         if (starts_late && !r && r.error().code() == errc::timeout) note_late_timeout();
         response with = r ? std::move(*r) : refuse(r.error());
         if (trace && !r && with.status >= 500) fail_span(*trace, r.error().code(), r.error().why());
         note_status(trace.get(), with.status, 500);
         trace.end();
-        answered(to, std::move(with));
+        answered(to, !r && is_stream && with.status == 503 ? reconnect_later() : std::move(with));
         serve();
       });
+  return true;
 }
 
 /// A request has timed out after spending most of its time here. Few expire while they wait,
@@ -231,7 +277,7 @@ void door::shed(const arrival& a) {
   response busy = refuse(error{errc::overloaded});
   note_refused(a.trace, *cell_, errc::overloaded);
   note_status(a.trace.get(), busy.status, 500);
-  answered(a.answer, std::move(busy));
+  answered(a.answer, is_event_source(a.what) ? reconnect_later() : std::move(busy));
 }
 
 void door::answered(const way_back& to, response with) {

@@ -87,12 +87,14 @@ class door : public actor<look_at_door, door_bell> {
  private:
   struct arrival;
   struct request_inbox;
+  struct wait_queue;
 
   void serve();
   void take_arrivals();
   void drop_overdue();
-  void shed_waiting();
-  void start(arrival a);
+  void admit(arrival a);
+  void review_waiting(bool is_stricter);
+  bool start(arrival a);
   void note_late_timeout();
   void shed(const arrival& a);
   void answered(const way_back& to, response with);
@@ -101,9 +103,11 @@ class door : public actor<look_at_door, door_bell> {
   const door_options options_;
   const ref<request> to_;
   const std::shared_ptr<request_inbox> request_inbox_;
-  std::deque<arrival> waiting_requests_;
+  const std::unique_ptr<wait_queue> waiting_requests_;
   const std::unique_ptr<detail::admission_control> admission_;
   detail::tick wake_at_ = 0;  ///< for the first waiting request
+  detail::tick next_review_ = 0;
+  detail::tick crowded_until_ = 0;  ///< clients were lately refused for lack of connections
   std::optional<detail::tick> timing_out_since_;  ///< see `note_late_timeout`
   std::uint32_t in_hand_ = 0;
   std::array<detail::metric_series*, 5> answers_{};  ///< by the first digit of the status

@@ -28,12 +28,21 @@ response error_status::complete(response with) const {
   return with;
 }
 
+bool is_event_source(const request& asked) {
+  return asked.accept == "text/event-stream" && asked.method == "GET";
+}
+
+response reconnect_later() {
+  return {.content_type = "text/event-stream", .body = ": the service is busy\nretry: 3000\n\n"};
+}
+
 error_status status_for(const actor_base& reporter, const error& why) {
   const errc code = why.code();
   if (code == errc::failed)
     return {status_of_kind(failure_kind_of(why)),
             why.why() ? why.why()->what : "the request was refused"};
-  if (detail::is_invalid_request(why)) return {400, why.why()->what};
+  if (detail::is_invalid_request(why))
+    return {why.why()->what.ends_with(detail::reused_key_text) ? 422U : 400U, why.why()->what};
   if (code == errc::timeout || code == errc::expired) return {504, "there was no answer in time"};
   if (code == errc::quarantined && why.why()) {
     log(reporter, log_level::warning, "a request is quarantined", {{"why", why}});

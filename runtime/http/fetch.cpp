@@ -267,7 +267,9 @@ void client::on(fetch what, reply_slot<response> slot) {
   if (std::string wrong = validation_error(what); !wrong.empty())
     return slot.answer(error{errc::invalid, std::move(wrong)});
   trace_fetch(what);
-  engine_->begin(std::make_unique<transfer>(std::move(what), std::move(slot), clock::now() + left));
+  auto next = std::make_unique<transfer>(std::move(what), std::move(slot), clock::now() + left);
+  next->weight = {*cell_, detail::in_kib(next->what.body.size())};
+  engine_->begin(std::move(next));
 }
 
 }  // namespace coppice::http

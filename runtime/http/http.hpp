@@ -48,9 +48,11 @@ struct request {
   /// on this machine. With TLS: it asks for a GET; or its certificate is that of one of the
   /// `admins`, or it showed the right token besides.
   bool authorised = false;
-  /// Names in small letters. Of one that stands there several times the values are joined by ", ".
+  /// Names in small letters. Of one that stands there several times the values are joined by ", ",
+  /// or for `cookie` by "; ".
   std::map<std::string, std::string> headers{};
   std::string target{};  ///< path and query as they were sent
+  bool read_only = false;  ///< it is `authorised`, but a POST would not be
   using reply = response;
 
   /// For the quarantine: a client's retry has another port, and may have other headers.
@@ -76,7 +78,8 @@ struct limits {
   std::size_t header_bytes = std::size_t{8} * 1024;  ///< larger ones are refused: 431
   std::size_t body_bytes = std::size_t{64} * 1024;  ///< larger ones are refused: 413
   /// At the same time. One more takes the place of the connection that has been idle for longest;
-  /// if all are at work it is refused: 503.
+  /// or, unless the server is `for_anyone`, of the one that has been slow for longest. Otherwise it
+  /// is refused: 503.
   std::size_t connections = 64;
   /// From a request's first byte to its last, however slowly they drip: 408. Also from a connection
   /// to its first request, and the TLS handshake is within that.
@@ -98,6 +101,7 @@ struct certificates {
   std::string ca;  ///< certificates of the authorities that are trusted
   std::string certificate;  ///< one's own
   std::string key;  ///< its private key, without a passphrase
+  std::string crl{};  ///< the revoked certificates; empty: none
 };
 
 struct server_options {
@@ -126,6 +130,14 @@ struct server_options {
   /// status sent and the time since the request's first byte. Status 0: the client of a server
   /// `for_anyone` disconnected while its request was being handled. It must not block.
   std::function<void(unsigned status, std::chrono::steady_clock::duration took)> on_response{};
+  /// With a `token`: returns its current value, on the server's thread. While it fails, no token is
+  /// accepted. Null: the token never changes.
+  std::function<result<std::string>()> read_token{};
+  /// Called on the server's thread for a request that the server itself refuses. Only its `method`,
+  /// `target`, `peer` and `certificate` are set. It must not block.
+  std::function<void(const request&, const response&)> on_refused{};
+  /// Likewise, when a client is refused because all connections are in use.
+  std::function<void()> on_full{};
 };
 
 /// Counted since the start.

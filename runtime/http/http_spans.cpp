@@ -35,9 +35,11 @@ std::string_view server_address_in(std::string_view url) {
 
 detail::owned_span server_span(const detail::cell& listener, const request& arrived) {
   const auto header = arrived.headers.find("traceparent");
-  detail::owned_span x = listener.home().traces->enter(
-      header == arrived.headers.end() ? std::nullopt : detail::parse_traceparent(header->second),
-      detail::span_kind::server);
+  auto caller =
+      header == arrived.headers.end() ? std::nullopt : detail::parse_traceparent(header->second);
+  if (caller && arrived.headers.contains("tracestate"))
+    caller->state = detail::parse_tracestate(arrived.headers.at("tracestate"));
+  detail::owned_span x = listener.home().traces->enter(caller, detail::span_kind::server);
   if (!x || !x->origin.sampled) return x;
   note_method(*x, arrived.method);
   x->annotate("url.path", arrived.path);
@@ -55,9 +57,14 @@ void trace_fetch(fetch& outgoing) {
   x.record.kind = detail::span_kind::client;
   note_method(x, outgoing.method);
   x.annotate("server.address", server_address_in(outgoing.url));
-  const auto is_traceparent = [](const auto& h) { return small_letters(h.first) == "traceparent"; };
-  if (std::none_of(outgoing.headers.begin(), outgoing.headers.end(), is_traceparent))
-    outgoing.headers.emplace_back("traceparent", std::move(value));
+  const auto has = [&outgoing](std::string_view header) {
+    return std::any_of(outgoing.headers.begin(), outgoing.headers.end(),
+                       [header](const auto& h) { return small_letters(h.first) == header; });
+  };
+  if (has("traceparent")) return;
+  outgoing.headers.emplace_back("traceparent", std::move(value));
+  if (x.origin.state && !has("tracestate"))
+    outgoing.headers.emplace_back("tracestate", *x.origin.state);
 }
 
 void note_status(detail::trace_span* x, unsigned status, unsigned first_error) {

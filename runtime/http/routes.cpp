@@ -136,7 +136,7 @@ struct router::implementation {
     return here.path() + ' ' + all[number].pattern;
   }
   void add(std::size_t number);
-  response open_stream(const route_table::match& found) const;
+  response open_stream(const request& asked, const route_table::match& found) const;
   void forward(const request& asked, const route_table::match& found,
                detail::route_call& call) const;
 
@@ -172,7 +172,8 @@ void router::implementation::add(std::size_t number) {
   });
 }
 
-response router::implementation::open_stream(const route_table::match& found) const {
+response router::implementation::open_stream(const request& asked,
+                                             const route_table::match& found) const {
   const std::size_t number = found.route.value_or(0);
   std::shared_ptr<stream> records;
   try {
@@ -180,6 +181,7 @@ response router::implementation::open_stream(const route_table::match& found) co
   } catch (const detail::json_mistake& wrong) {
     return wrong_field(wrong);
   }
+  if (!records && is_event_source(asked)) return reconnect_later();
   if (!records) return problem({503, "too many event streams are open", "try again later"});
   // A browser reconnects after the end of a stream, but not after an error.
   if (observed.at(number)->is_feed_interrupted) records->end();
@@ -236,7 +238,7 @@ void router::on(request asked, reply_slot<response> slot) {
     return slot.answer(problem(
         {413, "the body is too large", "send at most " + std::to_string(limit) + " bytes"}));
   const detail::route& route = impl_->all[*found.route];
-  if (route.json_text) return slot.answer(impl_->open_stream(found));
+  if (route.json_text) return slot.answer(impl_->open_stream(asked, found));
   detail::route_call call{this, std::move(slot), route.status};
   if (route.forward) return impl_->forward(asked, found, call);
   for (auto& [name, value] : found.parameters) asked.query[std::string{name}] = std::move(value);

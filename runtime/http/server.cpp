@@ -11,6 +11,7 @@
 #include <vector>
 
 #include <boost/asio/post.hpp>
+#include <tuple>
 
 namespace coppice::http {
 
@@ -71,6 +72,14 @@ std::shared_ptr<const wire::tls_context> server::implementation::tls_now() {
   return now;
 }
 
+bool server::implementation::accepts_token(std::string_view authorization) {
+  if (!options.token || authorization.empty()) return false;
+  const result<std::string> token = options.read_token ? options.read_token() : *options.token;
+  if (!std::exchange(is_token_unreadable, !token) && !token)
+    tell("no token is accepted until it can be read: " + to_string(token.error().why()));
+  return token && !token->empty() && same_secret(bearer_token(authorization), *token);
+}
+
 void server::implementation::accept() {
   acceptor.async_accept([this](error_code failed, tcp::socket socket) {
     if (stopping || !acceptor.is_open()) return;
@@ -88,6 +97,7 @@ void server::implementation::accept() {
       busy.headers.emplace_back("Retry-After", "1");
       const std::string all = format_head(busy, {}, std::time(nullptr)) + busy.body;
       if (options.on_response && !tls) options.on_response(busy.status, {});
+      if (options.on_full) options.on_full();
       socket.non_blocking(true, ignored);
       if (!tls) socket.write_some(asio::buffer(all), ignored);
       socket.shutdown(tcp::socket::shutdown_send, ignored);
@@ -104,11 +114,17 @@ void server::implementation::accept() {
 /// A client that waits for nothing loses its place: a client that keeps connections open, or opens
 /// them to block others, must not keep the monitoring out.
 bool server::implementation::make_room() {
-  std::shared_ptr<connection> idle;
+  // A connection that has just been opened is idle too, but its request is about to arrive.
+  const auto recently = std::chrono::steady_clock::now() - std::chrono::seconds{1};
+  const auto rank = [recently](const connection& c) {
+    return std::tuple{!c.waiting() || c.since() > recently, c.since()};
+  };
+  std::shared_ptr<connection> oldest;
   for (const auto& client : open)
-    if (client->waiting() && (!idle || client->deadline() < idle->deadline())) idle = client;
-  if (idle) idle->close();
-  return idle != nullptr;
+    if (client->is_replaceable(recently) && (!oldest || rank(*client) < rank(*oldest)))
+      oldest = client;
+  if (oldest) oldest->close();
+  return oldest != nullptr;
 }
 
 /// Ticks while there is a connection, and no longer.
@@ -122,6 +138,11 @@ void server::implementation::keep_time() {
     const auto now = std::chrono::steady_clock::now();
     const std::vector<std::shared_ptr<connection>> all(open.begin(), open.end());
     for (const auto& client : all) client->on_tick(now);
+    if (now >= next_credential_check && (tls || options.read_token)) {
+      next_credential_check = now + wire::credential_check_interval;
+      const auto current = tls ? tls_now() : nullptr;
+      for (const auto& client : all) client->check_credentials(current);
+    }
     if (std::exchange(accept_failed, false)) accept();
     if (!open.empty()) keep_time();
   });

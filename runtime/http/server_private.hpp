@@ -18,6 +18,8 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/thread_pool.hpp>
+#include <chrono>
+#include <string_view>
 
 namespace coppice::http {
 
@@ -45,7 +47,8 @@ struct server::implementation {
       : options(std::move(given)), handle(std::move(to_call)) {
     if (!options.tls) return;
     files.cluster = options.tls->cluster;
-    files.tls = {options.tls->ca, options.tls->certificate, options.tls->key};
+    files.tls = {options.tls->ca, options.tls->certificate, options.tls->key, false,
+                 options.tls->crl};
     tls.emplace(files);
   }
 
@@ -59,6 +62,7 @@ struct server::implementation {
     if (options.report) options.report(what);
   }
   std::shared_ptr<const wire::tls_context> tls_now();
+  bool accepts_token(std::string_view authorization);
 
   const server_options options;
   const handler handle;
@@ -74,6 +78,8 @@ struct server::implementation {
   bool keeping_time = false;
   bool accept_failed = false;
   bool stopping = false;
+  bool is_token_unreadable = false;
+  std::chrono::steady_clock::time_point next_credential_check{};
   std::set<std::shared_ptr<connection>> open;
   counts_now counted;
   std::thread thread;

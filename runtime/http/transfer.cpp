@@ -214,7 +214,8 @@ void transfer::prepare(CURL* x, const client_options& options) {
 bool transfer::was_sent() const {
   long bytes = 0;
   if (at) curl_easy_getinfo(at, CURLINFO_REQUEST_SIZE, &bytes);
-  return bytes > 0 || redirects > 0;
+  // The bytes include a CONNECT to the proxy, which `times_sent` does not count.
+  return (bytes > 0 && times_sent > 0) || redirects > 0;
 }
 
 std::unique_ptr<transfer> transfer::follow_redirect(const client_options& options) {
@@ -232,12 +233,18 @@ std::unique_ptr<transfer> transfer::follow_redirect(const client_options& option
   }
   auto next = std::make_unique<transfer>(std::move(*next_request), std::move(slot), until);
   next->redirects = redirects + 1;
+  next->weight = std::move(weight);
   return next;
 }
 
 std::unique_ptr<transfer> transfer::finish(CURLcode how, const client_options& options) {
   const bool sent = was_sent();
-  const std::string why = curl_easy_strerror(how);
+  long tunnel_status = 0;
+  if (at) curl_easy_getinfo(at, CURLINFO_HTTP_CONNECTCODE, &tunnel_status);
+  const std::string why =
+      tunnel_status >= 300 && times_sent == 0
+          ? "the proxy has refused the tunnel with status " + std::to_string(tunnel_status)
+          : curl_easy_strerror(how);
   if (how == CURLE_OK) {
     if (!header_complete) end_header(*this);  // libcurl accepts a response without the empty line
     if (redirecting) return follow_redirect(options);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/detail/core.hpp>
-#include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/node/process_metrics_private.hpp>
@@ -170,6 +169,7 @@ http::health_report api_view::health() {
     for (std::string& why : sentences(of_.tree->missing(), std::not_fn(&is_dispensable)))
       h.reasons.push_back(std::move(why));
   add_dependencies(h);
+  for (http::problem_row& outage : outages()) h.degraded.push_back(std::move(outage.text));
   h.stuck = of_.why_stuck();
   h.live = h.stuck.empty();
   h.reasons.insert(h.reasons.end(), h.stuck.begin(), h.stuck.end());
@@ -198,7 +198,7 @@ http::node_status api_view::status() {
   add_dependencies(s);
   add_crashes(s);
   add_build(s);
-  s.warnings = detail::clock_monitor::of(detail::core_of(*of_.home)).warnings();
+  add_problems(s);
   s.allows_faults = of_.options.config->cluster.allow_faults;
   s.cut_from = shell.cut_peers();
   if (const auto entry = node_named(*of_.options.config, s.name)) {
@@ -263,6 +263,7 @@ std::vector<metric> api_view::metrics() {
   append(cluster_shell_access::of(*of_.nodes).hosts().views(timeout), all);
   add_dependencies(all);
   add_crashes(all);
+  add_problems(all);
   of_.traces->add_metrics(all);
   std::vector<metric> process = process_metrics();
   std::move(process.begin(), process.end(), std::back_inserter(all));
@@ -355,6 +356,7 @@ http::group_report api_view::groups() {
     row.last_asks = v.here.last.asks;
     row.last_slowest = v.here.last.slowest;
     row.last_ago = v.here.last.ago;
+    row.is_singleton = v.here.is_singleton;
     all.groups.push_back(std::move(row));
   }
   return all;

@@ -59,6 +59,16 @@ class api_view final : public http::node_view {
                            bool only_reloads) override;
 
  private:
+  // The one list behind `coppice status`, the dashboard and `coppice_problem`: problem_view.cpp.
+  using problem_list = std::vector<http::problem_row>;
+  /// Those that make the node `degraded`. Does not wait.
+  problem_list outages() const;
+  void add_problems(http::node_status& to) const;
+  void add_problems(std::vector<http::metric>& to) const;
+  void add_dependencies(problem_list& to) const;
+  void add_crashes(problem_list& to) const;
+  void add_build(problem_list& to) const;
+
   void add_build(http::node_status& to) const;
   template <class E>
   result<typename E::reply> ask_editor(E request);

@@ -32,23 +32,28 @@ void work_for_a_moment(const F& page) {
 }  // namespace
 
 void api_view::add_build(http::node_status& to) const {
-  constexpr detail::tick shown_for_ms = 60'000;
-  detail::core& core = detail::core_of(*of_.home);
   to.service = of_.options.name;
   to.build = detail::hex_of(cluster_shell_access::of(*of_.nodes).options().build);
-  const std::string here = "on node " + to.name + ", ";
-  for (const std::string& text : of_.catalog.unreadable()) to.incidents.push_back(here + text);
-  for (const auto& [group, last] : detail::durable_registry::of(core).unreadable()) {
-    if (core.clock.read() - last.at > shown_for_ms) continue;
-    to.unreadable.push_back(group);
-    to.incidents.push_back(detail::escaped(
-        here + '\'' + group + "' has unreadable records: " + last.why, detail::escape_style::line));
-  }
+}
+
+void api_view::add_build(problem_list& to) const {
+  constexpr detail::tick shown_for_ms = 60'000;
+  detail::core& core = detail::core_of(*of_.home);
+  const std::string here = "on node " + of_.options.node + ", ";
+  for (const std::string& text : of_.catalog.unreadable())
+    to.push_back({"unreadable", {}, here + text});
+  for (const auto& [group, last] : detail::durable_registry::of(core).unreadable())
+    if (core.clock.read() - last.at <= shown_for_ms)
+      to.push_back({"unreadable", group,
+                    detail::escaped(here + '\'' + group + "' has unreadable records: " + last.why,
+                                    detail::escape_style::line)});
   detail::node_context& context = detail::context_of(core);
   if (const auto percentage = context.get_or_create(context.responses)
                                   .high_failure_percentage(std::chrono::steady_clock::now()))
-    to.incidents.push_back(here + std::to_string(percentage) +
-                           " % of the HTTP responses in the last 30 s were 5xx");
+    to.push_back(
+        {"http_errors",
+         {},
+         here + std::to_string(percentage) + " % of the HTTP responses in the last 30 s were 5xx"});
 }
 
 result<std::string> api_view::catalog(bool with_store) {

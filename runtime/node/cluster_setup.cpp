@@ -60,6 +60,7 @@ wire::socket_options socket_part(const cluster_config& config, const std::string
   o.tls.ca = for_node(config.tls.ca, node);
   o.tls.certificate = for_node(config.tls.certificate, node);
   o.tls.key = for_node(config.tls.key, node);
+  o.tls.crl = for_node(config.tls.crl, node);
   o.tls.insecure = config.tls.insecure;
   const wire::limits l = limits_of(config);
   o.connect_deadline = l.connect_deadline;
@@ -80,10 +81,12 @@ result<std::optional<http::server_options>> http_part(const cluster_config& conf
     auto token = resolve(me.http_token);
     if (!token) return token.error();
     o.token = std::move(*token);
+    if (me.http_token.from == secret::source::file)
+      o.read_token = [file = me.http_token] { return resolve(file); };
   }
   if (me.http_tls) {
     const wire::tls_options files = socket_part(config, node).tls;
-    o.tls = {config.cluster.name, files.ca, files.certificate, files.key};
+    o.tls = {config.cluster.name, files.ca, files.certificate, files.key, files.crl};
     for (const node_config& n : config.nodes)
       if (std::find(n.roles.begin(), n.roles.end(), "admin") != n.roles.end())
         o.admins.push_back(n.name);

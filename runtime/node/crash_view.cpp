@@ -12,6 +12,8 @@ namespace coppice {
 
 namespace {
 
+constexpr std::size_t frames_shown = 5, handlers_shown = 16;
+
 using detail::death_report;
 
 /// The latest report of each node.
@@ -68,7 +70,6 @@ result<std::uint64_t> api_view::release_quarantine(const std::string& report) {
 }
 
 void api_view::add_crashes(http::node_status& to) const {
-  constexpr std::size_t frames_shown = 5, handlers_shown = 16;
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto seen = crash_registry().read();
   for (const auto& [node, r] : last_crashes(seen.reports))
@@ -77,13 +78,20 @@ void api_view::add_crashes(http::node_status& to) const {
           "crash report " + detail::report_name(r->id) + ": " + headline_of(*r) + ", " +
           std::to_string(std::max(age, {}) / std::chrono::minutes{1}) + " min ago" +
           detail::short_stack(stack_of(*r), "\n    ", frames_shown));
-  if (const std::size_t entries = count_refusing(seen))
-    to.incidents.push_back("entries in the quarantine: " + std::to_string(entries) +
-                           "; see `coppice quarantine`");
+}
+
+void api_view::add_crashes(problem_list& to) const {
+  if (const std::size_t entries = count_refusing(crash_registry().read()))
+    to.push_back(
+        {"quarantine",
+         {},
+         "entries in the quarantine: " + std::to_string(entries) + "; see `coppice quarantine`"});
   for (const detail::overdue_handler& h : of_.crashes->overdue())
-    if (to.incidents.size() < handlers_shown)
-      to.incidents.push_back("on node " + to.name + ", " + headline_of(h) +
-                             detail::short_stack(h.stack, "\n    ", frames_shown));
+    if (to.size() < handlers_shown)
+      to.push_back({"overdue_handler",
+                    {},
+                    "on node " + of_.options.node + ", " + headline_of(h) +
+                        detail::short_stack(h.stack, "\n    ", frames_shown)});
 }
 
 void api_view::add_crashes(std::vector<http::metric>& to) const {

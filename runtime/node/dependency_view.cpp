@@ -72,19 +72,24 @@ void api_view::add_dependencies(http::node_status& to) const {
 }
 
 void api_view::add_dependencies(http::health_report& to) const {
-  const auto add = [&to](const std::string& what, const http::dependency_row& row) {
-    if (row.state != "available")
-      to.degraded.push_back(what + " is " + row.state + ": " + row.reason);
-  };
   if (std::string why = of_.store->why_not_ready(); !why.empty())
     to.reasons.push_back(std::move(why));
-  else if (of_.store->is_open()) add("the store", store_row(*of_.store));
   if (std::string why = of_.catalog.why_not_ready(); !why.empty() && to.reasons.empty())
     to.reasons.push_back(std::move(why));
+}
+
+void api_view::add_dependencies(problem_list& to) const {
+  const auto add = [&to](http::problem_row what, const http::dependency_row& row) {
+    if (row.state == "available") return;
+    what.text += " is " + row.state + ": " + row.reason;
+    to.push_back(std::move(what));
+  };
+  if (of_.store->why_not_ready().empty() && of_.store->is_open())
+    add({"store", {}, "the store"}, store_row(*of_.store));
   if (std::string loss = of_.store->health().rewind_report(); !loss.empty())
-    to.degraded.push_back(std::move(loss));
+    to.push_back({"lost_commits", {}, std::move(loss)});
   for (const auto& [queue, now] : of_.brokers.states())
-    add("the broker of the queue '" + queue + "'", broker_row(queue, now));
+    add({"broker", queue, "the broker of the queue '" + queue + "'"}, broker_row(queue, now));
 }
 
 void api_view::add_dependencies(std::vector<http::metric>& to) const {

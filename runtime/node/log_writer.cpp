@@ -156,9 +156,10 @@ log_writer::~log_writer() {
   else s.thread.detach();
 }
 
-std::optional<std::uint64_t> log_writer::admit() noexcept {
+std::optional<std::uint64_t> log_writer::admit(bool uses_reserve) noexcept {
   state& s = *state_;
   std::lock_guard lock{s.mutex};
+  if (uses_reserve && s.bytes < 4 * most_waiting) return 0;
   if (s.bytes < (s.unreported_drops > 0 ? most_waiting / 2 : most_waiting))
     return std::exchange(s.unreported_drops, 0);
   ++s.unreported_drops;

@@ -39,8 +39,8 @@ class log_writer {
 
   /// Returns nothing if the queue is full, and counts the record as dropped. Otherwise returns the
   /// number of drops not yet reported. After a drop, records are admitted again once the queue is
-  /// half empty.
-  std::optional<std::uint64_t> admit() noexcept;
+  /// half empty. `uses_reserve`: the record may fill the queue to four times its limit.
+  std::optional<std::uint64_t> admit(bool uses_reserve = false) noexcept;
   void add(std::string record);
   /// Returns the number of drops not yet reported, and resets it.
   std::uint64_t take_dropped() noexcept;

@@ -6,6 +6,7 @@
 #include <coppice/runtime/crash/stack_trace_private.hpp>
 #include <coppice/runtime/dashboard/service_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/http/api_authorisation_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
@@ -163,13 +164,17 @@ result<void> node::implementation::serve() {
   }
   auto http = http_part(*options.config, options.node);
   if (!http) return http.error();
-  if (!dashboard_service) start_dashboard(*http);
+  if (!dashboard_service) start_dashboard();
   if (*http) {
     view = std::make_unique<api_view>(*this);
     api = std::make_unique<http::api>(*view, [this](const http::audit_record& a) { log.audit(a); });
     (*http)->report = [this](const std::string& what) { log.http(what); };
+    (*http)->on_refused = [this](const http::request& asked, const http::response& with) {
+      if (asked.method == "POST") log.audit(http::refused_by_server(asked, with));
+    };
+    // A refusal that waited for the handler would keep its connection from the probes.
     (*http)->at_once = [](const http::request& asked) {
-      return http::api::at_once(asked) || dashboard::service::at_once(asked);
+      return !asked.authorised || http::api::at_once(asked) || dashboard::service::at_once(asked);
     };
     server = std::make_unique<http::server>(std::move(**http), [this](const auto& asked) {
       return dashboard::service::serves(asked) ? (*dashboard_service)(asked) : (*api)(asked);

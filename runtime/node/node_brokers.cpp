@@ -36,6 +36,9 @@ std::shared_ptr<detail::event_broker> node_brokers::open(const node_options& nod
     log(true,
         "queue." + q.name +
             ": `certificate` is ignored and the connection is unencrypted; use an amqps:// URL");
+  if (engine.queue_warnings)
+    for (const std::string& text : engine.queue_warnings(q))
+      log(true, "queue." + q.name + ": " + text);
   const auto health = std::make_shared<store::health>();
   const std::lock_guard lock{mutex_};
   std::erase_if(connections_, [](const auto& c) { return c.second.expired(); });

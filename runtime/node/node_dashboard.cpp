@@ -10,7 +10,7 @@
 
 namespace coppice {
 
-void node::implementation::start_dashboard(const std::optional<http::server_options>& served) {
+void node::implementation::start_dashboard() {
   const dashboard::node_sources sources{
       .home = *home,
       .timeline = log.timeline,
@@ -27,10 +27,6 @@ void node::implementation::start_dashboard(const std::optional<http::server_opti
   dashboard::service_options wanted;
   for (const node_config& n : options.config->nodes)
     wanted.nodes.push_back({n.name, dashboard_url(n), n.zone, n.roles});
-  if (served) {
-    wanted.token = served->token;
-    wanted.admins = served->admins;
-  }
   dashboard_service = std::make_unique<dashboard::service>(cluster_shell_access::of(*nodes),
                                                            sources, std::move(wanted));
 }

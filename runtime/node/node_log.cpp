@@ -29,11 +29,11 @@ spdlog::level::level_enum as_spdlog(log_level level) {
 /// Passes whole records to the writer. The base class serialises the calls.
 class writer_sink final : public spdlog::sinks::base_sink<std::mutex> {
  public:
-  explicit writer_sink(detail::log_writer& to) : to_(to) {}
+  writer_sink(detail::log_writer& to, bool uses_reserve) : to_(to), uses_reserve_(uses_reserve) {}
 
  protected:
   void sink_it_(const spdlog::details::log_msg& m) override {
-    const auto dropped = to_.admit();
+    const auto dropped = to_.admit(uses_reserve_);
     if (!dropped) return;
     if (*dropped > 0) tell(*dropped, m.logger_name);
     add(m);
@@ -54,16 +54,19 @@ class writer_sink final : public spdlog::sinks::base_sink<std::mutex> {
   }
 
   detail::log_writer& to_;
+  const bool uses_reserve_;
 };
 
 const std::string& name_of(const node_options& options) {
   return options.node.empty() ? options.name : options.node;
 }
 
-std::shared_ptr<spdlog::logger> make_logger(const node_options& options, detail::log_writer& to) {
-  auto log = std::make_shared<spdlog::logger>(name_of(options), std::make_shared<writer_sink>(to));
+std::shared_ptr<spdlog::logger> make_logger(const node_options& options, detail::log_writer& to,
+                                            bool is_audit) {
+  auto log = std::make_shared<spdlog::logger>(name_of(options),
+                                              std::make_shared<writer_sink>(to, is_audit));
   log->set_formatter(detail::make_log_formatter(options.log.json));
-  log->set_level(as_spdlog(options.log.level));
+  log->set_level(is_audit ? spdlog::level::warn : as_spdlog(options.log.level));
   log->set_error_handler([](const std::string&) {});  // out of memory: cannot be logged
   return log;
 }
@@ -105,7 +108,8 @@ bool logged_by_child(const supervisor_report& r) {
 node_log::node_log(const node_options& options)
     : options_(options),
       writer_(name_of(options), options.log.file),
-      log_(make_logger(options, writer_)),
+      log_(make_logger(options, writer_, false)),
+      audit_log_(make_logger(options, writer_, true)),
       limits_(topics, detail::rate_limit{options.log.records_per_second}) {
   hear_from(std::min(options.log.level, log_level::info));  // the timeline needs these
 }
@@ -283,10 +287,14 @@ void node_log::http(const std::string& text) noexcept {
 
 void node_log::audit(const http::audit_record& a) noexcept {
   timeline.on_audit(a);
+  if (a.allowed) {
+    audit_log_->warn("audit: {} {} asked for by {}: {}", a.action, a.target, a.peer, a.outcome);
+    return writer_.flush();  // before the caller gets its reply
+  }
   if (!log_->should_log(spdlog::level::warn)) return;
-  if (const auto n = admit(a.allowed ? topic::change : topic::refused_change))
-    log_->warn("audit: {} {} asked for by {}: {}{}{}", a.action, a.target, a.peer,
-               a.allowed ? "" : "not allowed: ", a.outcome, left_out_text(*n));
+  if (const auto n = admit(topic::refused_change))
+    log_->warn("audit: {} {} asked for by {}: not allowed: {}{}", a.action, a.target, a.peer,
+               a.outcome, left_out_text(*n));
 }
 
 void node_log::info(const std::string& text) { log_->info(text); }
@@ -308,7 +316,6 @@ void node_log::close() noexcept {
                                    "remark",
                                    "warning of the cluster",
                                    "HTTP",
-                                   "audit",
                                    "audit of what was not allowed",
                                    "restart after a pause"};
   static_assert(std::size(kinds) == topics);

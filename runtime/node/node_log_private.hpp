@@ -105,11 +105,10 @@ class node_log final : public observer, public supervision_observer {
     remark,
     warning,
     http,
-    change,
     refused_change,
     backoff
   };
-  static constexpr std::size_t topics = 13;
+  static constexpr std::size_t topics = 12;
 
   std::optional<std::uint64_t> admit(topic about, std::uint64_t already_left_out = 0) noexcept;
   /// Each actor class has its own rate limit, so a noisy class does not suppress others.
@@ -121,7 +120,7 @@ class node_log final : public observer, public supervision_observer {
   const node_options& options_;
   mutable node_metrics counts_{};  ///< changed and read by `std::atomic_ref`
   detail::log_writer writer_;
-  std::shared_ptr<spdlog::logger> log_;
+  std::shared_ptr<spdlog::logger> log_, audit_log_;
   std::mutex mutex_;
   std::vector<detail::rate_limit> limits_;  ///< by topic
   std::unordered_map<std::string_view, detail::rate_limit> class_limits_;

@@ -38,7 +38,7 @@ struct node::implementation {
   /// Before the first actor starts.
   void start_tracing();
   result<void> serve();
-  void start_dashboard(const std::optional<http::server_options>& served);
+  void start_dashboard();
   /// Begins what `node::start` waits for.
   result<void> plant();
   node_metrics metrics() const;

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <utility>
 
 namespace coppice {
@@ -23,7 +24,8 @@ struct collected {
   ~collected() {
     std::sort(all.letters.begin(), all.letters.end(),
               [](const auto& a, const auto& b) { return a.died < b.died; });
-    slot.answer(std::move(all));
+    if (denial) slot.answer(std::move(*denial));
+    else slot.answer(std::move(all));
   }
 
   void add(detail::queue_report&& one, std::uint32_t lane) {
@@ -45,6 +47,7 @@ struct collected {
 
   reply_slot<detail::queue_report> slot;
   detail::queue_report all;
+  std::optional<error> denial;
 };
 
 }  // namespace
@@ -65,8 +68,16 @@ void queue_office::on(const queue_question& q, reply_slot<detail::queue_report> 
       continue;
     }
     ask(to, detail::queue_call{lane, q.what, q.number / queue_lanes}, q.timeout)
-        .then([sum, lane](result<detail::queue_report> one) {
+        .then([sum, lane, what = q.what, queue](result<detail::queue_report> one) {
           if (one) sum->add(std::move(*one), lane);
+          else if (one.error().code() == errc::denied && what != detail::queue_call::verb::look)
+            sum->denial =
+                error{errc::denied,
+                      "the partitions on other nodes have refused the request, and only the others "
+                      "have executed it; "
+                      "add an [[allow]] rule for a role of this node with the path \"" +
+                          queue->path() +
+                          "\" and the event \"coppice.queue\", or repeat it on an admin node"};
         });
   }
 }

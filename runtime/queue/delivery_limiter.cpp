@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/base/detail/process_id.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
+#include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/guard/guard_rules_private.hpp>
 
@@ -42,6 +43,7 @@ metric_series& series(cell& group, const queue_spec& q, metric_kind kind, const 
 delivery_limiter::delivery_limiter(cell& group, const queue_spec& how, cell_ptr to,
                                    const event_type& what, const schema& fields, outbox_source rows)
     : spec(how),
+      progress(queue_registry::of(group.home()).track_progress(how.id, how.each.count())),
       gate_slot(group.home().attempts.slot_of(how.id)),
       path(group.path() + '/' + how.id),
       consumer(std::move(to)),
@@ -154,6 +156,11 @@ void delivery_limiter::leave(tick now, outcome how, bool probe, std::uint64_t ra
     }
   }
   for (const cell_ptr& who : to_wake) wake_partition(who);
+}
+
+void delivery_limiter::count_handled(tick now) noexcept {
+  handled.add(1);
+  progress->on_handled(now);
 }
 
 void delivery_limiter::give_back() {

@@ -313,7 +313,7 @@ void partition::answered(pending_delivery& p) {
 
 void partition::settle(pending_delivery& p, errc code, bool begun, const cause_ptr& why) {
   if (code == errc{}) {
-    monitor_.on_handled();
+    monitor_.on_handled(here_.now());
     finish(p);
     settle_position(p.number);
     return settle_permanently(p.number, p.route.receiver);

@@ -35,6 +35,12 @@ partition_monitor::~partition_monitor() {
 void partition_monitor::set_active(bool is_active) noexcept {
   if (std::exchange(is_active_, is_active) != is_active)
     queue_.active_partitions += is_active ? 1 : -1;
+  if (!is_active) set_backlog(false, 0);
+}
+
+void partition_monitor::set_backlog(bool has_backlog, tick now) noexcept {
+  if (std::exchange(has_backlog_, has_backlog) != has_backlog)
+    queue_.progress->on_backlog(has_backlog, now);
 }
 
 void partition_monitor::update(const partition_schedule& schedule, std::size_t dead_letters,
@@ -43,6 +49,7 @@ void partition_monitor::update(const partition_schedule& schedule, std::size_t d
                                  schedule.in_flight(), dead_letters, is_paused};
   for (std::size_t i = 0; i < gauges_.size(); ++i)
     gauges_[i].store(static_cast<double>(numbers[i]), std::memory_order_relaxed);
+  set_backlog(is_active_ && schedule.size() > 0, now);
   const tick passed = now - interval_start_;
   if (passed < throughput_interval_ms) return;
   handled_recently_ = passed < 2 * throughput_interval_ms ? handled_ - handled_before_interval_ : 0;
@@ -50,9 +57,9 @@ void partition_monitor::update(const partition_schedule& schedule, std::size_t d
   interval_start_ = now;
 }
 
-void partition_monitor::on_handled() {
+void partition_monitor::on_handled(tick now) {
   ++handled_;
-  queue_.handled.add(1);
+  queue_.count_handled(now);
 }
 
 void partition_monitor::report_idle(tick retry_due) noexcept {

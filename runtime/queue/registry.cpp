@@ -42,6 +42,23 @@ std::vector<std::string> queue_registry::ids() const {
   return all;
 }
 
+std::shared_ptr<queue_progress> queue_registry::track_progress(const std::string& id,
+                                                               tick attempt_timeout) {
+  auto made = std::make_shared<queue_progress>(attempt_timeout);
+  const std::lock_guard lock{mutex_};
+  progress_[id] = made;
+  return made;
+}
+
+std::map<std::string, std::string> queue_registry::stalled(tick now) const {
+  std::map<std::string, std::string> found;
+  const std::lock_guard lock{mutex_};
+  for (const auto& [id, tracked] : progress_)
+    if (const auto progress = tracked.lock())
+      if (std::string why = progress->why_stalled(now); !why.empty()) found[id] = std::move(why);
+  return found;
+}
+
 void queue_registry::add_topic(const std::string& id, std::shared_ptr<topic_context> topic) {
   {
     const std::lock_guard lock{mutex_};

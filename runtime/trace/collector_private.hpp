@@ -3,6 +3,7 @@
 
 #include <coppice/actors/result.hpp>
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -15,6 +16,7 @@ class collector {
   struct reply {
     unsigned status = 0;
     std::string body{};  ///< its beginning
+    std::int64_t retry_after_seconds = 0;
   };
 
   virtual ~collector() = default;

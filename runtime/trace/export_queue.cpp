@@ -40,11 +40,13 @@ std::vector<span_record> export_queue::take_batch() {
 }
 
 void export_queue::on_reply(std::vector<span_record> batch, unsigned status, std::uint64_t rejected,
-                            tick now) {
+                            tick now, std::int64_t retry_after_seconds, std::uint32_t random) {
   in_flight_ = 0;
   if (is_retryable(status)) {
     backoff_ = std::clamp(2 * backoff_, first_backoff_ms, max_backoff_ms);
-    retry_at_ = now + backoff_;
+    retry_at_ =
+        now + std::max(backoff_ - random % (backoff_ / 2),
+                       1'000 * std::clamp<tick>(retry_after_seconds, 0, max_retry_after_seconds));
     waiting_.insert(waiting_.begin(), std::make_move_iterator(batch.begin()),
                     std::make_move_iterator(batch.end()));
     return;

@@ -22,6 +22,7 @@ class export_queue {
  public:
   static constexpr std::size_t max_spans = 8'192, batch_spans = 512;
   static constexpr tick batch_delay_ms = 1'000, first_backoff_ms = 1'000, max_backoff_ms = 30'000;
+  static constexpr std::int64_t max_retry_after_seconds = 600;
 
   /// True: the next batch is now due earlier than before.
   bool add(const span_record& x, tick now);
@@ -30,7 +31,9 @@ class export_queue {
   /// The batch is in flight until it is given to `on_reply`.
   std::vector<span_record> take_batch();
   /// `status`: 0 if there was no reply. `rejected`: spans that a successful reply has refused.
-  void on_reply(std::vector<span_record> batch, unsigned status, std::uint64_t rejected, tick now);
+  /// `random` shortens a backoff by up to half, so that nodes do not retry together.
+  void on_reply(std::vector<span_record> batch, unsigned status, std::uint64_t rejected, tick now,
+                std::int64_t retry_after_seconds = 0, std::uint32_t random = 0);
   void drop_all() noexcept;
 
   const export_counts& counts() const noexcept { return counts_; }

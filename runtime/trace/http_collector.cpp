@@ -32,6 +32,9 @@ class http_collector final : public collector {
     curl_multi_add_handle(multi_.get(), easy_.get());
     const CURLcode outcome = run(give_up);
     got.status = static_cast<unsigned>(libcurl::response_status(easy_.get()));
+    curl_off_t retry_after = 0;
+    curl_easy_getinfo(easy_.get(), CURLINFO_RETRY_AFTER, &retry_after);
+    got.retry_after_seconds = retry_after;
     curl_multi_remove_handle(multi_.get(), easy_.get());
     if (outcome == CURLE_ABORTED_BY_CALLBACK)
       return error{errc::stopped, "it has not answered before the node's shutdown"};

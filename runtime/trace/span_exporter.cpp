@@ -6,6 +6,7 @@
 #include <pthread.h>
 
 #include <csignal>
+#include <random>
 #include <utility>
 
 namespace coppice::detail {
@@ -74,7 +75,8 @@ bool span_exporter::send_batch(std::unique_lock<std::mutex>& lock) {
   else if (is_taken && rejected == 0) report_change({});
   else report_change("status " + std::to_string(status) + ": " + clipped(reply->body, 200));
   lock.lock();
-  queue_.on_reply(std::move(batch), status, rejected, steady_ms());
+  queue_.on_reply(std::move(batch), status, rejected, steady_ms(),
+                  reply ? reply->retry_after_seconds : 0, std::random_device{}());
   return is_taken;
 }
 

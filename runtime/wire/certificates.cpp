@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/wire/certificates.hpp>
 #include <coppice/runtime/wire/files_private.hpp>
 #include <coppice/runtime/wire/openssl_private.hpp>
+#include <coppice/runtime/wire/revocation_list_private.hpp>
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <openssl/bn.h>
 #include <openssl/crypto.h>
 #include <openssl/ec.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
+#include <sys/file.h>
 
 #include <algorithm>
 #include <array>
@@ -244,6 +248,34 @@ result<issued_certificate> issue_certificate(const std::filesystem::path& folder
   if (auto stored = store(issued, own, key.get(), options.overwrite); !stored)
     return stored.error();
   return issued;
+}
+
+result<std::filesystem::path> revoke_certificates(const std::filesystem::path& folder,
+                                                  const std::vector<std::filesystem::path>& files) {
+  const auto by = read_authority(folder);
+  if (!by) return by.error();
+  std::vector<certificate_ptr> revoked;
+  for (const std::filesystem::path& file : files) {
+    const auto text = read_whole(file);
+    if (!text) return text.error();
+    X509* const one = revoked.emplace_back(first_certificate(*text)).get();
+    if (!one || X509_check_ca(one) != 0 || X509_verify(one, by->key.get()) != 1)
+      return error{errc::invalid, file.string() + " is not a certificate that the authority in " +
+                                      folder.string() + " has issued; nothing was revoked"};
+  }
+  const auto path = folder / "ca.crl";
+  const unique_fd lock{::open(folder.c_str(), O_RDONLY | O_CLOEXEC)};
+  if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+    return error{errc::later, "another command is changing " + path.string() + "; try again"};
+  std::error_code unknown;
+  auto list = std::filesystem::exists(path, unknown) || unknown
+                  ? revocation_list::read(path)
+                  : result<revocation_list>{revocation_list{}};
+  if (!list) return list.error();
+  const auto text = list->revoke(revoked, by->certificate.get(), by->key.get());
+  if (!text) return text.error();
+  if (const auto written = write_whole(path, *text, true); !written) return written.error();
+  return path;
 }
 
 }  // namespace coppice::wire

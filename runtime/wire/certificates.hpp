@@ -52,4 +52,9 @@ result<issued_certificate> issue_certificate(const std::filesystem::path& folder
                                              const std::string& node,
                                              const certificate_options& options = {});
 
+/// Adds the certificates in these files to `ca.crl` in `folder`, which is created if it is missing,
+/// and returns its path. The authority there must have issued all of them.
+result<std::filesystem::path> revoke_certificates(const std::filesystem::path& folder,
+                                                  const std::vector<std::filesystem::path>& files);
+
 }  // namespace coppice::wire

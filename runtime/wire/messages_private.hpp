@@ -56,7 +56,7 @@ class draft : public detail::writer {
       : writer(blank(), refs) {
     if (trace) [[unlikely]] {
       unsigned_integer(static_cast<std::uint64_t>(message_kind::traced));
-      text(detail::pack_context(*trace));
+      text(detail::pack_context_for_peer(*trace));
       trace_bytes_ = kept().size();
     }
     unsigned_integer(static_cast<std::uint64_t>(what));

@@ -65,6 +65,7 @@ class socket_core {
   void schedule();
   void tick();
   void sweep(clock::time_point now);
+  void check_credentials();
   void begin_stop();
   void end_if_idle();
 
@@ -81,7 +82,7 @@ class socket_core {
   std::list<link> handshaking_, open_, lingering_;  // oldest first
   std::size_t accepted_handshakes_ = 0, accepted_open_ = 0;
 
-  clock::time_point armed_ = never, next_tick_{};
+  clock::time_point armed_ = never, next_tick_{}, next_credential_check_{};
   bool stopping_ = false;
   clock::time_point stop_until_ = never;
   std::mutex wake_guard_;

@@ -45,6 +45,11 @@ class socket_link final : public link, public std::enable_shared_from_this<socke
   void begin();
   /// Ends it and tells so, at once. `orderly`: what was written may still be read.
   void shut(const std::string& why, bool orderly);
+  /// See `tls_stream::recheck`.
+  std::string recheck(const std::shared_ptr<const tls_context>& current) {
+    const std::lock_guard lock{guard_};
+    return tls_ ? tls_->recheck(current) : std::string{};
+  }
   /// Something waits to be read, or the end.
   bool has_unread() const noexcept;
   /// Closes the socket and lets go of the carrier.

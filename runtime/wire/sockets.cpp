@@ -242,6 +242,10 @@ void socket_core::tick() {
 
 void socket_core::sweep(clock::time_point now) {
   dialler_.time(now);
+  if (!options_.tls.insecure && now >= next_credential_check_) {
+    next_credential_check_ = now + credential_check_interval;
+    check_credentials();
+  }
   const std::vector<link> handshaking{handshaking_.begin(), handshaking_.end()};
   for (const link& one : handshaking) {
     // Only of those whose time seems to be up the system is asked.
@@ -251,6 +255,14 @@ void socket_core::sweep(clock::time_point now) {
   }
   while (!lingering_.empty() && lingering_.front()->kept.until <= now)
     gone(link{lingering_.front()});
+}
+
+void socket_core::check_credentials() {
+  std::vector<std::string> reports;
+  const auto current = files_.current(reports);
+  report(reports);
+  for (const link& one : std::vector<link>{open_.begin(), open_.end()})
+    if (const std::string why = one->recheck(current); !why.empty()) one->shut(why, false);
 }
 
 void socket_core::begin_stop() {

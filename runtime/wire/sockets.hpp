@@ -22,6 +22,7 @@ struct tls_options {
   std::string certificate;  ///< this node's, then those between it and the authority if any
   std::string key;          ///< its private key, without a passphrase
   bool insecure = false;  ///< no TLS: a peer that reaches the port is believed whatever it says
+  std::string crl{};  ///< the revoked certificates; empty: none
 };
 
 struct socket_options {
@@ -62,7 +63,8 @@ struct socket_options {
 ///
 /// New files are taken into use by the next connection; ones that cannot be used are reported once,
 /// and the certificate that was in use stays so. Only `start` fails for the lack of usable ones.
-/// A link lives on when its certificates expire. There are no revocation lists.
+/// A link lives on when its certificates expire. It ends when the peer's certificate is revoked, or
+/// its authority is removed from `ca`.
 ///
 /// Without TLS a stream that begins like a TLS record (byte 21 or 22, then 3) is closed with a
 /// sentence that says so, so the first two bytes sent on a link must not be these.

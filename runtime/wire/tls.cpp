@@ -39,6 +39,7 @@ std::string authority_refusal(const X509* certificate) {
 std::string chain_refusal(int code, const X509* certificate, int depth) {
   const std::string whose = depth == 0 ? "its certificate" : "the authority of its certificate";
   switch (code) {
+    case X509_V_ERR_CERT_REVOKED: return whose + " has been revoked";
     case X509_V_ERR_CERT_HAS_EXPIRED:
       return whose + " expired on " + to_text(X509_get0_notAfter(certificate));
     case X509_V_ERR_CERT_NOT_YET_VALID:
@@ -66,6 +67,7 @@ std::string alert_text(int alert) {
     case SSL_AD_UNKNOWN_CA:
     case SSL_AD_DECRYPT_ERROR:
       return "it refused our certificate: not issued by an authority that it trusts";
+    case SSL_AD_CERTIFICATE_REVOKED: return "it refused our certificate: that has been revoked";
     case SSL_AD_CERTIFICATE_EXPIRED: return "it refused our certificate: expired by its clock";
     case SSL_AD_UNSUPPORTED_CERTIFICATE:
       return "it refused our certificate: that may not be used on both sides of a connection";
@@ -146,8 +148,12 @@ struct tls_callbacks {
     auto* const ssl =
         static_cast<SSL*>(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));
     auto& stream = *static_cast<tls_stream*>(SSL_get_app_data(ssl));
-    const X509* const certificate = X509_STORE_CTX_get_current_cert(chain);
+    X509* const certificate = X509_STORE_CTX_get_current_cert(chain);
     const int depth = X509_STORE_CTX_get_error_depth(chain);
+    if (good != 0 && stream.context_->is_revoked(certificate)) {
+      X509_STORE_CTX_set_error(chain, X509_V_ERR_CERT_REVOKED);
+      good = 0;
+    }
     if (good == 0) {
       stream.refusal_ = chain_refusal(X509_STORE_CTX_get_error(chain), certificate, depth);
       return 0;
@@ -193,6 +199,25 @@ std::string tls_stream::judge(const X509* certificate) {
     return {};
   }
   return "its certificate is that of '" + peer_ + "', and '" + expected_ + "' was expected";
+}
+
+std::string tls_stream::recheck(const std::shared_ptr<const tls_context>& current) {
+  X509* const certificate = SSL_get0_peer_certificate(ssl_.get());
+  if (current == checked_with_ || !certificate) return {};
+  const store_context_ptr check{X509_STORE_CTX_new()};
+  if (!check || X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(current->get()),
+                                    certificate, SSL_get_peer_cert_chain(ssl_.get())) != 1)
+    return {};
+  checked_with_ = current;
+  X509_STORE_CTX_set_flags(check.get(), X509_V_FLAG_NO_CHECK_TIME);
+  const bool is_trusted = X509_verify_cert(check.get()) == 1;
+  ERR_clear_error();
+  if (!is_trusted) return "the authority of its certificate is no longer trusted";
+  const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(check.get());
+  for (int depth = 0; depth < sk_X509_num(chain); ++depth)
+    if (current->is_revoked(sk_X509_value(chain, depth)))
+      return chain_refusal(X509_V_ERR_CERT_REVOKED, certificate, depth);
+  return {};
 }
 
 tls_stream::progress tls_stream::failed(std::string why) {

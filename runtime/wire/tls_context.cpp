@@ -25,7 +25,6 @@ constexpr int renew_within_days = 30;
 constexpr long largest_chain_bytes = 32L * 1024;
 
 using names_ptr = std::unique_ptr<GENERAL_NAMES, freed_by<GENERAL_NAMES_free>>;
-using store_context_ptr = std::unique_ptr<X509_STORE_CTX, freed_by<X509_STORE_CTX_free>>;
 
 error unusable(const std::string& what) { return error{errc::failed, what}; }
 
@@ -170,6 +169,7 @@ void look_at(const std::string& path, std::string& look) {
 std::string look_of(const tls_options& files) {
   std::string look;
   for (const std::string* path : {&files.ca, &files.certificate, &files.key}) look_at(*path, look);
+  if (!files.crl.empty()) look_at(files.crl, look);
   return look;
 }
 
@@ -242,6 +242,14 @@ result<std::shared_ptr<const tls_context>> tls_context::load(const socket_option
   made->ca_expiry_ =
       check_issuer(context, options.tls.certificate, remarks).value_or(*first_ca_expiry);
   if (auto done = use_key(context, options.tls, remarks); !done) return done.error();
+  if (!options.tls.crl.empty()) {
+    auto revoked = revocation_list::read(options.tls.crl);
+    if (!revoked) return revoked.error();
+    made->revoked_ = std::move(*revoked);
+  }
+  if (made->is_own_revoked())
+    remarks.push_back("The certificate " + options.tls.certificate +
+                      " has been revoked: issue a new one");
   return std::shared_ptr<const tls_context>{std::move(made)};
 }
 

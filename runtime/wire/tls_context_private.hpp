@@ -3,8 +3,10 @@
 
 #include <coppice/actors/result.hpp>
 #include <coppice/runtime/wire/openssl_private.hpp>
+#include <coppice/runtime/wire/revocation_list_private.hpp>
 #include <coppice/runtime/wire/sockets.hpp>
 
+#include <chrono>
 #include <ctime>
 #include <memory>
 #include <string>
@@ -12,6 +14,9 @@
 #include <vector>
 
 namespace coppice::wire {
+
+/// How often open connections are checked against the current files.
+inline constexpr std::chrono::seconds credential_check_interval{1};
 
 /// By its extended key usage.
 bool for_both_sides(const X509* certificate) noexcept;
@@ -38,9 +43,12 @@ class tls_context {
   /// The expiry of the trusted authority that issued the certificate. If none did, the earliest
   /// expiry in the CA file.
   std::time_t ca_expiry() const noexcept { return ca_expiry_; }
+  bool is_revoked(X509* certificate) const { return revoked_.contains(certificate); }
+  bool is_own_revoked() const { return is_revoked(SSL_CTX_get0_certificate(get())); }
 
  private:
   ssl_context_ptr context_;
+  revocation_list revoked_;
   std::string cluster_;
   std::time_t certificate_expiry_ = 0, ca_expiry_ = 0;
 };

@@ -60,6 +60,9 @@ class tls_stream {
   /// Node name in the peer's certificate, when the handshake is done.
   const std::string& peer() const noexcept { return peer_; }
   const std::string& why() const noexcept { return why_; }
+  /// Why these newer files refuse the peer, apart from dates. Empty: they do not, they have been
+  /// checked before, or the handshake is not done.
+  std::string recheck(const std::shared_ptr<const tls_context>& current);
 
  private:
   friend struct tls_callbacks;
@@ -72,6 +75,7 @@ class tls_stream {
   std::string judge(const X509* certificate);
 
   const std::shared_ptr<const tls_context> context_;
+  std::shared_ptr<const tls_context> checked_with_ = context_;
   const bool outgoing_;
   const std::string expected_;
   const std::uint64_t records_per_key_;

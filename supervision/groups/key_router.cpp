@@ -188,7 +188,8 @@ void keyed_group::router::wait(routed_request&& x) {
   ++x.call->waiting();
   const std::uint64_t order = x.call->order();
   if (!next_deadline_ || x.what->until < next_deadline_) next_deadline_ = x.what->until;
-  waiting_.emplace(order, std::move(x));
+  held_weight weight{*group_.cell_, *x.what};
+  waiting_.emplace(order, waiting_request{std::move(x), std::move(weight)});
   set_alarm();
 }
 

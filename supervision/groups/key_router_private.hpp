@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/held_weight.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
@@ -39,6 +40,9 @@ class keyed_group::router {
   group_state state() const;
 
  private:
+  struct waiting_request : routed_request {
+    held_weight weight;
+  };
   struct alarm : waiting {
     router* owner = nullptr;
   };
@@ -73,7 +77,7 @@ class keyed_group::router {
   bool leaving_ = false, ready_ = true, withdrawn_ = false, wrong_store_ = false;  ///< this node
   bool told_empty_ = false;
   std::uint64_t order_ = 0;  ///< of the last request
-  std::map<std::uint64_t, routed_request> waiting_;  ///< by order
+  std::map<std::uint64_t, waiting_request> waiting_;  ///< by order
   tick next_deadline_ = 0;  ///< the earliest in `waiting_`
   std::uint32_t rounds_ = 0;  ///< consecutive retry rounds without progress
   tick passivate_at_ = 0;  ///< when to passivate actors that other nodes serve; zero: none

@@ -3,7 +3,9 @@
 
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/held_weight.hpp>
 #include <coppice/actors/detail/hex_private.hpp>
+#include <coppice/actors/failure_kind.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
@@ -28,6 +30,15 @@ std::string id_of(const std::string& key) {
     if (id.size() > longest_id) return id.substr(0, longest_id - 3) + "...";
   }
   return id;
+}
+
+/// Whether `x` would exceed the limits of the actor's mailbox, for which these are buffered.
+bool is_buffer_full(const std::vector<node*>& buffered, const node& x, const cell& actor) noexcept {
+  if (buffered.size() == max_buffered_events) return true;
+  if (weight_of(x) == 0) return false;
+  std::uint64_t kib = 0;
+  for (const node* const each : buffered) kib += weight_of(*each);
+  return kib > 0 && kib + weight_of(x) > held_weight::limit_of(actor);
 }
 
 bool is_number_below(const std::string& key, std::uint32_t end) noexcept {
@@ -63,9 +74,10 @@ keyed_group::~keyed_group() {
     for (node* x : e.buffered) refuse(x, errc::stopped, "the group ended while the event waited");
 }
 
-void keyed_group::refuse(node* x, errc code, std::string why) const {
+void keyed_group::refuse(node* x, errc code, std::string why, std::uint8_t kind) const {
   if (x->type->kind == node_kind::request)
-    return answer_failed(static_cast<request*>(x), code, make_cause(std::move(why), path()));
+    return answer_failed(static_cast<request*>(x), code,
+                         cause_of_kind(kind, std::move(why), path()));
   cell_->home().dead(dead_letter_reason::stopped, *x, cell_);
   destroy(x);
 }
@@ -78,7 +90,8 @@ dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on) {
   if (key.empty() || key.size() > longest_key)
     refuse(x, errc::invalid,
            "a key must have 1 to " + std::to_string(longest_key) + " bytes; this one has " +
-               std::to_string(key.size()));
+               std::to_string(key.size()),
+           invalid_request_kind);
   else if (limits_.always > 0 && !is_number_below(key, limits_.always))
     refuse(x, errc::invalid, "the group has no partition '" + id_of(key) + "'");
   else if (limits_.always == 0 && !limits_.alone && is_ordered_by_another_key(*x, key))
@@ -102,9 +115,9 @@ void keyed_group::serve(std::string&& key, node* x) {
       by_age_.splice(by_age_.end(), by_age_, e->place);
     }
     if (!e->leaving) return give(*e, x);
-    if (e->buffered.size() == max_buffered_events)
+    if (is_buffer_full(e->buffered, *x, *e->actor))
       return refuse(x, errc::overloaded,
-                    std::to_string(max_buffered_events) +
+                    std::to_string(e->buffered.size()) +
                         " events are already waiting for an actor that is being passivated");
     e->buffered.push_back(x);
   } else {
@@ -305,6 +318,7 @@ group_state keyed_group::on(const get_group_state&) {
   group_state s;
   if (router_) s = router_->state();
   s.copies = s.running = static_cast<std::uint32_t>(all_.size());
+  s.is_singleton = static_cast<bool>(limits_.alone);
   return s;
 }
 

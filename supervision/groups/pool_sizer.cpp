@@ -19,7 +19,11 @@ pool_sizer::pool_sizer(std::uint32_t min, std::uint32_t max, std::uint32_t in_ha
 
 void pool_sizer::on_wait(tick now) noexcept {
   if (!waiting_since_) {
-    waiting_since_ = decayed_at_ = now;
+    // A peer sends only as many requests as the pool can grow for, so just below the maximum the
+    // queue is empty for a round trip after each reply. Such a gap only shortens the wait.
+    waiting_since_ =
+        now - std::max<tick>(std::min(waited_, growth_interval) - 2 * (now - drained_at_), 0);
+    decayed_at_ = now;
     arrived_ = served_ = 0;
   } else if (now - decayed_at_ >= demand_half_life) {
     decayed_at_ = now;
@@ -59,7 +63,7 @@ std::uint32_t pool_sizer::peak(tick now) const noexcept {
 std::uint32_t pool_sizer::wanted(tick now, std::uint32_t remote) const noexcept {
   if (!waiting_since_ || now - *waiting_since_ < growth_interval) return peak(now);
   // The first overestimates if few requests have been served yet, the second if they are short.
-  const double by_rate = (size_ > 0 ? size_ : remote) * (arrived_ / std::max(served_, 1.0) - 1);
+  const double by_rate = (size_ + remote) * (arrived_ / std::max(served_, 1.0) - 1);
   const double by_count = arrived_ / in_hand_;
   constexpr double most_missing = 1e6;
   return size_ + static_cast<std::uint32_t>(

@@ -27,7 +27,12 @@ class pool_sizer {
   /// A waiting request has been given to a replica, here or on another node.
   void on_served() noexcept { ++served_; }
   /// No request waits any more, and not because they were refused.
-  void on_drained() noexcept { waiting_since_.reset(); }
+  void on_drained(tick now) noexcept {
+    if (!waiting_since_) return;
+    waited_ = now - *waiting_since_;
+    drained_at_ = now;
+    waiting_since_.reset();
+  }
   /// The local replica with this index has a request.
   void on_use(std::size_t replica, tick now) noexcept { last_used_[replica] = now; }
 
@@ -40,8 +45,8 @@ class pool_sizer {
 
   bool is_waiting() const noexcept { return waiting_since_.has_value(); }
   std::uint32_t size() const noexcept { return size_; }
-  /// The replicas that the current load needs, regardless of the limits on the size. A node without
-  /// replicas counts those that it needs beyond the `remote` ones of its peers.
+  /// The replicas that the current load needs, regardless of the limits on the size. It counts
+  /// those beyond the `remote` ones that work for this node on its peers.
   std::uint32_t wanted(tick now, std::uint32_t remote) const noexcept;
 
  private:
@@ -51,6 +56,7 @@ class pool_sizer {
   std::uint32_t size_;
   std::vector<std::optional<tick>> last_used_;
   std::optional<tick> waiting_since_;
+  tick waited_ = 0, drained_at_ = 0;  ///< the length and the end of the last wait
   tick resized_at_ = 0;  ///< the last call of `resize`
   double arrived_ = 0, served_ = 0;  ///< while requests wait; both decay
   tick decayed_at_ = 0;

@@ -102,6 +102,7 @@ bool group::router::are_all_blocked() const {
 }
 
 void group::router::update_nodes(group_peers&& elsewhere) {
+  unchanged_since_ = group_.cell_->now();
   elsewhere_.clear();
   for (group_peer& at : elsewhere.all)
     if (at.node < max_nodes_per_group) elsewhere_.push_back({std::move(at)});
@@ -160,7 +161,7 @@ void group::router::route_event(request* x) {
     chain_link::release(std::exchange(x->chain, chain));
   }
   if (!wait_queue_.empty() || !try_route({x})) return wait_for_replica(x);
-  sizer_.on_drained();
+  sizer_.on_drained(group_.cell_->now());
   if (admission_.is_active()) serve();
 }
 
@@ -176,7 +177,8 @@ void group::router::came_back(const routed_request& x, std::size_t from_place) {
     if (place_of(r) != from_place) continue;
     r.backoff_until = now + pause_after(refusal_backoff, ++r.refusals, random_()).count();
   }
-  wait_queue_.add({x, x.what->until - 1, may_leave(*x.what)}, replica_queue::rank::returned);
+  wait_queue_.add({x, x.what->until - 1, may_leave(*x.what), {*group_.cell_, *x.what}},
+                  replica_queue::rank::returned);
   serve();
 }
 
@@ -256,6 +258,7 @@ group_state group::router::state() {
   note_busy_replicas();
   std::uint32_t remote = 0;
   for (const remote_group& r : elsewhere_) remote += r.at.copies;
+  if (in_hand_ > 0 && copies() > 0) remote = std::min(remote, s.elsewhere / in_hand_);
   if (in_hand_ > 0) s.wanted = sizer_.wanted(group_.cell_->now(), remote);
   ledger_->describe(s);
   return s;

@@ -93,6 +93,7 @@ class group::router {
   std::minstd_rand random_;
   replica_queue wait_queue_;
   tick resized_at_ = 0;
+  tick unchanged_since_ = 0;  ///< requests have waited for the same replicas since then
   /// The time and `core::saturated_time` since which the scheduler's load is judged.
   tick load_sampled_at_ = 0, saturated_time_ = 0;
   bool has_logged_limit_ = false;

@@ -36,6 +36,7 @@ void group::router::resize() {
         "the pool cannot create another replica; if they have `own_thread`, raise `own_threads`",
         {{"replicas", after}});
   if (after == before) return;
+  unchanged_since_ = resized_at_;
   log(group_, after > before ? "the pool has grown" : "the pool has shrunk",
       {{"from", before}, {"to", after}});
   if (registry_)

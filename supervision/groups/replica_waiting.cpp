@@ -51,9 +51,12 @@ void group::router::wait_for_replica(request* x) {
                   std::to_string(max_queued_requests) +
                       " requests are already waiting for a replica: " + why_none());
   if (priority == priority_level::optional) admission_.on_backlog();
+  if (wait_queue_.empty()) unchanged_since_ = now;
+  // The speed of a pool that still grows predicts nothing.
+  if (now - unchanged_since_ >= 2 * pool_sizer::growth_interval) admission_.on_wait();
   const bool is_limited = admission_.max_wait() > 0 && priority != never_shed;
   const tick due = is_limited ? std::min(x->until - 1, now + admission_.max_wait()) : x->until - 1;
-  wait_queue_.add({{x}, due, may_leave(*x)}, rank);
+  wait_queue_.add({{x}, due, may_leave(*x), {*group_.cell_, *x}}, rank);
   serve();
 }
 
@@ -70,14 +73,14 @@ void group::router::serve() {
     } else if (try_route(x)) {
       at = wait_queue_.remove(at);
       sizer_.on_served();
-      if (wait_queue_.empty()) sizer_.on_drained();
+      if (wait_queue_.empty()) sizer_.on_drained(group_.cell_->now());
     } else {
       ++at;
     }
   }
   if (wait_queue_.empty() && (admission_.is_active() || sizer_.is_waiting())) {
     refresh_candidates();
-    if (choose_for(true) != no_candidate || !any_runs()) sizer_.on_drained();
+    if (choose_for(true) != no_candidate || !any_runs()) sizer_.on_drained(group_.cell_->now());
     if (choose_for(true) != no_candidate) admission_.on_idle();
   }
   set_alarm();

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/admission_control.hpp>
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/held_weight.hpp>
 #include <coppice/supervision/guard/detail/guard.hpp>
 #include <coppice/supervision/guard/guard_rules_private.hpp>
 
@@ -128,6 +129,7 @@ struct guard::dispatcher::guarded_ask : waiting {
   dispatcher& home;
   const guarded_type& type;
   request* what;  ///< the caller's original request
+  const held_weight weight{home.here(), *what};
   const position order;
   const tick came;
   std::uint32_t tries = 0;

@@ -38,6 +38,7 @@ void guard::dispatcher::enter(guarded_ask& x) {
     return give_up(x, errc::overloaded,
                    std::to_string(max_guard_queue) + " requests are already waiting at the guard");
   if (x.priority() == priority_level::optional) admission_.on_backlog();
+  admission_.on_wait();
   x.due = x.what->until - 1;
   if (admission_.max_wait() > 0 && x.priority() != never_shed)
     x.due = std::min(x.due, x.entered + admission_.max_wait());

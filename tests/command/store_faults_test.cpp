@@ -58,12 +58,16 @@ struct failing_read {
   }
 };
 
-/// Makes all of SQLite's writes fail with ENOSPC.
+/// Makes all of SQLite's writes fail.
 struct full_disk {
-  full_disk() { install(reinterpret_cast<sqlite3_syscall_ptr>(&write)); }
+  static inline int cause = 0;
+  explicit full_disk(int with = ENOSPC) {
+    cause = with;
+    install(reinterpret_cast<sqlite3_syscall_ptr>(&write));
+  }
   ~full_disk() { install(nullptr); }
   static ssize_t write(int, const void*, std::size_t, off_t) {
-    errno = ENOSPC;
+    errno = cause;
     return -1;
   }
   static void install(sqlite3_syscall_ptr call) {
@@ -288,3 +292,13 @@ TEST_CASE("root restores into a missing directory for the store's user") {
 }
 
 }  // namespace store_faults
+
+TEST_CASE("an exhausted quota counts as a full disk, and an I/O error does not") {
+  const tools::folder f;
+  const auto file = open_store(f.path + "/s.db");
+  for (const int cause : {EDQUOT, EIO}) {
+    const full_disk fault{cause};
+    CHECK((insert(*file, "a").error().code() == coppice::errc::limit) == (cause == EDQUOT));
+  }
+  CHECK(insert(*file, "a"));
+}

@@ -145,3 +145,13 @@ TEST_CASE("no part of a password is printed, wherever it is in a URL") {
 }
 
 }  // namespace url_test
+
+TEST_CASE("an '@' in the option `user` is not the end of a password") {
+  for (const std::string url : {"postgresql://host/shop?user=me@corp",
+                                "postgresql://host:5432/shop?sslmode=require&user=me@corp"}) {
+    CHECK(coppice::detail::parse_url(url).value().user == "me@corp");
+    CHECK_FALSE(coppice::detail::has_password(url));
+    CHECK(coppice::detail::redacted(url) == url);
+  }
+  CHECK(coppice::detail::has_password("postgresql://me:secret/x?user=@host"));
+}

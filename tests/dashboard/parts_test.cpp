@@ -92,11 +92,12 @@ TEST_CASE("a read is sent once while it is in flight or fresh") {
     CHECK(cache.begin(summary, start + 4s + reply_cache::kept_for));
     CHECK_FALSE(cache.find(summary)->reply);
   }
-  SUBCASE("the cache is bounded") {
-    for (std::size_t i = 1; i < reply_cache::max_entries; ++i)
-      REQUIRE(cache.begin({std::to_string(i), "summary"}, start + 4s));
-    CHECK_FALSE(cache.begin({"gamma", "summary"}, start + 4s));
-    CHECK_FALSE(cache.find({"gamma", "summary"}));
+  SUBCASE("a full cache evicts other reads than the summaries") {
+    for (std::size_t i = 0; i < reply_cache::max_entries; ++i)
+      REQUIRE(cache.begin({std::to_string(i), "children"}, start + 5s));
+    CHECK(cache.begin({"gamma", "summary"}, start + 5s));
+    CHECK(cache.find(summary));
+    CHECK_FALSE(cache.find({"0", "children"}));
   }
 }
 

@@ -123,3 +123,13 @@ TEST_CASE("only a write that is due can gather further turns, and not a full one
   CHECK_FALSE(commits.try_gathering());
   CHECK(commits.next(true) == action::write);
 }
+
+TEST_CASE("large messages that wait for a commit stop the intake") {
+  coppice::detail::commit_state state;
+  for (int round = 0; round < 2; ++round) {
+    int turns = 0;
+    for (; !state.is_congested(); ++turns) state.on_turn_ended(1'024);
+    CHECK(turns == 64);
+    state.on_released();
+  }
+}

@@ -157,3 +157,24 @@ TEST_CASE("only the methods that RFC 9110 lists are idempotent") {
   for (const char* method : {"POST", "PATCH", "LOCK", "CONNECT", "post"})
     CHECK_FALSE(http::fetch{method}.idempotent());
 }
+
+// NOLINTBEGIN(concurrency-mt-unsafe): no other thread runs while the environment changes
+TEST_CASE("a request whose tunnel the proxy refuses was not executed") {
+  const std::string address = [] { return two_origins{}.first.address(); }();
+  ::setenv("https_proxy", address.c_str(), 1);
+  {
+    http::server proxy{{.address = address, .for_anyone = true},
+                       [](const http::request&) { return http::response{.status = 403}; }};
+    REQUIRE(proxy.start());
+    two_origins site;
+    // The address is on loopback, but not in the usual `no_proxy`.
+    const auto r = site.caller.ask(
+        site.web, http::fetch{"POST", "https://127.0.0.2" + address.substr(address.find(':'))},
+        60s);
+    REQUIRE_FALSE(r);
+    CHECK(r.error().not_executed());
+    CHECK(r.error().message().find("the proxy has refused the tunnel") != std::string::npos);
+  }
+  ::unsetenv("https_proxy");
+}
+// NOLINTEND(concurrency-mt-unsafe)

@@ -3,6 +3,7 @@
 #include <coppice/actors/metrics.hpp>
 #include <coppice/actors/outside.hpp>
 #include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/http/slot_queue_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <doctest/doctest.h>
@@ -182,4 +183,48 @@ TEST_CASE("a listener whose requests time out after waiting for a slot sheds the
   }));
   CHECK(metrics::value(site.actors, "coppice_shed_total",
                        {{"group", "/site/door"}, {"priority", "normal"}}) > 0);
+}
+
+TEST_CASE("a path with over a quarter of the slots lets others pass, and keeps that quarter") {
+  http::slot_queue<int> queue{8};
+  for (int i = 0; i < 10; ++i) queue.add(1, i);
+  for (int i = 0; i < 8; ++i) CHECK(queue.start() == i);
+  CHECK(queue.ahead_of(1) == 2);
+  CHECK(queue.ahead_of(2) == 0);
+  for (std::uint16_t other = 100; other < 120; ++other) queue.add(other, other);
+  for (const int expected : {100, 101, 102, 103, 104, 105, 8, 9}) {
+    queue.finish(1);
+    CHECK(queue.start() == expected);
+  }
+}
+
+TEST_CASE("a waiting request is freed when its client leaves") {
+  overloaded_site site{{.in_hand = 1, .deadline = 1h}, {.id = "pages"}, 1h};
+  site.is_blocked = true;
+  std::deque<tools::peer> clients;
+  for (int i = 0; i < 6; ++i) clients.push_back(site.get("/hot"));
+  REQUIRE(tools::eventually([&] { return site.look().waiting == 5; }));
+  clients.clear();
+  CHECK(tools::eventually([&] { return site.look().waiting == 0; }));
+}
+
+TEST_CASE("requests for one path do not keep all connections from other clients") {
+  overloaded_site site{{.connections = 12, .in_hand = 4, .deadline = 1h}, {.id = "pages"}, 1h};
+  site.is_blocked = true;
+  std::deque<tools::peer> clients;
+  for (int i = 0; i < 12; ++i) clients.push_back(site.get("/hot"));
+  REQUIRE(tools::eventually([&] { return site.look().waiting == 8; }));
+  const tools::peer refused{site.address};
+  CHECK(tools::eventually([&] { return site.look().waiting == 4; }));
+}
+
+TEST_CASE("a browser's event stream that is shed is told to reconnect") {
+  overloaded_site site{{.in_hand = 1, .max_wait = 500ms}, {.id = "pages"}};
+  site.is_blocked = true;
+  const tools::peer first = site.get("/hot");
+  REQUIRE(tools::eventually([&] { return site.started == 1; }));
+  tools::peer browser{site.address};
+  REQUIRE(browser.send("GET /feed HTTP/1.1\r\nHost: test\r\nAccept: text/event-stream\r\n\r\n"));
+  CHECK(status_of(browser) == "200");
+  CHECK(browser.received("\nretry: 3000\n\n"));
 }

@@ -189,3 +189,14 @@ TEST_CASE("a chunked request may arrive one byte at a time") {
 TEST_CASE("an oversized trailer is refused") {
   CHECK(status_in(transcript(with_trailers("X: " + std::string(70'000, 'x') + "\r\n"))) == "431");
 }
+
+TEST_CASE("several Cookie lines are joined by semicolons") {
+  coppice::http::server echo{
+      {}, [](const coppice::http::request& r) {
+        return coppice::http::response{.body = r.headers.at("cookie") + '|' + r.headers.at("via")};
+      }};
+  REQUIRE(echo.start());
+  tools::peer client{echo.address()};
+  REQUIRE(client.send("GET / HTTP/1.0\r\nCookie: a=1\r\nVia: x\r\ncookie: b=2\r\nVia: y\r\n\r\n"));
+  CHECK(client.received("a=1; b=2|x, y"));
+}

@@ -133,6 +133,7 @@ class client {
     CHECK(got.records.size() <= most);
     for (const auto& at : got.assigned) CHECK(owned.emplace(at.partition, at.offset).second);
     losses.insert(losses.end(), got.losses.begin(), got.losses.end());
+    log_starts.insert(log_starts.end(), got.log_starts.begin(), got.log_starts.end());
     for (auto& r : got.records) {
       if (!owned.contains(r.partition)) FAIL("a record of a partition that is not assigned");
       records.push_back(std::move(r));
@@ -202,6 +203,7 @@ class client {
   std::set<std::int32_t> revoked;
   std::vector<partitioned_broker::record> records;
   std::vector<partitioned_broker::loss> losses;
+  std::vector<partitioned_broker::position> log_starts;
   std::string trouble;
   bool holds_revocations = false, lost = false;
 

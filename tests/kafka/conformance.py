@@ -167,6 +167,28 @@ def retention(build: Path) -> None:
         require("deleted by the broker" in site.logs(), "the loss is not logged")
 
 
+def stalled(build: Path) -> None:
+    """The nodes that only enqueue report a stopped consumer."""
+    with Kafka(build) as kafka, Site(build, kafka, [["lines"], [], []]) as site:
+        site.add_queue("lines", 1)
+        site.launch()
+        site.put("lines", ["first"])
+        site.await_entries("line", ["first"])
+        site.await_lag("lines", 0)
+        alpha, beta = site.nodes[:2]
+
+        def check(kinds: list[str]) -> None:
+            problems = beta.admin("/api/members").get("problems", [])
+            require([problem["kind"] for problem in problems] == kinds, f"{problems}")
+
+        alpha.process.stop()
+        site.put("lines", ["second"], beta)
+        eventually(lambda: check(["queue_stalled"]))
+        require("degraded" in site.coppice("status", "--node", beta.name), "the status hides it")
+        alpha.process.start()
+        eventually(lambda: check([]))
+
+
 def pause_and_drain(build: Path) -> None:
     """A paused queue keeps its backlog on the broker, and drained or stopped nodes leave."""
     with Kafka(build) as kafka, Site(build, kafka) as site:
@@ -347,7 +369,7 @@ def sasl(build: Path) -> None:
 
 SCENARIOS: Sequence[Callable[[Path], None]] = (
     basics, foreign, slow_handlers, outage, durable, poison, retention, pause_and_drain, faults,
-    cooperative_faults, memory, tls, sasl)
+    cooperative_faults, memory, tls, sasl, stalled)
 
 
 def main() -> int:

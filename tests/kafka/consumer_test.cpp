@@ -242,6 +242,7 @@ TEST_CASE("records that retention deletes are a loss, unless the group had no po
   c.join(1);
   REQUIRE(c.steps_until([&] { return !c.records.empty() && c.records.back().offset == 99; }));
   CHECK(c.records[0].offset > 0);
+  CHECK(c.log_starts == std::vector<partitioned_broker::position>{{0, c.records[0].offset}});
   CHECK(c.losses.empty());
   c.records.clear();
   SUBCASE("while the partition is paused") {

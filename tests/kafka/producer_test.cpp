@@ -123,7 +123,7 @@ TEST_CASE("without brokers there is an outage, and open drops what was not sent"
   CHECK(!c.broker->open(0));
   const auto failed = c.flush();
   REQUIRE(failed.size() == 1);
-  CHECK(failed[0].why.code() == errc::unreachable);
+  CHECK(failed[0].why.code() == errc::timeout);  // librdkafka does not tell whether it was sent
   kafka.command("up 2");
   CHECK(c.reports(""));
   CHECK(c.broker->open(0));
@@ -203,7 +203,12 @@ TEST_CASE("a record that the broker may have stored fails with a timeout") {
   cluster kafka{1};
   client c{kafka, {.properties = {"delivery.timeout.ms=3000"}}};
   c.fill(1);
-  kafka.fail(produce, RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS_AFTER_APPEND, 1'000);
+  SUBCASE("too few replicas") {
+    kafka.fail(produce, RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS_AFTER_APPEND, 1'000);
+  }
+  SUBCASE("a replaced leader") {
+    kafka.fail(produce, RD_KAFKA_RESP_ERR_NOT_LEADER_FOR_PARTITION, 1'000);
+  }
   c.publish("x");
   const auto failed = c.flush();
   REQUIRE(failed.size() == 1);

@@ -425,3 +425,30 @@ tests:
               summary: "A handler on node a:1 has outlived its request and keeps its thread."
               runbook_url: docs/operating/crashes.md#coppicehandleroverdue
       - {eval_time: 22m, alertname: CoppiceHandlerOverdue, exp_alerts: []}
+
+  - name: a constant lag of which nothing is handled, and a problem that a node reports
+    interval: 1m
+    input_series:
+      - {series: 'coppice_queue_lag{job="shop",instance="a:1",queue="mail"}', values: 50000x30}
+      - {series: 'coppice_queue_handled_total{job="shop",instance="a:1",queue="mail"}', values: 7x30}
+      - {series: 'coppice_queue_lag{job="shop",instance="a:1",queue="busy"}', values: 50000x30}
+      - {series: 'coppice_queue_handled_total{job="shop",instance="a:1",queue="busy"}', values: 0+9x30}
+      - {series: 'coppice_problem{job="shop",instance="a:1",kind="queue_stalled",subject="mail"}', values: 1x30}
+      - {series: 'coppice_problem{job="shop",instance="b:1",kind="none"}', values: 0x30}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CoppiceKafkaStalled, exp_alerts: []}
+      - {eval_time: 4m, alertname: CoppiceProblem, exp_alerts: []}
+      - eval_time: 20m
+        alertname: CoppiceKafkaStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, queue: mail}
+            exp_annotations:
+              summary: "Queue mail in shop has a Kafka lag, and handles nothing."
+              runbook_url: docs/operating/alerts.md#coppicekafkastalled
+      - eval_time: 20m
+        alertname: CoppiceProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, kind: queue_stalled, subject: mail}
+            exp_annotations:
+              summary: "shop has the problem queue_stalled in mail."
+              runbook_url: docs/operating/alerts.md#coppiceproblem

@@ -281,6 +281,8 @@ TEST_CASE("records that are read again are skipped and counted, as are those los
     CHECK(s.plan.handled == texts{"a1", "a2", "a3", "a4", "a5"});
   }
   SUBCASE("retention") {
+    SUBCASE("with the offset") {}
+    SUBCASE("after the offset has expired") { s.topic.partitions[0].committed.reset(); }
     s.topic.partitions[0].start = 4;
     s.start();
     CHECK(s.metric("lost_total") == 2);

@@ -6,6 +6,7 @@
 #include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 
+#include <coppice/runtime/queue/detail/registry.hpp>
 #include <map>
 #include <random>
 #include <set>
@@ -414,4 +415,23 @@ TEST_CASE("a letter shows numbers as they are") {
   CHECK(detail::as_json({"\x92\xcf\x80\0\0\0\0\0\0\0\xff", 11}) == "[9223372036854775808,-1]");
   // What follows a value that is too deep to be shown keeps its place.
   CHECK(detail::as_json("\x92" + std::string(40, '\x91') + "\x01\x02").ends_with("]],2]"));
+}
+
+TEST_CASE("a queue that has messages and handles none is stalled, unless it is paused") {
+  works<job> w{{.retry = {.first = 20s, .most = 20s, .tries = 100}}};
+  const auto is_stalled = [&w] {
+    detail::core& home = detail::core_of(w.run.system());
+    return !detail::queue_registry::of(home).stalled(w.run.now().count()).empty();
+  };
+  w.run.advance(5min);
+  w.today.next.assign(50, how::fails);
+  CHECK(w.put({1}) == "done");
+  w.run.advance(59s);
+  CHECK_FALSE(is_stalled());
+  w.run.advance(2s);
+  CHECK(is_stalled());
+  SUBCASE("it is paused") { w.all(verb::pause); }
+  SUBCASE("the consumer recovers") { w.today.next.clear(); }
+  w.run.advance(2min);
+  CHECK_FALSE(is_stalled());
 }

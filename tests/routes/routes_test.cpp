@@ -351,6 +351,8 @@ TEST_CASE("an event stream gets its key's messages, and ends if it is slow or th
   http::response other = follow("/baskets/c/feed");
   CHECK(slow.content_type == "text/event-stream");
   CHECK(follow("/baskets/d/feed").status == 503);
+  CHECK(s.call({.method = "GET", .path = "/baskets/d/feed", .accept = "text/event-stream"})
+            .body.ends_with("retry: 3000\n\n"));
   CHECK(follow(("/baskets/" + std::string(257, 'x') + "/feed").c_str()).status == 400);
   REQUIRE(s.run.ask(s.news, added{"b", 1}));
   s.run.run_until_idle();

@@ -193,10 +193,11 @@ overload_cluster::overload_cluster(std::uint64_t seed, service_spec service, boo
 overload_cluster::~overload_cluster() = default;
 
 testing::simulation_options overload_cluster::options(std::uint64_t seed, bool verbose) {
-  testing::simulation_options o{.seed = seed,
-                                .nodes = {"alpha", "beta", "gamma"},
-                                .liveness = loopback_liveness,
-                                .roles = {{"beta", {"back"}}, {"gamma", {"back"}}}};
+  testing::simulation_options o{
+      .seed = seed,
+      .nodes = {"alpha", "beta", "gamma"},
+      .liveness = loopback_liveness,
+      .roles = {{"alpha", {"front"}}, {"beta", {"back"}}, {"gamma", {"back"}}}};
   o.on_start = [this](testing::simulated_node& n) { boot(n); };
   o.on_end = [this](testing::simulated_node& n) { processes_[n.index()].reset(); };
   o.on_log = [this](testing::simulated_node&, const std::string& line) {

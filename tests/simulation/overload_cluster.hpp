@@ -15,7 +15,7 @@
 #include <vector>
 
 /// Three simulated nodes with one slow receiver, and the history of the requests to it. The nodes 1
-/// and 2 have the role `back`.
+/// and 2 have the role `back`, and node 0 has `front`.
 namespace overload_simulation {
 
 using std::chrono::milliseconds;

@@ -4,6 +4,8 @@
 
 #include <doctest/doctest.h>
 
+#include <coppice/actors/detail/core.hpp>
+
 #include <functional>
 #include <string>
 #include <vector>
@@ -359,5 +361,23 @@ TEST_CASE("a target that hangs opens the breaker, although all requests wait in 
     s.book.service_time = 1h;
     s.offer(100, has_worked ? 20s : 2s);
     CHECK(s.logged("the breaker has opened").size() == 1);
+  }
+}
+
+TEST_CASE("the wait queues of pools and guards are bounded in bytes") {
+  constexpr std::size_t limit = 1 << 20;
+  for (const std::size_t which : {3, 4}) {
+    CAPTURE(kinds[which].name);
+    service s{[which](children& top, ledger* book) {
+      detail_ref::get(top.add<server>("first", book))->home().mailbox_bytes = limit;
+      return kinds[which].add(top, book, 0ms);
+    }};
+    for (int round = 0; round < 2; ++round) {
+      const milliseconds begin = s.run.now();
+      for (int i = 0; i < 30; ++i) s.send(priority::normal, std::string(100'000, 'x'));
+      s.run.advance(2s);
+      CHECK(s.count(&record::succeeded, begin) == (which == 3 ? 14 : 10));
+      CHECK(s.count(&record::succeeded, begin) + s.count(&record::was_shed, begin) == 30);
+    }
   }
 }

@@ -186,6 +186,7 @@ class memory_topic::client final : public broker {
     const partition& log = topic_.partitions[number];
     if (p.paused) return;
     if (p.next < log.start && log.committed) into.losses.push_back({number, p.next, log.start});
+    if (p.next < log.start && !log.committed) into.log_starts.push_back({number, log.start});
     if (p.next < log.start || p.next > log.end()) p.next = log.start;
     for (; p.next < log.end() && into.records.size() < most; ++p.next) {
       into.records.push_back(log.records[p.next]);

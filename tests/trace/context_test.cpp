@@ -101,3 +101,20 @@ TEST_CASE("the configured fraction of requests is sampled, whatever their caller
   CHECK(without_header == doctest::Approx(1'000).epsilon(0.1));
   CHECK(declined == doctest::Approx(1'000).epsilon(0.1));
 }
+
+TEST_CASE("the random flag and the tracestate reach a peer, and only the flag is stored") {
+  using namespace coppice::detail;
+  const std::string header = "00-0123456789abcdef0123456789abcdef-0123456789abcdef-03";
+  trace_context sent = parse_traceparent(header).value_or(trace_context{});
+  sent.state = parse_tracestate("a=1,b=" + std::string(600, 'x'));
+  for (const deferral_tag& tag : {deferral_tag{}, deferral_tag{1, 2, 3}}) {
+    sent.deferral = tag;
+    const auto got =
+        unpack_context(pack_context_for_peer(sent) + "later").value_or(trace_context{});
+    CHECK(to_traceparent(got) == header);
+    CHECK(got.deferral == tag);
+    CHECK((got.state && *got.state == "a=1"));
+    CHECK(pack_context(sent).size() == 26 + deferral_text(tag).size());
+  }
+  CHECK(!parse_tracestate("a=1\r\nHost: other"));
+}

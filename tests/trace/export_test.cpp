@@ -157,3 +157,14 @@ TEST_CASE("a partial success names the rejected spans") {
                             R"({"partialSuccess": {"rejectedSpans": -1}})"})
     CHECK(rejected_spans(other) == 0);
 }
+
+TEST_CASE("a retry has jitter, and waits for the collector's Retry-After") {
+  coppice::detail::export_queue queue;
+  queue.add({}, 0);
+  queue.on_reply(queue.take_batch(), 0, 0, 5'000, 0, 300);
+  CHECK(queue.next_due() == 5'700);
+  queue.on_reply(queue.take_batch(), 429, 0, 6'000, 30, 300);
+  CHECK(queue.next_due() == 36'000);
+  queue.on_reply(queue.take_batch(), 503, 0, 40'000, INT64_MAX);
+  CHECK(queue.next_due() == 640'000);
+}

@@ -24,6 +24,8 @@ namespace {
 struct neighbours {
   neighbours() { server.start().value(); }
   http::response answer(const http::request& r) {
+    if (r.headers.contains("tracestate"))
+      return {.body = r.headers.at("traceparent") + ' ' + r.headers.at("tracestate")};
     if (r.path != "/v1/traces")
       return {.body = r.headers.contains("traceparent") ? r.headers.at("traceparent") : "none"};
     if (status != 200 || r.headers.at("content-type") != "application/json")
@@ -213,4 +215,10 @@ TEST_CASE("the section [trace] is checked") {
     CHECK_MESSAGE(got.find(expected) != std::string::npos, got);
     CHECK(got.find("hunter2") == std::string::npos);
   }
+}
+
+TEST_CASE("a caller's random flag and tracestate are passed on") {
+  const traced_service s;
+  const std::string header = "00-0123456789abcdef0123456789abcdef-0123456789abcdef-03";
+  CHECK(s.get("/", header + "\r\ntracestate: a=1\r\ntracestate: b=2").ends_with("-03 a=1, b=2"));
 }

@@ -9,6 +9,5 @@ RUN cmake -S /src -B /build -G Ninja -DCMAKE_BUILD_TYPE=Release && cmake --build
 
 FROM base
 COPY --from=build /build/shop /usr/local/bin/shop
-ENV COPPICE_CONFIG=/etc/coppice/config/cluster.toml
 USER 10000:10000
 WORKDIR /var/lib/coppice

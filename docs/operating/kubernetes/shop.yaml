@@ -1,6 +1,6 @@
 apiVersion: v1
 kind: Service
-metadata: {name: shop}  # gives each pod the name worker-N.shop
+metadata: {name: shop}  # gives each pod the name worker-N.shop.NAMESPACE.svc.cluster.local
 spec:
   clusterIP: None
   publishNotReadyAddresses: true  # nodes must reach each other while they start and drain
@@ -31,13 +31,22 @@ spec:  # the autoscaler sets `replicas`
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector: {matchLabels: {app: shop}}
+      initContainers:
+        - name: config  # the pod keeps this copy, whereas a mounted ConfigMap changes in all pods at once
+          image: shop:1
+          command: [cp, -f, /etc/coppice/config/cluster.toml, /var/lib/coppice/cluster.toml]
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true}
+          volumeMounts:
+            - {name: config, mountPath: /etc/coppice/config}
+            - {name: work, mountPath: /var/lib/coppice}
       containers:
         - name: shop
           image: shop:1
           command: [coppice, run, $(NODE)]
           env:
             - {name: NODE, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            - {name: STORE_PASSWORD, valueFrom: {secretKeyRef: {name: shop-store, key: password}}}
+            - {name: COPPICE_CONFIG, value: /var/lib/coppice/cluster.toml}
+            - {name: STATE_DIRECTORY, value: /var/lib/coppice}
           ports: [{containerPort: 7100}, {containerPort: 8080}, {containerPort: 8100}]
           resources: {requests: {cpu: "1", memory: 256Mi}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true}
@@ -46,8 +55,8 @@ spec:  # the autoscaler sets `replicas`
             periodSeconds: 1
             timeoutSeconds: 3
             failureThreshold: 90
-          livenessProbe:
-            exec: {command: [sh, -c, coppice health $NODE --live]}
+          livenessProbe:  # 2: the probe cannot use its own files, which a restart would not repair
+            exec: {command: [sh, -c, 'coppice health $NODE --live || test $? = 2']}
             timeoutSeconds: 3
           readinessProbe:
             exec: {command: [sh, -c, coppice health $NODE]}
@@ -56,11 +65,12 @@ spec:  # the autoscaler sets `replicas`
           lifecycle:
             preStop: {exec: {command: [sleep, "5"]}}  # until shop-api stops sending requests
           volumeMounts:
-            - {name: config, mountPath: /etc/coppice/config}
+            - {name: secrets, mountPath: /etc/coppice/secrets}
             - {name: tls, mountPath: /etc/coppice/tls}
             - {name: work, mountPath: /var/lib/coppice}
       volumes:
         - {name: config, configMap: {name: shop}}
+        - {name: secrets, secret: {secretName: shop-secrets, defaultMode: 0440}}
         - {name: tls, secret: {secretName: shop-tls, defaultMode: 0440}}
         - {name: work, emptyDir: {}}
 ---

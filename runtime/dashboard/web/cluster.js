@@ -79,6 +79,16 @@ function disagreements(cluster) {
   });
 }
 
+/** Where to look next, by the kind of a problem. */
+const viewFor = {
+  broker: 'queues',
+  queue_stalled: 'queues',
+  quarantine: 'timeline',
+  overdue_handler: 'timeline',
+  unreadable: 'timeline',
+  http_errors: 'timeline',
+};
+
 /** What needs an operator's attention, as `{tone, text, view}`. */
 export function problems(cluster) {
   const found = [];
@@ -91,7 +101,7 @@ export function problems(cluster) {
       : memberOf(servingNode(cluster), node)?.why;
     found.push({
       tone: status === 'unreachable' || status === 'not live' ? 'bad' : 'warning',
-      text: reason ? `${fact}: ${reason}` : fact,
+      text: reason && status !== 'left' ? `${fact}: ${reason}` : fact,
     });
   }
   for (const text of disagreements(cluster))
@@ -117,8 +127,9 @@ export function problems(cluster) {
     for (const [text, rows] of texts)
       found.push({tone: 'warning', text: `${text} (${nodesOf(rows)})`, view});
   };
-  report(s => s.degraded);
-  report(s => s.incidents ?? [], 'timeline');
+  report(s => (s.problems ? [] : s.degraded));  // a node of release 0.3
+  for (const view of [undefined, 'queues', 'timeline'])
+    report(s => (s.problems ?? []).filter(p => viewFor[p.kind] === view).map(p => p.text), view);
   report(s => s.missing, 'tree');
   report(s => s.overloaded.map(path => `${path} is overloaded and sheds requests`), 'groups');
   report(s => s.modes.filter(mode => mode.on).map(mode => `Degraded mode ${mode.name} is on`));

@@ -4,8 +4,9 @@
 import {collect, hostsOf} from './cluster.js';
 import {h} from './dom.js';
 import {count, duration, latency, plural, sum} from './format.js';
-import {href} from './route.js';
+import {href, setParams} from './route.js';
 import {badge, card, empty, missingNodes, muted, note, number, table} from './widgets.js';
+import {field, form, submit, textInput} from './widgets.js';
 
 function status(cluster, row) {
   const {summary, status: reply} = cluster.nodes.find(node => node.name === row.node);
@@ -37,8 +38,21 @@ function lastFailover({last_failover: last}) {
   ];
 }
 
+const isInternal = path => /\.(inbox|feed)$/.test(path);
+
+/** Groups with a problem come first, and the runtime's own last. */
+function rank(cluster, [path, rows]) {
+  if (cluster.nodes.some(node => node.summary?.overloaded.includes(path))) return 0;
+  const isNamed = problem => path.endsWith(`/${problem.subject}`);
+  if (cluster.nodes.some(node => node.summary?.problems?.some(isNamed))) return 0;
+  if (rows.some(row => row.running < row.copies)) return 1;
+  return isInternal(path) ? 3 : 2;
+}
+
 /** Returns what kind of group it is, and what its actors are called. */
-function kindOf(cluster, path) {
+function kindOf(cluster, path, rows) {
+  if (rows.some(row => row.singleton)) return ['singleton', 'Instance'];
+  if (isInternal(path)) return ['runtime', 'Partition'];
   const id = path.slice(path.lastIndexOf('/') + 1);
   if (hostsOf(cluster, 'queues').has(id)) return ['queue', 'Partition'];
   if (hostsOf(cluster, 'durable_groups').has(id)) return ['durable group', 'Active key'];
@@ -47,7 +61,7 @@ function kindOf(cluster, path) {
 }
 
 function group(cluster, path, rows) {
-  const [kind, member] = kindOf(cluster, path);
+  const [kind, member] = kindOf(cluster, path, rows);
   const running = plural(sum(rows.map(row => row.running)), member.toLowerCase());
   return h(
     'div.group',
@@ -74,16 +88,21 @@ function group(cluster, path, rows) {
   );
 }
 
-export function groups({cluster}) {
+export function groups({cluster, params: {q = ''}}) {
   const byPath = collect(
     cluster,
     summary => summary.groups,
     row => row.path,
   );
-  const found = [...byPath].sort(([a], [b]) => a.localeCompare(b));
+  const found = [...byPath]
+    .filter(([path]) => path.includes(q))
+    .sort((a, b) => rank(cluster, a) - rank(cluster, b) || a[0].localeCompare(b[0]));
   return [
     missingNodes(cluster.nodes.filter(node => !node.summary).map(node => node.name)),
-    found.length === 0 &&
+    byPath.size > 0 &&
+      form(setParams, field('Path contains', textInput({name: 'q', value: q})), submit('Filter')),
+    byPath.size > 0 && found.length === 0 && muted('No group matches.'),
+    byPath.size === 0 &&
       card(
         'Groups',
         null,

@@ -38,7 +38,7 @@ function traceTable(rows) {
         'wide',
       ],
       ['Node', row => row.node],
-      ['Started', row => clock(row.at_ms)],
+      ['Started', row => clock(row.at_ms), 'tight'],
       ['Outcome', row => outcomeBadge(row.outcome)],
       [
         'Duration',

@@ -95,7 +95,7 @@ export function waterfall({trace, at_ms: startedAt, spans}) {
       'div.padded.figures',
       facts([
         ['Duration', latency(totalUs)],
-        ['Started', clock(startedAt)],
+        ['Started', h('span.number', clock(startedAt))],
         ['Spans', count(spans.length)],
         ['Nodes', count(new Set(spans.map(span => span.node)).size)],
       ]),

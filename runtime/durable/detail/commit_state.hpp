@@ -39,6 +39,8 @@ class commit_state {
   };
   /// Turns that may wait for the next commit: as many as a mailbox holds by default.
   static constexpr std::uint32_t max_waiting_turns = 10'000;
+  /// The same for the size of their messages.
+  static constexpr std::uint32_t max_waiting_kib = 64 * 1'024;
 
   /// `checks_reads`: see `on_shared`.
   explicit commit_state(bool checks_reads) noexcept : checks_reads_(checks_reads) {}
@@ -52,8 +54,10 @@ class commit_state {
   /// The record is to be rewritten without its cached replies. The actor is stopping, so a conflict
   /// no longer matters.
   void on_cleanup() noexcept { dirty_ = cleaning_up_ = true; }
-  void on_turn_ended() noexcept {
-    if (++waiting_turns_ == max_waiting_turns) congested_ = true;
+  void on_turn_ended(std::uint32_t message_kib = 0) noexcept {
+    if (waiting_turns_ == 0) waiting_kib_ = 0;
+    waiting_kib_ += message_kib;
+    if (++waiting_turns_ == max_waiting_turns || waiting_kib_ >= max_waiting_kib) congested_ = true;
   }
   /// The next commit is as large as it should get.
   void on_commit_full() noexcept { congested_ = true; }
@@ -107,7 +111,7 @@ class commit_state {
   std::uint8_t replies_to_drain_ = 0;
   // Each of these can hold in any phase.
   bool loaded_ = false, failed_ = false, dirty_ = false, cleaning_up_ = false, congested_ = false;
-  std::uint32_t waiting_turns_ = 0;
+  std::uint32_t waiting_turns_ = 0, waiting_kib_ = 0;
   std::uint64_t version_ = 0;
 };
 

@@ -4,6 +4,7 @@
 #include <coppice/runtime/engines/kafka/errors_private.hpp>
 #include <coppice/runtime/engines/kafka/offsets_private.hpp>
 
+#include <algorithm>
 #include <utility>
 
 namespace coppice::detail::kafka {
@@ -35,7 +36,9 @@ void committer::advance() {
 }
 
 void committer::flush(clock::time_point deadline) {
-  advance();
+  if (in_flight_) receive(0);
+  resume();
+  send();
   while (!uncommitted_.empty() && clock::now() < deadline && receive(flush_poll_ms)) send();
 }
 
@@ -60,7 +63,8 @@ bool committer::receive(int timeout_ms) {
     if (!of_request && !entry.err && at != uncommitted_.end() && at->second == entry.offset)
       uncommitted_.erase(at);
   }
-  if (code) next_attempt_ = clock::now() + commit_backoff;
+  if (code) next_attempt_ = std::max(next_attempt_, clock::now() + commit_backoff);
+  if (code == RD_KAFKA_RESP_ERR_REBALANCE_IN_PROGRESS && is_cooperative(config_)) hold();
   if (is_membership_error(code)) return false;
   if (code) trouble_ = "cannot commit offsets: " + describe(code, {}, config_);
   return true;

@@ -19,6 +19,10 @@ class committer {
 
   void set(std::int32_t partition, std::int64_t offset) { uncommitted_[partition] = offset; }
   void drop(std::int32_t partition) { uncommitted_.erase(partition); }
+  /// A rebalance has begun. Before librdkafka 2.10, a commit during it can cost the member all of
+  /// its partitions, so none is sent until `resume` or `flush`, or for 30 s.
+  void hold() { next_attempt_ = clock::now() + std::chrono::seconds{30}; }
+  void resume() { next_attempt_ = {}; }
   /// Reads a reply and sends what is due, without waiting.
   void advance();
   /// Waits until all offsets are committed, or until the group refuses this member's commits.

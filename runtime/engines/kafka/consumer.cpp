@@ -12,6 +12,8 @@ namespace {
 
 constexpr std::chrono::milliseconds final_commit_wait{1'000}, recheck_interval{3'000};
 constexpr int close_poll_ms = 10;
+/// A member that has had an error and no assignment for this long is unhealthy.
+constexpr std::chrono::seconds join_limit{10};
 
 std::optional<std::string> nullable_bytes(const void* data, std::size_t size) {
   if (!data) return std::nullopt;
@@ -69,6 +71,8 @@ void consumer::subscribe(bool joins) {
   topics.add(RD_KAFKA_PARTITION_UA);
   check(joins ? rd_kafka_subscribe(client_, topics.get()) : rd_kafka_unsubscribe(client_));
   if (!joins) set_denied({});
+  joining_since_ = clock::now();
+  last_error_.clear();
 }
 
 // ---- records ------------------------------------------------------------------------------------
@@ -92,6 +96,10 @@ consumer::fetched consumer::fetch(std::size_t most) {
       default: break;
     }
   }
+  // librdkafka reports a refusal by the group once, and then retries silently.
+  if (subscribed_ && !denied_ && !last_error_.empty() && joining_since_ && all.records.empty() &&
+      clock::now() - *joining_since_ >= join_limit)
+    set_denied("the consumer cannot join the group '" + config_.group + "': " + last_error_);
   if (denied_ && !all.records.empty()) set_denied({});
   records_since_wake_ += all.records.size();
   if (records_since_wake_ >= prefetch_records / 4 || bytes_since_wake_ >= prefetch_bytes / 4) {
@@ -128,19 +136,22 @@ void consumer::read_record(const rd_kafka_message_t& message, fetched& into) {
 void consumer::check_for_loss(std::int32_t partition, const cursor& at, std::int64_t offset,
                               fetched& into) {
   const auto from = at.gap_before(offset);
-  if (!from) return;
+  if (!from && at.has_position()) return;
   // The start of the log comes with each fetch response, but is negative in a failed one.
   std::int64_t start = -1, end = -1;
   rd_kafka_get_watermark_offsets(client_, config_.topic.c_str(), partition, &start, &end);
   if (start < 0) start = monitor_.log_start(partition);
-  if (start > *from) into.losses.push_back({partition, *from, std::min(start, offset)});
+  if (!from && start > 0) into.log_starts.push_back({partition, std::min(start, offset)});
+  if (from && start > *from) into.losses.push_back({partition, *from, std::min(start, offset)});
 }
 
 void consumer::read_error(rd_kafka_event_t* event, fetched& into) {
   const rd_kafka_resp_err_t code = rd_kafka_event_error(event);
   if (code != RD_KAFKA_RESP_ERR__PARTITION_EOF) {
     trouble_ = describe(code, rd_kafka_event_error_string(event), config_);
-    if (is_access_error(code) && subscribed_) set_denied(trouble_);
+    if (subscribed_ && (is_access_error(code) || rd_kafka_event_error_is_fatal(event)))
+      set_denied(trouble_);
+    last_error_ = trouble_;
     return;
   }
   // If retention has emptied the partition, no record reveals the loss.
@@ -201,7 +212,6 @@ void consumer::read_rebalance(rd_kafka_event_t* event, fetched& into) {
     named.push_back(entry.partition);
   if (std::exchange(assigning_, false)) monitor_.look_up({});
   if (rd_kafka_event_error(event) == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS) {
-    if (denied_) set_denied({});
     if (named.empty()) return assign(partition_list{config_.topic});
     assigning_ = true;
     return monitor_.look_up(std::move(named));
@@ -221,7 +231,7 @@ void consumer::finish_assignment(fetched& into) {
   const auto committed = monitor_.take_lookup();
   if (!committed) return;
   if (!*committed) {
-    trouble_ = committed->error().why()->what;
+    last_error_ = trouble_ = committed->error().why()->what;
     return;
   }
   partition_list list{config_.topic};
@@ -234,6 +244,10 @@ void consumer::finish_assignment(fetched& into) {
 }
 
 void consumer::assign(const partition_list& partitions) {
+  joining_since_.reset();
+  last_error_.clear();
+  if (denied_) set_denied({});
+  committer_.resume();
   assigning_ = false;
   if (cooperative_) check(rd_kafka_incremental_assign(client_, partitions.get()));
   else check(rd_kafka_assign(client_, partitions.get()));
@@ -255,6 +269,8 @@ void consumer::unassign() {
     committer_.drop(partition);
   }
   revoking_.reset();
+  if (!joining_since_) joining_since_ = clock::now();
+  committer_.hold();
   lost_ = false;
   // librdkafka would remember the pause when the partition is assigned again.
   if (!paused.empty()) check(rd_kafka_resume_partitions(client_, paused.get()));

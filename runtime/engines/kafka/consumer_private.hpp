@@ -66,7 +66,8 @@ class consumer {
   std::optional<std::vector<std::int32_t>> revoking_;
   std::size_t records_since_wake_ = 0, bytes_since_wake_ = 0;
   clock::time_point next_recheck_{};
-  std::string trouble_;
+  std::optional<clock::time_point> joining_since_;  ///< none: it has its assignment
+  std::string trouble_, last_error_;
 };
 
 }  // namespace coppice::detail::kafka

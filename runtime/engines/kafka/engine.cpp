@@ -12,7 +12,11 @@ const detail::engine* kafka() noexcept {
                                              .schemes = {"kafka", "kafka+ssl"},
                                              .check_url = &detail::parse_url,
                                              .open_broker = &detail::make_kafka,
-                                             .check_queue = &detail::kafka::check_properties};
+                                             .check_queue = &detail::kafka::check_properties,
+                                             .queue_warnings = [](const queue_config& to) {
+                                               return detail::kafka::library_warnings(
+                                                   to, rd_kafka_version());
+                                             }};
   return &descriptor;
 }
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/engines/kafka/errors_private.hpp>
 
+#include <coppice/runtime/engines/kafka/properties_private.hpp>
+
 namespace coppice::detail::kafka {
 
 namespace {
@@ -17,6 +19,7 @@ std::string essential_part(std::string_view detail) {
 std::string describe(rd_kafka_resp_err_t code, std::string_view detail, const queue_config& to) {
   const std::string said = detail.empty() ? rd_kafka_err2str(code) : essential_part(detail);
   const std::string topic = "topic '" + to.topic + "'";
+  const std::string scram = scram_warning(to, rd_kafka_version());
   switch (code) {
     case RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART:
     case RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC:
@@ -27,7 +30,7 @@ std::string describe(rd_kafka_resp_err_t code, std::string_view detail, const qu
     case RD_KAFKA_RESP_ERR_UNSUPPORTED_SASL_MECHANISM:
       return "Kafka authentication failed; check the user in queue.url, queue.password and "
              "queue.sasl (" +
-             said + ')';
+             said + (scram.empty() ? ")" : "); " + scram);
     case RD_KAFKA_RESP_ERR__SSL:
       return "the TLS connection to Kafka failed; check that queue.ca has signed the broker's "
              "certificate, that the certificate names the host, and whether the broker requires "

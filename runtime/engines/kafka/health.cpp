@@ -32,6 +32,11 @@ void health::connection_failed(std::string reason, bool denied) {
   denied_ = denied;
 }
 
+void health::leaderless(time_point now, std::string reason) {
+  if (leaderless_.empty()) leaderless_since_ = now;
+  leaderless_ = std::move(reason);
+}
+
 void health::publish_confirmed() {
   answered({});
   publish_error_.clear();
@@ -45,6 +50,7 @@ void health::publish_failed(time_point now, std::string reason) {
 std::optional<std::string> health::problem(time_point now) const {
   for (const std::string* reason : {&outage_, &stall_, &consumer_error_})
     if (!reason->empty()) return *reason;
+  if (!leaderless_.empty() && now >= leaderless_since_ + election_limit) return leaderless_;
   if (!publish_error_.empty() && now < publish_failed_at_ + hold_time) return publish_error_;
   if (!known_) return std::nullopt;
   return std::string{};

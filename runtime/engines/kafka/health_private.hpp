@@ -16,6 +16,8 @@ class health {
   static constexpr std::chrono::seconds silence_limit{15};
   /// How long a failed publish counts if no other follows.
   static constexpr std::chrono::seconds hold_time{10};
+  /// Longer than the election of a partition's leader.
+  static constexpr std::chrono::seconds election_limit{5};
 
   /// A probe was answered. `topic_error` is empty if the topic is usable.
   void answered(std::string topic_error);
@@ -24,9 +26,11 @@ class health {
   void unanswered(time_point now, bool silent, std::string reason);
   /// `denied`: the broker is there, but TLS or the login has failed.
   void connection_failed(std::string reason, bool denied);
+  /// A probe has found partitions without a leader; empty: it has found none.
+  void leaderless(time_point now, std::string reason);
   void publish_confirmed();
   void publish_failed(time_point now, std::string reason);
-  /// The consumer lacks a permission; empty: it works.
+  /// The consumer lacks a permission, or cannot join its group; empty: it works.
   void consumer_denied(std::string reason) { consumer_error_ = std::move(reason); }
   /// See `partitioned_broker::report_stalled`.
   void stalled(std::string reason) { stall_ = std::move(reason); }
@@ -40,8 +44,8 @@ class health {
   bool known_ = false, denied_ = false;
   int failed_probes_ = 0;  ///< consecutive; a single one can be a failover
   std::optional<time_point> silent_since_;
-  time_point publish_failed_at_{};
-  std::string outage_, connection_error_, publish_error_, consumer_error_, stall_;
+  time_point publish_failed_at_{}, leaderless_since_{};
+  std::string outage_, connection_error_, publish_error_, consumer_error_, stall_, leaderless_;
 };
 
 }  // namespace coppice::detail::kafka

@@ -84,6 +84,9 @@ class broker final : public partitioned_broker {
   std::optional<std::uint64_t> lag() const override {
     return session_ ? session_->watcher().lag() : std::nullopt;
   }
+  std::chrono::milliseconds stalled_for(bool with_unread) const override {
+    return session_ ? session_->watcher().stalled_for(with_unread) : std::chrono::milliseconds{};
+  }
 
   void subscribe(bool joins) override {
     subscribed_ = joins;

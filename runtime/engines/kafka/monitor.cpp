@@ -48,7 +48,7 @@ void monitor::run() {
     lock.unlock();
     retired.clear();
     serve_lookup();
-    if (wakes && !is_stopping()) read_log_offsets(RD_KAFKA_OFFSET_END);
+    if (wakes && !is_stopping()) read_log_offsets(consumer_, RD_KAFKA_OFFSET_END);
     if (clock::now() >= next_probe && !is_stopping()) {
       const bool usable = probe(topic.get());
       if (usable) measure_lag();
@@ -130,10 +130,22 @@ bool monitor::probe(rd_kafka_topic_t* topic) {
     return false;
   }
   code = metadata->topic_cnt == 1 ? metadata->topics->err : RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
-  update([&](health& h) { h.answered(code ? describe(code, {}, config_) : ""); });
   partitions_.clear();
-  for (int i = 0; !code && i < metadata->topics->partition_cnt; ++i)
-    partitions_.push_back(metadata->topics->partitions[i].id);
+  int leaderless = 0;
+  for (int i = 0; !code && i < metadata->topics->partition_cnt; ++i) {
+    const rd_kafka_metadata_partition& partition = metadata->topics->partitions[i];
+    if (partition.leader >= 0) partitions_.push_back(partition.id);
+    else ++leaderless;
+  }
+  update([&](health& h) {
+    h.answered(code ? describe(code, {}, config_) : "");
+    h.leaderless(clock::now(),
+                 leaderless == 0
+                     ? ""
+                     : "the Kafka topic '" + config_.topic + "' has no leader for " +
+                           std::to_string(leaderless) +
+                           " of its partitions, which the lag omits; start their brokers");
+  });
   return !partitions_.empty();
 }
 
@@ -155,19 +167,15 @@ result<group_offsets> monitor::read_committed(const std::vector<std::int32_t>& p
   return found;
 }
 
-std::optional<monitor::offsets> monitor::read_log_offsets(std::int64_t which) const {
+monitor::offsets monitor::read_log_offsets(const handle& client, std::int64_t which) const {
   partition_list list{config_.topic};
   // As timestamps, the two logical offsets select the ends of the log. That takes one request for
   // each leader, whereas rd_kafka_query_watermark_offsets takes two for each partition.
   for (const std::int32_t partition : partitions_) list.add(partition, which);
-  if (first_error(rd_kafka_offsets_for_times(consumer_.get(), list.get(), as_timeout(call_timeout)),
-                  list))
-    return std::nullopt;
+  rd_kafka_offsets_for_times(client.get(), list.get(), as_timeout(call_timeout));
   offsets found;
-  for (const rd_kafka_topic_partition_t& entry : entries(list.get())) {
-    if (entry.offset < 0) return std::nullopt;
-    found[entry.partition] = entry.offset;
-  }
+  for (const rd_kafka_topic_partition_t& entry : entries(list.get()))
+    if (!entry.err && entry.offset >= 0) found[entry.partition] = entry.offset;
   return found;
 }
 
@@ -175,17 +183,34 @@ void monitor::measure_lag() {
   // The commits are read first, so that none is beyond its partition's end.
   auto committed = read_committed(partitions_, call_timeout);
   if (!committed || is_stopping()) return;
-  auto starts = read_log_offsets(RD_KAFKA_OFFSET_BEGINNING);
-  if (!starts || is_stopping()) return;
-  const auto ends = read_log_offsets(RD_KAFKA_OFFSET_END);
-  if (!ends) return;
-  std::uint64_t sum = 0;
-  for (const auto& [partition, end] : *ends)
-    sum += partition_lag((*starts)[partition], end, (*committed)[partition]);
-  const std::lock_guard lock{mutex_};
-  lag_ = sum;
+  const offsets starts = read_log_offsets(consumer_, RD_KAFKA_OFFSET_BEGINNING);
+  std::unique_lock lock{mutex_};
+  if (starts.empty() || stopping_) return;
+  handle client = producer_ ? producer_ : consumer_;
+  lock.unlock();
+  offsets ends = read_log_offsets(client, RD_KAFKA_OFFSET_END);
+  client.reset();
+  std::erase_if(ends, [&starts](const auto& end) { return !starts.contains(end.first); });
+  if (ends.empty()) return;
+  lock.lock();
+  lag_ = 0;
   lag_expires_ = clock::now() + lag_lifetime;
-  log_starts_ = std::move(*starts);
+  for (const auto& [partition, end] : ends) {
+    log_starts_[partition] = starts.at(partition);
+    const std::uint64_t behind = partition_lag(starts.at(partition), end, (*committed)[partition]);
+    stalls_.on_measured(partition, (*committed)[partition], behind, clock::now());
+    lag_ += behind;
+  }
+}
+
+void monitor::measure_with(handle producer) {
+  const std::lock_guard lock{mutex_};
+  producer_ = std::move(producer);
+}
+
+milliseconds monitor::stalled_for(bool with_unread) const {
+  const std::lock_guard lock{mutex_};
+  return clock::now() < lag_expires_ ? stalls_.longest(with_unread) : milliseconds{};
 }
 
 std::optional<std::uint64_t> monitor::lag() const {
@@ -241,6 +266,7 @@ void monitor::wake_fetchers() {
 
 void monitor::dispose(handle retired) {
   const std::lock_guard lock{mutex_};
+  producer_.reset();
   retired_.push_back(std::move(retired));
   has_work_ = true;
   changed_.notify_all();

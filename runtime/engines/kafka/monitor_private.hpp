@@ -4,6 +4,7 @@
 #include <coppice/runtime/base/availability_private.hpp>
 #include <coppice/runtime/engines/kafka/client_private.hpp>
 #include <coppice/runtime/engines/kafka/health_private.hpp>
+#include <coppice/runtime/engines/kafka/offsets_private.hpp>
 
 #include <chrono>
 #include <condition_variable>
@@ -42,6 +43,10 @@ class monitor {
   void update(const std::function<void(health&)>& change);
   std::optional<error> outage() const;
   std::optional<std::uint64_t> lag() const;
+  std::chrono::milliseconds stalled_for(bool with_unread) const;
+  /// Measures the ends of the log with this handle. The consumer's sees no further than the first
+  /// open transaction.
+  void measure_with(handle producer);
   /// As of the last measurement; 0 if there was none.
   std::int64_t log_start(std::int32_t partition) const;
 
@@ -66,14 +71,14 @@ class monitor {
   void measure_lag();
   result<group_offsets> read_committed(const std::vector<std::int32_t>& partitions,
                                        std::chrono::milliseconds timeout) const;
-  /// `which` is `RD_KAFKA_OFFSET_BEGINNING` or `RD_KAFKA_OFFSET_END`.
-  std::optional<offsets> read_log_offsets(std::int64_t which) const;
+  /// `which` is `RD_KAFKA_OFFSET_BEGINNING` or `RD_KAFKA_OFFSET_END`. Omits partitions that fail.
+  offsets read_log_offsets(const handle& client, std::int64_t which) const;
 
   const queue_config config_;
   notifier changes_;
   // Only for the thread that runs.
   handle consumer_;
-  std::vector<std::int32_t> partitions_;
+  std::vector<std::int32_t> partitions_;  ///< those with a leader
 
   mutable std::mutex mutex_;
   std::condition_variable changed_;
@@ -83,6 +88,8 @@ class monitor {
   std::uint64_t lag_ = 0;
   clock::time_point lag_expires_{};
   offsets log_starts_;
+  stall_tracker stalls_;
+  handle producer_;
   std::vector<std::int32_t> lookup_;
   std::uint64_t lookup_number_ = 0;
   bool lookup_has_failed_ = false;

@@ -30,6 +30,20 @@ std::uint64_t partition_lag(std::int64_t start, std::int64_t end,
   return static_cast<std::uint64_t>(std::max<std::int64_t>(end - from, 0));
 }
 
+void stall_tracker::on_measured(std::int32_t partition, std::optional<std::int64_t> committed,
+                                std::uint64_t lag, time_point now) {
+  stall& known = stalls_.try_emplace(partition, stall{committed, now, now}).first->second;
+  known = {committed, known.committed == committed ? known.first : now, now};
+  if (lag == 0) stalls_.erase(partition);
+}
+
+std::chrono::milliseconds stall_tracker::longest(bool with_unread) const {
+  time_point::duration found{};
+  for (const auto& [partition, each] : stalls_)
+    if (each.committed || with_unread) found = std::max(found, each.last - each.first);
+  return std::chrono::duration_cast<std::chrono::milliseconds>(found);
+}
+
 bool cursor::accept(std::int64_t offset, std::int64_t timestamp) noexcept {
   if (offset == last_offset_ && timestamp == last_timestamp_) return false;
   last_offset_ = offset;

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <chrono>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -21,12 +23,31 @@ std::optional<std::int64_t> usable_offset(std::int64_t committed, std::string_vi
 std::uint64_t partition_lag(std::int64_t start, std::int64_t end,
                             std::optional<std::int64_t> committed);
 
+/// Finds partitions whose committed offset stays where it is although they have a lag.
+class stall_tracker {
+ public:
+  using time_point = std::chrono::steady_clock::time_point;
+
+  void on_measured(std::int32_t partition, std::optional<std::int64_t> committed, std::uint64_t lag,
+                   time_point now);
+  /// See `partitioned_broker::stalled_for`.
+  std::chrono::milliseconds longest(bool with_unread) const;
+
+ private:
+  struct stall {
+    std::optional<std::int64_t> committed;
+    time_point first, last;
+  };
+  std::map<std::int32_t, stall> stalls_;
+};
+
 /// Follows the offsets of fetched records, to tell deleted records from the gaps that compaction
 /// and transaction markers leave.
 class cursor {
  public:
   explicit cursor(std::optional<std::int64_t> committed) : expected_(committed) {}
 
+  bool has_position() const noexcept { return expected_.has_value(); }
   /// The first offset that a record at `offset` would skip, if any.
   std::optional<std::int64_t> gap_before(std::int64_t offset) const noexcept {
     return expected_ && *expected_ < offset ? expected_ : std::nullopt;

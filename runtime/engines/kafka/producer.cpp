@@ -58,6 +58,7 @@ result<void> producer::start() {
   auto made = connect(config_, RD_KAFKA_PRODUCER);
   if (!made) return last_failure_ = error{errc::unreachable, made.error().why()->what};
   client_ = std::move(*made);
+  monitor_.measure_with(client_);
   events_.reset(rd_kafka_queue_get_main(client_.get()));
   monitor_.changes().watch(events_.get());
   topic_.reset(rd_kafka_topic_new(client_.get(), config_.topic.c_str(), nullptr));
@@ -117,7 +118,13 @@ void producer::read_reports(rd_kafka_event_t* event, event_broker::incoming& int
   while (const rd_kafka_message_t* const report = rd_kafka_event_message_next(event)) {
     --pending_;
     const auto number = reinterpret_cast<std::uint64_t>(report->_private);
-    const bool may_be_stored = rd_kafka_message_status(report) != RD_KAFKA_MSG_STATUS_NOT_PERSISTED;
+    // A leader that is replaced may have appended a record that librdkafka counts as not persisted.
+    // Such a record then waits for a retry, and cannot be told from one that was never sent.
+    const bool may_be_stored =
+        rd_kafka_message_status(report) != RD_KAFKA_MSG_STATUS_NOT_PERSISTED ||
+        report->err == RD_KAFKA_RESP_ERR__MSG_TIMED_OUT ||
+        report->err == RD_KAFKA_RESP_ERR__PURGE_QUEUE ||
+        report->err == RD_KAFKA_RESP_ERR_NOT_LEADER_FOR_PARTITION;
     if (report->err) into.failed.push_back({number, failure(report->err, may_be_stored)});
     else into.kept.push_back(number);
   }

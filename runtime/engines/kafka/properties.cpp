@@ -100,6 +100,8 @@ void add_producer_defaults(property_list& to) {
                        {"partitioner", "murmur2_random"},
                        {"linger.ms", "1"},
                        {"delivery.timeout.ms", "30000"},
+                       // For `monitor::measure_with`.
+                       {"isolation.level", "read_uncommitted"},
                        // The queue limits its unpublished messages before these limits apply.
                        {"queue.buffering.max.messages", "1000000"},
                        {"queue.buffering.max.kbytes", "131072"}});
@@ -189,6 +191,22 @@ result<property_list> connection_properties(const queue_config& to) {
                            {"sasl.username", url->user},
                            {"sasl.password", std::move(*password)}});
   }
+  return all;
+}
+
+std::string scram_warning(const queue_config& to, int version) {
+  if (version >= 0x02060100 || !in_small_letters(to.sasl).starts_with("scram")) return {};
+  return "librdkafka before 2.6.1 cannot log in to Kafka 4 with SCRAM; upgrade the library, or use "
+         "sasl = \"plain\" over TLS";
+}
+
+std::vector<std::string> library_warnings(const queue_config& to, int version) {
+  std::vector<std::string> all;
+  if (std::string text = scram_warning(to, version); !text.empty()) all.push_back(std::move(text));
+  if (version < 0x020a0000 && is_cooperative(to))
+    all.emplace_back(
+        "with cooperative-sticky, librdkafka before 2.10 can lose all partitions of a busy member "
+        "in a rebalance; upgrade the library, or use the default assignor");
   return all;
 }
 

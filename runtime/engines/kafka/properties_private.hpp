@@ -30,4 +30,9 @@ result<property_list> connection_properties(const queue_config& to);
 /// Whether the consumer group rebalances incrementally.
 bool is_cooperative(const queue_config& to);
 
+/// The known faults of this version of librdkafka that affect the queue.
+std::vector<std::string> library_warnings(const queue_config& to, int version);
+/// One of them, or nothing.
+std::string scram_warning(const queue_config& to, int version);
+
 }  // namespace coppice::detail::kafka

@@ -112,7 +112,7 @@ void acknowledging_consumer::deliver(broker_intake::message&& m) {
                   [this, m = std::move(m)](const result<void>& handled) mutable {
                     --in_flight_;
                     if (handled) {
-                      queue_.handled.add(1);
+                      queue_.count_handled(bridge_.here.now());
                       return acknowledge(m);
                     }
                     const error& why = handled.error();

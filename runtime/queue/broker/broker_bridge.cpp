@@ -56,7 +56,9 @@ broker_bridge::broker_bridge(const actor_base& owner, const broker_codec& codec,
   else unordered_.emplace(broker_, [this] { return context_->here.home().time(); });
 }
 
-broker_bridge::~broker_bridge() = default;
+broker_bridge::~broker_bridge() {
+  if (lag_) lag_->is_absent = true;
+}
 
 void broker_bridge::start() {
   if (!context_->codec.bare) {
@@ -104,13 +106,21 @@ void broker_bridge::update_lag() {
   const tick now = context_->here.now();
   if (now < next_lag_update_) return;
   next_lag_update_ = now + poll_interval.count() / 2;
-  if (const auto lag = broker_->partitioned()->lag())
-    context_->here.home()
-        .metrics
-        .own(metric_kind::gauge, "coppice_queue_lag",
-             "Records on the broker after the committed offsets, in all partitions.",
-             {{"queue", queue_.spec.id}})
-        .value = static_cast<double>(*lag);
+  const partitioned_broker& topic = *broker_->partitioned();
+  publish_lag(topic.lag());
+  queue_.progress->on_broker_stall(queue_.paused.sum() > 0 ? 0
+                                                           : topic.stalled_for(consumes_).count());
+}
+
+/// A gauge that kept its last value would hide a growing lag.
+void broker_bridge::publish_lag(std::optional<std::uint64_t> lag) {
+  if (lag && !lag_)
+    lag_ = &context_->here.home().metrics.own(
+        metric_kind::gauge, "coppice_queue_lag",
+        "Records on the broker after the committed offsets, in all partitions.",
+        {{"queue", queue_.spec.id}});
+  if (lag) lag_->value = static_cast<double>(*lag);
+  if (lag_) lag_->is_absent = !lag;
 }
 
 void broker_bridge::enqueue(std::string body, std::optional<std::string> key,

@@ -67,6 +67,8 @@ class partitioned_consumer final : public broker_consumer {
 
   /// Returns whether the broker may have more records.
   bool fetch(std::size_t most);
+  void report_loss(const partitioned_broker::loss& deleted);
+  void check_for_loss(stream& s);
   void assign(const partitioned_broker::position& at);
   std::uint32_t key_of(const partitioned_broker::record& r) const;
   void mark_runnable(const stream_ptr& s);
@@ -166,15 +168,12 @@ bool partitioned_consumer::fetch(std::size_t most) {
   partitioned_broker::fetched got = broker_.fetch(most);
   if (!got.trouble.empty()) report_trouble("cannot consume from the broker", got.trouble);
   for (const partitioned_broker::position& at : got.assigned) assign(at);
-  for (const auto& [partition, from, to] : got.losses) {
-    lost_.add(static_cast<double>(to - from));
-    log(bridge_.owner, log_level::error,
-        "records were deleted by the broker before they were consumed; raise the topic's retention",
-        {{"queue", queue_.spec.id},
-         {"partition", partition},
-         {"from", from},
-         {"count", to - from}});
-  }
+  for (const partitioned_broker::loss& deleted : got.losses) report_loss(deleted);
+  for (const auto& [partition, offset] : got.log_starts)
+    if (const auto found = streams_.find(partition); found != streams_.end()) {
+      found->second->state.on_log_start(offset);
+      check_for_loss(*found->second);
+    }
   for (partitioned_broker::record& r : got.records) {
     const auto found = streams_.find(r.partition);
     if (found == streams_.end()) continue;
@@ -191,6 +190,20 @@ bool partitioned_consumer::fetch(std::size_t most) {
     if (const auto found = streams_.find(partition); found != streams_.end())
       revoke(found->second, now() + (got.lost ? 0 : stream_owner::delivery_wait));
   return !got.records.empty() || !got.assigned.empty();
+}
+
+void partitioned_consumer::report_loss(const partitioned_broker::loss& deleted) {
+  lost_.add(static_cast<double>(deleted.to - deleted.from));
+  log(bridge_.owner, log_level::error,
+      "records were deleted by the broker before they were consumed; raise the topic's retention",
+      {{"queue", queue_.spec.id},
+       {"partition", deleted.partition},
+       {"from", deleted.from},
+       {"count", deleted.to - deleted.from}});
+}
+
+void partitioned_consumer::check_for_loss(stream& s) {
+  if (const auto gap = s.state.take_loss()) report_loss({s.partition, gap->first, gap->second});
 }
 
 void partitioned_consumer::assign(const partitioned_broker::position& at) {
@@ -252,7 +265,7 @@ void partitioned_consumer::answered(delivery_iterator d, const result<void>& out
   const std::shared_ptr<attempt> ended = std::exchange(d->current, nullptr);
   if (!ended) return static_cast<void>(deliveries_.erase(d));  // it was withdrawn
   if (outcome) {
-    queue_.handled.add(1);
+    queue_.count_handled(bridge_.here.now());
     return end(d, &offset_tracker::handled);
   }
   const error& why = outcome.error();
@@ -306,6 +319,7 @@ void partitioned_consumer::sync(const stream_ptr& s) {
           report_trouble(waits, "the queue is full: it has reached its `capacity` (`most`)");
         const auto back_to = s->state.synced(std::move(*known), offered, now());
         if (back_to && s->is_owned) rewind(*s, *back_to);
+        check_for_loss(*s);
         mark_runnable(s);
         sync(s);
         bridge_.request_poll();

@@ -37,6 +37,7 @@ std::optional<std::int64_t> stream_owner::synced(stream_state known, std::size_t
   constexpr tick with_open_records = 200, otherwise = 1'000, when_full = 250;
   const auto step = std::exchange(syncing_, std::nullopt);
   if (offered > 0 && known.accepted == 0) next_try_ = now + when_full;
+  if (step == stream_sync::step::claim) claimed_at_ = known.finished;
   std::optional<std::int64_t> back_to;
   if (const std::int64_t stored = known.finished > 0 ? known.finished : known.start;
       step == stream_sync::step::claim && stored >= 0 && stored < start_) {

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 namespace coppice::detail {
 
@@ -31,6 +32,14 @@ class stream_owner {
   /// go back if it has started beyond the store's progress, as it does after a restore.
   std::optional<std::int64_t> synced(stream_state known, std::size_t offered, tick now);
   void sync_failed(tick now);
+  /// See `fetched::log_starts`.
+  void on_log_start(std::int64_t offset) noexcept { log_start_ = offset; }
+  /// The offsets between the store's progress and the start of the log, once. Kafka cannot report
+  /// them if it has forgotten the group's offset.
+  std::optional<std::pair<std::int64_t, std::int64_t>> take_loss() noexcept {
+    if (claimed_at_ <= 0 || log_start_ <= claimed_at_) return std::nullopt;
+    return std::pair{claimed_at_, std::exchange(log_start_, 0)};
+  }
 
   /// The offset to commit, if it has changed.
   std::optional<std::int64_t> next_commit();
@@ -48,6 +57,7 @@ class stream_owner {
   std::optional<stream_sync::step> due_step(tick now) const;
 
   std::int64_t start_;
+  std::int64_t claimed_at_ = 0, log_start_ = 0;  ///< the store's progress at the claim; 0: unknown
   std::int64_t committed_, synced_;  ///< the positions that the broker and the store were told
   const tick assigned_at_;
   tick next_update_ = 0, next_try_ = 0;

@@ -58,6 +58,7 @@ class broker_bridge {
   broker_codec::on_stored relay_to(reply_slot<done> slot);
   void publish();
   void update_lag();
+  void publish_lag(std::optional<std::uint64_t> lag);
   void register_schema();
 
   const std::unique_ptr<const bridge_context> context_;
@@ -71,6 +72,7 @@ class broker_bridge {
   std::unique_ptr<broker_consumer> consumer_;  ///< null: this node only enqueues
   std::size_t enqueued_in_flight_ = 0;  ///< on their way into the store
   tick next_lag_update_ = 0;
+  metric_series* lag_ = nullptr;
   bool is_registered_ = false;  ///< the catalog has the schema, or is getting it
   bool publishing_fails_ = false;  ///< as last logged
 };

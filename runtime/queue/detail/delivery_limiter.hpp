@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/envelope.hpp>
 #include <coppice/runtime/queue/detail/delivery_window.hpp>
 #include <coppice/runtime/queue/detail/outcome_memory.hpp>
+#include <coppice/runtime/queue/detail/queue_progress.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
 #include <coppice/supervision/spec.hpp>
 
@@ -57,6 +58,7 @@ class delivery_limiter {
   ~delivery_limiter();
 
   const queue_spec spec;
+  const std::shared_ptr<queue_progress> progress;
   const attempt_gate::slot gate_slot;
   const std::string path;  ///< of the queue
   const cell_ptr consumer;  ///< null: this node only enqueues
@@ -84,6 +86,7 @@ class delivery_limiter {
   entry enter(waiter& s, tick now);
   enum class outcome : std::uint8_t { answered, shed, unavailable };
   void leave(tick now, outcome how, bool probe, std::uint64_t random);
+  void count_handled(tick now) noexcept;
   /// Returns an unused permit.
   void give_back();
   /// How many deliveries one actor of an inbox may have in flight now, at least 1.

@@ -28,7 +28,7 @@ class partition_monitor {
   void update(const partition_schedule& schedule, std::size_t dead_letters, bool is_paused,
               tick now) noexcept;
 
-  void on_handled();
+  void on_handled(tick now);
   /// Since the partition was opened on this node.
   std::uint64_t handled() const noexcept { return handled_; }
   /// In the last interval of ten seconds.
@@ -42,8 +42,10 @@ class partition_monitor {
   tick next_backlog_report() const noexcept { return next_backlog_report_; }
 
  private:
+  void set_backlog(bool has_backlog, tick now) noexcept;
+
   delivery_limiter& queue_;
-  bool is_active_ = false;
+  bool is_active_ = false, has_backlog_ = false;
   /// Waiting, awaiting retry, in flight, dead, paused.
   std::array<std::atomic<double>, 5> gauges_{};
   std::uint64_t handled_ = 0, handled_before_interval_ = 0, handled_recently_ = 0;

@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/queue/detail/broker.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -53,6 +54,8 @@ class partitioned_broker : public event_broker {
     std::vector<std::int32_t> revoked{};
     bool lost = false;  ///< other members may already own the revoked partitions
     std::string trouble{};  ///< a failure of consuming, for the log; empty: none
+    /// Where the logs begin of partitions without a committed offset, unless that is at 0.
+    std::vector<position> log_starts{};
   };
 
   partitioned_broker* partitioned() noexcept final { return this; }
@@ -64,6 +67,9 @@ class partitioned_broker : public event_broker {
   virtual std::string stream() const = 0;
   /// The records in all partitions after the group's committed offsets; none: not known yet.
   virtual std::optional<std::uint64_t> lag() const = 0;
+  /// The longest time for which a partition has had a lag and no new commit. One that the group has
+  /// never read counts only with `with_unread`, because another program may be its consumer.
+  virtual std::chrono::milliseconds stalled_for(bool /*with_unread*/) const { return {}; }
 
   /// Joins or leaves the group. Leaving revokes all partitions.
   virtual void subscribe(bool joins) = 0;

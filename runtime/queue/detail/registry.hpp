@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/detail/cell.hpp>
+#include <coppice/runtime/queue/detail/queue_progress.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
 
 #include <atomic>
@@ -36,6 +37,10 @@ class queue_registry {
   /// The group of the queue's partitions; null if there is no such queue.
   cell_ptr find(const std::string& id) const;
   std::vector<std::string> ids() const;
+  /// Replaces the one of an earlier incarnation of the queue.
+  std::shared_ptr<queue_progress> track_progress(const std::string& id, tick attempt_timeout);
+  /// By id; see `queue_progress::why_stalled`.
+  std::map<std::string, std::string> stalled(tick now) const;
   void add_topic(const std::string& id, std::shared_ptr<topic_context> topic);
   /// Null if there is no such topic.
   std::shared_ptr<topic_context> find_topic(const std::string& id) const;
@@ -46,6 +51,7 @@ class queue_registry {
   mutable std::mutex mutex_;
   std::map<std::string, std::pair<cell_ptr, std::uint32_t>> queues_;
   std::map<std::string, std::shared_ptr<topic_context>> topics_;
+  std::map<std::string, std::weak_ptr<queue_progress>> progress_;
 };
 
 }  // namespace coppice::detail

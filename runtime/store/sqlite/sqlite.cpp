@@ -10,6 +10,7 @@
 #include <coppice/runtime/store/sqlite/watch_private.hpp>
 
 #include <algorithm>
+#include <cerrno>
 #include <string_view>
 #include <utility>
 
@@ -30,6 +31,17 @@ constexpr const char* full_disk =
     "the disk is full: free some space; existing data can still be read";
 constexpr const char* other_file =
     "choose another file, with --data for a program or `file` in [store] for a cluster";
+
+/// SQLite reports an exhausted quota as an I/O error, and keeps its cause with the WAL file.
+bool is_out_of_space(sqlite3* db, int code) {
+  if (code != SQLITE_IOERR || sqlite3_extended_errcode(db) != SQLITE_IOERR_WRITE)
+    return code == SQLITE_FULL;
+  sqlite3_file* wal = nullptr;
+  int cause = 0;
+  sqlite3_file_control(db, "main", SQLITE_FCNTL_JOURNAL_POINTER, static_cast<void*>(&wal));
+  if (wal && wal->pMethods) wal->pMethods->xFileControl(wal, SQLITE_FCNTL_LAST_ERRNO, &cause);
+  return cause == EDQUOT || cause == EFBIG;
+}
 
 }  // namespace
 
@@ -288,9 +300,10 @@ result<std::vector<written>> sqlite_file::commit(std::span<const change> all, bo
     return done;
   }
   const std::string why = sqlite3_errmsg(db_);
+  const bool is_full = is_out_of_space(db_, code);
   last_ = before;
   const bool undone = sqlite3_get_autocommit(db_) || run("ROLLBACK") == SQLITE_OK;
-  if (code == SQLITE_FULL && undone) return wrong(errc::limit, full_disk);
+  if (is_full && undone) return wrong(errc::limit, full_disk);
   if (code == SQLITE_TOOBIG && undone)
     return wrong(errc::invalid, "a record is too large for SQLite: " + why);
   return wrong(errc::failed, "could not be written: " + why);
@@ -303,9 +316,10 @@ result<std::uint64_t> sqlite_file::take_number() {
   if (next > reserved_) {
     const int got = sqlite_query{count_}.with(next + ahead).step();
     if (got == SQLITE_DONE) reserved_ = next + ahead;
+    const bool is_full = is_out_of_space(db_, got);
     if (auto in_place = finish_write(); !in_place) return in_place.error();
     // On a full disk reads must keep working, and the clock keeps the number unique.
-    if (got != SQLITE_DONE && got != SQLITE_FULL)
+    if (got != SQLITE_DONE && !is_full)
       return wrong(errc::failed, "could not be written: " + std::string{sqlite3_errstr(got)});
   }
   last_ = next;

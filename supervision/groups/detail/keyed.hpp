@@ -165,7 +165,7 @@ class keyed_group : public supervisor {
   void give(entry& to, node* x) const;
   void remake(entry& e);
   bool supervises(const entry& e) const { return child_at(e.index) == e.actor.get(); }
-  void refuse(node* x, errc code, std::string why) const;
+  void refuse(node* x, errc code, std::string why, std::uint8_t kind = 0) const;
   static bool arrives_in_order(entry& e, const call_mark& which);
   bool is_idle(const entry& e) const;
   static bool has_ended(const entry& e);

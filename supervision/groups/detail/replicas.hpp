@@ -60,6 +60,7 @@ struct group_state {
   group_failover last{};
   std::uint64_t sent_again = 0;  ///< requests retried after a node was lost
   std::optional<std::uint32_t> wanted{};  ///< replicas that the load needs; only with `in_hand`
+  bool is_singleton = false;
 };
 struct get_group_state {
   static constexpr auto priority = never_shed;

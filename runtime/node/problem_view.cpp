@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// The list of a node's problems, from which its status, its dashboard and its alert are derived.
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/base/clock_monitor_private.hpp>
+#include <coppice/runtime/node/api_view_private.hpp>
+#include <coppice/runtime/node/cluster_setup_private.hpp>
+#include <coppice/runtime/queue/detail/registry.hpp>
+#include <coppice/runtime/wire/tls_context_private.hpp>
+
+#include <set>
+#include <utility>
+
+namespace coppice {
+
+namespace {
+
+/// Empty if the node can use its files as they are now.
+std::string tls_problem(const wire::socket_options& own) {
+  if (own.tls.insecure) return {};
+  std::vector<std::string> remarks;
+  const auto files = wire::tls_context::load(own, remarks);
+  if (!files)
+    return "node " + own.node +
+           " ignores its changed TLS files and revocations: " + to_string(files.error().why());
+  return (*files)->is_own_revoked() ? "the certificate of node " + own.node + " has been revoked"
+                                    : "";
+}
+
+}  // namespace
+
+api_view::problem_list api_view::outages() const {
+  problem_list all;
+  add_dependencies(all);
+  detail::core& core = detail::core_of(*of_.home);
+  for (const auto& [queue, why] : detail::queue_registry::of(core).stalled(core.clock.read()))
+    all.push_back({"queue_stalled", queue, "the queue '" + queue + "' " + why});
+  return all;
+}
+
+/// The other lists of the status are excerpts, which earlier releases read.
+void api_view::add_problems(http::node_status& to) const {
+  problem_list incidents;
+  add_crashes(incidents);
+  add_build(incidents);
+  if (std::string why = tls_problem(socket_part(*of_.options.config, of_.options.node));
+      !why.empty())
+    incidents.push_back({"tls", {}, std::move(why)});
+  to.problems = outages();
+  for (http::problem_row& one : incidents) {
+    to.incidents.push_back(one.text);
+    if (one.kind == "unreadable" && !one.subject.empty()) to.unreadable.push_back(one.subject);
+    to.problems.push_back(std::move(one));
+  }
+  to.warnings = detail::clock_monitor::of(detail::core_of(*of_.home)).warnings();
+  for (const std::string& text : to.warnings) to.problems.push_back({"clock", {}, text});
+  for (std::string& text : of_.audit.findings().sentences())
+    to.problems.push_back({"unserved", {}, std::move(text)});
+}
+
+void api_view::add_problems(std::vector<http::metric>& to) const {
+  http::node_status status;
+  add_problems(status);
+  http::metric each{"coppice_problem", "1 for each problem that `coppice status` shows.",
+                    http::metric_type::gauge};
+  std::set<std::pair<std::string, std::string>> seen;
+  for (const http::problem_row& one : status.problems)
+    if (seen.emplace(one.kind, one.subject).second)
+      each.samples.push_back({{{"kind", one.kind}, {"subject", one.subject}}, 1});
+  if (each.samples.empty()) each.samples.push_back({{{"kind", "none"}, {"subject", ""}}, 0});
+  to.push_back(std::move(each));
+}
+
+}  // namespace coppice

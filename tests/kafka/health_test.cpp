@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// Consumers that make no progress, although the brokers answer.
+#include "client_tools.hpp"
+
+#include <coppice/runtime/engines/kafka/errors_private.hpp>
+#include <coppice/runtime/engines/kafka/properties_private.hpp>
+
+using namespace kafka_tools;
+
+TEST_CASE("a member that its group keeps refusing is unhealthy until it has joined") {
+  if (lacks_mock()) return;
+  cluster kafka{1};
+  client c{kafka};
+  kafka.fail(join_group, RD_KAFKA_RESP_ERR_INVALID_SESSION_TIMEOUT, 10'000);
+  c.broker->subscribe(true);
+  CHECK(c.reports("Invalid session timeout"));
+  kafka.clear(join_group);
+  CHECK(c.reports(""));
+}
+
+TEST_CASE("a partition without a leader is reported, and the lag of the others is still known") {
+  if (lacks_mock()) return;
+  cluster kafka{2};
+  client c{kafka};
+  c.fill(100);
+  REQUIRE(eventually([&] { return c.broker->lag() == 100; }));
+  kafka.command("leader " + kafka.topic + " 0 -1");
+  CHECK(c.reports("no leader for 1 of its partitions"));
+  CHECK(eventually([&] { return c.broker->lag() > 0 && c.broker->lag() < 100; }));
+  CHECK(c.broker->stalled_for(true) >= 2s);
+  CHECK(c.broker->stalled_for(false) == 0s);
+  kafka.command("leader " + kafka.topic + " 0 1");
+  CHECK(c.reports(""));
+}
+
+TEST_CASE("a member that commits all the time keeps its partitions in a cooperative rebalance") {
+  const coppice::queue_config config{
+      .properties = {"partition.assignment.strategy=cooperative-sticky"}};
+  cluster kafka{8};
+  client first{kafka, config}, second{kafka, config};
+  first.fill(20'000);
+  first.join(8);
+  second.broker->subscribe(true);
+  std::size_t fewest = 8;
+  CHECK(first.steps_until(
+      [&] {
+        second.step();
+        if (!first.records.empty())
+          first.broker->commit({{first.records.back().partition, first.records.back().offset + 1}});
+        fewest = std::min(fewest, first.owned.size());
+        return second.owned.size() == 4;
+      },
+      1));
+  CHECK(fewest == 4);
+  CHECK(!first.lost);
+}
+
+TEST_CASE("the known faults of older libraries are named") {
+  using namespace coppice::detail::kafka;
+  coppice::queue_config config{.properties = {"partition.assignment.strategy=cooperative-sticky"}};
+  config.sasl = "SCRAM-SHA-512";
+  CHECK(library_warnings(config, 0x020600ff).size() == 2);
+  CHECK(library_warnings(config, 0x020601ff).size() == 1);
+  CHECK(library_warnings(config, 0x020a00ff).empty());
+  CHECK(library_warnings({}, 0x020002ff).empty());
+  CHECK(contains(describe(RD_KAFKA_RESP_ERR__AUTHENTICATION, {}, config), "Kafka 4") ==
+        (rd_kafka_version() < 0x02060100));
+}
