@@ -380,6 +380,7 @@ class cell {
     if (!type_->forwards && !type_->proxy)
       screening_.fetch_or(times_turn, std::memory_order_relaxed);
   }
+  std::uint32_t mailbox_kib() const noexcept { return weight_limit_; }  ///< `mailbox_bytes`
   void listen(listening to) noexcept { listening_ = to; }
   /// A supervisor's: others run, then it is told to go on by a report of that kind.
   void go_on_later() noexcept;
@@ -488,8 +489,6 @@ class cell {
   void refuse_cycles() noexcept;
   bool begin_request(request& r) noexcept;
   bool runs_delivery() const noexcept;
-
-  friend class held_weight;
 
   // Load shedding: cell_shedding.cpp.
   static constexpr std::uint8_t evicts_oldest = 1, sheds = 2, times_turn = 4;  // of `screening_`

@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/load_shedder.hpp>
 
 #include <algorithm>
+#include <utility>
 
 namespace coppice::detail {
 
@@ -13,6 +14,7 @@ constexpr double min_shedder_samples = 3;
 constexpr double sample_window = 2'000, min_window_samples = 8;
 /// A request is at risk if the simulated queue would use this share of the time that it may wait.
 constexpr double at_risk_share = 0.9;
+constexpr double observed_share = 0.5;  ///< see `predict`
 /// A backlog is not worth measuring while it takes less than this share of a request's time.
 constexpr double harmless_share = 1.0 / 16;
 /// The short queue holds this many requests, or this much work if that is more.
@@ -49,11 +51,12 @@ void load_shedder::note_risk() noexcept {
   episode_->was_at_risk = true;
 }
 
-/// Leaves out the longest interval and the current one, which may be stalls.
-void load_shedder::predict(const request& r) noexcept {
+/// A slowdown may pass, so the backlog must have lasted for a good part of the request's time.
+void load_shedder::predict(double now, const request& r) noexcept {
   if (!episode_ || episode_->starts < min_shedder_samples || r.priority == never_shed) return;
   const episode& e = *episode_;
-  const double step = (e.busy_time - e.longest_interval) / (e.starts - 1);
+  if (now - e.began < observed_share * r.time_left) return;
+  const double step = e.interval_without_stalls();
   if (r.others > 0 && (r.others + 1 + e.concurrency) * step > at_risk_share * r.time_left)
     note_risk();
 }
@@ -89,7 +92,7 @@ void load_shedder::on_start(double now, std::uint32_t concurrency) noexcept {
   e.started_since_risk = e.was_at_risk;
   e.concurrency = concurrency;
   if (e.scale > 1 && now - e.scaled_at >= short_queue_decay) {
-    e.scale /= 2;
+    e.scale = std::max(e.scale / 2, 1.0);
     e.scaled_at = now;
   }
 }
@@ -102,6 +105,7 @@ void load_shedder::on_idle(double now) noexcept {
   e.busy_since.reset();
   if (e.refused_while_busy) {
     e.refused_while_busy = false;
+    e.has_run_empty = true;
     e.scale = std::min(2 * e.scale, max_short_queue_scale);
     e.scaled_at = now;
   }
@@ -126,6 +130,8 @@ bool load_shedder::is_over(double now) const noexcept {
 double load_shedder::interval(double now) const noexcept {
   if (!episode_) return 0;
   const episode& e = *episode_;
+  if (!e.missed && !e.has_optional && e.starts >= min_shedder_samples)
+    return e.interval_without_stalls();
   return (e.busy_time + now - e.busy_since.value_or(now)) / std::max(e.starts, 1.0);
 }
 
@@ -145,7 +151,7 @@ bool load_shedder::admit(double now, const request& r) noexcept {
   if (episode_ && is_over(now)) episode_.reset();
   if (!episode_ || episode_->is_down) return true;
   const level sheds = episode_->sheds;
-  if (sheds != level::sheds_all && r.priority != priority_level::optional) predict(r);
+  if (sheds != level::sheds_all && r.priority != priority_level::optional) predict(now, r);
   if (sheds == level::measuring) return true;
   if (!fits(now, r)) return refuse(now);
   if (!episode_->busy_since) episode_->busy_since = now;
@@ -156,11 +162,15 @@ bool load_shedder::admit(double now, const request& r) noexcept {
 bool load_shedder::fits(double now, const request& r) noexcept {
   episode& e = *episode_;
   const double step = interval(now);
+  const double short_unit = std::max(short_queue_requests * step, short_queue_time);
+  // Between bursts, the short queue has to last from one to the next.
+  if (const double since_refusal = now - e.refused_at.value_or(now);
+      std::exchange(e.has_run_empty, false) && 10 * (now - e.scaled_at) > since_refusal)
+    e.scale = std::clamp(since_refusal / short_unit, e.scale, max_short_queue_scale);
   const double wait = (r.others + e.busy_since.has_value()) * step;
   const double may_wait = std::min(r.time_left - e.concurrency * step, max_wait_);
   const double simulated = std::max(std::min(e.simulated_until - now, e.simulated_limit), wait);
-  const double short_wait =
-      std::min(may_wait / 2, e.scale * std::max(short_queue_requests * step, short_queue_time));
+  const double short_wait = std::min(may_wait / 2, e.scale * short_unit);
   // An idle receiver takes any request, which also keeps the measurement current.
   const bool is_next = r.others == 0 && (!e.busy_since || wait <= may_wait);
 
@@ -172,7 +182,10 @@ bool load_shedder::fits(double now, const request& r) noexcept {
     const double limit = r.priority == priority_level::critical ? may_wait : short_wait;
     admitted = is_next || !at_risk || wait <= limit;
     is_simulated = simulated <= may_wait;
-    if (!admitted) e.simulated_limit = std::max(e.simulated_limit, may_wait + step);
+    // Only the real queue raises the limit. Otherwise the retries of a stored message, whose
+    // deadline grows with its age, would keep the simulated queue too long for that message.
+    if (!admitted && wait + step > at_risk_share * may_wait)
+      e.simulated_limit = std::max(e.simulated_limit, may_wait + step);
   }
   e.simulated_until = now + simulated + (is_simulated ? step : 0);
   return admitted;

@@ -81,13 +81,18 @@ class load_shedder {
     double simulated_until = 0;  ///< when the simulated queue will be empty
     double simulated_limit = 0;  ///< the longest wait that a refused request could have afforded
     std::optional<double> refused_at{};
-    bool refused_while_busy = false;
+    bool refused_while_busy = false, has_run_empty = false;
     double scale = 1, scaled_at = 0;  ///< of the short queue
+
+    /// Leaves out the longest interval and the current one.
+    double interval_without_stalls() const noexcept {
+      return (busy_time - longest_interval) / (starts - 1);
+    }
   };
 
   void account(double now) noexcept;
   void note_risk() noexcept;
-  void predict(const request& r) noexcept;
+  void predict(double now, const request& r) noexcept;
   bool is_over(double now) const noexcept;
   bool fits(double now, const request& r) noexcept;
   bool refuse(double now) noexcept;

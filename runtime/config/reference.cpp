@@ -195,7 +195,7 @@ void append_key(std::string& out, const section& in, const key& of, bool in_comm
   if (of.agreed) facts += " The same on all nodes.";
   out += wrapped(facts, "#   ", file_width) + wrapped(of.why, "#   ", file_width);
   const std::string usual = default_text(in, of, cluster_profile::usual);
-  const bool absent = usual.empty() && !of.required && in.name != "tls";
+  const bool absent = usual.empty() && !of.required && (in.name != "tls" || of.name == "crl");
   out += in_comment || absent ? "# " : "";
   out += std::string{of.name} + " = " + (usual.empty() ? std::string{of.example} : usual) + '\n';
 }

@@ -225,7 +225,7 @@ void persister::end(deferred_output* x) {
   if (x) turn_output_.add(owned.release());
   stage_turn(x);
   replays_read_ = false;
-  commits_.on_turn_ended(kib);
+  commits_.on_turn_ended(kib, here_.mailbox_kib());
   pace_replay();
   if (commits_.is_congested()) update_input();
   // A replay commits at once, or the failing turns behind it could roll it back forever.

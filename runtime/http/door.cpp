@@ -66,6 +66,8 @@ server_options for_anyone(const door_options& o) {
 constexpr milliseconds drain_poll_interval{5};
 /// How often a listener with waiting requests looks for those whose clients have left.
 constexpr milliseconds departure_poll_interval{50};
+/// For how long connections are kept free after they have run out.
+constexpr milliseconds crowded_time{10'000};
 
 }  // namespace
 
@@ -154,7 +156,7 @@ void door::serve() {
   bool is_stricter = admission_->tighten();
   if (request_inbox_->was_full && request_inbox_->was_full.exchange(false)) {
     is_stricter |= cell_->now() >= crowded_until_;
-    crowded_until_ = cell_->now() + static_cast<detail::tick>(detail::load_shedder::calm);
+    crowded_until_ = cell_->now() + crowded_time.count();
   }
   if (is_stricter || cell_->now() >= next_review_) review_waiting(is_stricter);
   while (in_hand_ < options_.in_hand && !waiting_requests_->empty()) {
@@ -191,7 +193,6 @@ void door::admit(arrival a) {
   // The waiting requests of one path must not use up the connections.
   if (cell_->now() < crowded_until_ && waiting_requests_->is_heavy(flow) &&
       2 * present >= options_.connections + options_.in_hand) {
-    crowded_until_ = cell_->now() + static_cast<detail::tick>(detail::load_shedder::calm);
     admission_->report_refusal(normal);
     return shed(a);
   }

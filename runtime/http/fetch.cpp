@@ -11,6 +11,7 @@
 #include <list>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <stdexcept>
 #include <thread>
@@ -39,6 +40,8 @@ class client::engine {
   ~engine();
 
   void begin(std::unique_ptr<transfer> t);
+
+  std::optional<detail::wait_budget> budget;  ///< only for the actor
 
  private:
   struct entry {
@@ -268,7 +271,11 @@ void client::on(fetch what, reply_slot<response> slot) {
     return slot.answer(error{errc::invalid, std::move(wrong)});
   trace_fetch(what);
   auto next = std::make_unique<transfer>(std::move(what), std::move(slot), clock::now() + left);
-  next->weight = {*cell_, detail::in_kib(next->what.body.size())};
+  const std::uint32_t kib = detail::in_kib(next->what.body.size());
+  detail::wait_budget& budget =
+      engine_->budget ? *engine_->budget : engine_->budget.emplace(*cell_);
+  if (!budget.fits(kib)) return next->fail(errc::overloaded, detail::wait_budget::refusal, false);
+  next->weight = budget.take(kib);
   engine_->begin(std::move(next));
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/actors/detail/held_weight.hpp>
+#include <coppice/actors/detail/wait_budget.hpp>
 #include <coppice/runtime/base/libcurl_private.hpp>
 #include <coppice/runtime/http/fetch.hpp>
 
@@ -56,7 +56,7 @@ struct transfer {
   std::size_t body_limit = 0;
   std::string trouble;  ///< why the client aborted the transfer
   std::string refused;  ///< an address that is not public
-  detail::held_weight weight;
+  detail::wait_budget::share weight;
 
  private:
   std::unique_ptr<transfer> follow_redirect(const client_options& options);

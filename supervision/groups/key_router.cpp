@@ -185,10 +185,13 @@ void keyed_group::router::wait(routed_request&& x) {
                                   " requests are already waiting for a node: " + why_none(),
                               group_.path()));
   }
+  // One that may have been executed needs its retry, and its memory was in use already.
+  if (!x.call->is_uncertain() && !budget_.fits(weight_of(*x.what)))
+    return give_up(std::move(x), errc::overloaded, make_cause(wait_budget::refusal, group_.path()));
   ++x.call->waiting();
   const std::uint64_t order = x.call->order();
   if (!next_deadline_ || x.what->until < next_deadline_) next_deadline_ = x.what->until;
-  held_weight weight{*group_.cell_, *x.what};
+  wait_budget::share weight = budget_.take(weight_of(*x.what));
   waiting_.emplace(order, waiting_request{std::move(x), std::move(weight)});
   set_alarm();
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/actors/detail/held_weight.hpp>
+#include <coppice/actors/detail/wait_budget.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
@@ -41,7 +41,7 @@ class keyed_group::router {
 
  private:
   struct waiting_request : routed_request {
-    held_weight weight;
+    wait_budget::share weight;
   };
   struct alarm : waiting {
     router* owner = nullptr;
@@ -78,6 +78,7 @@ class keyed_group::router {
   bool told_empty_ = false;
   std::uint64_t order_ = 0;  ///< of the last request
   std::map<std::uint64_t, waiting_request> waiting_;  ///< by order
+  wait_budget budget_{*group_.cell_};
   tick next_deadline_ = 0;  ///< the earliest in `waiting_`
   std::uint32_t rounds_ = 0;  ///< consecutive retry rounds without progress
   tick passivate_at_ = 0;  ///< when to passivate actors that other nodes serve; zero: none

@@ -3,7 +3,6 @@
 
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/core.hpp>
-#include <coppice/actors/detail/held_weight.hpp>
 #include <coppice/actors/detail/hex_private.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
@@ -38,7 +37,7 @@ bool is_buffer_full(const std::vector<node*>& buffered, const node& x, const cel
   if (weight_of(x) == 0) return false;
   std::uint64_t kib = 0;
   for (const node* const each : buffered) kib += weight_of(*each);
-  return kib > 0 && kib + weight_of(x) > held_weight::limit_of(actor);
+  return kib > 0 && kib + weight_of(x) > actor.mailbox_kib();
 }
 
 bool is_number_below(const std::string& key, std::uint32_t end) noexcept {

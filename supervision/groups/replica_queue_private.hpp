@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/actors/detail/held_weight.hpp>
+#include <coppice/actors/detail/wait_budget.hpp>
 #include <coppice/supervision/groups/forwarded_ask_private.hpp>
 
 #include <cstddef>
@@ -21,7 +21,7 @@ class replica_queue {
     routed_request routed;
     tick due;  ///< when it has to leave the queue
     bool forwardable;  ///< it may go to another node
-    held_weight weight;
+    wait_budget::share weight;
   };
   using position = std::pair<rank, std::int64_t>;
   using iterator = std::map<position, entry>::iterator;

@@ -177,7 +177,7 @@ void group::router::came_back(const routed_request& x, std::size_t from_place) {
     if (place_of(r) != from_place) continue;
     r.backoff_until = now + pause_after(refusal_backoff, ++r.refusals, random_()).count();
   }
-  wait_queue_.add({x, x.what->until - 1, may_leave(*x.what), {*group_.cell_, *x.what}},
+  wait_queue_.add({x, x.what->until - 1, may_leave(*x.what), budget_.take(weight_of(*x.what))},
                   replica_queue::rank::returned);
   serve();
 }

@@ -92,6 +92,7 @@ class group::router {
   bool told_empty_ = false;
   std::minstd_rand random_;
   replica_queue wait_queue_;
+  wait_budget budget_{*group_.cell_};
   tick resized_at_ = 0;
   tick unchanged_since_ = 0;  ///< requests have waited for the same replicas since then
   /// The time and `core::saturated_time` since which the scheduler's load is judged.

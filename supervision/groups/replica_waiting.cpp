@@ -50,13 +50,15 @@ void group::router::wait_for_replica(request* x) {
     return refuse(x, errc::overloaded,
                   std::to_string(max_queued_requests) +
                       " requests are already waiting for a replica: " + why_none());
+  if (!budget_.fits(weight_of(*x), is_critical))
+    return refuse(x, errc::overloaded, wait_budget::refusal);
   if (priority == priority_level::optional) admission_.on_backlog();
   if (wait_queue_.empty()) unchanged_since_ = now;
   // The speed of a pool that still grows predicts nothing.
   if (now - unchanged_since_ >= 2 * pool_sizer::growth_interval) admission_.on_wait();
   const bool is_limited = admission_.max_wait() > 0 && priority != never_shed;
   const tick due = is_limited ? std::min(x->until - 1, now + admission_.max_wait()) : x->until - 1;
-  wait_queue_.add({{x}, due, may_leave(*x), {*group_.cell_, *x}}, rank);
+  wait_queue_.add({{x}, due, may_leave(*x), budget_.take(weight_of(*x))}, rank);
   serve();
 }
 

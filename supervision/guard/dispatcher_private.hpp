@@ -4,7 +4,7 @@
 #include <coppice/actors/detail/admission_control.hpp>
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/core.hpp>
-#include <coppice/actors/detail/held_weight.hpp>
+#include <coppice/actors/detail/wait_budget.hpp>
 #include <coppice/supervision/guard/detail/guard.hpp>
 #include <coppice/supervision/guard/guard_rules_private.hpp>
 
@@ -76,6 +76,7 @@ class guard::dispatcher {
   admission_control admission_;
   health_signal health_;
   std::map<position, guarded_ask*> wait_queue_;
+  wait_budget budget_{here()};
   std::size_t critical_waiting_ = 0;
   std::uint64_t order_ = 0;
   bool closed_ = false;
@@ -129,7 +130,7 @@ struct guard::dispatcher::guarded_ask : waiting {
   dispatcher& home;
   const guarded_type& type;
   request* what;  ///< the caller's original request
-  const held_weight weight{home.here(), *what};
+  wait_budget::share weight{};  ///< while it is in the wait queue
   const position order;
   const tick came;
   std::uint32_t tries = 0;

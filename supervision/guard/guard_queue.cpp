@@ -37,6 +37,9 @@ void guard::dispatcher::enter(guarded_ask& x) {
   if (wait_queue_.size() >= max_guard_queue + (is_critical ? critical_guard_reserve : 0))
     return give_up(x, errc::overloaded,
                    std::to_string(max_guard_queue) + " requests are already waiting at the guard");
+  if (!budget_.fits(weight_of(*x.what), is_critical))
+    return give_up(x, errc::overloaded, wait_budget::refusal);
+  x.weight = budget_.take(weight_of(*x.what));
   if (x.priority() == priority_level::optional) admission_.on_backlog();
   admission_.on_wait();
   x.due = x.what->until - 1;
@@ -51,6 +54,7 @@ void guard::dispatcher::enter(guarded_ask& x) {
 void guard::dispatcher::dequeue(guarded_ask& x) {
   x.forget();
   wait_queue_.erase(x.order);
+  x.weight.reset();
   critical_waiting_ -= !x.order.is_ordinary;
 }
 

@@ -291,8 +291,6 @@ TEST_CASE("root restores into a missing directory for the store's user") {
   }
 }
 
-}  // namespace store_faults
-
 TEST_CASE("an exhausted quota counts as a full disk, and an I/O error does not") {
   const tools::folder f;
   const auto file = open_store(f.path + "/s.db");
@@ -302,3 +300,5 @@ TEST_CASE("an exhausted quota counts as a full disk, and an I/O error does not")
   }
   CHECK(insert(*file, "a"));
 }
+
+}  // namespace store_faults

@@ -11,6 +11,7 @@
 #include <atomic>
 #include <filesystem>
 #include <future>
+#include <sstream>
 #include <stdexcept>
 #include <string>
 
@@ -356,7 +357,8 @@ TEST_CASE("a flood of crashes is counted and leaves the other events, whatever t
   }));
   CHECK(shop.event("overload", "/shop/slow", "has ended").is_object());
   REQUIRE(alpha.stop(60s));
-  CHECK(shop.folder.text("alpha.log").empty());
+  std::istringstream log{shop.folder.text("alpha.log")};
+  for (std::string line; std::getline(log, line);) CHECK(line.find("audit: ") != std::string::npos);
 }
 
 TEST_CASE("the spans of a trace are merged from all nodes") {

@@ -125,10 +125,10 @@ TEST_CASE("only a write that is due can gather further turns, and not a full one
 }
 
 TEST_CASE("large messages that wait for a commit stop the intake") {
-  coppice::detail::commit_state state;
+  coppice::detail::commit_state state{true};
   for (int round = 0; round < 2; ++round) {
     int turns = 0;
-    for (; !state.is_congested(); ++turns) state.on_turn_ended(1'024);
+    for (; !state.is_congested(); ++turns) state.on_turn_ended(1'024, 65'536);
     CHECK(turns == 64);
     state.on_released();
   }

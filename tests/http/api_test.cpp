@@ -343,7 +343,8 @@ TEST_CASE_FIXTURE(fixture, "a node tells its queues and letters, and changes the
   CHECK(post("/api/queue", R"({"queue":"hooks","action":"burn"})").starts_with("400 "));
   CHECK(post("/api/queue", R"({"action":"drop"})").starts_with("400 "));
   CHECK(node.steered == "retry hooks 17 ");
-  CHECK(told.front() == "127.0.0.1:9 may retry hooks 17: done");
+  CHECK(told.front() == " may letters/get hooks 17: done");
+  CHECK(told.at(1) == "127.0.0.1:9 may retry hooks 17: done");
 }
 
 TEST_CASE_FIXTURE(fixture, "a node lists its topics and the peers that are running") {

@@ -246,7 +246,7 @@ TEST_CASE("Idempotency-Key makes a repeat get the first response, also if that w
   for (const char* same : {R"(k,"k\)", R"("k,\"k\\")"})
     CHECK_MESSAGE(post(same, "2") == R"(201 {"owner":"a@b","items":4})", same);
   CHECK(post("k", "3").find("was used for a request with other content") != std::string::npos);
-  CHECK(post("k", "3").starts_with("400 "));
+  CHECK(post("k", "3").starts_with("422 "));
   CHECK(post("", "3") ==
         bad_field("request",
                   "comes from the header Idempotency-Key, which must have 1 to 256 bytes"));

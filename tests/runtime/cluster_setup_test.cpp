@@ -94,6 +94,7 @@ const use uses[] = {
     {"tls.ca", [](const parts& p) -> detail::value { return p.sockets.tls.ca; }},
     {"tls.certificate", [](const parts& p) -> detail::value { return p.sockets.tls.certificate; }},
     {"tls.key", [](const parts& p) -> detail::value { return p.sockets.tls.key; }},
+    {"tls.crl", [](const parts& p) -> detail::value { return p.sockets.tls.crl; }},
     {"tls.insecure", [](const parts& p) -> detail::value { return p.sockets.tls.insecure; }},
     {"node.name", [](const parts& p) -> detail::value { return p.cluster.nodes[0].name; }},
     {"node.address", [](const parts& p) -> detail::value { return p.cluster.nodes[0].address; }},

@@ -375,9 +375,41 @@ TEST_CASE("the wait queues of pools and guards are bounded in bytes") {
     for (int round = 0; round < 2; ++round) {
       const milliseconds begin = s.run.now();
       for (int i = 0; i < 30; ++i) s.send(priority::normal, std::string(100'000, 'x'));
+      const record& one_way = s.book.records.emplace_back(record{priority::normal, -1ms, 0ms});
+      s.run.send(s.receiver, job{s.book.records.size() - 1, std::string(100'000, 'x')});
       s.run.advance(2s);
-      CHECK(s.count(&record::succeeded, begin) == (which == 3 ? 14 : 10));
+      CHECK(one_way.finished);
+      CHECK(s.count(&record::succeeded, begin) == (which == 3 ? 14 : 11));
       CHECK(s.count(&record::succeeded, begin) + s.count(&record::was_shed, begin) == 30);
     }
   }
+}
+
+TEST_CASE("a slowdown that ends long before the deadline sheds nothing") {
+  for (const receiver_kind& kind : kinds) {
+    CAPTURE(kind.name);
+    service s{kind.with()};
+    s.deadline = 30s;
+    s.book.service_time = 800ms;
+    s.offer(0.8 * kind.capacity, 6s);
+    s.book.service_time = 25ms;
+    s.offer(0.8 * kind.capacity, 20s);
+    CHECK(s.count(&record::was_shed) == 0);
+  }
+}
+
+TEST_CASE("after a stall, requests with short deadlines do not get a backlog shed") {
+  service s{kinds[0].with()};
+  s.deadline = 10s;
+  s.book.service_time = 10ms;
+  s.burst(410);
+  s.run.advance(100ms);
+  s.book.service_time = 2s;
+  s.run.advance(1s);
+  s.book.service_time = 10ms;
+  s.run.advance(1'050ms);
+  s.deadline = 1s;
+  s.offer(50, 200ms);
+  s.run.advance(10s);
+  CHECK(s.count([](const record& r) { return r.deadline == 10s && r.succeeded(); }) == 410);
 }

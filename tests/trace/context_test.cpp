@@ -86,7 +86,7 @@ TEST_CASE("callers can force only 100 traces per second, and the rest keep their
   }
 }
 
-TEST_CASE("the configured fraction of requests is sampled, whatever their callers say") {
+TEST_CASE("the configured fraction of requests is sampled, unless their callers have declined") {
   coppice::testing::executor run;
   traced::record(run.system(), 0.1);
   tracer& traces = traced::tracer_of(run.system());
@@ -99,7 +99,7 @@ TEST_CASE("the configured fraction of requests is sampled, whatever their caller
             : 0;
   }
   CHECK(without_header == doctest::Approx(1'000).epsilon(0.1));
-  CHECK(declined == doctest::Approx(1'000).epsilon(0.1));
+  CHECK(declined == 0);
 }
 
 TEST_CASE("the random flag and the tracestate reach a peer, and only the flag is stored") {

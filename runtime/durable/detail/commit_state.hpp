@@ -39,8 +39,6 @@ class commit_state {
   };
   /// Turns that may wait for the next commit: as many as a mailbox holds by default.
   static constexpr std::uint32_t max_waiting_turns = 10'000;
-  /// The same for the size of their messages.
-  static constexpr std::uint32_t max_waiting_kib = 64 * 1'024;
 
   /// `checks_reads`: see `on_shared`.
   explicit commit_state(bool checks_reads) noexcept : checks_reads_(checks_reads) {}
@@ -54,7 +52,9 @@ class commit_state {
   /// The record is to be rewritten without its cached replies. The actor is stopping, so a conflict
   /// no longer matters.
   void on_cleanup() noexcept { dirty_ = cleaning_up_ = true; }
-  void on_turn_ended(std::uint32_t message_kib = 0) noexcept {
+  /// `max_waiting_kib` limits the size of the waiting turns' messages.
+  void on_turn_ended(std::uint32_t message_kib = 0,
+                     std::uint32_t max_waiting_kib = UINT32_MAX) noexcept {
     if (waiting_turns_ == 0) waiting_kib_ = 0;
     waiting_kib_ += message_kib;
     if (++waiting_turns_ == max_waiting_turns || waiting_kib_ >= max_waiting_kib) congested_ = true;

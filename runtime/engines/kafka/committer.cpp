@@ -4,7 +4,6 @@
 #include <coppice/runtime/engines/kafka/errors_private.hpp>
 #include <coppice/runtime/engines/kafka/offsets_private.hpp>
 
-#include <algorithm>
 #include <utility>
 
 namespace coppice::detail::kafka {
@@ -36,16 +35,32 @@ void committer::advance() {
 }
 
 void committer::flush(clock::time_point deadline) {
-  if (in_flight_) receive(0);
-  resume();
-  send();
+  advance();
   while (!uncommitted_.empty() && clock::now() < deadline && receive(flush_poll_ms)) send();
 }
 
 std::string committer::take_trouble() { return std::exchange(trouble_, {}); }
 
+/// A commit that waits behind the member's JoinGroup request has an outdated generation. librdkafka
+/// does not tell when it joins, but any other request to the coordinator then waits as well.
+bool committer::may_be_joining() {
+  constexpr int probe_timeout_ms = 100;
+  constexpr std::chrono::seconds max_hold{20};  // for a coordinator that is always slow
+  if (!loses_partitions_by_commits(config_, rd_kafka_version())) return false;
+  const auto since = std::exchange(held_since_, std::nullopt).value_or(clock::now());
+  partition_list any{config_.topic};
+  any.add(uncommitted_.begin()->first);
+  if (clock::now() - since >= max_hold ||
+      rd_kafka_committed(consumer_, any.get(), probe_timeout_ms) != RD_KAFKA_RESP_ERR__TIMED_OUT)
+    return false;
+  held_since_ = since;
+  next_attempt_ = clock::now() + commit_backoff;
+  return true;
+}
+
 void committer::send() {
-  if (in_flight_ || uncommitted_.empty() || clock::now() < next_attempt_) return;
+  if (in_flight_ || uncommitted_.empty() || clock::now() < next_attempt_ || may_be_joining())
+    return;
   partition_list list{config_.topic};
   for (const auto& [partition, offset] : uncommitted_) list.add(partition, offset, metadata_);
   in_flight_ = !rd_kafka_commit_queue(consumer_, list.get(), replies_.get(), nullptr, nullptr);
@@ -63,8 +78,7 @@ bool committer::receive(int timeout_ms) {
     if (!of_request && !entry.err && at != uncommitted_.end() && at->second == entry.offset)
       uncommitted_.erase(at);
   }
-  if (code) next_attempt_ = std::max(next_attempt_, clock::now() + commit_backoff);
-  if (code == RD_KAFKA_RESP_ERR_REBALANCE_IN_PROGRESS && is_cooperative(config_)) hold();
+  if (code) next_attempt_ = clock::now() + commit_backoff;
   if (is_membership_error(code)) return false;
   if (code) trouble_ = "cannot commit offsets: " + describe(code, {}, config_);
   return true;

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 
 namespace coppice::detail::kafka {
@@ -19,11 +20,7 @@ class committer {
 
   void set(std::int32_t partition, std::int64_t offset) { uncommitted_[partition] = offset; }
   void drop(std::int32_t partition) { uncommitted_.erase(partition); }
-  /// A rebalance has begun. Before librdkafka 2.10, a commit during it can cost the member all of
-  /// its partitions, so none is sent until `resume` or `flush`, or for 30 s.
-  void hold() { next_attempt_ = clock::now() + std::chrono::seconds{30}; }
-  void resume() { next_attempt_ = {}; }
-  /// Reads a reply and sends what is due, without waiting.
+  /// Reads a reply and sends what is due, without waiting for its reply.
   void advance();
   /// Waits until all offsets are committed, or until the group refuses this member's commits.
   void flush(clock::time_point deadline);
@@ -32,6 +29,7 @@ class committer {
 
  private:
   void send();
+  bool may_be_joining();
   /// False if a repeat cannot succeed before the member has joined again.
   bool receive(int timeout_ms);
 
@@ -42,6 +40,7 @@ class committer {
   std::map<std::int32_t, std::int64_t> uncommitted_;
   bool in_flight_ = false;
   clock::time_point next_attempt_{};
+  std::optional<clock::time_point> held_since_;
   std::string trouble_;
 };
 

@@ -247,7 +247,6 @@ void consumer::assign(const partition_list& partitions) {
   joining_since_.reset();
   last_error_.clear();
   if (denied_) set_denied({});
-  committer_.resume();
   assigning_ = false;
   if (cooperative_) check(rd_kafka_incremental_assign(client_, partitions.get()));
   else check(rd_kafka_assign(client_, partitions.get()));
@@ -270,7 +269,6 @@ void consumer::unassign() {
   }
   revoking_.reset();
   if (!joining_since_) joining_since_ = clock::now();
-  committer_.hold();
   lost_ = false;
   // librdkafka would remember the pause when the partition is assigned again.
   if (!paused.empty()) check(rd_kafka_resume_partitions(client_, paused.get()));

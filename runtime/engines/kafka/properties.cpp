@@ -200,10 +200,14 @@ std::string scram_warning(const queue_config& to, int version) {
          "sasl = \"plain\" over TLS";
 }
 
+bool loses_partitions_by_commits(const queue_config& to, int version) {
+  return version < 0x020a0000 && is_cooperative(to);
+}
+
 std::vector<std::string> library_warnings(const queue_config& to, int version) {
   std::vector<std::string> all;
   if (std::string text = scram_warning(to, version); !text.empty()) all.push_back(std::move(text));
-  if (version < 0x020a0000 && is_cooperative(to))
+  if (loses_partitions_by_commits(to, version))
     all.emplace_back(
         "with cooperative-sticky, librdkafka before 2.10 can lose all partitions of a busy member "
         "in a rebalance; upgrade the library, or use the default assignor");

@@ -30,6 +30,8 @@ result<property_list> connection_properties(const queue_config& to);
 /// Whether the consumer group rebalances incrementally.
 bool is_cooperative(const queue_config& to);
 
+/// Whether a commit during a rebalance costs the member its assignment (librdkafka's issue 4059).
+bool loses_partitions_by_commits(const queue_config& to, int version);
 /// The known faults of this version of librdkafka that affect the queue.
 std::vector<std::string> library_warnings(const queue_config& to, int version);
 /// One of them, or nothing.

@@ -58,6 +58,7 @@ broker_bridge::broker_bridge(const actor_base& owner, const broker_codec& codec,
 
 broker_bridge::~broker_bridge() {
   if (lag_) lag_->is_absent = true;
+  queue_.progress->on_broker_stall(0);
 }
 
 void broker_bridge::start() {
