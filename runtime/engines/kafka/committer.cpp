@@ -50,9 +50,15 @@ bool committer::may_be_joining() {
   const auto since = std::exchange(held_since_, std::nullopt).value_or(clock::now());
   partition_list any{config_.topic};
   any.add(uncommitted_.begin()->first);
-  if (clock::now() - since >= max_hold ||
-      rd_kafka_committed(consumer_, any.get(), probe_timeout_ms) != RD_KAFKA_RESP_ERR__TIMED_OUT)
-    return false;
+  const auto is_answered = [&] {
+    return rd_kafka_committed(consumer_, any.get(), probe_timeout_ms) !=
+           RD_KAFKA_RESP_ERR__TIMED_OUT;
+  };
+  // The first probe wakes librdkafka, which may send a heartbeat. Its reply, which may start the
+  // join, has arrived by the end of the second.
+  int probes = 3;
+  while (probes > 0 && is_answered()) --probes;
+  if (probes == 0 || clock::now() - since >= max_hold) return false;
   held_since_ = since;
   next_attempt_ = clock::now() + commit_backoff;
   return true;

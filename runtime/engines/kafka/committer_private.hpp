@@ -20,7 +20,7 @@ class committer {
 
   void set(std::int32_t partition, std::int64_t offset) { uncommitted_[partition] = offset; }
   void drop(std::int32_t partition) { uncommitted_.erase(partition); }
-  /// Reads a reply and sends what is due, without waiting for its reply.
+  /// Reads a reply and sends what is due, without waiting for the outcome.
   void advance();
   /// Waits until all offsets are committed, or until the group refuses this member's commits.
   void flush(clock::time_point deadline);
