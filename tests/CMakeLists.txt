@@ -90,7 +90,8 @@ coppice_tests(supervision actor LINKS coppice_supervision coppice_actors_testing
 coppice_tests(config tree LINKS coppice_runtime)
 coppice_tests(wire tree LINKS coppice_runtime_core coppice_actors_testing)
 coppice_tests(cluster tree LINKS coppice_runtime_core coppice_actors_testing)
-coppice_tests(http tree LINKS coppice_runtime_core OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core)
+coppice_tests(http tree LINKS coppice_runtime_core OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core
+              coppice_actors_testing)
 coppice_tests(store tree LINKS coppice_runtime_core coppice_actors_testing SQLite::SQLite3
               Boost::headers)
 foreach(layer durable queue single)

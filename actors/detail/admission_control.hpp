@@ -44,7 +44,7 @@ class admission_control {
   }
   bool admit(priority_level priority, tick until, std::size_t ahead);
   bool may_start(priority_level priority, tick until, std::size_t behind);
-  /// A request is refused because it has waited for `max_wait`.
+  /// A request is refused because it has waited too long, as for `max_wait`.
   void on_max_wait(priority_level priority);
   /// Counts a request that the caller sheds for a reason of its own.
   bool report_refusal(priority_level priority);

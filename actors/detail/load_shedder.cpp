@@ -73,11 +73,13 @@ void load_shedder::account(double now) noexcept {
   episode& e = *episode_;
   const double elapsed = now - e.busy_since.value_or(now);
   e.busy_time += elapsed;
+  e.second_interval = std::clamp(elapsed, e.second_interval, e.longest_interval);
   e.longest_interval = std::max(e.longest_interval, elapsed);
   e.starts += e.running;
   if (e.busy_time >= sample_window && e.starts >= min_window_samples) {
     e.busy_time /= 2;
     e.longest_interval /= 2;
+    e.second_interval /= 2;
     e.starts /= 2;
   }
 }
@@ -178,8 +180,10 @@ bool load_shedder::fits(double now, const request& r) noexcept {
   if (r.priority == priority_level::optional) {
     admitted = is_simulated = is_next || wait <= short_wait * optional_share;
   } else if (r.priority != never_shed && e.sheds == level::sheds_all) {
-    const bool at_risk = simulated + step > at_risk_share * may_wait;
-    const double limit = r.priority == priority_level::critical ? may_wait : short_wait;
+    const bool is_lasting = e.missed || now - e.began >= observed_share * may_wait;
+    const bool at_risk = is_lasting && simulated + step > at_risk_share * may_wait;
+    const double limit =
+        r.priority == priority_level::critical ? at_risk_share * may_wait : short_wait;
     admitted = is_next || !at_risk || wait <= limit;
     is_simulated = simulated <= may_wait;
     // Only the real queue raises the limit. Otherwise the retries of a stored message, whose

@@ -72,7 +72,7 @@ class load_shedder {
     bool has_optional = false, missed = false;
     bool was_at_risk = false, started_since_risk = false, is_overloaded = false;
     double busy_time = 0, starts = 0;  ///< both decay
-    double longest_interval = 0;  ///< a part of `busy_time`
+    double longest_interval = 0, second_interval = 0;  ///< parts of `busy_time`
     bool is_down = true;  ///< also at first: a miss may come in the middle of an outage
     std::optional<double> busy_since{};
     bool running = false;  ///< a message has started and is not yet counted in `starts`
@@ -84,9 +84,9 @@ class load_shedder {
     bool refused_while_busy = false, has_run_empty = false;
     double scale = 1, scaled_at = 0;  ///< of the short queue
 
-    /// Leaves out the longest interval and the current one.
+    /// Leaves out the current interval, and counts the longest like the second longest.
     double interval_without_stalls() const noexcept {
-      return (busy_time - longest_interval) / (starts - 1);
+      return (busy_time - longest_interval + second_interval) / starts;
     }
   };
 

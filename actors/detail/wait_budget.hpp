@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/actors/detail/cell.hpp>
+#include <coppice/actors/detail/admission_control.hpp>
+#include <coppice/actors/detail/attempt.hpp>
 
 #include <atomic>
 #include <cstdint>
@@ -27,9 +28,12 @@ class wait_budget {
 
   explicit wait_budget(const cell& receiver) : limit_(receiver.mailbox_kib()) {}
 
-  /// A request that exceeds the limit by itself fits alone. Critical ones have a reserve.
-  bool fits(std::uint32_t kib, bool is_critical = false) const noexcept {
-    return kib == 0 || *used_ == 0 || *used_ + kib <= limit_ + (is_critical ? limit_ / 10 : 0);
+  /// The last request may exceed the limit, or small ones would keep a large one out.
+  bool fits(std::uint32_t kib) const noexcept { return kib == 0 || *used_ < limit_; }
+  /// Critical requests have a reserve. Deliveries are limited by their queue.
+  bool fits(const request& x) const noexcept {
+    return fits(weight_of(x)) || attempt_of(x) != nullptr || shedding_priority(x) == never_shed ||
+           (shedding_priority(x) == priority_level::critical && *used_ < limit_ + limit_ / 4);
   }
   share take(std::uint32_t kib) noexcept {
     if (kib == 0) return {};

@@ -117,7 +117,13 @@ int kill(const cluster_config& config, const std::string& config_path, const std
   if (const auto pids = pids_here(config, config_path)) {
     const auto running = pids->read();
     if (const auto found = running.find(whom->node); found != running.end()) {
-      if (const auto sent = send_signal(found->second, SIGKILL); !sent)
+      // The API writes the audit record. The signal also ends a node that does not answer.
+      if (auto call = reach(config, *node, "/api/kill")) {
+        call->deadline = std::chrono::milliseconds{500};
+        static_cast<void>(http::post(*call, R"({"node":")" + whom->node + "\"}"));
+      }
+      if (const auto sent = send_signal(found->second, SIGKILL);
+          !sent && !has_ended(found->second, std::chrono::seconds{1}))
         return failed(to, whom->node, sentence(sent.error()));
       if (!has_ended(found->second, std::chrono::seconds{30}))
         return failed(to, whom->node, "its process is still running 30 s after SIGKILL");

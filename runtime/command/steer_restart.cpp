@@ -97,6 +97,10 @@ result<void> restart_command::prepare(const std::vector<std::string>& names, boo
     const auto node = node_named(config_, task.node);
     if (added ? up_.manages(*node) : survey.kept.contains(task.node)) {
       if (auto checked = up_.check_start(*node); !checked) return checked;
+      // Read again, because --certificate has replaced the nodes' files in `config_`.
+      if (const auto file = read_config(path_); file && node_named(*file, task.node))
+        if (std::string why = credentials_problem(*file, task.node); !why.empty())
+          return error{errc::failed, std::move(why)};
     } else if (added) {
       task.action = node_action::leave_down;
       unmanaged_.push_back(task.node);

@@ -243,7 +243,7 @@ void router::on(request asked, reply_slot<response> slot) {
   if (route.forward) return impl_->forward(asked, found, call);
   for (auto& [name, value] : found.parameters) asked.query[std::string{name}] = std::move(value);
   ask(detail_ref::make<ref<request>>(detail_ref::get(route.target)), std::move(asked),
-      route.deadline)
+      call.timeout(route.deadline, cell_->now()))
       .then([call = std::move(call)](result<response> reply) mutable {
         if (reply) call.slot.answer(std::move(*reply));
         else call.fail(reply.error());
@@ -257,6 +257,12 @@ namespace coppice::detail {
 void route_call::succeed(std::string json) {
   json += '\n';
   slot.answer(http::response{.status = status, .body = std::move(json)});
+}
+
+std::chrono::milliseconds route_call::timeout(std::chrono::milliseconds of_route, tick now) {
+  const request* const caller = detail_slot::peek(slot);
+  if (!caller) return of_route;
+  return std::chrono::milliseconds{std::clamp<tick>(caller->until - now, 1, of_route.count())};
 }
 
 void route_call::fail(const error& why) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/target_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
+#include <coppice/runtime/wire/tls_context_private.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
@@ -96,6 +97,18 @@ result<std::optional<http::server_options>> http_part(const cluster_config& conf
   o.limits.request_deadline = config.http.request_deadline;
   o.limits.idle = config.http.idle;
   return std::optional{std::move(o)};
+}
+
+std::string credentials_problem(const cluster_config& config, const std::string& node) {
+  const std::string prefix = "node " + node + " cannot use its ";
+  if (const secret& file = named(config, node).http_token; file.from == secret::source::file)
+    if (const auto token = resolve(file); !token)
+      return prefix + "token: " + to_string(token.error().why());
+  if (config.tls.insecure) return {};
+  std::vector<std::string> remarks;
+  const auto files = wire::tls_context::load(socket_part(config, node), remarks);
+  if (!files) return prefix + "TLS files: " + to_string(files.error().why());
+  return (*files)->is_own_revoked() ? prefix + "certificate, which has been revoked" : "";
 }
 
 std::string dashboard_url(const node_config& node) {

@@ -25,4 +25,7 @@ std::string dashboard_url(const node_config& node);
 /// the same in every machine's copy of the file.
 std::string launch_digest(const cluster_config& config, const node_config& node);
 
+/// Why the node cannot use its TLS files or its token file as they are now; empty: it can.
+std::string credentials_problem(const cluster_config& config, const std::string& node);
+
 }  // namespace coppice

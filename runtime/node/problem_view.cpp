@@ -5,28 +5,11 @@
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
-#include <coppice/runtime/wire/tls_context_private.hpp>
 
 #include <set>
 #include <utility>
 
 namespace coppice {
-
-namespace {
-
-/// Empty if the node can use its files as they are now.
-std::string tls_problem(const wire::socket_options& own) {
-  if (own.tls.insecure) return {};
-  std::vector<std::string> remarks;
-  const auto files = wire::tls_context::load(own, remarks);
-  if (!files)
-    return "node " + own.node +
-           " ignores its changed TLS files and revocations: " + to_string(files.error().why());
-  return (*files)->is_own_revoked() ? "the certificate of node " + own.node + " has been revoked"
-                                    : "";
-}
-
-}  // namespace
 
 api_view::problem_list api_view::outages() const {
   problem_list all;
@@ -42,9 +25,8 @@ void api_view::add_problems(http::node_status& to) const {
   problem_list incidents;
   add_crashes(incidents);
   add_build(incidents);
-  if (std::string why = tls_problem(socket_part(*of_.options.config, of_.options.node));
-      !why.empty())
-    incidents.push_back({"tls", {}, std::move(why)});
+  if (std::string why = credentials_problem(*of_.options.config, of_.options.node); !why.empty())
+    incidents.push_back({"credentials", {}, std::move(why)});
   to.problems = outages();
   for (http::problem_row& one : incidents) {
     to.incidents.push_back(one.text);

@@ -186,7 +186,7 @@ void keyed_group::router::wait(routed_request&& x) {
                               group_.path()));
   }
   // One that may have been executed needs its retry, and its memory was in use already.
-  if (!x.call->is_uncertain() && !budget_.fits(weight_of(*x.what)))
+  if (!x.call->is_uncertain() && !budget_.fits(*x.what))
     return give_up(std::move(x), errc::overloaded, make_cause(wait_budget::refusal, group_.path()));
   ++x.call->waiting();
   const std::uint64_t order = x.call->order();

@@ -37,7 +37,7 @@ void guard::dispatcher::enter(guarded_ask& x) {
   if (wait_queue_.size() >= max_guard_queue + (is_critical ? critical_guard_reserve : 0))
     return give_up(x, errc::overloaded,
                    std::to_string(max_guard_queue) + " requests are already waiting at the guard");
-  if (!budget_.fits(weight_of(*x.what), is_critical))
+  if (!x.uncertain && !budget_.fits(*x.what))
     return give_up(x, errc::overloaded, wait_budget::refusal);
   x.weight = budget_.take(weight_of(*x.what));
   if (x.priority() == priority_level::optional) admission_.on_backlog();
@@ -71,7 +71,11 @@ void guard::dispatcher::serve() {
       break;
     }
     dequeue(x);
-    if (admission_.may_start(x.priority(), start_by(x), wait_queue_.size())) admit(x, now);
+    const bool is_late = !wait_queue_.empty() && x.priority() != never_shed &&
+                         rules_.would_waste_permit(now - x.entered, x.what->until - now);
+    if (is_late) admission_.on_max_wait(x.priority());
+    if (!is_late && admission_.may_start(x.priority(), start_by(x), wait_queue_.size()))
+      admit(x, now);
     else shed(x, admission_.shed_cause());
   }
   waiting_.value = static_cast<double>(wait_queue_.size());

@@ -5,6 +5,7 @@
 #include <coppice/actors/result.hpp>
 #include <coppice/supervision/spec.hpp>
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <deque>
@@ -68,6 +69,11 @@ class guard_rules {
   void note_latency(tick took) noexcept;
   /// The recent mean; zero: none is known.
   tick latency() const noexcept { return static_cast<tick>(latency_); }
+  /// Whether a request has waited so long that it would probably waste a permit of the rate limit.
+  /// Those come in bursts, which slow the target down and which a mean rate does not predict.
+  bool would_waste_permit(tick waited, tick time_left) const noexcept {
+    return spec_.per_second > 0 && time_left < std::min(waited / 4, 2 * latency());
+  }
   /// Whether an attempt has timed out only because its request had first waited in the guard.
   bool was_cut_short(tick waited, tick ran) const noexcept;
 

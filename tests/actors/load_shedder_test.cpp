@@ -84,7 +84,7 @@ TEST_CASE("an overloaded queue is long for a first burst, and short once that ha
   CHECK(rules.interval(now) == step);
   CHECK(fill(rules, now, priority::normal, 10'000) == 178);
   CHECK(fill(rules, now, priority::normal, 10'000) == 16);
-  CHECK(fill(rules, now, priority::critical, 10'000) == 199);
+  CHECK(fill(rules, now, priority::critical, 10'000) == 179);
   CHECK(fill(rules, now, coppice::detail::never_shed, 10'000) == 10'000);
 }
 

@@ -135,6 +135,9 @@ def payloads() -> None:
         cluster.expect(403, "/api/stop", "{}", Origin="http://other.example")
         eventually(lambda: shows(cluster.log(), "audit: POST /api/stop .*not allowed.*another site"))
         require(len(re.findall("audit: letters/get .*carol: done", cluster.log())) == 2, "a read is not audited")
+        cluster.coppice("kill", "node-0")
+        eventually(lambda: shows(cluster.log(), "audit: kill node-0"))
+        eventually(cluster.check_healthy)
 
 
 def peers_without_rights() -> None:
@@ -170,10 +173,12 @@ def certificates() -> None:
         print(f"{next(numbers)} requests, none failed")
         eventually(cluster.check_healthy)
 
-        shows(cluster.coppice("cert", "revoke", "new", "tls/dave.crt", code=1), "nothing was revoked")
-        cluster.shell("cp new/ca.key tls/ && mv tls/ca.crl whole && head -c 99 whole > tls/ca.crl")
+        shows(cluster.coppice("cert", "revoke", "tls", "tls/dave.crt", code=1), "nothing was revoked")
+        cluster.shell("mv tls/ca.crl whole && head -c 99 whole > tls/ca.crl")
         cluster.reader = cluster.issue("erin")
-        eventually(lambda: cluster.shows_problem("tls", "ca.crl is damaged"))
+        eventually(lambda: cluster.shows_problem("credentials", "ca.crl is damaged"))
+        shows(cluster.coppice("restart", "node-2", code=1), "ca.crl is damaged")
+        cluster.check_healthy()
         cluster.shell("mv whole tls/ca.crl && coppice cert revoke tls node-0")
         eventually(lambda: shows(cluster.coppice("status", code=1), "node-0 unreachable", "has been revoked"))
         cluster.coppice("cert", "issue", "tls", "node-0", "--replace")

@@ -2,7 +2,9 @@
 // Overload behind a real HTTP listener.
 #include <coppice/actors/metrics.hpp>
 #include <coppice/actors/outside.hpp>
+#include <coppice/actors/testing/executor.hpp>
 #include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/http/slot_queue_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
@@ -227,4 +229,18 @@ TEST_CASE("a browser's event stream that is shed is told to reconnect") {
   REQUIRE(browser.send("GET /feed HTTP/1.1\r\nHost: test\r\nAccept: text/event-stream\r\n\r\n"));
   CHECK(status_of(browser) == "200");
   CHECK(browser.received("\nretry: 3000\n\n"));
+}
+
+TEST_CASE("a route's request expires with the listener's deadline") {
+  site_state state;
+  state.is_blocked = true;
+  testing::executor run;
+  http::routes api;
+  api.get<visit_page>("/{page}", run.system().spawn<slow_page>({.id = "page"}, &state));
+  const auto router = run.system().spawn<http::router>({.id = "router"}, api);
+  for (int i = 0; i < 2; ++i) CHECK_FALSE(run.ask(router, http::request{"GET", "/a"}, 100ms));
+  run.advance(10ms);
+  state.is_blocked = false;
+  run.advance(1s);
+  CHECK(state.started == 1);
 }

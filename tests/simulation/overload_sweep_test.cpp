@@ -67,7 +67,7 @@ double worst_window(const overload_cluster& c, span from, span to) {
   return static_cast<double>(fewest);
 }
 
-void play(std::uint64_t seed, const setup& with, double load, bool is_ramp) {
+void play(std::uint64_t seed, const setup& with, double load, bool is_ramp, request_kind kind) {
   // A backlog of one deadline forms in 1 / (load - 1) deadlines. A ramp begins at the capacity.
   const double ramp = is_ramp ? 6 : 0, seconds = ramp + (is_ramp ? 1 : 5) + 1.2 / (load - 1);
   const auto as_span = [](double s) { return std::chrono::duration_cast<span>(s * 1.0s); };
@@ -77,9 +77,7 @@ void play(std::uint64_t seed, const setup& with, double load, bool is_ramp) {
   while (at < seconds) {
     const double gap = 1 / (with.capacity * (at < ramp ? std::pow(load, at / ramp) : load));
     c.run.after(as_span(at) + span{c.run.any(as_span(gap).count())},
-                [&c, node = c.run.any(with.callers)] {
-                  c.ask(node, "hot", request_kind::normal, deadline);
-                });
+                [&c, kind, node = c.run.any(with.callers)] { c.ask(node, "hot", kind, deadline); });
     at += gap;
   }
   if (with.service.receiver == receiver_kind::keyed ||
@@ -96,13 +94,14 @@ void play(std::uint64_t seed, const setup& with, double load, bool is_ramp) {
 
 TEST_CASE("an overloaded receiver answers at its capacity in every window of two deadlines") {
   const std::vector<setup> all = setups();
-  const seeds played{4, 2 * loads.size() * all.size()};
+  const seeds played{4, 4 * loads.size() * all.size()};
   for (std::uint64_t seed = played.first; seed < played.end; ++seed) {
     const setup& with = all[seed * 13 % all.size()];
     const double load = loads[seed / all.size() % loads.size()];
     const bool is_ramp = seed / all.size() / loads.size() % 2 == 1;
     INFO("seed " << seed << ", " << with.name << ", load " << load << ", ramp " << is_ramp);
-    play(seed, with, load, is_ramp);
+    const bool is_critical = seed / all.size() / loads.size() / 2 % 2 == 1;
+    play(seed, with, load, is_ramp, is_critical ? request_kind::critical : request_kind::normal);
   }
 }
 

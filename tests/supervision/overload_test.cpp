@@ -379,7 +379,7 @@ TEST_CASE("the wait queues of pools and guards are bounded in bytes") {
       s.run.send(s.receiver, job{s.book.records.size() - 1, std::string(100'000, 'x')});
       s.run.advance(2s);
       CHECK(one_way.finished);
-      CHECK(s.count(&record::succeeded, begin) == (which == 3 ? 14 : 11));
+      CHECK(s.count(&record::succeeded, begin) == (which == 3 ? 15 : 12));
       CHECK(s.count(&record::succeeded, begin) + s.count(&record::was_shed, begin) == 30);
     }
   }
@@ -393,8 +393,11 @@ TEST_CASE("a slowdown that ends long before the deadline sheds nothing") {
     s.book.service_time = 800ms;
     s.offer(0.8 * kind.capacity, 6s);
     s.book.service_time = 25ms;
+    s.deadline = 2s;
+    s.offer(0.8 * kind.capacity, 1s);
+    s.deadline = 30s;
     s.offer(0.8 * kind.capacity, 20s);
-    CHECK(s.count(&record::was_shed) == 0);
+    CHECK(s.count([](const record& r) { return r.was_shed() && r.deadline == 30s; }) == 0);
   }
 }
 

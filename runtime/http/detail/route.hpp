@@ -24,6 +24,9 @@ struct route_call {
 
   void succeed(std::string json);
   void fail(const error& why);
+  /// The route's deadline, or the rest of the listener's if that is less. A receiver that had more
+  /// time than the client would keep executing requests that have got a 504.
+  std::chrono::milliseconds timeout(std::chrono::milliseconds of_route, tick now);
 };
 
 struct route {
@@ -103,7 +106,7 @@ void forward_as_event(const route& self, cell& asker, const json_value& input, r
   if constexpr (names_idempotency_key<E>) clear_missing_key(self, input, event);
   check_key_sizes(self, input);
   detail_asked::make<E>(asker, detail_ref::get(self.target), std::move(event),
-                        self.deadline.count())
+                        call.timeout(self.deadline, asker.now()).count())
       .then([call = std::move(call)](result<typename E::reply> reply) mutable {
         if (!reply) return call.fail(reply.error());
         if constexpr (std::is_same_v<typename E::reply, http::response>) {
