@@ -71,8 +71,11 @@ void guard::dispatcher::serve() {
       break;
     }
     dequeue(x);
-    const bool is_late = !wait_queue_.empty() && x.priority() != never_shed &&
-                         rules_.would_waste_permit(now - x.entered, x.what->until - now);
+    const auto wastes_permit = [&](const guarded_ask& one) {
+      return rules_.would_waste_permit(now - one.entered, one.what->until - now);
+    };
+    const bool is_late = !wait_queue_.empty() && x.priority() != never_shed && wastes_permit(x) &&
+                         !wastes_permit(*wait_queue_.rbegin()->second);
     if (is_late) admission_.on_max_wait(x.priority());
     if (!is_late && admission_.may_start(x.priority(), start_by(x), wait_queue_.size()))
       admit(x, now);

@@ -165,6 +165,29 @@ def a_waterfall_spans_two_nodes(page: Browser, shop: Shop) -> None:
     page.see(".waterfall li", "Mailbox wait", "Handler", "Commit")
     nodes = set(page.texts(".span-node"))
     require("alpha" in nodes and len(nodes) == 2, f"the trace covers {nodes}")
+    lines = page.run("""return [...document.querySelectorAll('td[data-label=Started], dd > .number')].map(time => {
+                          const text = new Range();
+                          text.selectNodeContents(time);
+                          return text.getClientRects().length;
+                        })""")
+    require(set(lines) == {1}, f"the start times have {lines} lines")
+
+
+def groups_are_filtered_and_those_with_problems_come_first(page: Browser, shop: Shop) -> None:
+    paths = page.run("""return (async () => {
+      const {groups} = await import(new URL('groups.js', document.querySelector('script[type=module]').src));
+      const headers = {Authorization: `Bearer ${arguments[0]}`};
+      const cluster = await (await fetch('/api/dashboard/cluster', {headers})).json();
+      const [{summary}] = cluster.nodes = cluster.nodes.slice(0, 1);
+      summary.groups = ['/a.inbox', '/b', '/c'].map(path => ({...summary.groups[0], path}));
+      summary.overloaded = ['/c'];
+      return [...new Set(JSON.stringify(groups({cluster, params: {}})).match(/(?<=")\\/[abc][.a-z]*/g))];
+    })()""", shop.token)
+    require(paths == ["/c", "/b", "/a.inbox"], f"the order is {paths}")
+    show(page, "Groups")
+    page.click("input[name=q]")
+    page.press("prices" + ENTER)
+    eventually(lambda: require(len(page.texts(".group")) == 1, "the groups are not filtered"))
 
 
 def a_hidden_tab_requests_nothing(page: Browser, _: Shop) -> None:
@@ -230,6 +253,7 @@ STEPS = [
     a_mode_is_set_and_a_queue_is_paused,
     the_lag_is_the_largest_that_a_node_reports,
     a_waterfall_spans_two_nodes,
+    groups_are_filtered_and_those_with_problems_come_first,
     a_hidden_tab_requests_nothing,
     a_killed_node_appears,
     the_page_reconnects_to_its_lost_node,

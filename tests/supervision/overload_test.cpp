@@ -416,3 +416,12 @@ TEST_CASE("after a stall, requests with short deadlines do not get a backlog she
   s.run.advance(10s);
   CHECK(s.count([](const record& r) { return r.deadline == 10s && r.succeeded(); }) == 410);
 }
+
+TEST_CASE("a rate limit sheds no late request if no other could use its permit") {
+  service s{kinds[5].with()};
+  s.deadline = 5'250ms;
+  s.book.service_time = 100ms;
+  s.burst(52);
+  s.run.advance(6s);
+  CHECK(s.count(&record::succeeded) == 52);
+}
