@@ -14,6 +14,7 @@ bool continues(char c) { return (static_cast<unsigned char>(c) & 0xc0) == 0x80; 
 
 std::string escaped(std::string_view text, escape_style style) {
   const hex_case letters = style == escape_style::toml ? hex_case::upper : hex_case::lower;
+  const bool terminal = style == escape_style::terminal;
   std::string out;
   out.reserve(text.size());
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -21,14 +22,12 @@ std::string escaped(std::string_view text, escape_style style) {
     // Some terminals also interpret U+0080 to U+009F as control characters.
     if (byte == 0xc2 && i + 1 < text.size() && static_cast<unsigned char>(text[i + 1]) < 0xa0)
       append_hex(out += "\\u", static_cast<unsigned char>(text[++i]), 4, letters);
-    else if (style == escape_style::terminal &&
-             std::string_view{"\n\t\"\\"}.find(text[i]) != std::string_view::npos)
-      out += text[i];
-    else if (byte == '\n') out += "\\n";
-    else if (byte == '\t') out += "\\t";
+    else if (byte == '\n') out += terminal ? "\n" : "\\n";
+    else if (byte == '\t') out += terminal ? "\t" : "\\t";
     else if (byte == '\r' && style != escape_style::toml) out += "\\r";
     else if (byte < 0x20 || byte == 0x7f) append_hex(out += "\\u", byte, 4, letters);
-    else if ((byte == '"' || byte == '\\') && style != escape_style::line) out += {'\\', text[i]};
+    else if ((byte == '"' || byte == '\\') && style != escape_style::line && !terminal)
+      out += {'\\', text[i]};
     else out += text[i];
   }
   return out;

@@ -242,8 +242,8 @@ void router::on(request asked, reply_slot<response> slot) {
   detail::route_call call{this, std::move(slot), route.status};
   if (route.forward) return impl_->forward(asked, found, call);
   for (auto& [name, value] : found.parameters) asked.query[std::string{name}] = std::move(value);
-  ask(detail_ref::make<ref<request>>(detail_ref::get(route.target)), std::move(asked),
-      call.timeout(route.deadline, cell_->now()))
+  const auto timeout = call.timeout(route.deadline, cell_->now());
+  ask(detail_ref::make<ref<request>>(detail_ref::get(route.target)), std::move(asked), timeout)
       .then([call = std::move(call)](result<response> reply) mutable {
         if (reply) call.slot.answer(std::move(*reply));
         else call.fail(reply.error());

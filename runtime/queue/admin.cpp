@@ -24,7 +24,7 @@ struct collected {
   ~collected() {
     std::sort(all.letters.begin(), all.letters.end(),
               [](const auto& a, const auto& b) { return a.died < b.died; });
-    if (denial) slot.answer(std::move(*denial));
+    if (denial) slot.answer(*denial);
     else slot.answer(std::move(all));
   }
 

@@ -280,7 +280,7 @@ TEST_CASE_FIXTURE(two_nodes,
   int status = 0;
   ::waitpid(number, &status, 0);
   CHECK(WTERMSIG(status) == SIGKILL);
-  CHECK(!beta.killed_node);
+  CHECK(beta.killed_node);  // the node is asked as well, so that it writes the audit record
 }
 
 TEST_CASE_FIXTURE(two_nodes, "a node is asked to stop") {

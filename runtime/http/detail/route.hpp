@@ -105,8 +105,8 @@ void forward_as_event(const route& self, cell& asker, const json_value& input, r
                                        self.key});
   if constexpr (names_idempotency_key<E>) clear_missing_key(self, input, event);
   check_key_sizes(self, input);
-  detail_asked::make<E>(asker, detail_ref::get(self.target), std::move(event),
-                        call.timeout(self.deadline, asker.now()).count())
+  const auto timeout = call.timeout(self.deadline, asker.now());
+  detail_asked::make<E>(asker, detail_ref::get(self.target), std::move(event), timeout.count())
       .then([call = std::move(call)](result<typename E::reply> reply) mutable {
         if (!reply) return call.fail(reply.error());
         if constexpr (std::is_same_v<typename E::reply, http::response>) {
