@@ -38,6 +38,7 @@ class Lockers(Launched):
         self.nodes = range(nodes)
         self.numbers = itertools.count()
         self.accepted: list[str] = []
+        self.last_failure = ""
         self.edit("program = .*", 'program = "./lockers"')
         self.install("first")
 
@@ -63,22 +64,24 @@ class Lockers(Launched):
         return [self.members(node)["incarnation"] for node in self.nodes]
 
     def report(self, key: str = "", battery: float = 7) -> int:
-        """Like a load balancer, tries another node only if a connection is refused or closed."""
+        """Like a load balancer, tries another node only if this one is stopping or has stopped."""
         number = next(self.numbers)
         body = json.dumps({"request": "" if key else str(number), "battery": battery})
         key = key or f"k{number % 20}"
         for offset in range(6):
             node = (number + offset) % len(self.nodes)
-            status, _ = request(self.door + node, "POST", f"/lockers/{key}", body)
-            if status:
+            status, text = request(self.door + node, "POST", f"/lockers/{key}", body)
+            if status and not (status == 503 and "is stopping" in text):
                 break
         if status == 200:
             self.accepted.append(key)
+        else:
+            self.last_failure = f"node-{node}: {text}"
         return status
 
     def succeed(self, key: str = "", battery: float = 7) -> None:
         status = self.report(key, battery)
-        require(status == 200, f"a request has failed with {status}")
+        require(status == 200, f"a request has failed with {status}: {self.last_failure}")
 
     def state(self, key: str) -> Any:
         body = json.dumps({"group": "lockers", "key": key})
