@@ -21,9 +21,9 @@ std::streamsize escaping_stream::xsputn(const char* text, std::streamsize size) 
 }
 
 int escaping_stream::overflow(int character) {
-  constexpr int end = std::char_traits<char>::eof();
+  constexpr int eof = std::char_traits<char>::eof();
   const auto byte = static_cast<char>(character);
-  return character == end || xsputn(&byte, 1) == 1 ? 0 : end;
+  return character == eof || xsputn(&byte, 1) == 1 ? 0 : eof;
 }
 
 }  // namespace coppice::command
