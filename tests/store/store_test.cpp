@@ -191,9 +191,9 @@ TEST_CASE("a file that is in use, or is none of ours, is refused and left as it 
   }
   SUBCASE("a newer format") {
     opened(here.file());
-    const std::string newer = "sqlite3 '" + here.file() + "' 'PRAGMA user_version = 2'";
+    const std::string newer = "sqlite3 '" + here.file() + "' 'PRAGMA user_version = 3'";
     REQUIRE(std::system(newer.c_str()) == 0);
-    CHECK(refusal(here.file()).find("has format 2, and this build knows 1") != std::string::npos);
+    CHECK(refusal(here.file()).find("has format 3, and this build knows 2") != std::string::npos);
   }
   SUBCASE("another program's database") {
     const std::string make = "sqlite3 '" + here.file() + "' 'CREATE TABLE t (a)'";

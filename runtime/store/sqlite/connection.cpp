@@ -49,12 +49,20 @@ bool has_rowids(sqlite3* db) { return prepare_sql(db, "SELECT rowid FROM records
 int create_store_schema(sqlite3* db) {
   return run_sql(
       db, "PRAGMA application_id = " + std::to_string(store_application_id) +
-              "; PRAGMA user_version = " + std::to_string(sqlite_file::format) +
+              "; PRAGMA user_version = " + std::to_string(sqlite_file::format_without_log) +
               "; CREATE TABLE records (key BLOB NOT NULL PRIMARY KEY, version INTEGER NOT NULL,"
               " value BLOB NOT NULL);"
               " CREATE TABLE store (id BLOB NOT NULL, version INTEGER NOT NULL);"
               " INSERT INTO store VALUES (randomblob(16), 0)");
 }
+
+int create_store_log(sqlite3* db) {
+  return run_sql(db,
+                 "CREATE TABLE log (number INTEGER PRIMARY KEY, changes BLOB NOT NULL);"
+                 " PRAGMA user_version = 2");
+}
+
+int store_format(sqlite3* db) { return static_cast<int>(select_number(db, "PRAGMA user_version")); }
 
 int create_tombstone_index(sqlite3* db) {
   return run_sql(

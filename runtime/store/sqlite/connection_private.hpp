@@ -87,8 +87,13 @@ int enable_shrinking(sqlite3* db);
 bool can_shrink(sqlite3* db);
 /// False for the first layout, in which `records` is a `WITHOUT ROWID` table.
 bool has_rowids(sqlite3* db);
-/// Creates the tables of an empty store with a new identity. Returns SQLite's result code.
+/// Creates the tables of an empty store of format 1 with a new identity. Returns SQLite's result
+/// code.
 int create_store_schema(sqlite3* db);
+/// Raises it to format 2.
+int create_store_log(sqlite3* db);
+/// 0 after an error.
+int store_format(sqlite3* db);
 /// Creates the index that `sqlite_file::sweep` uses, unless it exists.
 int create_tombstone_index(sqlite3* db);
 /// `not_found` if the database is empty, `invalid` if it is not a store that this build can use.

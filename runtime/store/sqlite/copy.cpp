@@ -2,6 +2,7 @@
 #include <coppice/runtime/store/sqlite/copy_private.hpp>
 
 #include <coppice/runtime/base/staged_file_private.hpp>
+#include <coppice/runtime/store/sqlite/record_log_private.hpp>
 #include <coppice/runtime/store/sqlite/watch_private.hpp>
 
 #include <cerrno>
@@ -91,8 +92,8 @@ result<void> sqlite_copy::flush_pages() {
   return {};
 }
 
-/// Takes the copy out of WAL mode and gives it its own identity, so that running nodes do not
-/// mistake it for the store if it is moved there.
+/// Takes the copy out of WAL mode, folds its log, and gives it its own identity, so that running
+/// nodes do not mistake it for the store if it is moved there.
 result<void> sqlite_copy::make_standalone() {
   db_.reset();
   constexpr off_t format_versions_at = 18;  // sqlite.org/fileformat.html, 1.3.3
@@ -101,6 +102,8 @@ result<void> sqlite_copy::make_standalone() {
     return file_error(source_.path(), "write the backup");
   const auto db = open_descriptor(target_, true);
   if (!db) return db.error();
+  if (auto folded = change_store_format(db->get(), sqlite_file::format_without_log); !folded)
+    return page_copy_error(source_, folded.error().why()->what);
   if (run_sql(db->get(), "UPDATE store SET id = randomblob(16), version = max(version, " +
                              std::to_string(microseconds_now()) + ")") != SQLITE_OK)
     return page_copy_error(source_, sqlite3_errmsg(db->get()));

@@ -2,7 +2,9 @@
 #include <coppice/runtime/store/sqlite/replacement_private.hpp>
 
 #include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
+#include <coppice/runtime/store/sqlite/record_log_private.hpp>
 #include <coppice/runtime/store/sqlite/socket_private.hpp>
+#include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 #include <coppice/runtime/store/sqlite/watch_private.hpp>
 
 #include <array>
@@ -124,14 +126,18 @@ std::uint64_t sqlite_replacement::old_number() const {
 std::vector<piece> sqlite_replacement::old_records(const std::string& from,
                                                    const std::string& to) const {
   if (!old_) return {};
-  const auto select =
-      prepare_sql(old_.get(), "SELECT key, value FROM records WHERE key >= ? AND key < ?");
-  if (!select) return {};
+  const auto records = record_log::open(old_.get());
   std::vector<piece> found;
-  sqlite_query rows{select.get()};
-  rows.with(from).with(to);
-  while (rows.step() == SQLITE_ROW) found.push_back({rows.bytes(0), rows.bytes(1)});
+  for (look next{{}, UINT32_MAX, from, to}; records; next.from = found.back().key + '\0') {
+    record page;
+    if ((*records)->read(next, page) != SQLITE_DONE || page.rows.empty()) break;
+    found.insert(found.end(), page.rows.begin(), page.rows.end());
+  }
   return found;
+}
+
+bool sqlite_replacement::needs_log() const {
+  return !existed_ || (old_ && store_format(old_.get()) >= sqlite_file::format);
 }
 
 result<void> sqlite_replacement::keep_old_files(const std::string& kept) {

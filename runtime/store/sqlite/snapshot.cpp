@@ -18,11 +18,12 @@ class sqlite_writer : public snapshot_writer {
  public:
   sqlite_writer(staged_file& target, sqlite_connection db) : target_(target), db_(std::move(db)) {}
 
-  result<void> begin() {
+  result<void> begin(bool with_log) {
     // The cache of 32 MiB helps when keys arrive out of order.
     if (enable_shrinking(db_.get()) == SQLITE_OK &&
         run_sql(db_.get(), "PRAGMA cache_size = -32768; BEGIN") == SQLITE_OK &&
         create_store_schema(db_.get()) == SQLITE_OK &&
+        (!with_log || create_store_log(db_.get()) == SQLITE_OK) &&
         create_tombstone_index(db_.get()) == SQLITE_OK)
       table_ = record_table::open(db_.get());
     if (!table_) return write_error();
@@ -127,6 +128,10 @@ result<void> sqlite_reader::connect(bool with_wal) {
   id_ = select_bytes(db_.get(), "SELECT id FROM store");
   if (id_.empty()) return damaged("the store's identity is missing");
   last_number_ = select_number(db_.get(), "SELECT version FROM store");
+  auto records = record_log::open(db_.get());
+  if (!records) return damaged(records.error().why()->what);
+  records_ = std::move(*records);
+  logged_ = records_->overlay().all().begin();
   select_ = prepare_sql(db_.get(), "SELECT key, value FROM records ORDER BY key");
   if (!select_) return damaged(sqlite3_errmsg(db_.get()));
   rows_.emplace(select_.get());
@@ -144,31 +149,36 @@ result<void> sqlite_reader::verify() {
                                  : verdict.substr(verdict.rfind('\n') + 1));
 }
 
-result<std::uint64_t> sqlite_reader::estimate_size() {
-  return select_number(db_.get(), "SELECT count(*) FROM records");
-}
+result<std::uint64_t> sqlite_reader::estimate_size() { return records_->count(); }
 
 result<std::vector<piece>> sqlite_reader::next() {
   std::vector<piece> rows;
-  for (std::size_t bytes = 0; rows_ && bytes < max_row_bytes;) {
+  std::size_t bytes = 0;
+  while (rows_ && bytes < max_row_bytes) {
     const int code = rows_->step();
     if (code == SQLITE_DONE) {
       rows_.reset();
       break;
     }
     if (code != SQLITE_ROW) return damaged(sqlite3_errstr(code));
-    rows.push_back({rows_->bytes(0), rows_->bytes(1)});
+    std::string key = rows_->bytes(0);
+    if (records_->overlay().find(key)) continue;
+    rows.push_back({std::move(key), rows_->bytes(1)});
     if (rows.back().value.empty()) return damaged("a record has no value");
+    bytes += sizeof(piece) + rows.back().key.size() + rows.back().value.size();
+  }
+  for (; bytes < max_row_bytes && logged_ != records_->overlay().all().end(); ++logged_) {
+    rows.push_back({logged_->first, logged_->second.value});
     bytes += sizeof(piece) + rows.back().key.size() + rows.back().value.size();
   }
   return rows;
 }
 
-result<std::unique_ptr<snapshot_writer>> write_sqlite_snapshot(staged_file& target) {
+result<std::unique_ptr<snapshot_writer>> write_sqlite_snapshot(staged_file& target, bool with_log) {
   auto db = open_descriptor(target.descriptor(), true);
   if (!db) return db.error();
   auto made = std::make_unique<sqlite_writer>(target, std::move(*db));
-  if (auto begun = made->begin(); !begun) return begun.error();
+  if (auto begun = made->begin(with_log); !begun) return begun.error();
   return std::unique_ptr<snapshot_writer>{std::move(made)};
 }
 

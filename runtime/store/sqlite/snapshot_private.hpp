@@ -3,7 +3,7 @@
 
 #include <coppice/runtime/base/staged_file_private.hpp>
 #include <coppice/runtime/store/snapshot_private.hpp>
-#include <coppice/runtime/store/sqlite/connection_private.hpp>
+#include <coppice/runtime/store/sqlite/record_log_private.hpp>
 
 #include <memory>
 #include <optional>
@@ -41,6 +41,8 @@ class sqlite_reader : public snapshot_reader {
   const unique_fd file_;
   const std::string name_;
   sqlite_connection db_;
+  std::unique_ptr<record_log> records_;
+  record_overlay::entries::const_iterator logged_;  ///< these follow the rows of `records`
   sqlite_statement select_;
   std::optional<sqlite_query> rows_;  ///< empty after the last row
   std::string id_;
@@ -49,7 +51,8 @@ class sqlite_reader : public snapshot_reader {
 
 /// Writes a store into `target`, which must outlive the writer. `commit` verifies and syncs the
 /// file; the caller then publishes it.
-result<std::unique_ptr<snapshot_writer>> write_sqlite_snapshot(staged_file& target);
+result<std::unique_ptr<snapshot_writer>> write_sqlite_snapshot(staged_file& target,
+                                                               bool with_log = false);
 
 /// Reads a finished file back and returns its number of records.
 result<std::uint64_t> verify_store_file(int descriptor, const std::string& name);

@@ -5,7 +5,7 @@
 #include <coppice/runtime/store/sqlite/connection_private.hpp>
 #include <coppice/runtime/store/sqlite/keep_alive_private.hpp>
 #include <coppice/runtime/store/sqlite/migration_private.hpp>
-#include <coppice/runtime/store/sqlite/record_table_private.hpp>
+#include <coppice/runtime/store/sqlite/record_log_private.hpp>
 #include <coppice/runtime/store/sqlite/socket_private.hpp>
 #include <coppice/runtime/store/sqlite/watch_private.hpp>
 
@@ -48,26 +48,46 @@ bool is_out_of_space(sqlite3* db, int code) {
 result<std::unique_ptr<sqlite_file>> sqlite_file::open(const std::string& path,
                                                        std::chrono::milliseconds wait,
                                                        const std::string& id,
-                                                       const open_observer& observer) {
+                                                       const open_observer& observer,
+                                                       const log_limits& limits) {
   const std::jthread keep_alive = keep_alive_while_opening(path, observer.keep_alive);
-  std::unique_ptr<sqlite_file> file{new sqlite_file{path}};
+  std::unique_ptr<sqlite_file> file{new sqlite_file{path, limits}};
   if (auto ready = file->prepare(wait, id.empty(), observer); !ready) return ready.error();
   if (!id.empty() && file->id_ != id)
     return file->wrong(errc::invalid, "was replaced by a different store");
   return file;
 }
 
-sqlite_file::sqlite_file(std::string path) noexcept : path_(std::move(path)) {}
+result<int> sqlite_file::change_format(const std::string& path, int wanted,
+                                       const open_observer& observer) {
+  const auto opened = open(path, std::chrono::seconds{2}, {}, observer);
+  if (!opened) return opened.error();
+  sqlite_file& file = **opened;
+  const int before = store_format(file.db_);
+  if (wanted > before && !(has_rowids(file.db_) && can_shrink(file.db_)))
+    return file.wrong(errc::failed, "must be migrated to the current layout first");
+  file.records_.reset();
+  const auto changed = change_store_format(file.db_, wanted);
+  if (auto in_place = file.finish_write(); !in_place) return in_place.error();
+  if (changed) return before;
+  return file.wrong(errc::failed, "its format was not changed: " + changed.error().why()->what);
+}
+
+sqlite_file::sqlite_file(std::string path, const log_limits& limits) noexcept
+    : path_(std::move(path)), log_limits_(limits) {}
 
 sqlite_file::~sqlite_file() {
   backups_.reset();
   // Closing normally writes to the file and deletes the WAL, which may now be another store's.
-  if (watch_ && !verify_files())
+  if (watch_ && !verify_files()) {
     sqlite3_db_config(db_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
-  else if (count_ && last_ != first_)
+  } else if (records_ && last_ != first_) {
     sqlite_query{count_}.with(std::max(last_, uptime_number())).step();
+    end_maintenance(run("BEGIN") == SQLITE_OK &&
+                    records_->prepare_commit(record_log::folding::all) == SQLITE_DONE);
+  }
   records_.reset();
-  for (sqlite3_stmt* each : {get_, count_, rows_, free_pages_}) sqlite3_finalize(each);
+  for (sqlite3_stmt* each : {count_, free_pages_}) sqlite3_finalize(each);
   sqlite3_close(db_);
 }
 
@@ -164,12 +184,10 @@ result<void> sqlite_file::prepare_statements() {
   const auto prepared = [this](const char* sql, sqlite3_stmt*& into) {
     return sqlite3_prepare_v3(db_, sql, -1, SQLITE_PREPARE_PERSISTENT, &into, nullptr) == SQLITE_OK;
   };
-  records_ = record_table::open(db_);
-  if (!records_ || !prepared("SELECT version, value FROM records WHERE key = ?", get_) ||
-      !prepared("UPDATE store SET version = ?", count_) ||
-      !prepared("SELECT key, iif(?, x'', value) FROM records WHERE key >= ? AND key < ?"
-                " ORDER BY key LIMIT ?",
-                rows_) ||
+  auto records = record_log::open(db_, log_limits_);
+  if (!records) return wrong(records.error().code(), "is damaged: " + records.error().why()->what);
+  records_ = std::move(*records);
+  if (!prepared("UPDATE store SET version = ?", count_) ||
       (can_shrink(db_) && !prepared("PRAGMA freelist_count", free_pages_)))
     return wrong(errc::invalid, "is damaged: " + std::string{sqlite3_errmsg(db_)});
   return {};
@@ -180,7 +198,9 @@ result<void> sqlite_file::make_or_check(bool may_make) {
   if (known) return {};
   if (known.error().code() != errc::not_found || !may_make)
     return error{errc::invalid, known.error().why()->what};
-  if (create_store_schema(db_) != SQLITE_OK)
+  // Only format 1 is migrated to a layout that can shrink.
+  if (create_store_schema(db_) != SQLITE_OK ||
+      (can_shrink(db_) && create_store_log(db_) != SQLITE_OK))
     return wrong(errc::limit, "cannot be written: " + std::string{sqlite3_errmsg(db_)});
   return {};
 }
@@ -244,30 +264,22 @@ void sqlite_file::anchor_uptime() {
 std::uint64_t sqlite_file::write_one(const change& c, int& code) {
   const std::uint64_t version = write_record(c, code);
   if (version == 0 || c.confirms) return version;
-  for (const piece& p : c.pieces) {
-    const auto done = p.value.empty() ? records_->erase(p.key, record_table::any_version)
-                                      : records_->put(p.key, version, p.value);
-    if (done.code != SQLITE_DONE) return code = done.code, 0;
-  }
+  for (const piece& p : c.pieces)
+    if (const int got = records_->put(p.key, version, p.value); got != SQLITE_DONE)
+      return code = got, 0;
   return version;
 }
 
-/// Each statement has an effect only if the record's version is `seen`.
 std::uint64_t sqlite_file::write_record(const change& c, int& code) {
   // `sweep` reads a tombstone's version as the time of its commit, but the counter falls behind the
   // clock while the file is open.
   const std::uint64_t version =
       std::max(last_ + 1, is_tombstone(c.key, c.value) ? microseconds_now() : 0);
-  if (c.confirms || (c.value.empty() && c.seen == 0)) {
-    sqlite_query now{get_};
-    const int got = now.with(c.key).step();
-    if (got != SQLITE_ROW && got != SQLITE_DONE) return code = got, 0;
-    if ((got == SQLITE_ROW ? now.number(0) : 0) != c.seen) return 0;
-    return c.confirms ? 1 : last_ = version;
+  if (std::uint64_t found = 0; c.confirms) {
+    if (const int got = records_->read_version(c.key, found); got != SQLITE_DONE) code = got;
+    return found == c.seen ? 1 : 0;
   }
-  const auto done = c.value.empty() ? records_->erase(c.key, c.seen)
-                    : c.seen == 0   ? records_->insert(c.key, version, c.value)
-                                    : records_->update(c.key, version, c.value, c.seen);
+  const auto done = records_->replace(c.key, version, c.value, c.seen);
   if (done.code != SQLITE_DONE) return code = done.code, 0;
   return done.applied ? last_ = version : 0;
 }
@@ -295,7 +307,12 @@ result<std::vector<written>> sqlite_file::commit(std::span<const change> all, bo
   const std::uint64_t reserved = writes && last_ > reserved_ ? last_ + ahead : reserved_;
   if (code == SQLITE_OK && reserved != reserved_)
     if (const int got = sqlite_query{count_}.with(reserved).step(); got != SQLITE_DONE) code = got;
-  if (code == SQLITE_OK && (!writes || (code = run("COMMIT")) == SQLITE_OK)) {
+  // On a full disk, the batch alone may fit.
+  const auto folding = disk_full_ ? record_log::folding::none : record_log::folding::slice;
+  if (code == SQLITE_OK && writes && (code = records_->prepare_commit(folding)) == SQLITE_DONE)
+    code = run("COMMIT");
+  records_->end_transaction(code == SQLITE_OK);
+  if (code == SQLITE_OK) {
     reserved_ = reserved;
     return done;
   }
@@ -336,14 +353,16 @@ void sqlite_file::sweep(std::uint64_t below) {
   const std::lock_guard lock{mutex_};
   if (!verify_files()) return;
   constexpr std::uint64_t day = 86'400'000'000;
-  // With a key range instead of `substr`, SQLite would scan all actors and not the index `erased`.
-  static_assert(actor_record_prefix == "s/" && tombstone_format == 3);
-  const std::string sql =
-      "DELETE FROM records WHERE substr(key, 1, 2) = CAST('s/' AS BLOB)"
-      " AND substr(value, 1, 1) = x'03' AND version < " +
-      std::to_string(std::min(below, std::max(microseconds_now(), day) - day));
-  run(sql.c_str());  // the next sweep makes up for a failure
+  below = std::min(below, std::max(microseconds_now(), day) - day);
+  end_maintenance(run("BEGIN") == SQLITE_OK && records_->delete_tombstones(below) == SQLITE_DONE &&
+                  records_->prepare_commit(record_log::folding::none) == SQLITE_DONE);
   static_cast<void>(finish_write());
+}
+
+/// Ends a transaction whose failure only postpones its work.
+void sqlite_file::end_maintenance(bool is_prepared) {
+  records_->end_transaction(is_prepared && run("COMMIT") == SQLITE_OK);
+  if (!sqlite3_get_autocommit(db_)) run("ROLLBACK");
 }
 
 bool sqlite_file::shrink() {
@@ -401,31 +420,7 @@ void sqlite_file::serve_backups() {
 result<record> sqlite_file::read(const look& l) {
   const std::lock_guard lock{mutex_};
   if (auto in_place = verify_files_if_due(); !in_place) return in_place.error();
-  record r;
-  int got = SQLITE_DONE;
-  {
-    sqlite_query one{get_};
-    got = one.with(l.key).step();
-    if (got == SQLITE_ROW) {
-      r = {one.number(0), one.bytes(1)};
-      got = SQLITE_DONE;
-    }
-  }
-  if (got == SQLITE_DONE && l.most > 0) {
-    sqlite_query each{rows_};
-    each.with(std::uint64_t{l.keys_only}).with(l.from).with(l.to).with(std::uint64_t{l.most});
-    std::size_t bytes = 0;
-    while ((got = each.step()) == SQLITE_ROW) {
-      piece p{each.bytes(0), each.bytes(1)};
-      bytes += p.key.size() + p.value.size();
-      if (bytes > max_row_bytes && !r.rows.empty()) {
-        got = SQLITE_DONE;
-        break;
-      }
-      r.rows.push_back(std::move(p));
-    }
-  }
-  if (got == SQLITE_DONE) return r;
+  if (record found; records_->read(l, found) == SQLITE_DONE) return found;
   return wrong(errc::failed, "could not be read: " + std::string{sqlite3_errmsg(db_)});
 }
 

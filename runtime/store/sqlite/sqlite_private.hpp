@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/store/database_private.hpp>
+#include <coppice/runtime/store/sqlite/log_limits_private.hpp>
 #include <coppice/runtime/store/sqlite/shrink_policy_private.hpp>
 
 #include <chrono>
@@ -18,7 +19,7 @@ struct sqlite3_stmt;
 namespace coppice::store {
 
 class backup_listener;
-class record_table;
+class record_log;
 class sqlite_watch;
 
 /// Follows the opening of a store file, which takes long if the file must be migrated.
@@ -34,23 +35,28 @@ struct open_observer {
 /// `unreachable`. The caller should then keep this object: it resumes if the file is moved back,
 /// and its open descriptors can still be backed up.
 ///
-/// The file's `application_id` marks it as a store, and `user_version` is its format. It has two
-/// tables: `records` with `key`, `version` and `value`, and `store` with one row, the store's
-/// random `id` and a `version` that no commit has exceeded. The format has two layouts, and every
-/// release can use both; see `record_table` and `migrate_store_layout`.
+/// The file's `application_id` marks it as a store, and `user_version` is its format. Format 1 has
+/// two tables: `records` with `key`, `version` and `value`, and `store` with one row, the store's
+/// random `id` and a `version` that no commit has exceeded. It has two layouts, and every release
+/// can use both; see `record_table` and `migrate_store_layout`. Format 2 adds a `record_log`.
 ///
 /// Each time the file is opened, versions restart from the microseconds since 1970. A restored
 /// backup therefore reuses no version of the file that it replaces.
 class sqlite_file : public database {
  public:
-  static constexpr int format = 1;
+  /// That of new stores, and that of backups and of releases up to 0.3.
+  static constexpr int format = 2, format_without_log = 1;
 
   /// Waits up to the given time for another process to release the file. Creates a missing file;
   /// but if `id` is given, the file must be the store with that identity, and is not migrated.
   static result<std::unique_ptr<sqlite_file>> open(const std::string& path,
                                                    std::chrono::milliseconds wait,
                                                    const std::string& id = {},
-                                                   const open_observer& observer = {});
+                                                   const open_observer& observer = {},
+                                                   const log_limits& limits = {});
+  /// Changes the format of a store that no process has open. Returns the previous one.
+  static result<int> change_format(const std::string& path, int wanted,
+                                   const open_observer& observer = {});
   ~sqlite_file() override;
 
   /// Writes all changes in one transaction, which is synced when this returns.
@@ -72,7 +78,7 @@ class sqlite_file : public database {
  private:
   friend class sqlite_copy;
 
-  explicit sqlite_file(std::string path) noexcept;
+  sqlite_file(std::string path, const log_limits& limits) noexcept;
   result<void> open_and_lock(std::chrono::milliseconds wait, bool may_make);
   result<void> prepare(std::chrono::milliseconds wait, bool may_make,
                        const open_observer& observer);
@@ -84,6 +90,7 @@ class sqlite_file : public database {
   std::uint64_t write_record(const change& c, int& code);
   error wrong(errc code, const std::string& what) const;
   result<std::vector<written>> commit(std::span<const change> all, bool writes);
+  void end_maintenance(bool is_prepared);
   result<void> verify_files();
   result<void> verify_files_if_due();
   result<void> finish_write();
@@ -110,8 +117,9 @@ class sqlite_file : public database {
   std::uint64_t reserved_ = 0;  ///< the counter in the file; no higher version has been issued
   std::uint64_t page_bytes_ = 0;
   shrink_policy shrinking_;
-  std::unique_ptr<record_table> records_;
-  sqlite3_stmt *get_ = nullptr, *count_ = nullptr, *rows_ = nullptr;
+  const log_limits log_limits_;
+  std::unique_ptr<record_log> records_;
+  sqlite3_stmt* count_ = nullptr;
   sqlite3_stmt* free_pages_ = nullptr;  ///< null if the file cannot shrink
 };
 
