@@ -97,10 +97,16 @@ struct release_target {
 inline constexpr release_target release_targets[] = {
     {"6398330", "increments_cluster", 2.5},
     {"6398330", "increments_http_cluster", 1.5},
-    {"6398330", "queued_http", 2.0},
     {"6398330", "queued_http_cluster", 2.0},
     {"6398330", "increment_latency", 1.0},
     {"6398330", "increment_latency_cluster", 1.0},
+    {"9174f75", "increments_cluster", 1.5},
+    {"9174f75", "increments_100k", 1.5},
+    {"9174f75", "idempotent_64", 1.5},
+    {"9174f75", "idempotent_hot", 4.0},
+    {"9174f75", "transfers_pair", 8.0},
+    {"9174f75", "increment_latency", 1.0},
+    {"9174f75", "increment_latency_cluster", 1.0},
     // The last commit without tracing, to bound the cost of tracing while it is off.
     {"3dff419", "ping_pong", 0.97},
     {"3dff419", "ask", 0.97},

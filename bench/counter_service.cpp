@@ -6,6 +6,7 @@
 // POST /enqueue/KEY       enqueues a message that increments a counter
 // POST /consumed/COUNT    responds when that many enqueued increments are committed
 // POST /loop/CALLERS      increments random counters in a closed loop; responds with the rate
+// POST /keys/COUNT        activates that many counters, which later loops choose from
 // POST /fill/COUNT        creates that many large states
 // POST /backlog/COUNT     enqueues that many large messages, and only then consumes them
 
@@ -155,6 +156,7 @@ class router : public coppice::actor<http::request, poll_backlog, poll_consumed>
     else if (verb == "/enqueue") forward(jobs_, job{"queued/" + argument}, op);
     else if (verb == "/consumed") await_consumed(std::stoull(argument), op);
     else if (verb == "/loop") start_loops(std::stoull(argument), op);
+    else if (verb == "/keys") activate_keys(std::stoull(argument), op);
     else if (verb == "/fill") fill_states(std::stoull(argument), op);
     else if (verb == "/backlog") start_backlog(std::stoull(argument), op);
     else op->check(coppice::result<count>{coppice::fail("unknown path " + request.path)});
@@ -195,7 +197,7 @@ class router : public coppice::actor<http::request, poll_backlog, poll_consumed>
     for (std::uint64_t i = 0; i < callers; ++i) loop(op);
   }
   void loop(const shared_operation& op) {
-    ask(counters_, increment{"small/" + std::to_string(random_() % workload::keys)}, deadline)
+    ask(counters_, increment{"small/" + std::to_string(random_() % keys_)}, deadline)
         .then([this, op](const coppice::result<count>& reply) {
           if (!op->check(reply)) return;
           ++loop_replies_;
@@ -203,6 +205,19 @@ class router : public coppice::actor<http::request, poll_backlog, poll_consumed>
           if (elapsed < workload::sample) return loop(op);
           op->value =
               static_cast<std::uint64_t>(static_cast<double>(loop_replies_) / elapsed.count());
+        });
+  }
+
+  void activate_keys(std::uint64_t keys, const shared_operation& op) {
+    keys_ = keys;
+    for (unsigned i = 0; i < workload::callers; ++i) activate_next(op);
+  }
+
+  void activate_next(const shared_operation& op) {
+    if (op->value == keys_) return;
+    ask(counters_, increment{"small/" + std::to_string(op->value++)}, deadline)
+        .then([this, op](const coppice::result<count>& reply) {
+          if (op->check(reply)) activate_next(op);
         });
   }
 
@@ -239,7 +254,7 @@ class router : public coppice::actor<http::request, poll_backlog, poll_consumed>
   coppice::ref<large_job> large_jobs_;
   backlog_progress* backlog_;
   shared_operation backlog_request_;
-  std::uint64_t backlog_unsent_ = 0, loop_replies_ = 0;
+  std::uint64_t backlog_unsent_ = 0, loop_replies_ = 0, keys_ = workload::keys;
   steady_clock::time_point loops_started_;
   std::minstd_rand random_{workload::seed};
 };

@@ -65,6 +65,16 @@ void increments(const setup& how) {
       [&] { return redis->increments_per_second(workload::callers); });
 }
 
+void increments_100k(const setup& how) {
+  const service_deployment service{how.build, 1};
+  service.post("/keys/" + std::to_string(workload::many_keys));
+  // The mean over several folds of the log, which a median would hide.
+  double sum = 0;
+  for (int i = 0; i < 2 * samples; ++i)
+    sum += service.post("/loop/" + std::to_string(workload::callers));
+  report(how.row, sum / (2 * samples), "increments/s");
+}
+
 template <int Nodes>
 void increments_http(const setup& how) {
   const service_deployment service{how.build, Nodes};
@@ -133,6 +143,7 @@ void drained_file(const setup& how) {
 constexpr row<const setup&> rows[] = {
     {"increments", increments<1>},
     {"increments_cluster", increments<cluster_nodes>},
+    {"increments_100k", increments_100k},
     {"increments_http", increments_http<1>},
     {"increments_http_cluster", increments_http<cluster_nodes>},
     {"beside_large", beside_large<1>},

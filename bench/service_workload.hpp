@@ -8,6 +8,7 @@
 namespace coppice::bench::workload {
 
 inline constexpr unsigned keys = 1'000;
+inline constexpr unsigned many_keys = 100'000;
 inline constexpr unsigned callers = 64;
 inline constexpr unsigned seed = 1;
 inline constexpr std::chrono::seconds sample{1};

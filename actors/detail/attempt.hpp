@@ -36,6 +36,8 @@ struct delivery_progress {
   /// The `route_hash` of the key by which the queue has ordered the message; of the empty text if
   /// it has none. 0: the sender did not say.
   std::uint64_t key = 0;
+  /// The message is part of a run, and may be handled only if this one has been applied. 0: none.
+  std::uint64_t follows = 0;
 };
 
 /// A message as a newer build encoded it, with fields that this build does not know.

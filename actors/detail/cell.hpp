@@ -339,6 +339,11 @@ class cell {
   }
   /// Answers, pauses and room that it waits for. A momentary figure.
   std::uint32_t waits() const noexcept { return waiting_count_.load(std::memory_order_relaxed); }
+  /// For the actor itself: the chain of its waiting envelopes, oldest first, to be read at once.
+  const node* peek_mailbox() noexcept {
+    if (!lane_.empty()) append(lane_.take());
+    return held_first_;
+  }
   std::uint64_t handled() const noexcept { return handled_.load(std::memory_order_relaxed); }
   std::uint32_t incarnation() const noexcept {
     return incarnation_.load(std::memory_order_relaxed);

@@ -149,7 +149,7 @@ failover() ->
     {Near, NearNode} = near(Port),
     Hosts = [host(N, Port, NearNode) || N <- [2, 3, 4]],
     peer:call(Near, ?MODULE, open_desk, [64], infinity),
-    Times = lists:sort(kills(20, Near, NearNode, Port, Hosts)),
+    Times = lists:sort(kills(100, Near, NearNode, Port, Hosts)),
     peer:stop(Near),
     [otp_rows:report("failover_p" ++ integer_to_list(Percent),
                      lists:nth(length(Times) * Percent div 100 + 1, Times), "ms")

@@ -256,7 +256,8 @@ void cluster_shell::carry_out(peer& p, association_action& a) {
       p.compares_clocks = shares(clock_feature);
       p.shares_crashes = shares(crash_feature);
       crashes_->on_session(p.index);
-      actors_->began(*p.actors, p.session->begin(bounds), reborn, shares(wire::trace_feature));
+      actors_->began(*p.actors, p.session->begin(bounds), reborn, shares(wire::trace_feature),
+                     shares(wire::run_feature));
       break;
     }
     case kind::attach: attach(p, a, nullptr); break;

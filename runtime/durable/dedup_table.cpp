@@ -111,6 +111,11 @@ delivery_verdict dedup_table::judge(const call_mark& delivery, consumer_scope sc
              : c.log->judge(delivery.event, progress_in(delivery));
 }
 
+bool dedup_table::has_applied(std::string_view partition, std::uint64_t number) {
+  const caller& c = of(partition);
+  return c.log && c.log->applied.has(number);
+}
+
 void dedup_table::delivered(const call_mark& delivery, bool overran) {
   caller& c = of(delivery.lane);
   c.last = std::max(c.last, delivery.event);

@@ -8,6 +8,7 @@
 #include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/durable/detail/receiver.hpp>
 #include <coppice/runtime/durable/fingerprint_private.hpp>
+#include <coppice/runtime/durable/key_lookahead_private.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
@@ -70,7 +71,8 @@ deferral_tag listed_tag(const idempotency_record& row, const schema& own, std::u
 
 // ---- before the handler -------------------------------------------------------------------------
 
-idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, const schema& reply)
+idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, const schema& reply,
+                                 key_reader key_of)
     : persister_(of),
       event_schema_(event.own),
       reply_schema_(reply),
@@ -99,12 +101,38 @@ idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, c
     tag_ = tag;
   if (!tag_ || tag_.equals_request) handled.content = content_hash(canonical_);
   handled.is_own_request = is_own_request();
-  request_prefix_ =
-      std::string{key_root} + persister_.record().substr(2) + '/' + key_segment(key_) + '/';
-  look_up(request_prefix_);
+  request_prefix_ = prefix_of(key_);
+  key_lookahead* const ahead = persister_.lookahead();
+  const auto known = ahead ? ahead->take(request_prefix_) : key_lookahead::verdict::unknown;
+  if (known == key_lookahead::verdict::not_requested) look_ahead(*ahead, key_of);
+  if (known == key_lookahead::verdict::absent) take_request_row(0);
+  else look_up(request_prefix_);
 }
 
 idempotent_turn::~idempotent_turn() { persister_.keyed() = {}; }
+
+std::string idempotent_turn::prefix_of(const std::string& key) const {
+  return std::string{key_root} + persister_.record().substr(2) + '/' + key_segment(key) + '/';
+}
+
+void idempotent_turn::look_ahead(key_lookahead& ahead, key_reader key_of) {
+  cell& here = persister_.here();
+  if (!ahead.has_room(here)) return;
+  std::vector<std::string> prefixes;
+  std::uint32_t messages = 0;
+  for (const node* x = here.peek_mailbox(); x && messages < key_lookahead::max_lookups;
+       x = x->next) {
+    if (x->type->kind != node_kind::arrival) ++messages;
+    if (const std::string key = key_of(*x);
+        !key.empty() && key != key_ && key.size() <= max_idempotency_key_bytes)
+      prefixes.push_back(prefix_of(key));
+  }
+  ahead.retain([&](const std::string& prefix) { return std::ranges::count(prefixes, prefix) > 0; });
+  for (const std::string& prefix : prefixes)
+    if (store::look rows = rows_with(prefix);
+        ahead.has_room(here) && persister_.uncommitted_rows(rows.from, rows.to).empty())
+      ahead.start(here, persister_.store_address(), prefix, std::move(rows));
+}
 
 void idempotent_turn::look_up(std::string prefix) {
   reading_ = std::move(prefix);
@@ -115,12 +143,15 @@ void idempotent_turn::look_up(std::string prefix) {
 
 std::optional<store::look> idempotent_turn::question() const {
   if (reading_.empty()) return std::nullopt;
-  return store::look{{},
-                     max_rows_of_key,
-                     may_expire(persister_.here().home())
-                         ? key_at_time(reading_, persister_.wall_now() + 1)
-                         : reading_,
-                     end_of_prefix(reading_)};
+  return rows_with(reading_);
+}
+
+store::look idempotent_turn::rows_with(const std::string& prefix) const {
+  const bool skips_expired = may_expire(persister_.here().home());
+  return {{},
+          max_rows_of_key,
+          skips_expired ? key_at_time(prefix, persister_.wall_now() + 1) : prefix,
+          end_of_prefix(prefix)};
 }
 
 void idempotent_turn::take(const store::record& found) {

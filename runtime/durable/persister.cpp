@@ -3,6 +3,7 @@
 #include <coppice/runtime/durable/detail/persister.hpp>
 
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/key_lookahead_private.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -66,6 +67,13 @@ void persister::update_sharing() noexcept {
 
 bool persister::identifies_commits() const noexcept {
   return context_.nodes > 1 || context_.rules.identify_commits;
+}
+
+key_lookahead* persister::lookahead() {
+  if (commits_.version() == 0) lookahead_.reset();
+  else if (!lookahead_ && here_.depth() > 0)
+    lookahead_ = std::make_unique<key_lookahead>(registry_.lookups_ahead);
+  return lookahead_.get();
 }
 
 void persister::pause_input(bool on) noexcept {

@@ -17,6 +17,12 @@ namespace {
 
 /// A commit may be sent for this long after its turn, even if the request's deadline has passed.
 constexpr tick commit_grace_ms = 5'000;
+/// How long a run may keep the actor from other messages, apart from its last handler.
+constexpr tick max_run_ms = 10;
+
+std::uint64_t predecessor_of(const call_mark& which) noexcept {
+  return which.delivery ? which.delivery->progress.follows : 0;
+}
 
 /// Null: `x` did not come from an inbox.
 const stored_message* stored_in(const request& x) noexcept {
@@ -65,7 +71,11 @@ bool persister::intercept_delivery(request* x, const call_mark& which) {
   consumer_scope scope = stored_in(*x) ? consumer_scope::many_keys : place_->scope;
   if (!context_.rules.track_delivery_ranges) scope = consumer_scope::one_key;
   switch (dedup_.judge(which, scope)) {
-    case delivery_verdict::fresh: return false;
+    case delivery_verdict::fresh:
+      if (may_continue_run(which)) return false;
+      x->stage = request_stage::waiting;
+      answer_failed(here_.detach_in_hand(), errc::later, make_cause("its run has ended"));
+      break;
     case delivery_verdict::duplicate: answer_from_record(x, success_outcome()); break;
     case delivery_verdict::postponed:
       answer_failed(here_.detach_in_hand(), errc::later,
@@ -74,6 +84,15 @@ bool persister::intercept_delivery(request* x, const call_mark& which) {
                                here_.path()));
   }
   return true;
+}
+
+/// A failover ends a run, so that a message that kills its node takes no other with it.
+bool persister::may_continue_run(const call_mark& which) {
+  const std::uint64_t before = predecessor_of(which);
+  if (before == 0) run_began_at_ = here_.now();
+  return before == 0 || !context_.rules.stop_runs_at_failure ||
+         (!which.repeated && here_.now() - run_began_at_ <= max_run_ms &&
+          dedup_.has_applied(which.lane, before));
 }
 
 bool persister::intercept_request(request* x, const call_mark& which) {
@@ -250,7 +269,9 @@ void persister::remember_outcome(const deferred_output* reply) {
   const request* const asked = reply ? reply->asked() : nullptr;
   const call_mark* const which = asked ? asked->mark() : nullptr;
   if (!which) return;
-  const bool had_effects = has_effects() || turn_.saved;
+  // The next message of a run needs the proof that this one will not be handled again.
+  const bool had_effects =
+      has_effects() || turn_.saved || (predecessor_of(*which) != 0 && reply->succeeded());
   if (is_logged_delivery(*asked, *which) && reply->succeeded() && had_effects) {
     turn_.changed = true;
     dedup_.delivered(*which, which->delivery && which->delivery->deadline() <= here_.now());

@@ -98,6 +98,13 @@ delivery_limiter::entry delivery_limiter::enter(waiter& s, tick now) {
   return how;
 }
 
+bool delivery_limiter::try_enter() {
+  std::lock_guard lock{mutex_};
+  const bool is_free = waiters_.empty() && used_ < window_.size() && !breaker_->is_breaker_open();
+  if (is_free) ++used_;
+  return is_free;
+}
+
 delivery_limiter::entry delivery_limiter::take_permit(waiter& s, tick now) {
   if (!std::exchange(s.granted, false)) {
     if (!waiters_.empty() || used_ >= window_.size()) {

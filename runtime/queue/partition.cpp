@@ -109,6 +109,7 @@ void partition::close() {
     reads_.remove(*number);
     give_back(*number);
   }
+  abandon_runs();
   for (pending_delivery* const p : std::vector{in_flight_})
     if (p->timer.withdraw()) give_back(remove_in_flight(*p)->number);
 }
@@ -224,6 +225,7 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
   }
   if (known.due == 0) limiter_->observe_delay(now - ms_of(e.born) - e.born_ms);
   send(std::move(owned), what);
+  if (known.receiver != partition_schedule::no_receiver) send_followers(p);
 }
 
 owned_span partition::trace_origin(const event_row& e) const {
@@ -249,6 +251,7 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
   const bool waits = !make_early(p, told) && context_of(here_).rules.settle_first;
   mark_position(mark, told);
   told.key = p.route.key;
+  told.follows = p.follows;
   mark.delivery =
       std::make_shared<attempt>(here_.home(), limiter_->gate_slot, timeout, std::move(told));
   if (schemas_.verdict_on(e.shape).newer) {
@@ -306,7 +309,7 @@ void partition::answered(pending_delivery& p) {
   if (code != errc{} && !has_position(p.number)) ledger_.report_again(p.timer.get()->progress);
   in_turn([&] {
     if (is_gate_closed()) hold(new deferred_outcome{here_.home().attempts, limiter_->gate_slot});
-    settle_or_postpone(std::move(owned), code, begun, std::move(why));
+    settle_in_order({std::move(owned), code, begun, std::move(why)});
     dispatch();
   });
 }

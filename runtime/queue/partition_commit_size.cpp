@@ -51,7 +51,7 @@ void partition::settle_or_postpone(std::unique_ptr<pending_delivery> p, errc cod
 
 void partition::settle_postponed() {
   while (!postponed_.empty() && !is_commit_full()) {
-    const postponed_failure next = std::move(postponed_.front());
+    const delivery_outcome next = std::move(postponed_.front());
     postponed_.pop_front();
     settle(*next.delivery, next.code, next.begun, next.why);
   }

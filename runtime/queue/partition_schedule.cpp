@@ -110,6 +110,28 @@ std::optional<std::uint64_t> partition_schedule::take(tick now) {
   return number;
 }
 
+std::uint32_t partition_schedule::run_length(std::uint64_t number) const noexcept {
+  return find(number)->streak / streak_per_follower;
+}
+
+std::uint64_t partition_schedule::follower_of(std::uint64_t number) const noexcept {
+  const event& e = *find(number);
+  if (e.next == 0 || e.receiver == no_receiver) return 0;
+  const event& next = *find(e.next);
+  const receiver_state& of = receivers_.at(e.receiver);
+  const bool has_room = of.in_flight < std::min(share_, of.window.size());
+  const bool others_wait = of.is_offered || !of.waiting.empty();
+  const bool is_plain = next.receiver == e.receiver && next.due == 0 && !next.is_following;
+  return has_room && !others_wait && is_plain ? e.next : 0;
+}
+
+void partition_schedule::take_follower(std::uint64_t number) {
+  event& e = all_.at(number);
+  e.is_following = true;
+  ++in_flight_;
+  ++receivers_.at(e.receiver).in_flight;
+}
+
 // ---- outcomes -----------------------------------------------------------------------------------
 
 void partition_schedule::leave_flight(const event& e) {
@@ -122,8 +144,13 @@ void partition_schedule::leave_flight(const event& e) {
 
 void partition_schedule::end(std::uint64_t number) {
   const event e = all_.extract(number).mapped();
-  if (e.next != 0) make_eligible(e.next, *find(e.next));
-  else if (e.key != no_key) last_.erase(e.key);
+  if (e.next != 0) {
+    event& next = all_.at(e.next);
+    next.streak = std::min<std::uint16_t>(e.streak + 1, max_followers * streak_per_follower);
+    if (!std::exchange(next.is_following, false)) make_eligible(e.next, next);
+  } else if (e.key != no_key) {
+    last_.erase(e.key);
+  }
   if (e.receiver != no_receiver) receivers_.at(e.receiver).window.on_answered();
   leave_flight(e);
 }
@@ -131,6 +158,7 @@ void partition_schedule::end(std::uint64_t number) {
 void partition_schedule::retry_at(std::uint64_t number, tick due) {
   event& e = all_.find(number)->second;
   e.due = due;
+  e.streak = 0;
   make_eligible(number, e);
   leave_flight(e);
 }
@@ -141,7 +169,9 @@ void partition_schedule::on_shed(std::uint64_t number, tick now) {
 }
 
 void partition_schedule::give_back(std::uint64_t number) {
-  resume(number);
+  event& e = all_.at(number);
+  e.streak /= 4;
+  if (!std::exchange(e.is_following, false)) resume(number);
   suspend(number);
 }
 

@@ -107,11 +107,12 @@ cell_ptr make_decoder(detail::core& home) {
 }  // namespace
 
 actor_session::actor_session(counterpart& with, std::shared_ptr<outlet> to, std::uint32_t number,
-                             bool takes_traces)
+                             bool takes_traces, bool takes_runs)
     : with_(with),
       outlet_(std::move(to)),
       number_(number),
       takes_traces_(takes_traces),
+      takes_runs_(takes_runs),
       handles_(with.options.limits.remote_addresses),
       watches_(with.options.limits.remote_addresses) {}
 

@@ -276,7 +276,8 @@ bool proxy::forward_event(node* x) {
     return true;
   }
   if (detail::attempt* const a = asks ? attempt_of(*static_cast<request*>(x)) : nullptr;
-      a && !a->enter(detail::attempt::phase::remote)) {
+      a && ((a->progress.follows != 0 && !with_->takes_runs()) ||
+            !a->enter(detail::attempt::phase::remote))) {
     refuse(x, {errc::later, {}, "the delivery was withdrawn"});
     return true;
   }

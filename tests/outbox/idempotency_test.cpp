@@ -103,6 +103,25 @@ TEST_CASE("repeats that arrive together run the handler once") {
   for (std::size_t i = 0; i < numbers.size(); ++i) CHECK(numbers[i] == numbers[i - i % 3]);
 }
 
+TEST_CASE(
+    "waiting requests share their lookups and commits, and repeats at any distance are found") {
+  shop_site s;
+  REQUIRE(s.buy("0"));
+  std::vector<std::pair<int, testing::executor::question<purchase>>> all;
+  for (int i = 1; i < 600; ++i)
+    for (const int key : {i, i % 20 == 0 ? i - i / 5 : -1})
+      if (key >= 0)
+        all.emplace_back(key,
+                         s.run.begin_ask(s.shops, purchase{"corner", std::to_string(key), "tea"}));
+  s.run.advance(8s);
+  for (auto& [key, asked] : all) {
+    REQUIRE(asked.answered());
+    REQUIRE(asked.take().value().number == key + 1);
+  }
+  CHECK(s.runs == 600);
+  CHECK(s.store.records().read({"s/shops/corner"}).version < 150);  // counts all commits
+}
+
 TEST_CASE("the same key with other content is an error, and an empty key is none") {
   shop_site s;
   REQUIRE(s.buy("a"));

@@ -46,6 +46,8 @@ class dedup_table {
 
   /// Whether a queue's delivery is to be handled.
   delivery_verdict judge(const call_mark& delivery, consumer_scope scope);
+  /// False also if the partition has reported the message as settled since.
+  bool has_applied(std::string_view partition, std::uint64_t number);
   /// `overran`: its attempt has timed out, so the partition does not know that it was applied.
   void delivered(const call_mark& delivery, bool overran);
   bool has_deliveries() const noexcept;

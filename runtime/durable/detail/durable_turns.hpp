@@ -168,7 +168,22 @@ struct durable_turns {
     static bool contain([[maybe_unused]] const event_type* event) noexcept {
       return ((runs_once<T, Es> && event == &event_type_of<Es>) || ...);
     }
+
+    template <class T>
+    static std::string key_of(const node& x) {
+      std::string key;
+      (read_key<T, Es>(x, key), ...);
+      return key;
+    }
   };
+
+  template <class T, class E>
+  static void read_key([[maybe_unused]] const node& x, [[maybe_unused]] std::string& into) {
+    if constexpr (runs_once<T, E> && request_event<E>)
+      if (x.type == &request_node<E>::as_request)
+        into =
+            idempotency_key_text(static_cast<const request_node<E>&>(x).value.*E::idempotency_key);
+  }
 
   /// Calls the handler.
   template <class T, class E>
@@ -187,7 +202,7 @@ struct durable_turns {
   task<result<typename E::reply>> run_once(T& object, const E& event) const {
     using reply = typename E::reply;
     persister& k = object.keeper_;
-    idempotent_turn once{k, event};
+    idempotent_turn once{k, event, &T::template events<keyed_requests>::template key_of<T>};
     while (auto question = once.question()) {
       auto asked = object.actor_base::ask(k.store_address(), std::move(*question), longest_wait);
       const auto found = co_await asked;

@@ -96,9 +96,12 @@ struct idempotency_record {
 /// One turn of a request with an idempotency key.
 class idempotent_turn {
  public:
+  /// Returns the idempotency key of a waiting message; empty if it has none.
+  using key_reader = std::string (*)(const node& x);
+
   template <has_idempotency_key E>
-  idempotent_turn(persister& of, const E& event)
-      : idempotent_turn(of, idempotent_event{event}, schema_of<typename E::reply>()) {
+  idempotent_turn(persister& of, const E& event, key_reader key_of)
+      : idempotent_turn(of, idempotent_event{event}, schema_of<typename E::reply>(), key_of) {
     static_assert(encodable<E> && encodable<typename E::reply>,
                   "coppice: a request with an idempotency key is stored with its reply, but a "
                   "field cannot be: see docs/internals/codec.md for what can");
@@ -140,7 +143,11 @@ class idempotent_turn {
   /// A handler has built the reply before, so this only bounds the effect of a damaged row.
   static constexpr std::size_t max_reply_memory = std::size_t{1} << 30;
 
-  idempotent_turn(persister& of, const idempotent_event& event, const schema& reply);
+  idempotent_turn(persister& of, const idempotent_event& event, const schema& reply,
+                  key_reader key_of);
+  std::string prefix_of(const std::string& key) const;
+  store::look rows_with(const std::string& prefix) const;
+  void look_ahead(key_lookahead& ahead, key_reader key_of);
   void look_up(std::string prefix);
   void take_row(const store::piece* row);
   void take_request_row(std::int64_t expiry);

@@ -20,6 +20,7 @@
 namespace coppice::detail {
 
 class durable_registry;
+class key_lookahead;
 class node_context;
 class outbox_buffer;
 struct receiver;
@@ -172,6 +173,8 @@ class persister {
   /// The rows from `from` to before `to` whose commit is not acknowledged, newest first.
   std::vector<const store::piece*> uncommitted_rows(std::string_view from,
                                                     std::string_view to) const;
+  /// Null while there is no record, whose version would reveal the rows of another process.
+  key_lookahead* lookahead();
   /// As `intercept`. Also true for a reminder that is not to fire.
   bool intercept_stored(request_node<stored_message>* x);
   /// The event in `x`, which lives until the turn ends. Empty: it cannot be read or is
@@ -264,6 +267,7 @@ class persister {
 
   // persister_turns.cpp
   bool intercept_delivery(request* x, const call_mark& which);
+  bool may_continue_run(const call_mark& which);
   bool intercept_request(request* x, const call_mark& which);
   bool return_to_sender(request* x, std::string why);
   void answer_from_record(request* x, std::vector<std::byte> outcome);
@@ -338,6 +342,8 @@ class persister {
   const stored_message* stored_ = nullptr;
   std::unique_ptr<node, void (*)(node*) noexcept> unpacked_{nullptr, &destroy};  ///< its event
   std::unique_ptr<outbox_buffer> outbox_;  ///< null until it is needed
+  std::unique_ptr<key_lookahead> lookahead_;  ///< likewise
+  tick run_began_at_ = 0;  ///< of the last delivery that followed no other
 
   // The next commit, and the one in flight.
   commit_hook* hook_ = nullptr;

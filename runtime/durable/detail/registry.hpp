@@ -59,6 +59,7 @@ class durable_registry {
   const std::uint64_t writer_id;
   /// The number of this process's last commit.
   std::atomic<std::uint64_t> last_commit{0};
+  std::atomic<std::uint32_t> lookups_ahead{0};  ///< in flight; see `key_lookahead`
   registered_entries registered;
   /// For a store in a test, which has no node to keep its catalog. Called by `add`; may be null.
   std::function<void(const std::string& id, const schema& state)> on_group_added;

@@ -4,6 +4,7 @@
 #include <coppice/runtime/engines/postgresql/timeline_private.hpp>
 
 #include <algorithm>
+#include <deque>
 #include <string_view>
 #include <unordered_map>
 #include <utility>
@@ -45,7 +46,6 @@ class postgresql final : public database {
  private:
   result<rows> apply(std::span<const change> all);
   result<rows> run_write(query q);
-  result<rows> run_read(query q);
   error replaced();
 
   server_options& options_;
@@ -93,13 +93,6 @@ result<rows> postgresql::run_write(query q) {
   if (done->back().count() == 0)
     if (auto same_store = read({}); !same_store) return same_store.error();
   return std::move(done->back());
-}
-
-result<rows> postgresql::run_read(query q) {
-  auto found = server_.transact({std::move(q), {find_store, {cluster_.name}}});
-  if (!found) return found.error();
-  if (mark_in(found->back()).id != id_) return replaced();
-  return std::move(found->front());
 }
 
 result<rows> postgresql::apply(std::span<const change> all) {
@@ -151,23 +144,37 @@ result<std::vector<written>> postgresql::write(std::span<const change> all) {
 }
 
 result<std::vector<record>> postgresql::read_together(std::span<const look> all) {
-  all = all.first(std::min(all.size(), max_batch_reads));
+  // A scan of several rows may return a megabyte.
+  constexpr std::size_t max_large_scans = 8;
+  std::size_t count = 0;
+  for (std::size_t large = 0;
+       count < std::min(all.size(), max_batch_reads) && large < max_large_scans; ++count)
+    large += all[count].most > 1 ? 1 : 0;
+  all = all.first(count);
   array keys{element::bytea, all.size()};
   for (const look& l : all) keys.add(cluster_.prefix, l.key);
-  const auto found = run_read({read_records, {keys.bytes()}});
-  if (!found) return found.error();
+  std::vector<query> queries;
+  queries.push_back({read_records, {keys.bytes()}});
+  std::deque<std::string> parameters;
+  const auto keep = [&](std::string bytes) -> const std::string& {
+    return parameters.emplace_back(std::move(bytes));
+  };
+  for (const look& l : all)
+    if (l.most > 0)
+      queries.push_back({read_rows,
+                         {keep(cluster_.prefix + l.from), keep(cluster_.prefix + l.to),
+                          keep(int8(l.most)), keep(int4(l.keys_only)), keep(int8(max_row_bytes))}});
+  queries.push_back({find_store, {cluster_.name}});
+  const auto results = server_.transact(std::move(queries));
+  if (!results) return results.error();
+  if (mark_in(results->back()).id != id_) return replaced();
+
   std::vector<record> records(all.size());
+  auto found = results->begin();
   for (int i = 0; i < found->count(); ++i)
     records[found->number(i, 0) - 1] = {found->number(i, 1), std::string{found->bytes(i, 2)}};
-  for (std::size_t i = 0; i < all.size(); ++i) {
-    const look& l = all[i];
-    if (l.most == 0) continue;
-    const auto range = run_read({read_rows,
-                                 {cluster_.prefix + l.from, cluster_.prefix + l.to, int8(l.most),
-                                  int4(l.keys_only), int8(max_row_bytes)}});
-    if (!range) return range.error();
-    records[i].rows = cluster_.records_in(*range);
-  }
+  for (std::size_t i = 0; i < all.size(); ++i)
+    if (all[i].most > 0) records[i].rows = cluster_.records_in(*++found);
   return records;
 }
 

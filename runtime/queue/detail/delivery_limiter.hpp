@@ -84,6 +84,8 @@ class delivery_limiter {
   /// Requests a permit for one delivery. After `allowed` or `probe` the caller holds it until
 /// `leave`.
   entry enter(waiter& s, tick now);
+  /// Takes a permit only if no partition waits for one.
+  bool try_enter();
   enum class outcome : std::uint8_t { answered, shed, unavailable };
   void leave(tick now, outcome how, bool probe, std::uint64_t random);
   void count_handled(tick now) noexcept;

@@ -26,6 +26,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <random>
@@ -103,7 +104,7 @@ class partition final : private persister::commit_hook {
   };
   struct pending_delivery;
   class commit_end;
-  struct postponed_failure {
+  struct delivery_outcome {
     std::unique_ptr<pending_delivery> delivery;
     errc code;
     bool begun;
@@ -145,6 +146,14 @@ class partition final : private persister::commit_hook {
   std::optional<std::uint64_t> next_message(tick now);
   delivery_limiter::outcome outcome_for_limiter(retry_decision how) const noexcept;
   void on_stalled(pending_delivery& p);
+
+  // Consecutive messages of one sender to one receiver: partition_runs.cpp.
+  void send_followers(pending_delivery& first);
+  /// Null: the run ends with `last`.
+  pending_delivery* send_follower(pending_delivery& last);
+  /// As `settle_or_postpone`, but the outcomes of a run take effect in order.
+  void settle_in_order(delivery_outcome next);
+  void abandon_runs();
 
   // Messages that another build has stored under another key: partition_keys.cpp.
   /// Gives a dead letter that is about to be retried the key that it has in this build.
@@ -268,7 +277,9 @@ class partition final : private persister::commit_hook {
   early_delivery early_;
   std::vector<pending_delivery*> in_flight_;  ///< owned by the cell, which waits for their replies
   std::size_t changed_row_bytes_ = 0;  ///< since the last commit that was full
-  std::deque<postponed_failure> postponed_;  ///< they keep their permits
+  std::deque<delivery_outcome> postponed_;  ///< they keep their permits
+  /// The deliveries whose predecessor in a run has no outcome yet, with their own if they have one.
+  std::map<std::uint64_t, std::optional<delivery_outcome>> followers_;
   poison_search search_{state_.alone, state_.suspects};
   blame_token token_;
 

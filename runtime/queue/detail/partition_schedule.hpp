@@ -29,6 +29,7 @@ class partition_schedule {
   /// The receiver of events that are not in an inbox.
   static constexpr std::uint32_t no_receiver = 0;
   static constexpr tick turn_interval = 20;
+  static constexpr std::uint16_t max_followers = 63, streak_per_follower = 8;
 
   struct event {
     std::uint32_t key;
@@ -36,6 +37,8 @@ class partition_schedule {
     tick due = 0;  ///< the earliest time for a retry; 0: it has never failed
     std::uint32_t receiver = no_receiver;  ///< the hash of the receiving actor's key
     bool is_fresh = false;  ///< it has been deliverable since it was added, and was never taken
+    bool is_following = false;  ///< it is in flight, although an earlier event has its key
+    std::uint16_t streak = 0;  ///< how many events with its key have just ended without a setback
     std::uint64_t next = 0;  ///< the next event with the same key; 0: there is none
   };
 
@@ -53,6 +56,14 @@ class partition_schedule {
   std::optional<std::uint64_t> peek(tick now);
   /// The next deliverable event. It is in flight until `end`, `retry_at`, `give_back` or `suspend`.
   std::optional<std::uint64_t> take(tick now);
+
+  /// How many events may follow this one, which was just taken, before it has an outcome. Runs grow
+  /// slowly, and shrink after a failure or a refusal.
+  std::uint32_t run_length(std::uint64_t number) const noexcept;
+  /// The event that may follow this one, which is in flight; 0: there is none.
+  std::uint64_t follower_of(std::uint64_t number) const noexcept;
+  /// While the event `is_following`, its only possible outcome is `give_back`.
+  void take_follower(std::uint64_t number);
   /// Null: there is none.
   const event* find(std::uint64_t number) const noexcept;
   const event* oldest() const noexcept { return all_.empty() ? nullptr : &all_.begin()->second; }

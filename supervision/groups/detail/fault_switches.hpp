@@ -27,6 +27,7 @@ struct fault_switches {
   bool scan_after_adoption = true;  ///< a partition scans for rows only after its last commit
   bool poll_outbox = true;  ///< rows are found even if the sender's notification is lost
   bool keep_outbox_counter = true;  ///< a sender's rows sort in order, whatever the clocks say
+  bool stop_runs_at_failure = true;  ///< a message in a run is handled only after its predecessor
   bool check_reminder_nonce = true;  ///< a reminder that was replaced or has fired is dropped
   bool check_reminder_time = true;  ///< the actor's own clock decides that a reminder is due
   bool see_uncommitted_keys = true;  ///< an idempotency key counts before it is committed
