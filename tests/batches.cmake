@@ -52,7 +52,7 @@ batch(engines broker broker_words)
 batch(engines engines engine_records etcd)
 
 batch(command chaos_plan cluster groups launcher missing output queues restart_plan rolling
-      watch_rules)
+      watch_rules replicas)
 batch(command bring_up backup command_line modes pids remote store store_check store_faults up
       topics whole_nodes)
 batch(command load load_hosts load_request load_schedule load_statistics)
@@ -60,7 +60,7 @@ batch(command load load_hosts load_request load_schedule load_statistics)
 batch(runtime cluster_setup metrics mode_file node program service_manager signal_rules stuck_handlers
       two_files log_file log_format log_writer node_settings strategies)
 
-batch(store batch_queue engine group_commit killed outage rewind serving store tombstone_sweeper)
+batch(store batch_queue engine group_commit killed log outage rewind serving store tombstone_sweeper)
 
 batch(durable commit_log commit_state dedup_table delivery_log durable gate keyed outcome refusal
       rollback safe_transfer schema steps versions)
@@ -71,7 +71,7 @@ batch(queue commit_size crash node_stop overload queue two_processes)
 
 batch(single killed lease single)
 
-batch(outbox backlog deferral deliver fairness idempotency record reminder topic)
+batch(outbox backlog deferral deliver fairness idempotency record reminder runs topic)
 batch(outbox changed_build migration)
 
 batch(routes json routes)

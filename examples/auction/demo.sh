@@ -48,6 +48,14 @@ say "4. A node is killed. The others take over its auctions and queues until it 
 run coppice chaos --seed 1 --for 1s --faults kill --node node-2 --recovery "${limit}s" --gap "${limit}s" \
   --probe "curl -fsS -m 5 http://127.0.0.1:$door/auctions/vase"
 head -n 1 step.txt | sed 's/^ *[0-9.]* s//' | show
+if [ "${COPPICE_SERVERS:-}" = replicated ]; then
+  leader=$(coppice status | sed -n 's/^store member \(.\) .*: leader.*/\1/p')
+  say "   The store's leader loses its data directory, and a new member takes its place."
+  rm -rf "auction.store/member-${leader:=1}"
+  is_replaced() { sed -n "/member $leader has lost/,\$p" up.log | grep "member $leader serves" && well; }
+  until_so is_replaced || fail "the member was not replaced"
+  grep '^store member' status.txt | show
+fi
 
 say "5. A poison bid makes its handler abort the process. Its repeats are refused, and other bids go on."
 is_refused() {

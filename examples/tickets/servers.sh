@@ -37,6 +37,15 @@ start_etcd() {
   served+=$(printf '\n[store]\nurl = "etcd://127.0.0.1:%s,127.0.0.1:%s,127.0.0.1:%s"\n' "${clients[@]}")
 }
 
+# `coppice up` starts these members itself.
+use_replicas() {
+  local root
+  root=$(server_root /usr/bin/etcd etcd-server) && free_ports 6 || return
+  PATH=$PATH:$root/usr/bin
+  served+=$(printf '\n[store]\nreplicas = 3\nport = %s\n' "$port")
+  port=$((port + 5))
+}
+
 start_rabbitmq() {  # start_rabbitmq QUEUE
   local root number names epmd ports=() nodes=''
   root=$(server_root /usr/lib/rabbitmq/bin/rabbitmq-server rabbitmq-server) || return
@@ -137,6 +146,7 @@ interrupt_mock_broker() {
 start_servers() {  # start_servers QUEUE
   served=''
   case " ${COPPICE_SERVERS:-} " in *' etcd '*) start_etcd || return ;; esac
+  case " ${COPPICE_SERVERS:-} " in *' replicated '*) use_replicas || return ;; esac
   case " ${COPPICE_SERVERS:-} " in *' postgresql '*) start_postgresql || return ;; esac
   case " ${COPPICE_SERVERS:-} " in *' rabbitmq '*) start_rabbitmq "$1" || return ;; esac
   case " ${COPPICE_SERVERS:-} " in *' kafka '*) start_kafka "$1" || return ;; esac

@@ -20,6 +20,7 @@ namespace coppice::store {
 class database;
 class snapshot_reader;
 class snapshot_writer;
+struct member_api;
 struct server_options;
 }  // namespace coppice::store
 
@@ -58,6 +59,7 @@ struct engine {
   std::vector<std::string> (*queue_warnings)(const queue_config& to) = nullptr;
 
   std::size_t max_value_bytes = 0;  ///< of a store's row; 0: any that the runtime writes
+  const store::member_api* members = nullptr;  ///< null: it cannot serve `replicas` in [store]
 };
 
 using engine_list = std::span<const engine* const>;

@@ -3,10 +3,12 @@
 
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/escaping_stream.hpp>
+#include <coppice/runtime/command/replicas/replicas.hpp>
 #include <coppice/runtime/command/restored_leases.hpp>
 #include <coppice/runtime/command/running_nodes.hpp>
 #include <coppice/runtime/command/store_access_private.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/store/membership_private.hpp>
 #include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
 #include <coppice/runtime/store/sqlite/replacement_private.hpp>
 #include <coppice/runtime/store/sqlite/snapshot_private.hpp>
@@ -149,6 +151,11 @@ result<void> make_backup(const store_location& source, const std::string& path,
                          progress_line& progress) {
   const auto target = store::stage_backup(path, source.file);
   if (!target) return target.error();
+  result<std::shared_ptr<void>> members{std::shared_ptr<void>{}};
+  if (source.cluster && source.cluster->store.replicas > 1 &&
+      store::read_membership(source.cluster->store))
+    members = run_stopped_members(*source.cluster, source.config_path);
+  if (!members) return members.error();
   auto copied = source.file.empty() ? back_up_servers(*source.cluster, **target, progress)
                                     : back_up_file(source.file, **target, progress);
   if (!copied) return copied;
@@ -185,8 +192,10 @@ class restore_job {
       progress_.warn("the machine of node '" + node +
                      "' does not answer; assuming that the node is stopped");
     if (!target_.file.empty()) return restore_file();
+    const auto members = run_stopped_members(*target_.cluster, target_.config_path);
+    if (!members) return members.error();
     if (auto restored = restore_servers(); !restored) return restored.error();
-    return std::string{};
+    return kept_;
   }
 
  private:
@@ -214,7 +223,7 @@ class restore_job {
     old_number_ = replacement.old_number();
     auto old_leases = replacement.old_records(restored_leases::first_key, restored_leases::end_key);
     leases_.extract(old_leases);
-    const auto to = store::write_sqlite_snapshot(replacement.target());
+    const auto to = store::write_sqlite_snapshot(replacement.target(), replacement.needs_log());
     if (!to) return to.error();
     if (auto written = write(**to); !written) return written.error();
     return replacement.install();
@@ -228,7 +237,14 @@ class restore_job {
     if (!engine) return engine.error();
     if ((*engine)->restore_replaces_records)
       if (auto read = read_old_store(**engine, *servers); !read) return read;
-    const auto to = (*engine)->write_snapshot(*servers);
+    auto to = (*engine)->write_snapshot(*servers);
+    if (!to && to.error().code() == errc::invalid && servers->has_replicas) {  // it is not empty
+      kept_ = path_ + ".replaced-" + std::to_string(store::microseconds_now() / 1'000'000);
+      if (auto saved = make_backup(target_, kept_, progress_); !saved) return saved;
+      if (auto read = read_old_store(**engine, *servers); !read) return read;
+      servers->replaces_records = true;
+      to = (*engine)->write_snapshot(*servers);
+    }
     if (!to) return to.error();
     return write(**to);
   }
@@ -269,6 +285,7 @@ class restore_job {
   std::unique_ptr<store::sqlite_reader> backup_;
   restored_leases leases_;
   std::uint64_t old_number_ = 0;
+  std::string kept_;  ///< the backup of what the members held
 };
 
 }  // namespace

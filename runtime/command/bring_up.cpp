@@ -3,6 +3,7 @@
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/bring_up.hpp>
 #include <coppice/runtime/command/pids.hpp>
+#include <coppice/runtime/command/replicas/replicas.hpp>
 #include <coppice/runtime/command/store.hpp>
 #include <coppice/runtime/command/up_config.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
@@ -139,6 +140,9 @@ int bring_up(const cluster_config& config, const up_request& request, const term
   } else {
     to.err << sentence(folder.error()) << ": `coppice kill` will not find the processes\n";
   }
+  const auto members = member_processes(config, absolute(request.config_path));
+  if (!members) return wrong(members.error());
+  processes->insert(processes->begin(), members->begin(), members->end());
   if (auto store = store_process(config, request.config_path))
     processes->push_back(std::move(*store));
   for (const node_config& node : *nodes)

@@ -2,8 +2,11 @@
 #include <coppice/runtime/command/certificates.hpp>
 
 #include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/command/replicas/store_member_private.hpp>
+#include <coppice/runtime/config/formats.hpp>
 
 #include <filesystem>
+#include <map>
 #include <ostream>
 
 namespace coppice::command {
@@ -31,6 +34,36 @@ int issue_certificates(const std::string& folder, const std::vector<std::string>
     to.out << made->certificate.string() << '\n' << made->key.string() << '\n';
   }
   return 0;
+}
+
+int issue_store_certificates(const cluster_config& config, wire::certificate_options options,
+                             const terminal& to) try {
+  const std::filesystem::path authority = config.store.ca, folder = authority.parent_path();
+  if (config.store.replicas <= 1 || authority.filename() != "ca.crt") {
+    to.err << "this needs `replicas` in [store] and TLS; `ca` in [store], if given, must end in "
+              "ca.crt\n";
+    return exit_usage;
+  }
+  std::error_code unknown;
+  if (!std::filesystem::exists(authority, unknown)) {
+    const auto made = wire::create_authority(folder, "store").value();
+    wire::revoke_certificates(folder, {}).value();  // members look for the list when they start
+    to.out << made.certificate.string() << '\n'
+           << made.key.string() << ": can grant access to the store: keep it off the nodes\n";
+  }
+  std::map<std::string, std::vector<std::string>> hosts;
+  for (const node_config& node : config.nodes) hosts[node.name] = {};
+  for (const store_member& member : store_member::all_of(config))
+    hosts[member.name()] = {detail::endpoint_of(member.address())->host};
+  for (const auto& [name, addresses] : hosts) {
+    if (!options.overwrite && std::filesystem::exists(folder / (name + ".crt"), unknown)) continue;
+    options.addresses = addresses;
+    if (const int code = issue_certificates(folder, {name}, {}, options, to)) return code;
+  }
+  return 0;
+} catch (const bad_result& failure) {
+  to.err << sentence(failure.error()) << '\n';
+  return exit_failed;
 }
 
 int revoke_certificates(const std::string& folder, const std::vector<std::string>& names,

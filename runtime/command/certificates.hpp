@@ -19,4 +19,9 @@ int issue_certificates(const std::string& folder, const std::vector<std::string>
 int revoke_certificates(const std::string& folder, const std::vector<std::string>& names,
                         const terminal& to);
 
+/// Makes the authority of a store with `replicas` unless it exists, and the missing certificates of
+/// the nodes and members.
+int issue_store_certificates(const cluster_config& config, wire::certificate_options options,
+                             const terminal& to);
+
 }  // namespace coppice::command

@@ -15,6 +15,7 @@
 #include <coppice/runtime/command/load/load_flags.hpp>
 #include <coppice/runtime/command/modes.hpp>
 #include <coppice/runtime/command/queues.hpp>
+#include <coppice/runtime/command/replicas/replicas.hpp>
 #include <coppice/runtime/command/state.hpp>
 #include <coppice/runtime/command/status.hpp>
 #include <coppice/runtime/command/steer.hpp>
@@ -72,6 +73,8 @@ struct options {
   std::vector<std::string> addresses{};
   std::string data{};
   int listening = -1;
+  std::size_t member = 0;
+  bool accepts_loss = false;
   mode_request mode{};
   queue_order order{};
   unsubscribe_request removal{};
@@ -503,9 +506,12 @@ void command_line::store_commands() {
         ->type_name("FILE");
   };
   CLI::App* serve = command(
-      *store, "serve", "Serves the store file to local nodes; `up` does this automatically.",
+      *store, "serve",
+      "Serves the store file, or one member of a replicated store; `up` does this automatically.",
       [this, with_store] {
         return with_store([this](const store_location& at) {
+          if (at.cluster && (o_.member != 0 || at.cluster->store.replicas > 1))
+            return serve_member(*at.cluster, o_.file, o_.member, to_);
           if (!at.file.empty()) return serve_store(at.file, o_.listening, to_);
           return wrong(
               error{errc::invalid, "a cluster with a `url` in [store] needs no store process"});
@@ -513,6 +519,8 @@ void command_line::store_commands() {
       });
   takes_file(serve, true);
   takes_data(serve);
+  serve->add_option("--member", o_.member, "with `replicas` in [store]: its number, from 1")
+      ->excludes("--data");
   serve->add_option("--listening", o_.listening, "inherited listening socket")->group("");
   CLI::App* backup =
       command(*store, "backup", "Backs up the store, which may be in use.", [this, with_store] {
@@ -533,6 +541,28 @@ void command_line::store_commands() {
       ->required();
   takes_file(restore_it, false);
   takes_data(restore_it);
+  for (const bool with_log : {true, false}) {
+    CLI::App* change = command(
+        *store, with_log ? "upgrade" : "downgrade",
+        with_log ? "Gives a store file that is not in use the faster format 2."
+                 : "Returns a store file that is not in use to format 1, for releases up to 0.3.",
+        [this, with_store, with_log] {
+          return with_store(
+              [&](const store_location& at) { return change_format(at.file, with_log, to_); });
+        });
+    takes_file(change, false);
+    takes_data(change);
+  }
+  CLI::App* recover =
+      command(*store, "recover",
+              "Rebuilds a replicated store from one member after its majority is lost.", [this] {
+                return with_cluster([this](const cluster_config& c) {
+                  return recover_member(c, o_.member, o_.accepts_loss, to_);
+                });
+              });
+  recover->add_option("--member", o_.member, "the member that has survived")->required();
+  recover->add_flag("--yes", o_.accepts_loss, "accept the loss of commits that it lacks");
+  takes_file(recover, false);
 }
 
 void command_line::config_commands() {
@@ -554,14 +584,17 @@ void command_line::config_commands() {
 void command_line::certificate_commands() {
   CLI::App* cert = app_.add_subcommand("cert", "Creates and revokes a cluster's TLS certificates.");
   cert->require_subcommand(1);
-  const auto common = [this](CLI::App* on) {
-    on->add_option("folder", o_.folder, "directory of the certificates and keys")
-        ->type_name("DIRECTORY")
-        ->required();
+  const auto validity = [this](CLI::App* on) {
     on->add_option("--days", o_.days,
                    "validity in days; default: 3650 for the certificate authority, 365 for a node")
         ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{36'500}));
     on->add_flag("--replace", o_.replace, "overwrite existing files");
+  };
+  const auto common = [&](CLI::App* on) {
+    on->add_option("folder", o_.folder, "directory of the certificates and keys")
+        ->type_name("DIRECTORY")
+        ->required();
+    validity(on);
   };
   CLI::App* init = command(
       *cert, "init", "Creates the certificate authority in a directory that only you can read.",
@@ -579,6 +612,15 @@ void command_line::certificate_commands() {
           "--address", o_.addresses,
           "addresses of the machine, for other servers that use the same certificate, such as etcd")
       ->delimiter(',');
+  CLI::App* for_store =
+      command(*cert, "store",
+              "Creates the separate authority and certificates of a replicated store.", [this] {
+                return with_cluster([this](const cluster_config& c) {
+                  return issue_store_certificates(c, certificate_options(), to_);
+                });
+              });
+  validity(for_store);
+  takes_file(for_store, false);
   CLI::App* revoke = command(*cert, "revoke", "Adds certificates to the revocation list ca.crl.",
                              [this] { return revoke_certificates(o_.folder, o_.nodes, to_); });
   revoke->add_option("folder", o_.folder, "directory of the certificate authority")

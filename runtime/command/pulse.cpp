@@ -8,6 +8,7 @@ namespace coppice::command {
 void pulse::begin(time_point now) {
   last_poll_ = now;
   silent_ = {};
+  since_heartbeat_.reset();
   ask();
 }
 
@@ -18,8 +19,13 @@ void pulse::ask() {
 }
 
 bool pulse::beats(time_point now) {
-  silent_ += std::min<std::chrono::steady_clock::duration>(now - last_poll_, 2 * poll_interval);
+  const auto elapsed =
+      std::min<std::chrono::steady_clock::duration>(now - last_poll_, 2 * poll_interval);
   last_poll_ = now;
+  silent_ += elapsed;
+  if (since_heartbeat_) *since_heartbeat_ += elapsed;
+  if (is_frozen()) return false;
+  if (silent_ < std::chrono::seconds{1}) return true;  // a greeting can cost the store a flush
   connection_.receive();
   if (store::welcome back; connection_.get(back) || !connection_.is_open()) {
     silent_ = {};

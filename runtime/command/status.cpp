@@ -93,6 +93,21 @@ std::string different_builds(const std::vector<node_row>& rows, const node_row& 
   return differs ? "the nodes run different builds: " + list : "";
 }
 
+std::string store_member_lines(const json::array& members) {
+  std::string text;
+  for (std::size_t i = 0; i < members.size(); ++i) {
+    const auto word = [&](const char* key) { return std::string{members[i].at(key).as_string()}; };
+    const auto mib = [&](const char* key) {
+      return std::to_string(members[i].at(key).to_number<std::uint64_t>() >> 20);
+    };
+    text += "store member " + std::to_string(i + 1) + " at " + word("address") + ": " +
+            word("role") +
+            (word("reason").empty() ? ", " + mib("bytes") + " of " + mib("quota_bytes") + " MiB\n"
+                                    : " (" + word("reason") + ")\n");
+  }
+  return text;
+}
+
 /// Throws if the response is malformed.
 http::mode_report read_mode_report(const json::object& body) {
   const auto as_text = [](const json::value& v) { return std::string{v.as_string()}; };
@@ -163,6 +178,8 @@ result<node_row> read_members(std::string_view text) {
       row.store_reason = as_text(store->at("reason"));
       if (const auto* id = store->as_object().if_contains("identity"))
         row.store_identity = as_text(*id);
+      if (const auto* members = store->as_object().if_contains("members"))
+        row.store_members = store_member_lines(members->as_array());
     }
     if (body.as_object().contains("modes")) row.modes = read_mode_report(body.as_object());
     if (const auto* faults = body.as_object().if_contains("faults"))
@@ -220,6 +237,9 @@ std::string status_table(const std::vector<node_row>& rows) {
     if (r.modes)
       for (const std::string& line : mode_status_lines(*r.modes)) out += "  " + line + '\n';
   }
+  const auto has_members = [](const node_row& r) { return !r.store_members.empty(); };
+  if (const auto first = std::ranges::find_if(rows, has_members); first != rows.end())
+    out += first->store_members;
   std::set<std::string> warnings;
   for (const node_row& r : rows) {
     warnings.insert(r.warnings.begin(), r.warnings.end());

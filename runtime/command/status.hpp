@@ -40,6 +40,7 @@ struct node_row {
   std::string service{}, build{};  ///< see `http::node_status`; empty from an older release
   std::vector<std::string> unreadable{}, incidents{};
   bool has_problems = false;
+  std::string store_members{};  ///< a line for each
 };
 
 /// Whether any of these nodes has that opinion of the named one.

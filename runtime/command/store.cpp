@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/base/staged_file_private.hpp>
+#include <coppice/runtime/command/pulse_private.hpp>
 #include <coppice/runtime/command/store.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/node/service_manager_private.hpp>
@@ -27,8 +28,8 @@ namespace {
 
 /// How long to wait for an exiting process to release the file. Less than `pulse::timeout`.
 constexpr std::chrono::milliseconds lock_wait{5'000};
-/// The server reports a heartbeat every second.
-constexpr std::chrono::seconds store_heartbeat_timeout{2};
+/// How long a slow disk may block the server. systemd adds the unit's `WatchdogSec`.
+constexpr auto store_heartbeat_timeout = pulse::timeout - pulse::heartbeat_timeout;
 
 int refused(const error& why, const terminal& to, int code) {
   to.err << sentence(why) << '\n';
@@ -47,6 +48,14 @@ void close_waiting_connections(int listening) {
   pollfd waiting{listening, POLLIN, 0};
   for (int i = 0; (i < max_closed) && (::poll(&waiting, 1, 0) > 0); ++i)
     if (!unique_fd{::accept4(listening, nullptr, nullptr, SOCK_CLOEXEC)}) break;
+}
+
+std::jthread send_heartbeats_to_up() {
+  return std::jthread{[up = ::getppid()](const std::stop_token& stop) {
+    for (; !stop.stop_requested() && ::getppid() == up;
+         std::this_thread::sleep_for(pulse::poll_interval / 2))
+      ::kill(up, pulse::heartbeat_signal);
+  }};
 }
 
 /// Runs the server, and reports its state to systemd.
@@ -75,6 +84,7 @@ int serve_store(const std::string& file, int listening, const terminal& to) {
   for (const int number : {SIGTERM, SIGINT}) sigaddset(&ours, number);
   ::pthread_sigmask(SIG_BLOCK, &ours, nullptr);
   const int stop = ::signalfd(-1, &ours, SFD_CLOEXEC);
+  const std::jthread heartbeats = listening >= 0 ? send_heartbeats_to_up() : std::jthread{};
   const std::string warning = store::lost_wal_warning(file);
   const store::open_observer observer{.log =
                                           [&](bool is_warning, const std::string& line) {
@@ -108,6 +118,29 @@ int serve_store(const std::string& file, int listening, const terminal& to) {
   if (own) ::unlink(socket.c_str());
   ::close(stop);
   return ended ? 0 : refused(ended.error(), to, exit_failed);
+}
+
+int change_format(const std::string& file, bool with_log, const terminal& to) {
+  if (file.empty())
+    return refused({errc::invalid, "only a store file has a format, and this cluster has servers"},
+                   to, exit_usage);
+  if (struct stat status{}; ::stat(file.c_str(), &status) != 0 || status.st_size == 0)
+    return refused({errc::invalid, file + ": there is no store that this user can read"}, to,
+                   exit_usage);
+  if (auto complete = store::check_has_all_commits(file); !complete)
+    return refused(complete.error(), to, exit_usage);
+  const int wanted = with_log ? store::sqlite_file::format : store::sqlite_file::format_without_log;
+  const auto before = store::sqlite_file::change_format(
+      file, wanted, {[&](bool, const std::string& line) { to.err << line << std::endl; }});
+  if (!before && before.error().code() == errc::running)
+    return refused({errc::running, file + " is in use: stop the process that serves it first"}, to,
+                   exit_usage);
+  if (!before)
+    return refused(before.error(), to,
+                   before.error().code() == errc::invalid ? exit_usage : exit_failed);
+  to.out << file << (*before == wanted ? " already has format " : " now has format ") << wanted
+         << (with_log ? ", which releases up to 0.3 refuse\n" : ", which every release reads\n");
+  return 0;
 }
 
 std::optional<up_process> store_process(const cluster_config& config,

@@ -184,7 +184,8 @@ int shell::run() {
   sigemptyset(&ours);
   // Stopped, or stopped for writing from the background, we would not read what the nodes print,
   // and they would wait for us.
-  for (const int number : {SIGINT, SIGTERM, SIGCHLD, SIGTSTP, SIGTTOU}) sigaddset(&ours, number);
+  for (const int number : {SIGINT, SIGTERM, SIGCHLD, SIGTSTP, SIGTTOU, pulse::heartbeat_signal})
+    sigaddset(&ours, number);
   // What is blocked arrives even if it is ignored; but `nohup` means it.
   struct sigaction hangup {};
   ::sigaction(SIGHUP, nullptr, &hangup);
@@ -197,9 +198,10 @@ int shell::run() {
   signals_ = descriptor{::signalfd(-1, &ours, SFD_CLOEXEC | SFD_NONBLOCK)};
 
   for (std::size_t i = 0; i < processes_.size(); ++i) {
-    if (processes_[i].listening < 0) continue;
-    launcher_.starts_on_demand(i);
-    children_[i].heart = std::make_unique<pulse>(processes_[i].socket);
+    if (processes_[i].listening >= 0 || processes_[i].ends_with_nodes)
+      launcher_.starts_on_demand(i);
+    if (processes_[i].listening >= 0)
+      children_[i].heart = std::make_unique<pulse>(processes_[i].socket);
   }
   launcher_.begin(clock::now());
   carry_out();
@@ -255,13 +257,16 @@ void shell::feel_pulses(clock::time_point now) {
     if (!c.heart || c.number == 0 || now < c.look_at) continue;
     c.look_at = now + pulse::poll_interval;
     if (c.heart->beats(now)) continue;
-    out_.put(c.lines.line("has not answered for 10 s; killing it"));
+    out_.put(c.lines.line(c.heart->is_frozen() ? "has been frozen for 2 s; killing it"
+                                               : "has not answered for 10 s; killing it"));
     ::kill(c.number, SIGKILL);
     c.heart->begin(now);
   }
 }
 
 void shell::carry_out() {
+  for (std::size_t i = 0; i < processes_.size(); ++i)
+    if (processes_[i].is_member) launcher_.demanded(i, clock::now());
   for (auto actions = launcher_.take_actions(); !actions.empty();
        actions = launcher_.take_actions()) {
     for (const launch_action& a : actions) {
@@ -311,7 +316,7 @@ bool shell::add(const std::string& name) {
 void shell::start(std::size_t at) {
   const up_process& p = processes_[at];
   child& c = children_[at];
-  if (c.state.starts++ > 0 && config_ && p.listening < 0 && !reload(at)) return;
+  if (c.state.starts++ > 0 && config_ && p.is_node() && !reload(at)) return;
   const auto failed = [&](const std::string& what, int why) {
     c.state.last_end = what + ": " + std::generic_category().message(why);
     launcher_.could_not_start(at, c.state.last_end, for_good(why), clock::now());
@@ -348,7 +353,7 @@ void shell::start(std::size_t at) {
     ::waitpid(number, nullptr, 0);
     return failed(p.program, why);
   }
-  if (config_ && p.listening < 0) config_->keep_build(p);
+  if (config_ && p.is_node()) config_->keep_build(p);
   c.requested = false;
   c.number = number;
   c.output = std::move(output->read);
@@ -363,6 +368,10 @@ void shell::take_signals() {
   while (::read(signals_.get(), &info, sizeof info) == sizeof info) {
     switch (info.ssi_signo) {
       case SIGCHLD: reap(); break;
+      case pulse::heartbeat_signal:
+        for (child& c : children_)
+          if (c.heart && c.number == static_cast<pid_t>(info.ssi_pid)) c.heart->on_heartbeat();
+        break;
       case SIGINT: launcher_.interrupt(clock::now()); break;
       // They hurry nobody, however often they come: that a terminal has been closed is told by the
       // shell and by the kernel.
@@ -395,7 +404,9 @@ void shell::reap() {
                                                 : process_end{.code = WEXITSTATUS(status)};
     c.state.last_end = to_string(how);
     if (how.code == exit_restart) c.requested = true;
+    const bool is_wanted = processes_[i].is_member && !launcher_.is_stopping(i);
     launcher_.ended(i, how, clock::now());
+    if (is_wanted && how.code == 0 && !launcher_.keeps(i)) launcher_.start_again(i, clock::now());
     write_pids();
   }
 }
@@ -403,7 +414,8 @@ void shell::reap() {
 void shell::take_wishes() {
   for (const pid_file::wish& w : pids_->take_wishes()) {
     std::size_t at = 0;
-    while (at < processes_.size() && processes_[at].name != w.node) ++at;
+    while (at < processes_.size() && (processes_[at].name != w.node || processes_[at].is_member))
+      ++at;
     if (at == processes_.size() && !(w.to_run && add(w.node))) continue;
     if (w.pins_build) {
       if (config_ && config_->pin_build(w.node, w.reverts) && w.reverts) {
@@ -451,7 +463,7 @@ void shell::write_pids() {
   if (!pids_) return;
   std::map<std::string, process_id> now;
   for (std::size_t i = 0; i < children_.size(); ++i)
-    if (launcher_.keeps(i) && processes_[i].listening < 0)
+    if (launcher_.keeps(i) && processes_[i].is_node())
       now.emplace(processes_[i].name, identify(children_[i].number).value_or(process_id{}));
   if (const auto written = pids_->write(now); !written)
     out_.put(about_all_.line(written.error().message()));
@@ -461,6 +473,7 @@ void shell::write_pids() {
 void shell::write_state() {
   up_state all{.up = identify(::getpid()).value_or(process_id{}), .context = config_->context()};
   for (std::size_t i = 0; i < children_.size(); ++i) {
+    if (processes_[i].is_member) continue;
     if (processes_[i].listening >= 0) {
       all.store = identify(children_[i].number);
       continue;

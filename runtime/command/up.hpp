@@ -22,6 +22,10 @@ struct up_process {
   int listening = -1;
   std::string socket{};  ///< its path, which goes with the caller
   std::string executable{};  ///< is run under the name `program`; empty: that itself
+  bool is_member = false;  ///< of a store with `replicas`
+  bool ends_with_nodes = false;  ///< it is stopped after the nodes, and when none is left
+
+  bool is_node() const noexcept { return listening < 0 && !is_member; }
 };
 
 /// Prints what the processes print, each line with the process's name in front, to standard output.

@@ -156,6 +156,13 @@ struct store_config {
   std::string ca{}, certificate{}, key{};  ///< as in `tls_config`
   /// Whether nodes compact and defragment etcd and clear its space alarm.
   bool maintenance = true;
+  /// 3 or 5: Coppice runs that many etcd members. Reading a cluster file then fills in `url`,
+  /// `directory` and, with TLS, the paths of the certificates.
+  std::uint32_t replicas = 1;
+  std::vector<std::string> members{};  ///< "host:port"; empty: beside the first nodes
+  std::uint32_t port = 7'379;  ///< of the first member, unless `members` is given
+  std::string directory{};
+  std::uint64_t quota_bytes = std::uint64_t{2} << 30;
 
   bool operator==(const store_config&) const = default;
 };

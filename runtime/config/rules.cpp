@@ -235,7 +235,7 @@ void check_store(reading& of) {
   if (!store.certificate.empty() && store.ca.empty() && !of.bad("store.ca"))
     wrong("store.certificate",
           " is given without store.ca; expected that too: without it nothing is encrypted");
-  if (!store.url.empty() || of.bad("store.url")) return;
+  if (!store.url.empty() || of.bad("store.url") || store.replicas > 1) return;
   for (const char* key : {"store.password", "store.ca", "store.certificate", "store.key"})
     if (of.where(key) && !of.bad(key))
       return wrong(key, " is given without store.url; expected the servers that it is for");

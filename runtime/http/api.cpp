@@ -76,6 +76,14 @@ json::object as_object(const dependency_row& row, const char* name_key) {
   json::object body{
       {name_key, to_utf8(row.name)}, {"state", row.state}, {"reason", to_utf8(row.reason)}};
   if (!row.identity.empty()) body["identity"] = row.identity;
+  json::array members;
+  for (const dependency_row::replica& each : row.members)
+    members.push_back(json::object{{"address", each.address},
+                                   {"role", each.role},
+                                   {"bytes", each.bytes},
+                                   {"quota_bytes", each.quota_bytes},
+                                   {"reason", to_utf8(each.reason)}});
+  if (!members.empty()) body["members"] = std::move(members);
   return body;
 }
 

@@ -69,6 +69,14 @@ struct dependency_row {
       state;  ///< `available`, `unreachable`, `full`; of a store also `connecting`, `mismatch`
   std::string reason{};
   std::string identity{};  ///< of a store that has been reached
+
+  struct replica {
+    std::string address;
+    std::string role;  ///< `leader`, `follower`, `leaderless` or `unreachable`
+    std::uint64_t bytes = 0, quota_bytes = 0;
+    std::string reason{};
+  };
+  std::vector<replica> members{};  ///< of a store with `replicas`
 };
 
 /// Something that needs an operator although the node runs; see docs/operating/alerts.md.
@@ -93,7 +101,7 @@ struct node_status {
   std::string program{}, config_digest{};  ///< of the cluster file that it has read
   bool allows_faults = false;
   std::vector<std::string> cut_from{};  ///< the peers whose data it discards
-  std::vector<std::string> warnings{};  ///< about the clocks of the cluster
+  std::vector<std::string> warnings{};  ///< about the cluster's clocks and the store's members
   /// Texts with stack traces: each node's crash of the last day; the quarantine and overdue
   /// handlers.
   std::vector<std::string> last_crashes{}, incidents{};

@@ -6,6 +6,7 @@
 #include <coppice/runtime/wire/tls_expiry_private.hpp>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 namespace coppice {
@@ -39,6 +40,25 @@ double is_up(const http::dependency_row& row) {
 }
 double is_full(const http::dependency_row& row) { return row.state == "full" ? 1 : 0; }
 
+void add_member_metrics(const http::dependency_row& store, std::vector<http::metric>& to) {
+  constexpr auto gauge = http::metric_type::gauge;
+  http::metric up{"coppice_store_member_up", "1 while this member of the store has a leader.",
+                  gauge},
+      leader{"coppice_store_member_leader", "1 for the member that leads the store.", gauge},
+      used{"coppice_store_member_quota_ratio", "The share of its quota that the member uses.",
+           gauge};
+  for (const http::dependency_row::replica& each : store.members) {
+    const std::string number = std::to_string(up.samples.size() + 1);
+    const bool leads = each.role == "leader";
+    up.samples.push_back({{{"member", number}}, leads || each.role == "follower" ? 1.0 : 0.0});
+    leader.samples.push_back({{{"member", number}}, leads ? 1.0 : 0.0});
+    used.samples.push_back(
+        {{{"member", number}},
+         static_cast<double>(each.bytes) / static_cast<double>(each.quota_bytes)});
+  }
+  if (!store.members.empty()) to.insert(to.end(), {up, leader, used});
+}
+
 /// Reads the certificate files, so that a renewal shows before the next connection.
 void refresh_certificate_expiry(const node_options& own, const http::node_status& now,
                                 detail::metric_registry& to) {
@@ -66,7 +86,13 @@ result<void> api_view::check_store_answers() const {
 }
 
 void api_view::add_dependencies(http::node_status& to) const {
-  if (of_.store->is_open()) to.store = store_row(*of_.store);
+  if (of_.store->is_open()) {
+    constexpr std::array roles{"unreachable", "leaderless", "follower", "leader"};
+    to.store = store_row(*of_.store);
+    for (const store::member_status& each : of_.store->members())
+      to.store->members.push_back({each.address, roles[static_cast<std::size_t>(each.is)],
+                                   each.bytes, of_.options.config->store.quota_bytes, each.reason});
+  }
   for (const auto& [queue, now] : of_.brokers.states())
     to.brokers.push_back(broker_row(queue, now));
 }
@@ -101,6 +127,7 @@ void api_view::add_dependencies(std::vector<http::metric>& to) const {
     to.push_back(http::metric::of("coppice_ready", "1 while /health/ready answers 200.", gauge,
                                   of_.view->health().ready ? 1 : 0));
   if (now.store) {
+    add_member_metrics(*now.store, to);
     to.push_back(http::metric::of("coppice_store_up", "1 while the cluster's store answers.", gauge,
                                   is_up(*now.store)));
     to.push_back(http::metric::of("coppice_store_full",

@@ -9,6 +9,7 @@
 #include <coppice/runtime/node/node_log_private.hpp>
 #include <coppice/runtime/single/detail/lease_manager.hpp>
 #include <coppice/runtime/store/batcher_private.hpp>
+#include <coppice/runtime/store/membership_private.hpp>
 #include <coppice/runtime/store/sqlite/client_private.hpp>
 #include <coppice/runtime/store/sqlite/migration_private.hpp>
 #include <coppice/runtime/store/sqlite/watch_private.hpp>
@@ -132,7 +133,9 @@ store::address node_store::open() {
   const spawn_options alone{
       .id = "coppice.store", .capacity = detail::lane::max_capacity, .own_thread = true};
   if (servers_) {
-    const auto open_store = store_engine(servers_->url, engines_).value()->open_store;
+    const detail::engine& chosen = *store_engine(servers_->url, engines_).value();
+    const auto open_store = chosen.open_store;
+    if (servers_->has_replicas && chosen.members) monitor_.start(*chosen.members, *servers_);
     log_(false, "durable actors keep their state at " + location());
     const auto to = std::make_shared<store::server_options>(*servers_);
     to->warn = [log = log_](const std::string& text) { log(true, text); };
@@ -178,17 +181,21 @@ result<const detail::engine*> store_engine(const std::string& url, detail::engin
 std::optional<store::server_options> store_servers(const cluster_config& config,
                                                    const std::string& node) {
   const store_config& c = config.store;
-  if (c.url.empty()) return std::nullopt;
+  if (c.url.empty() && c.replicas <= 1) return std::nullopt;
+  std::string url = c.replicas > 1 ? "" : c.url;
+  if (c.replicas > 1)
+    for (const std::string& member : store::member_addresses(c))
+      url += (url.empty() ? "etcd://" : ",") + member;
   // Prefer a server on the node's own machine, which a network partition cannot cut off.
   const auto me = node_named(config, node);
   const auto at = detail::endpoint_of(me ? me->address : std::string{});
-  const std::vector<std::string> all = store::servers_in(c.url).all;
+  const std::vector<std::string> all = store::servers_in(url).all;
   const auto own = std::find_if(all.begin(), all.end(), [&at](const std::string& server) {
     const auto there = detail::endpoint_of(server);
     return at && there && there->host == at->host;
   });
   return store::server_options{
-      .url = c.url,
+      .url = url,
       .password = c.password,
       .ca = for_node(c.ca, node),
       .certificate = for_node(c.certificate, node),
@@ -196,6 +203,7 @@ std::optional<store::server_options> store_servers(const cluster_config& config,
       .cluster = config.cluster.name,
       .nodes = config.nodes.size(),
       .maintenance = c.maintenance,
+      .has_replicas = c.replicas > 1,
       .next_server = own == all.end() ? 0 : static_cast<std::size_t>(own - all.begin())};
 }
 
@@ -208,7 +216,8 @@ std::string store_objection(const cluster_config& config) {
   if (machines.size() < 2) return {};
   return "the cluster's nodes are on " + std::to_string(machines.size()) +
          " machines, and durable actors and singletons need a store that all of them reach: set "
-         "`url` in [store] of the cluster file (see docs/concepts/state.md), or set `file` if all "
+         "`replicas` or `url` in [store] of the cluster file (see docs/concepts/state.md), or set "
+         "`file` if all "
          "of these addresses belong to one machine";
 }
 

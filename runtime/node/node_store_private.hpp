@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/base/engine_private.hpp>
 #include <coppice/runtime/cluster/group_hosts_private.hpp>
+#include <coppice/runtime/node/member_monitor_private.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 #include <coppice/runtime/store/health_private.hpp>
@@ -41,6 +42,7 @@ class node_store final : public local_store {
   // None of these blocks.
   bool is_open() const noexcept { return open_; }
   const store::health& health() const noexcept { return *health_; }
+  std::vector<store::member_status> members() const { return monitor_.members(); }
   /// The file's path, or the servers' URL without a password.
   std::string location() const;
   /// Empty if the node needs no store, or has reached the cluster's.
@@ -74,6 +76,7 @@ class node_store final : public local_store {
   store::address engine_;
   const std::shared_ptr<store::health> health_;
   std::atomic<bool> open_{false};
+  member_monitor monitor_;
   mutable std::mutex verdict_mutex_;  ///< protects the following members
   std::string refusal_;
   std::function<void()> when_ready_;

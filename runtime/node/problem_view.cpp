@@ -6,6 +6,7 @@
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -35,6 +36,17 @@ void api_view::add_problems(http::node_status& to) const {
   }
   to.warnings = detail::clock_monitor::of(detail::core_of(*of_.home)).warnings();
   for (const std::string& text : to.warnings) to.problems.push_back({"clock", {}, text});
+  const auto warn = [&to](const char* kind, const std::string& text) {
+    to.warnings.push_back(text);
+    to.problems.push_back({kind, {}, text});
+  };
+  const std::vector<store::member_status> replicas = of_.store->members();
+  if (const std::string loss = store::lost_redundancy(replicas); !loss.empty())
+    warn("store_redundancy", loss);
+  if (std::ranges::any_of(replicas, [this](const store::member_status& each) {
+        return each.bytes > of_.options.config->store.quota_bytes / 5 * 4;
+      }))
+    warn("store_quota", "the store uses over 80 % of its quota; raise `quota_bytes` in [store]");
   for (std::string& text : of_.audit.findings().sentences())
     to.problems.push_back({"unserved", {}, std::move(text)});
 }

@@ -25,6 +25,7 @@ struct server_options {
   std::string cluster;  ///< the cluster's name; several clusters may share the servers
   std::size_t nodes = 1;  ///< the number of nodes in the cluster
   bool maintenance = true;  ///< see `store_config::maintenance`
+  bool has_replicas = false;  ///< Coppice runs these servers
   /// Receives problems that fail no request, such as a refused compaction. May be empty.
   std::function<void(const std::string&)> warn{};
   /// Receives the number of records so far while an etcd snapshot is downloaded, which happens in
@@ -55,6 +56,7 @@ struct server_options {
   /// Whether the next connection first compares the timelines of all servers.
   bool compares_servers = true;
   std::uint64_t revision = 0;  ///< the highest that etcd has reported
+  bool replaces_records = false;  ///< a restore into etcd may delete the records that it finds
 };
 
 /// The format and identity of a cluster's store, on any kind of server.

@@ -160,8 +160,19 @@ TEST_CASE("a store that does not answer for ten seconds is taken for hanging") {
   coppice::command::pulse p{socket};
   coppice::command::pulse::time_point now{};
   p.begin(now);
-  for (int i = 0; i < 9; ++i) CHECK(p.beats(now += 1s));
-  CHECK_FALSE(p.beats(now += 1s));
+  bool has_heartbeats = false;
+  SUBCASE("of an earlier release") {}
+  SUBCASE("with a slow disk") { has_heartbeats = true; }
+  for (int i = 0; i < 49; ++i) {
+    if (has_heartbeats) p.on_heartbeat();
+    CHECK(p.beats(now += 200ms));
+  }
+  CHECK_FALSE(p.beats(now += 200ms));
+  // Without further heartbeats, two seconds are enough.
+  p.begin(now);
+  p.on_heartbeat();
+  for (int i = 0; i < 9; ++i) CHECK(p.beats(now += 200ms));
+  CHECK_FALSE(p.beats(now += 200ms));
   // Whoever looks late was away itself.
   p.begin(now);
   CHECK(p.beats(now += 60s));

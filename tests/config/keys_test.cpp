@@ -14,6 +14,11 @@ using namespace std::chrono_literals;
 
 namespace {
 
+bool is_for_replicas(const key& k) {
+  return k.name == "replicas" || k.name == "members" || k.name == "port" || k.name == "directory" ||
+         k.name == "quota_bytes";
+}
+
 /// A file in which one key of one section is as given; what the section must have is there too.
 std::string file_with(const section& in, const key& of, const std::string& written) {
   std::string out;
@@ -26,6 +31,8 @@ std::string file_with(const section& in, const key& of, const std::string& writt
       if (it_is && k.name == of.name) {
         out += std::string{k.name} + " = " + written + '\n';
         there = true;
+      } else if (s.name == "store" && (is_for_replicas(of) || is_for_replicas(k))) {
+        if (k.name == "replicas" && is_for_replicas(of)) out += "replicas = 5\n";
       } else if (k.required || (s.name == "tls" && k.name != "insecure") ||
                  (s.name == "store" && of.name != "file" && k.name != "file") ||
                  (s.name == "queue" && !k.example.empty())) {
@@ -66,7 +73,7 @@ TEST_CASE("each row says what a reader needs, and names its unit as it is bound"
     CHECK((k.field.type == key_type::choice) == !k.words.empty());
     CHECK(k.name.ends_with("_ms") == k.field.duration);
     CHECK(k.name.ends_with("_bytes") == (k.unit == "bytes"));
-    if (k.field.type == key_type::whole) CHECK_FALSE(unit_of(k).empty());
+    if (k.field.type == key_type::whole && k.name != "port") CHECK_FALSE(unit_of(k).empty());
     if (k.field.type != key_type::boolean && k.field.type != key_type::choice)
       CHECK(k.range.most > k.range.least);
     for (const char c : k.name) CHECK(((c >= 'a' && c <= 'z') || c == '_'));
@@ -176,6 +183,7 @@ TEST_CASE("each list is taken with its fewest and most entries, and refused beyo
       std::string out = "[";
       for (std::int64_t i = 0; i < n; ++i) {
         if (k.looks == &path_pattern) out += "\"/a" + std::to_string(i) + "\",";
+        else if (k.looks == &host_and_port) out += "\"a" + std::to_string(i) + ":1\",";
         else if (k.looks == &client_property) out += "\"a" + std::to_string(i) + "=1\",";
         else if (k.name == "roles" && n <= 64 && k.required) out += "\"admin\",";
         else out += "\"a" + std::to_string(i) + "\",";

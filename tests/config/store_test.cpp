@@ -70,3 +70,26 @@ TEST_CASE("a queue's broker is named by a URL, and trusted by its authority") {
   CHECK(is_told("url = \"amqp://a\"\n[[queue]]\nname = \"hooks\"\nurl = \"amqp://b\"",
                 "queue.name is that of a queue before it"));
 }
+
+TEST_CASE("replicas are placed on the first different hosts, with an authority of their own") {
+  std::string file =
+      "[cluster]\nname = 'shop'\n[tls]\nca = '/c/ca.crt'\ncertificate = 'a'\nkey = 'b'\n";
+  int n = 0;
+  for (const char* address : {"10.0.0.1:1", "10.0.0.1:2", "[fd00::2]:1", "c:1", "d:1"})
+    file += "[[node]]\nname = 'n" + std::to_string(++n) + "'\naddress = '" + address + "'\n";
+  file += "[store]\n";
+  const auto store = coppice::parse_config(file + "replicas = 3", "c.toml", "/etc").value().store;
+  CHECK(store.url == "etcd://10.0.0.1:7379,[fd00::2]:7381,c:7383");
+  CHECK(store.directory == "/etc/shop.store");
+  CHECK(store.key == "/c/store/{node}.key");
+  CHECK_FALSE(tools::parse(file + "replicas = 5"));
+  CHECK_FALSE(tools::parse(file + "replicas = 3\nca = '/c/ca.crt'"));
+
+  CHECK(said_of("replicas = 5") == "");
+  CHECK(is_told("replicas = 2", "expected 1, 3 or 5"));
+  CHECK(is_told("replicas = 3\nurl = 'etcd://a:1'", "not both"));
+  CHECK(is_told("replicas = 3\nport = 7098", "puts a member at 127.0.0.1:7100"));
+  CHECK(is_told("replicas = 3\nmembers = ['a:1']", "has 1 entries"));
+  CHECK(is_told("replicas = 3\nmembers = ['a:1', 'a:2', 'b:1']", "puts a member at a:2"));
+  CHECK(is_told("directory = 'a'", "without store.replicas"));
+}

@@ -34,6 +34,11 @@ trouble_deleted_store() {
   until_so grep -q ' 9 visits' up.log && rm hits.db hits.db-wal &&
     until_so grep -q 'hits.db was deleted' up.log
 }
+trouble_lost_majority() {
+  until_so grep -q ' visits$' up.log && until_so coppice status --strict &&
+    cut -d ' ' -f 1 -s hits.store/member-[13].lock | xargs kill -STOP && rm -r hits.store/member-[13] &&
+    until_so grep -q 'member 1 has no data' up.log && until_so grep -q 'member 3 has no data' up.log
+}
 # A store file with durable state, two waiting messages and a dead letter; and empty servers.
 trouble_migration() {
   trouble_letters && coppice queue pause hooks >/dev/null &&

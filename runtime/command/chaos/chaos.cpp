@@ -4,6 +4,7 @@
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/chaos/chaos_faults.hpp>
 #include <coppice/runtime/command/chaos/chaos_probe.hpp>
+#include <coppice/runtime/command/replicas/replicas.hpp>
 #include <coppice/runtime/command/shell_command.hpp>
 
 #include <signal.h>
@@ -103,6 +104,7 @@ std::string chaos_run::why_unhealthy(const std::list<injected_fault>& faults) {
   up_.refresh();
   for (const injected_fault& each : faults)
     if (std::string missing = each.still_missing(); !missing.empty()) return missing;
+  if (std::string missing = missing_members(config_); !missing.empty()) return missing;
   const std::vector<std::string>& nodes = options_.plan.nodes;
   std::vector<node_row> rows = up_.survey().rows;
   // `coppice scale` may remove an optional node meanwhile.

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/chaos/chaos_faults.hpp>
+#include <coppice/runtime/command/replicas/store_member_private.hpp>
 
 #include <signal.h>
 
@@ -63,6 +64,7 @@ result<void> injected_fault::post_to(const std::string& name, const char* path,
 }
 
 std::optional<process_id> injected_fault::target_process() const {
+  if (what_.member != 0) return member_numbered(config_, what_.member).value().process();
   return what_.kind == fault_kind::store ? up_.store_process_id() : up_.process_id_of(what_.node);
 }
 
@@ -71,7 +73,7 @@ result<void> injected_fault::inject() {
   if (!process) return error{errc::failed, "`coppice up` runs no such process now"};
   if (what_.kind == fault_kind::cut) return cut();
   if (what_.kind == fault_kind::actor) return kill_actor();
-  if (what_.kind == fault_kind::pause) {
+  if (what_.lasts.count() > 0) {
     auto pause = process_pause::begin(*process, what_.lasts);
     if (!pause) return pause.error();
     pause_ = std::move(*pause);

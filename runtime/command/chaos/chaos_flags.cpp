@@ -4,6 +4,7 @@
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/chaos/chaos.hpp>
 #include <coppice/runtime/command/flag_values.hpp>
+#include <coppice/runtime/command/replicas/store_member_private.hpp>
 
 #include <algorithm>
 #include <charconv>
@@ -54,7 +55,9 @@ std::vector<fault_kind> kinds_in(const std::vector<std::string>& names,
       reject(
           "--faults: `cut` needs `allow_faults = true` in [cluster]; add it and restart the nodes");
     if (kind == fault_kind::cut && nodes < 2) reject("--faults: `cut` needs two running nodes");
-    if (kind == fault_kind::store && (!config.store.url.empty() || config.nodes.size() < 2))
+    if (kind == fault_kind::store &&
+        std::ranges::none_of(store_member::all_of(config), &store_member::is_local) &&
+        (!config.store.url.empty() || config.nodes.size() < 2))
       reject(
           "--faults: `store` kills the process that serves a store file to several nodes, and "
           "this cluster has none; leave it out");
@@ -96,6 +99,8 @@ plan_options plan_in(const flags& given, const cluster_config& config, const up_
     reject("--for and --every make more than 100000 steps; choose a longer --every");
   plan.kinds = kinds_in(given.faults, config, plan.nodes.size());
   plan.victims = victims_in(given.nodes, config, plan.nodes);
+  for (const store_member& member : store_member::all_of(config))
+    if (member.is_local()) plan.members.push_back(member.number());
   return plan;
 }
 

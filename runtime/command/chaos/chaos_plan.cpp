@@ -39,7 +39,8 @@ class urn {
 
 void add_details(fault& f, const std::set<std::string>& nodes, std::mt19937_64& random) {
   // From below the failure detection time of either profile to above the loopback session limit.
-  if (f.kind == fault_kind::pause || f.kind == fault_kind::cut)
+  if (f.kind == fault_kind::pause || f.kind == fault_kind::cut ||
+      (f.member != 0 && random() % 2 == 0))
     f.lasts = std::chrono::milliseconds{500 + 100 * (random() % 36)};
   if (f.kind == fault_kind::actor) f.choice = random();
   if (f.kind != fault_kind::cut) return;
@@ -62,6 +63,9 @@ std::optional<fault_kind> fault_named(std::string_view name) noexcept {
 }
 
 std::string describe(const fault& what) {
+  if (const std::string who = " store member " + std::to_string(what.member); what.member != 0)
+    return what.lasts.count() > 0 ? "pause" + who + " for " + duration_text(what.lasts)
+                                  : "kill" + who;
   if (what.kind == fault_kind::store) return "kill the store";
   if (what.kind == fault_kind::actor) return "kill an actor on " + what.node;
   std::string text = std::string{name_of(what.kind)} + ' ' + what.node;
@@ -75,6 +79,7 @@ std::vector<plan_step> make_plan(const plan_options& options) {
   std::mt19937_64 random{options.seed};
   urn<fault_kind> kinds{options.kinds};
   urn<std::string> victims{options.victims};
+  urn<std::size_t> members{options.members};
   const std::set<std::string> nodes{options.nodes.begin(), options.nodes.end()};
   std::vector<plan_step> plan;
   for (std::chrono::milliseconds at{0}; at < options.duration; at += options.every) {
@@ -88,6 +93,7 @@ std::vector<plan_step> make_plan(const plan_options& options) {
       if (next.kind == fault_kind::store && is_affected({})) continue;
       while (next.kind != fault_kind::store && (next.node.empty() || is_affected(next.node)))
         next.node = victims.draw(random);
+      if (next.kind == fault_kind::store && members.size() > 0) next.member = members.draw(random);
       add_details(next, nodes, random);
       faults.push_back(std::move(next));
     }

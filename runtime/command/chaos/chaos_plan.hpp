@@ -25,6 +25,7 @@ struct plan_options {
   std::chrono::milliseconds duration{0};
   std::chrono::milliseconds every{0};  ///< between the starts of two steps
   std::size_t at_once = 1;  ///< faults in a step, each on another victim
+  std::vector<std::size_t> members{};  ///< the numbers of the store's members on this machine
 };
 
 struct fault {
@@ -34,6 +35,7 @@ struct fault {
   std::vector<std::string> peers{};  ///< of a cut: those that do not hear `node`
   bool both_ways = false;  ///< of a cut: `node` does not hear them either
   std::uint64_t choice = 0;  ///< of an actor: selects it from the node's tree
+  std::size_t member = 0;  ///< of the store; 0: it has none. It is paused if the fault `lasts`
 
   bool operator==(const fault&) const = default;
 };

@@ -152,6 +152,13 @@ function dependencies(cluster) {
     cluster,
     s => [
       ...(s.store ? [{...s.store, kind: 'Store', id: s.store.location}] : []),
+      ...(s.store?.members ?? []).map((member, index) => ({
+        kind: `Member ${index + 1} of the store`,
+        id: member.address,
+        state: member.role,
+        reason:
+          member.reason || `${Math.round((100 * member.bytes) / member.quota_bytes)} % of its quota`,
+      })),
       ...s.brokers.map(broker => ({...broker, kind: 'Broker of this queue', id: broker.queue})),
     ],
     row => `${row.kind} ${row.id}`,

@@ -6,7 +6,7 @@ import * as format from './format.js';
 import {icon} from './icons.js';
 
 const tones = {
-  good: ['up', 'ready', 'running', 'available', 'ok', 'served'],
+  good: ['up', 'ready', 'running', 'available', 'ok', 'served', 'leader', 'follower'],
   bad: ['unreachable', 'not live', 'full', 'mismatch', 'parked', 'not served'],
   neutral: ['left', 'absent', 'unknown', 'stopped', 'off', 'earlier release'],
 };

@@ -122,6 +122,24 @@ error etcd_connection::stream(const char* path, std::string_view body, receiver 
   return failure(errc::unreachable, "the stream ended, HTTP status " + std::to_string(*status));
 }
 
+result<std::pair<boost::json::value, std::string>> etcd_connection::get_members(
+    std::chrono::milliseconds timeout) {
+  std::string text;
+  // The peer port takes all of HTTP/2 for gRPC.
+  curl_easy_setopt(curl_.get(), CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
+  const auto status = transfer("/members", {}, timeout, [&](std::string_view more) {
+    return (text += more).size() <= max_response_bytes;
+  });
+  if (!status) return status.error();
+  boost::system::error_code malformed;
+  boost::json::value list = boost::json::parse(text, malformed);
+  curl_header* id = nullptr;
+  if (!list.is_array() ||
+      curl_easy_header(curl_.get(), "X-Etcd-Cluster-ID", 0, CURLH_HEADER, -1, &id) != CURLHE_OK)
+    return failure(errc::unreachable, "this is not etcd's peer port");
+  return std::pair<boost::json::value, std::string>(std::move(list), id->value);
+}
+
 result<void> etcd_connection::log_in(std::chrono::milliseconds timeout) {
   if (logged_in_ || user_.empty()) return {};
   const auto password = resolve(password_);
@@ -169,14 +187,16 @@ result<boost::json::value> etcd_connection::post_once(const char* path, std::str
   return failure(errc::unreachable, describe_foreign_response(*status, text, may_quote));
 }
 
-/// Returns the HTTP status.
+/// Posts to the gateway, or gets an absolute path. Returns the HTTP status.
 result<long> etcd_connection::transfer(const char* path, std::string_view body,
                                        std::chrono::milliseconds timeout, receiver to) {
   curl_error_.front() = '\0';
-  curl_easy_setopt(curl_.get(), CURLOPT_URL, (origin_ + "/v3/" + path).c_str());
+  curl_easy_setopt(curl_.get(), CURLOPT_URL,
+                   (origin_ + (*path == '/' ? "" : "/v3/") + path).c_str());
   curl_easy_setopt(curl_.get(), CURLOPT_HTTPHEADER, headers_.get());
   curl_easy_setopt(curl_.get(), CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(body.size()));
   curl_easy_setopt(curl_.get(), CURLOPT_POSTFIELDS, body.data());
+  if (*path == '/') curl_easy_setopt(curl_.get(), CURLOPT_HTTPGET, 1L);
   curl_easy_setopt(curl_.get(), CURLOPT_TIMEOUT_MS, long{timeout.count()});
   curl_easy_setopt(curl_.get(), CURLOPT_WRITEDATA, &to);
   if (const CURLcode code = curl_easy_perform(curl_.get()); code != CURLE_OK)

@@ -13,7 +13,8 @@ const detail::engine* etcd() noexcept {
                                              .open_store = &store::open_etcd,
                                              .read_snapshot = &store::read_etcd_snapshot,
                                              .write_snapshot = &store::write_etcd_snapshot,
-                                             .max_value_bytes = 1'200'000};
+                                             .max_value_bytes = 1'200'000,
+                                             .members = &store::etcd_members};
   return &descriptor;
 }
 

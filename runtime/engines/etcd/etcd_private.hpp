@@ -12,6 +12,7 @@
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace coppice::store {
 
@@ -35,6 +36,9 @@ class etcd_connection {
   /// Sends a request whose response has no end. Blocks until `stop` is requested, the receiver
   /// aborts or the connection breaks, and returns the reason.
   error stream(const char* path, std::string_view body, receiver to);
+  /// On a connection to the peer port: the list of members, and the id of their cluster.
+  result<std::pair<boost::json::value, std::string>> get_members(std::chrono::milliseconds timeout);
+
   /// From now on a lost connection is an error and is not replaced, because a new connection might
   /// lead to a different etcd cluster.
   void keep_connection() noexcept { may_connect_ = false; }

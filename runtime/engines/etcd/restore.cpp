@@ -23,7 +23,8 @@ class etcd_writer : public snapshot_writer {
       : keys_(options.cluster),
         client_(options),
         mark_(new_etcd_mark()),
-        claim_(encode_etcd_mark({etcd_restoring_format, mark_.id})) {}
+        claim_(encode_etcd_mark({etcd_restoring_format, mark_.id})),
+        replaces_records_(options.replaces_records) {}
 
   result<void> open();
   result<void> add(std::span<const piece> rows) override;
@@ -44,6 +45,7 @@ class etcd_writer : public snapshot_writer {
   etcd_client client_;
   const store_mark mark_;
   const std::string claim_;
+  const bool replaces_records_;
   std::uint64_t added_ = 0, lease_ = 0;
   std::chrono::steady_clock::time_point lease_until_{};
 };
@@ -51,7 +53,8 @@ class etcd_writer : public snapshot_writer {
 result<void> etcd_writer::open() {
   const auto before = client_.get(keys_.mark());
   if (!before) return before.error();
-  const bool takes_over = decode_etcd_mark(before->value).written_as == etcd_restoring_format;
+  const bool takes_over =
+      replaces_records_ || decode_etcd_mark(before->value).written_as == etcd_restoring_format;
   transaction take;
   take.compare(keys_.mark(), before->revision);
   if (!takes_over) {
@@ -85,8 +88,8 @@ result<void> etcd_writer::require_empty() {
   return {};
 }
 
-/// Deletes what an interrupted restore has written, in pages, because a deletion blocks all other
-/// writes to etcd.
+/// Deletes the old records, or those of an interrupted restore, in pages, because a deletion blocks
+/// all other writes to etcd.
 result<void> etcd_writer::delete_records() {
   for (etcd_pager pager{keys_.record(), etcd_keys::end_of(keys_.record())}; !pager.done();) {
     const auto page = client_.next_page(pager, true);
@@ -96,6 +99,10 @@ result<void> etcd_writer::delete_records() {
     erase.drop(page->front().key, page->back().key + '\0');
     if (auto done = run_claimed(std::move(erase)); !done) return done;
   }
+  transaction unfinished;  // the notes and staged rows of large changes
+  for (const std::string& prefix : {keys_.prefix() + "n/", keys_.prefix() + "p/"})
+    unfinished.drop(prefix, etcd_keys::end_of(prefix));
+  if (auto done = run_claimed(std::move(unfinished)); !done) return done;
   client_.compact();
   return {};
 }

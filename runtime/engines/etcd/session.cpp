@@ -24,6 +24,12 @@ result<void> etcd_session::open() {
   const std::string read_mark = etcd_range{keys_.mark()}.text();
   auto found = post("kv/range", read_mark, true);
   if (found && first_entry(*found).revision == 0 && options_.id.empty()) {
+    if (options_.has_replicas) {  // the founding member alone would keep the only copy
+      const auto joined = post("cluster/member/list", "{}", true);
+      if (!joined) return joined.error();
+      if (list_of(*joined, "members").size() < servers_in(options_.url).all.size())
+        return error{errc::unreachable, "the new store waits until all its members have joined"};
+    }
     transaction create;
     create.compare(keys_.mark(), 0);
     create.put(keys_.mark(), encode_etcd_mark(new_etcd_mark()));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/store/servers_private.hpp>
+#include <coppice/runtime/store/member_api_private.hpp>
 
 #include <memory>
 
@@ -11,5 +11,6 @@ namespace coppice::store {
 result<std::unique_ptr<database>> open_etcd(server_options& to);
 result<std::unique_ptr<snapshot_reader>> read_etcd_snapshot(server_options& to);
 result<std::unique_ptr<snapshot_writer>> write_etcd_snapshot(server_options& to);
+extern const member_api etcd_members;
 
 }  // namespace coppice::store

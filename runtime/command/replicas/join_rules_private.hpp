@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/store/member_api_private.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+/// Decides how a member without data enters the store. Pure.
+///
+/// Member 1 founds the store alone, once every other member has said that it is new too. In all
+/// other cases a member enters through the leader, under a new id: with its old id and an empty
+/// log, its vote could elect a leader that lacks acknowledged commits.
+namespace coppice::command {
+
+/// The name by which etcd knows a member. `number` counts from 1.
+std::string etcd_name_of(const std::string& cluster, std::size_t number);
+
+struct join_facts {
+  std::string cluster{};
+  std::size_t number = 1;
+  std::string peer_address{};
+  bool may_move = false;  ///< `members` in [store] names its address
+  std::string recorded_id{};  ///< empty: no member has run on this machine
+  bool has_asked_to_join = false;  ///< and has had no data since
+
+  /// The leader's list, or else that of any other member.
+  std::optional<store::member_list> list{};
+  bool is_from_leader = false;
+  std::size_t others_serving = 0;
+  bool are_others_new = false;
+};
+
+struct join_step {
+  enum class kind : std::uint8_t { wait, refuse, bootstrap, remove, add, join };
+  kind what = kind::wait;
+  std::string why{};  ///< for the operator
+  std::uint64_t id = 0;  ///< to remove
+};
+
+join_step next_join_step(const join_facts& facts);
+
+}  // namespace coppice::command

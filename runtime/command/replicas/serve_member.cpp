@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// `coppice store serve --member`: the shell around `next_join_step`, and the supervisor of one
+// etcd.
+#include <coppice/runtime/command/replicas/replicas.hpp>
+
+#include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/command/replicas/child_program_private.hpp>
+#include <coppice/runtime/command/replicas/join_rules_private.hpp>
+#include <coppice/runtime/command/replicas/member_ports_private.hpp>
+#include <coppice/runtime/command/replicas/store_member_private.hpp>
+#include <coppice/runtime/node/service_manager_private.hpp>
+#include <coppice/runtime/store/membership_private.hpp>
+
+#include <algorithm>
+#include <csignal>
+#include <filesystem>
+#include <ostream>
+#include <random>
+#include <utility>
+
+namespace coppice::command {
+
+namespace {
+
+/// Functions throw `bad_result`; its code is `stopped` after a signal.
+class member_supervisor {
+ public:
+  member_supervisor(const cluster_config& config, store_member own, const terminal& to)
+      : config_(config), own_(std::move(own)), to_(to) {
+    sigemptyset(&stop_signals_);
+    for (const int number : {SIGTERM, SIGINT}) sigaddset(&stop_signals_, number);
+    ::pthread_sigmask(SIG_BLOCK, &stop_signals_, nullptr);
+  }
+
+  [[noreturn]] void run(const std::string& config_path);
+
+ private:
+  using marker = store_member::marker;
+  static constexpr int polls_per_second = 10;
+
+  void take_lock();
+  [[noreturn]] void run_etcd();
+  /// Returns when etcd has been started.
+  void enter_store();
+  join_facts gather_facts(std::string& leader) const;
+  std::string greeting() const {
+    return to_text(store::membership{config_.cluster.name, addresses_});
+  }
+  void record(const std::string& servers_id) const;
+  void start_etcd(const std::vector<std::string>& flags, const store::member_list& members = {});
+  /// Returns when an operator has asked for a recovery.
+  void watch_etcd(bool is_recovering);
+  void await_next_poll();
+  void say(const std::string& text) {
+    if (std::exchange(said_, text) != text)
+      to_.out << "member " << own_.number() << ' ' << text << std::endl;
+  }
+
+  const cluster_config& config_;
+  const store_member own_;
+  const terminal& to_;
+  const service_manager systemd_;
+  const store::member_api& api_ = member_api_of(config_);
+  const store::server_options with_ = own_.credentials();
+  const std::vector<std::string> addresses_ = store::servers_in(with_.url).all;
+  sigset_t stop_signals_{};
+  unique_fd lock_;
+  std::optional<child_program> etcd_;
+  std::string said_;
+  std::string servers_id_;  ///< outlasts the loss of the whole directory; empty: it is not known
+  int backoff_polls_ = 1;
+};
+
+void member_supervisor::run(const std::string& config_path) {
+  take_lock();
+  own_.check_can_start(config_path).value();
+  if (with_.url != config_.store.url)
+    to_.err << "warning: the members stay at " << with_.url
+            << ", although the cluster file has changed; list them in `members` of [store]\n";
+  // A new supervisor would read the cluster file, which may be in the middle of an edit.
+  for (;; backoff_polls_ = std::min(2 * backoff_polls_, 10 * polls_per_second)) {
+    try {
+      run_etcd();
+    } catch (const bad_result& ended) {
+      if (ended.error().code() == errc::stopped) throw;
+      say("starts again: " + sentence(ended.error()));
+    }
+    etcd_.reset();
+    for (int poll = 0; poll < backoff_polls_; ++poll) await_next_poll();
+  }
+}
+
+void member_supervisor::run_etcd() {
+  if (!own_.is_running()) take_lock();  // its file was deleted
+  own_.clear(marker::recover);  // the other members may have returned since
+  // Without data, `existing` makes etcd fail instead of founding a store.
+  if (own_.has_data()) start_etcd({"--initial-cluster-state=existing"});
+  else enter_store();
+  for (watch_etcd(false);; watch_etcd(true)) {
+    say("continues as the only member");
+    etcd_->stop(std::chrono::seconds{2});
+    start_etcd({"--initial-cluster-state=existing", "--force-new-cluster"});
+  }
+}
+
+void member_supervisor::await_next_poll() {
+  const timespec interval{0, 1'000'000'000 / polls_per_second};
+  if (::sigtimedwait(&stop_signals_, nullptr, &interval) < 0) return;
+  systemd_.stopping();
+  if (etcd_) etcd_->stop(std::chrono::seconds{2});  // a leader hands over first
+  throw bad_result{error{errc::stopped}};
+}
+
+/// The etcd of a supervisor that was killed may still be exiting.
+void member_supervisor::take_lock() {
+  for (int poll = 0; poll < 3 * polls_per_second && own_.is_running(); ++poll) await_next_poll();
+  lock_ = std::move(own_.lock().value());
+}
+
+join_facts member_supervisor::gather_facts(std::string& leader) const {
+  join_facts facts{.cluster = config_.cluster.name,
+                   .number = own_.number(),
+                   .peer_address = store::peer_address_of(own_.address()),
+                   .may_move = !config_.store.members.empty(),
+                   .recorded_id = servers_id_,
+                   .has_asked_to_join = own_.has(marker::joining)};
+  if (const auto known = store::read_membership(config_.store);
+      known || known.error().code() != errc::not_found)
+    facts.recorded_id = known.value().servers_id;
+  facts.are_others_new = facts.recorded_id.empty();
+  for (const store::member_status& other : store::survey_members(api_, with_)) {
+    if (other.address == own_.address()) continue;
+    if (other.serves()) ++facts.others_serving;
+    const bool leads = other.is == store::member_status::role::leader;
+    if (facts.list && !leads) continue;
+    if (auto list = api_.list(with_, other.address)) {
+      facts.list = std::move(*list);
+      facts.is_from_leader = leads;
+      leader = other.address;
+    }
+    facts.are_others_new = facts.are_others_new && !facts.list &&
+                           is_greeted_at(store::peer_address_of(other.address), greeting());
+  }
+  return facts;
+}
+
+void member_supervisor::enter_store() {
+  using kind = join_step::kind;
+  // What is left without a log cannot be started, but its database may help in a rescue.
+  if (std::error_code failed; std::filesystem::exists(own_.data_directory(), failed)) {
+    std::filesystem::remove_all(own_.data_directory() + ".old", failed);
+    std::filesystem::rename(own_.data_directory(), own_.data_directory() + ".old", failed);
+  }
+  std::jthread greeter;
+  if (servers_id_.empty() && !store::read_membership(config_.store))
+    greeter = greet_clients(
+        std::move(bind_port(store::peer_address_of(own_.address())).value().socket), greeting());
+  for (std::string leader; !own_.has_data(); await_next_poll()) {
+    const join_facts facts = gather_facts(leader);
+    const join_step next = next_join_step(facts);
+    if (next.what == kind::refuse) throw bad_result{error{errc::failed, next.why}};
+    if (next.what == kind::wait) {
+      say(next.why);
+      continue;
+    }
+    greeter = {};
+    if (next.what == kind::bootstrap) {
+      say(next.why);
+      return start_etcd({"--initial-cluster-token=" + std::to_string(std::random_device{}())});
+    }
+    record(facts.list->servers_id);
+    if (next.what == kind::add) own_.set(marker::joining).value();
+    const result<void> done = next.what == kind::add ? api_.add(with_, leader, facts.peer_address)
+                              : next.what == kind::remove ? api_.remove(with_, leader, next.id)
+                                                          : result<void>{};
+    say(done ? next.why : "waits to change the membership: " + sentence(done.error()));
+    if (next.what == kind::join)
+      return start_etcd({"--initial-cluster-state=existing"}, *facts.list);
+  }
+  throw bad_result{error{errc::failed, "its data directory is back"}};
+}
+
+void member_supervisor::record(const std::string& servers_id) const {
+  const store::membership now{servers_id, addresses_};
+  if (const auto known = store::read_membership(config_.store); !known || *known != now)
+    store::write_membership(config_.store, now).value();
+}
+
+void member_supervisor::start_etcd(const std::vector<std::string>& flags,
+                                   const store::member_list& members) {
+  etcd_.reset();
+  std::vector<std::pair<std::string, std::string>> initial;
+  for (const store::member_list::entry& each : members.all)
+    initial.emplace_back(each.name.empty() ? std::to_string(each.id) : each.name,
+                         each.peer_address);
+  std::vector<std::string> words = own_.etcd_command(initial).value();
+  words.insert(words.end(), flags.begin(), flags.end());
+  etcd_.emplace(std::move(words), etcd_environment(), lock_.get());
+  store_member::publish_process(lock_, etcd_->id());
+}
+
+void member_supervisor::watch_etcd(bool is_recovering) {
+  // In probes, which take up to two seconds. The peer port answers whatever the disk does, but only
+  // after the log has been read.
+  constexpr int max_silence = 5, max_silence_at_start = 300;
+  bool had_data = false, has_answered = false, has_served = false;
+  for (int poll = 0, silence = 0;; poll = (poll + 1) % polls_per_second) {
+    await_next_poll();
+    if (const auto end = etcd_->end())
+      throw bad_result{error{errc::failed, end->signal != 0 ? "etcd was " + to_string(*end)
+                                                            : "etcd has exited with code " +
+                                                                  std::to_string(end->code) +
+                                                                  "; if that repeats while the "
+                                                                  "other members serve, delete " +
+                                                                  own_.data_directory()}};
+    // etcd would go on acknowledging writes to its deleted files.
+    if (std::exchange(had_data, own_.has_data()) && !had_data)
+      throw bad_result{error{errc::failed, own_.data_directory() + " was deleted"}};
+    if (had_data) own_.clear(marker::joining);
+    if (!is_recovering && own_.has(marker::recover)) return;
+    if (poll != 0 && has_served) continue;
+
+    const auto list = api_.list(with_, own_.address());
+    silence = list ? 0 : silence + (poll == 0 ? 1 : 0);
+    if (!list && silence >= (has_answered ? max_silence : max_silence_at_start))
+      throw bad_result{error{errc::failed, "etcd does not answer: " + sentence(list.error())}};
+    if (!list) continue;
+    has_answered = true;
+    servers_id_ = list->servers_id;
+    if (!store::read_membership(config_.store)) record(list->servers_id);
+    if (has_served || !api_.status(with_, own_.address()).serves()) continue;
+    has_served = true;
+    backoff_polls_ = 1;
+    if (std::exchange(is_recovering, false)) own_.clear(marker::recover);
+    systemd_.ready("serving");
+    say("serves at " + own_.address() + ", with its data in " + own_.data_directory());
+  }
+}
+
+}  // namespace
+
+int serve_member(const cluster_config& config, const std::string& config_path, std::size_t number,
+                 const terminal& to) try {
+  member_supervisor{config, member_numbered(config, number).value(), to}.run(config_path);
+} catch (const bad_result& ended) {
+  if (ended.error().code() == errc::stopped) return 0;
+  to.err << "store member: " << sentence(ended.error()) << std::endl;
+  return ended.error().code() == errc::invalid ? exit_usage : exit_failed;
+}
+
+}  // namespace coppice::command

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/store/member_api_private.hpp>
+
+#include <future>
+
+namespace coppice::store {
+
+std::vector<member_status> survey_members(const member_api& api, const server_options& with) {
+  std::vector<std::future<member_status>> asked;
+  for (const std::string& address : servers_in(with.url).all)
+    asked.push_back(std::async([&, address] { return api.status(with, address); }));
+  std::vector<member_status> all;
+  all.reserve(asked.size());
+  for (auto& each : asked) all.push_back(each.get());
+  return all;
+}
+
+std::string lost_redundancy(const std::vector<member_status>& all) {
+  std::string missing;
+  std::size_t serving = 0;
+  for (std::size_t i = 0; i < all.size(); ++i)
+    if (all[i].serves()) ++serving;
+    else missing += (missing.empty() ? "" : ", ") + std::to_string(i + 1);
+  if (missing.empty()) return {};
+  return std::string{2 * serving > all.size() ? "the store has lost redundancy"
+                                              : "the store has no majority"} +
+         ": " + std::to_string(serving) + " of " + std::to_string(all.size()) +
+         " members serve (missing: " + missing + "); see docs/operating/replicas.md";
+}
+
+}  // namespace coppice::store
