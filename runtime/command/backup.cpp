@@ -4,6 +4,7 @@
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/escaping_stream.hpp>
 #include <coppice/runtime/command/replicas/replicas.hpp>
+#include <coppice/runtime/command/replicas/store_member_private.hpp>
 #include <coppice/runtime/command/restored_leases.hpp>
 #include <coppice/runtime/command/running_nodes.hpp>
 #include <coppice/runtime/command/store_access_private.hpp>
@@ -152,9 +153,13 @@ result<void> make_backup(const store_location& source, const std::string& path,
   const auto target = store::stage_backup(path, source.file);
   if (!target) return target.error();
   result<std::shared_ptr<void>> members{std::shared_ptr<void>{}};
-  if (source.cluster && source.cluster->store.replicas > 1 &&
-      store::read_membership(source.cluster->store))
+  if (source.cluster &&
+      std::ranges::any_of(store_member::all_of(*source.cluster), &store_member::is_local)) {
+    // Without the record, whatever answers at the members' ports is not this store.
+    if (const auto record = store::read_membership(source.cluster->store); !record)
+      return record.error();
     members = run_stopped_members(*source.cluster, source.config_path);
+  }
   if (!members) return members.error();
   auto copied = source.file.empty() ? back_up_servers(*source.cluster, **target, progress)
                                     : back_up_file(source.file, **target, progress);

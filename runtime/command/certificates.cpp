@@ -77,7 +77,8 @@ int revoke_certificates(const std::string& folder, const std::vector<std::string
     return exit_failed;
   }
   for (const std::filesystem::path& file : files) to.out << file.string() << " is revoked\n";
-  to.out << list->string() << ": takes effect on the nodes that have it as tls.crl\n";
+  to.out << list->string()
+         << ": takes effect on the nodes that have it as tls.crl, or on store members\n";
   return 0;
 }
 

@@ -116,10 +116,7 @@ void launcher::ended(std::size_t at, process_end how, time_point now) {
     say(at, text + "; restarting, because other nodes still need it");
     return start(at);
   }
-  if (!n.stopping && !as_asked(how) && !refused) {
-    if (now - n.since >= options_.steady_after) n.failures = 0;
-    return again(at, text, now);
-  }
+  if (!n.stopping && !as_asked(how) && !refused) return retry(at, text, now);
   n.state = state::down;
   n.kill_at.reset();
   if (refused) {
@@ -139,6 +136,11 @@ void launcher::ended(std::size_t at, process_end how, time_point now) {
   const auto still_stops = [this](const node& other) { return other.told && alive(other); };
   if (phase_ == phase::stopping && std::none_of(nodes_.begin(), nodes_.end(), still_stops))
     stop_next(now);
+}
+
+void launcher::retry(std::size_t at, const std::string& why, time_point now) {
+  if (now - nodes_[at].since >= options_.steady_after) nodes_[at].failures = 0;
+  again(at, why, now);
 }
 
 void launcher::stop(std::size_t at, time_point now) {

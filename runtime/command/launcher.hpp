@@ -69,6 +69,8 @@ class launcher {
   /// A `start` has failed. For good: there is no such program, so that trying again is no use.
   void could_not_start(std::size_t node, const std::string& why, bool for_good, time_point now);
   void ended(std::size_t node, process_end how, time_point now);
+  /// The process has ended, and is to be started again after its backoff.
+  void retry(std::size_t node, const std::string& why, time_point now);
   /// Stops one node, and kills it if it has not ended within the stop deadline.
   void stop(std::size_t node, time_point now);
   /// Appends a node that is down; `start_again` starts it.

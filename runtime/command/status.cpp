@@ -237,9 +237,10 @@ std::string status_table(const std::vector<node_row>& rows) {
     if (r.modes)
       for (const std::string& line : mode_status_lines(*r.modes)) out += "  " + line + '\n';
   }
-  const auto has_members = [](const node_row& r) { return !r.store_members.empty(); };
-  if (const auto first = std::ranges::find_if(rows, has_members); first != rows.end())
-    out += first->store_members;
+  const auto insight = [](const node_row& r) {  // one node may be cut off from the members
+    return r.store_members.empty() ? 0 : r.store_state == "unreachable" ? 1 : 2;
+  };
+  if (!rows.empty()) out += std::ranges::max_element(rows, {}, insight)->store_members;
   std::set<std::string> warnings;
   for (const node_row& r : rows) {
     warnings.insert(r.warnings.begin(), r.warnings.end());

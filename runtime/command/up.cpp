@@ -404,9 +404,10 @@ void shell::reap() {
                                                 : process_end{.code = WEXITSTATUS(status)};
     c.state.last_end = to_string(how);
     if (how.code == exit_restart) c.requested = true;
-    const bool is_wanted = processes_[i].is_member && !launcher_.is_stopping(i);
-    launcher_.ended(i, how, clock::now());
-    if (is_wanted && how.code == 0 && !launcher_.keeps(i)) launcher_.start_again(i, clock::now());
+    // No command starts a member, so it is started again however it has ended.
+    if (processes_[i].is_member && !launcher_.is_stopping(i))
+      launcher_.retry(i, c.state.last_end, clock::now());
+    else launcher_.ended(i, how, clock::now());
     write_pids();
   }
 }

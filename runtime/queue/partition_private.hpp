@@ -39,6 +39,7 @@ struct partition::pending_delivery : waiting {
   attempt_timer timer;
   partition_policy::routing route;
   std::uint64_t follows = 0, follower = 0;  ///< its neighbours in a run; 0: there is none
+  bool follows_failure = false;  ///< its predecessor in the run has failed
   bool is_stalled = false;  ///< it has given up its permit
   std::size_t slot = 0;  ///< in `in_flight_`
 };

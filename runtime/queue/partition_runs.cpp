@@ -5,6 +5,7 @@
 
 #include <coppice/actors/detail/bounded_reader.hpp>
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -12,8 +13,9 @@ namespace coppice::detail {
 
 void partition::send_followers(pending_delivery& first) {
   std::uint32_t left = schedule_.run_length(first.number);
-  if (left == 0 || search_.is_active() || ledger_.origin_of(first.number) ||
-      limiter_->outcomes.is_active(here_.now()))
+  // An exception makes the uncommitted handlers of a run repeat, which one attempt must not cause.
+  if (left == 0 || limiter_->spec.retry.tries == 1 || search_.is_active() ||
+      ledger_.origin_of(first.number) || limiter_->outcomes.is_active(here_.now()))
     return;
   for (pending_delivery* last = &first; last && left > 0; --left) last = send_follower(*last);
 }
@@ -58,10 +60,18 @@ void partition::settle_in_order(delivery_outcome next) {
   for (;;) {
     const pending_delivery& p = *next.delivery;
     auto follower = followers_.extract(p.follower);
-    const bool was_refused = next.code != errc{} && !next.begun;
-    if (p.follows != 0 && (was_refused || schedule_.find(p.number)->is_following))
+    const bool has_failed = next.code != errc{};
+    if (has_failed && follower) {
+      const auto running = std::ranges::find(in_flight_, p.follower, &pending_delivery::number);
+      (follower.mapped() ? *follower.mapped()->delivery : **running).follows_failure = true;
+    }
+    if (p.follows != 0 && ((has_failed && (!next.begun || p.follows_failure)) ||
+                           schedule_.find(p.number)->is_following)) {
       give_back(p.number);
-    else settle_or_postpone(std::move(next.delivery), next.code, next.begun, std::move(next.why));
+    } else {
+      if (has_failed) schedule_.on_failure(p.number);
+      settle_or_postpone(std::move(next.delivery), next.code, next.begun, std::move(next.why));
+    }
     if (!follower || !follower.mapped()) return;
     next = std::move(*follower.mapped());
   }

@@ -158,7 +158,6 @@ void partition_schedule::end(std::uint64_t number) {
 void partition_schedule::retry_at(std::uint64_t number, tick due) {
   event& e = all_.find(number)->second;
   e.due = due;
-  e.streak = 0;
   make_eligible(number, e);
   leave_flight(e);
 }

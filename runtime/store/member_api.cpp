@@ -25,7 +25,7 @@ std::string lost_redundancy(const std::vector<member_status>& all) {
   return std::string{2 * serving > all.size() ? "the store has lost redundancy"
                                               : "the store has no majority"} +
          ": " + std::to_string(serving) + " of " + std::to_string(all.size()) +
-         " members serve (missing: " + missing + "); see docs/operating/replicas.md";
+         " members serve (not serving: " + missing + "); see docs/operating/replicas.md";
 }
 
 }  // namespace coppice::store

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
 #include <sstream>
 
 #include <fcntl.h>
@@ -57,6 +58,18 @@ result<void> write_membership(const store_config& store, const membership& recor
       ::fchmod((*file)->descriptor(), 0644) != 0)
     return file_error((*file)->path(), "write the file");
   return (*file)->replace();
+}
+
+result<void> check_no_members_beside(const std::string& file) {
+  // The default directory, and that of the systemd unit.
+  for (const std::string& directory :
+       {std::filesystem::path{file}.replace_extension(".store").string(),
+        directory_of(file) + "/members"})
+    if (::access(file.c_str(), F_OK) != 0 && read_membership({.directory = directory}))
+      return error{errc::invalid,
+                   file + ": is not created, because the data is in the replicated store " +
+                       directory + "; set `replicas` in [store] again, or restore a backup of it"};
+  return {};
 }
 
 std::vector<std::string> member_addresses(const store_config& store) {

@@ -29,6 +29,9 @@ std::string membership_file(const store_config& store);
 result<membership> read_membership(const store_config& store);
 result<void> write_membership(const store_config& store, const membership& record);
 
+/// Fails if the store file would be created in the place of a replicated store.
+result<void> check_no_members_beside(const std::string& file);
+
 /// The members' addresses for clients. `members` in [store] takes precedence over the record, and
 /// the record over the nodes' hosts.
 std::vector<std::string> member_addresses(const store_config& store);

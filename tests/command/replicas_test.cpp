@@ -63,6 +63,16 @@ TEST_CASE_FIXTURE(empty_member,
   CHECK(next() == step::refuse);
 }
 
+TEST_CASE_FIXTURE(empty_member, "members join one at a time, but do not wait for a dead one") {
+  facts.has_asked_to_join = true;
+  facts.list->all[0].name = facts.list->all[1].name = "";
+  CHECK(next() == step::join);
+  facts.list->all[1].id = 10;
+  CHECK(next() == step::wait);
+  facts.waited = std::chrono::seconds{10};
+  CHECK(next() == step::join);
+}
+
 TEST_CASE_FIXTURE(empty_member, "the members of another store are left alone") {
   SUBCASE("another id") { facts.recorded_id = "8"; }
   SUBCASE("another cluster") { facts.cluster = "sho"; }

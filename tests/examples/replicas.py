@@ -137,7 +137,9 @@ def from_a_file() -> None:
         path, cluster.environment["PATH"] = cluster.environment["PATH"], "/nowhere"
         shows(cluster.coppice("up", code=2), "apt-get install etcd-server")
         cluster.environment["PATH"] = path
+        shows(cluster.coppice("store", "backup", "none.db", code=2), "there is no store yet")
         cluster.coppice("store", "restore", "all.db")
+        shows(cluster.coppice("store", "serve", "--data", "test.db", code=2), "is not created")
         file = cluster.folder / "cluster.toml"
         file.write_text(file.read_text().replace('address = "127.0.0.1', 'address = "127.0.0.2'))
         cluster.__enter__()

@@ -46,7 +46,7 @@ TEST_CASE("runs keep the order through failures, exceptions, lost replies and ki
 
 TEST_CASE("only the message that fails in a run uses an attempt") {
   site s;
-  s.spec.inbox.retry = {1s, 1s, 1};
+  s.spec.inbox.retry = {1s, 1s, 2};
   int attempts = 0;
   s.how.before = [&](account&, const std::string& text) -> result<done> {
     if (text == "200" && ++attempts > 0) throw std::runtime_error{"no"};
@@ -58,7 +58,27 @@ TEST_CASE("only the message that fails in a run uses an attempt") {
   s.run.advance(10s);
   std::erase(expected, "200");
   CHECK(s.seen_by("bob") == expected);
-  CHECK(attempts == 1);
+  CHECK(attempts == 2);
+}
+
+TEST_CASE("a store outage in a run makes no more dead letters than without one") {
+  for (const std::uint32_t attempts : {1U, 2U}) {
+    site s;
+    s.spec.inbox = {.retry = {1ms, 1ms, attempts}, .each = 1s};
+    bool has_begun = false;
+    s.how.before = [&](account&, const std::string& text) -> result<done> {
+      if (text == "300" && !std::exchange(has_begun, true)) s.store.outage(true);
+      return done{};
+    };
+    s.start();
+    REQUIRE(s.tell("ann", "bob", numbered(400)));
+    REQUIRE(s.until([&] { return has_begun; }));
+    s.run.advance(5s);
+    s.store.outage(false);
+    s.run.advance(10s);
+    CHECK(s.seen_by("bob") == numbered(400));
+    CHECK(s.queue("accounts.inbox").dead <= 1);
+  }
 }
 
 TEST_CASE("a run whose handlers turn slow lets other requests through") {

@@ -340,12 +340,23 @@ def backlog_for(consumer: Version) -> int:
     return 1 if consumer.is_old else 20
 
 
+def downgrade_store(deployment: Deployment, writer: Version, reader: Version) -> None:
+    """A release refuses a store that the current version has created, until it is downgraded."""
+    if writer.name != "current":
+        return
+    for version, verb, code, text in ((reader, "serve", 2, "has format 2"), (writer, "downgrade", 0, "format 1")):
+        done = subprocess.run([version.coppice, "store", verb], cwd=deployment.cluster.folder,
+                              capture_output=True, text=True, timeout=DEADLINE)
+        require(done.returncode == code and text in done.stdout + done.stderr, str(done))
+
+
 def open_standalone_store(writer: Version, reader: Version) -> None:
     """A store that one process wrote opens whole with the other version."""
     with new_deployment() as deployment:
         deployment.start_standalone(writer)
         deployment.fill(backlog_for(reader))
         deployment.stop()
+        downgrade_store(deployment, writer, reader)
         deployment.start_standalone(reader)
         deployment.verify()
         deployment.end_outage()
@@ -361,6 +372,7 @@ def open_cluster_store(writer: Version, reader: Version) -> None:
         deployment.start_cluster(writer)
         deployment.fill(backlog_for(reader))
         deployment.stop(signal.SIGKILL)
+        downgrade_store(deployment, writer, reader)
         deployment.start_cluster(reader)
         deployment.verify()
         deployment.end_outage()

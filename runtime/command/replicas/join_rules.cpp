@@ -33,7 +33,13 @@ join_step next_join_step(const join_facts& facts) {
     return {kind::refuse,
             "the members' addresses belong to another store; stop that one, or set "
             "`port` in [store]"};
-  if (own && own->name.empty() && facts.has_asked_to_join) return {kind::join, "joins the store"};
+  if (own && own->name.empty() && facts.has_asked_to_join) {
+    // A joining etcd listens before it answers, so two of them would wait for each other.
+    for (const store::member_list::entry& each : facts.list->all)
+      if (each.name.empty() && each.id < own->id && facts.waited < std::chrono::seconds{10})
+        return {kind::wait, "waits for another member that is joining"};
+    return {kind::join, "joins the store"};
+  }
   if (!facts.is_from_leader) return {kind::wait, no_majority};
   if (has_moved)
     return {kind::refuse,

@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/store/member_api_private.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -26,6 +27,7 @@ struct join_facts {
   bool may_move = false;  ///< `members` in [store] names its address
   std::string recorded_id{};  ///< empty: no member has run on this machine
   bool has_asked_to_join = false;  ///< and has had no data since
+  std::chrono::steady_clock::duration waited{};  ///< since it has asked
 
   /// The leader's list, or else that of any other member.
   std::optional<store::member_list> list{};

@@ -76,7 +76,7 @@ void member_supervisor::run(const std::string& config_path) {
   own_.check_can_start(config_path).value();
   if (with_.url != config_.store.url)
     to_.err << "warning: the members stay at " << with_.url
-            << ", although the cluster file has changed; list them in `members` of [store]\n";
+            << ", although the cluster file has changed; see docs/operating/replicas.md\n";
   // A new supervisor would read the cluster file, which may be in the middle of an edit.
   for (;; backoff_polls_ = std::min(2 * backoff_polls_, 10 * polls_per_second)) {
     try {
@@ -147,7 +147,9 @@ join_facts member_supervisor::gather_facts(std::string& leader) const {
 void member_supervisor::enter_store() {
   using kind = join_step::kind;
   // What is left without a log cannot be started, but its database may help in a rescue.
-  if (std::error_code failed; std::filesystem::exists(own_.data_directory(), failed)) {
+  if (std::error_code failed; own_.has(marker::joining)) {
+    std::filesystem::remove_all(own_.data_directory(), failed);
+  } else if (std::filesystem::exists(own_.data_directory(), failed)) {
     std::filesystem::remove_all(own_.data_directory() + ".old", failed);
     std::filesystem::rename(own_.data_directory(), own_.data_directory() + ".old", failed);
   }
@@ -155,8 +157,11 @@ void member_supervisor::enter_store() {
   if (servers_id_.empty() && !store::read_membership(config_.store))
     greeter = greet_clients(
         std::move(bind_port(store::peer_address_of(own_.address())).value().socket), greeting());
+  auto asked_at = std::chrono::steady_clock::now();
   for (std::string leader; !own_.has_data(); await_next_poll()) {
-    const join_facts facts = gather_facts(leader);
+    join_facts facts = gather_facts(leader);
+    if (!facts.has_asked_to_join) asked_at = std::chrono::steady_clock::now();
+    facts.waited = std::chrono::steady_clock::now() - asked_at;
     const join_step next = next_join_step(facts);
     if (next.what == kind::refuse) throw bad_result{error{errc::failed, next.why}};
     if (next.what == kind::wait) {
@@ -200,11 +205,12 @@ void member_supervisor::start_etcd(const std::vector<std::string>& flags,
 }
 
 void member_supervisor::watch_etcd(bool is_recovering) {
-  // In probes, which take up to two seconds. The peer port answers whatever the disk does, but only
-  // after the log has been read.
-  constexpr int max_silence = 5, max_silence_at_start = 300;
+  // The peer port answers whatever the disk does, but only after the log has been read.
+  constexpr std::chrono::seconds max_silence{10}, max_silence_at_start{300}, longest_probe{2};
+  std::chrono::steady_clock::duration silence{};
+  auto probed_at = std::chrono::steady_clock::now();
   bool had_data = false, has_answered = false, has_served = false;
-  for (int poll = 0, silence = 0;; poll = (poll + 1) % polls_per_second) {
+  for (int poll = 0;; poll = (poll + 1) % polls_per_second) {
     await_next_poll();
     if (const auto end = etcd_->end())
       throw bad_result{error{errc::failed, end->signal != 0 ? "etcd was " + to_string(*end)
@@ -221,11 +227,13 @@ void member_supervisor::watch_etcd(bool is_recovering) {
     if (poll != 0 && has_served) continue;
 
     const auto list = api_.list(with_, own_.address());
-    silence = list ? 0 : silence + (poll == 0 ? 1 : 0);
-    if (!list && silence >= (has_answered ? max_silence : max_silence_at_start))
+    const auto now = std::chrono::steady_clock::now();
+    silence += std::min<decltype(silence)>(now - std::exchange(probed_at, now), longest_probe);
+    if (!list && silence >= (has_answered || !had_data ? max_silence : max_silence_at_start))
       throw bad_result{error{errc::failed, "etcd does not answer: " + sentence(list.error())}};
     if (!list) continue;
     has_answered = true;
+    silence = {};
     servers_id_ = list->servers_id;
     if (!store::read_membership(config_.store)) record(list->servers_id);
     if (has_served || !api_.status(with_, own_.address()).serves()) continue;

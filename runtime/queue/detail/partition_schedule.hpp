@@ -64,6 +64,7 @@ class partition_schedule {
   std::uint64_t follower_of(std::uint64_t number) const noexcept;
   /// While the event `is_following`, its only possible outcome is `give_back`.
   void take_follower(std::uint64_t number);
+  void on_failure(std::uint64_t number) { all_.at(number).streak = 0; }
   /// Null: there is none.
   const event* find(std::uint64_t number) const noexcept;
   const event* oldest() const noexcept { return all_.empty() ? nullptr : &all_.begin()->second; }
