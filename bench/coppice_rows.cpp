@@ -261,8 +261,21 @@ void idle_wake() {
   double micros = 0;
   ref<wake> target;
   house all([&](children& bench) { target = bench.add<sleeper>("sleeper", &micros, &done); });
-  std::vector<double> samples;
+  std::vector<double> samples, bare;
+  gate woken;
+  auto sent_at = now_ns();
+  const std::jthread without_runtime{[&] {
+    for (uint64_t i = 0; i < wake_samples; ++i) {
+      woken.wait();
+      bare.push_back(static_cast<double>(now_ns() - sent_at) / 1'000);
+      done.open();
+    }
+  }};
   for (uint64_t i = 0; i < wake_samples; ++i) {
+    std::this_thread::sleep_for(wake_gap);
+    sent_at = now_ns();
+    woken.open();
+    done.wait();
     std::this_thread::sleep_for(wake_gap);
     all.send(target, wake{now_ns()});
     done.wait();
@@ -270,6 +283,8 @@ void idle_wake() {
   }
   report("idle_wake", percentile(samples, 50), "us");
   report("idle_wake_p99", percentile(samples, 99), "us");
+  report_reference("idle_wake", percentile(bare, 50), "us");
+  report_reference("idle_wake_p99", percentile(bare, 99), "us");
 }
 
 constexpr row<> rows[] = {

@@ -104,7 +104,11 @@ echo "$sent bids: $accepted accepted, $low outbid meanwhile, $unanswered failed;
 mailed() { cut -d ' ' -f 2 mail.txt | sort -u; }
 missing() { sort accepted.txt | comm -3 - <(mailed) | wc -l; }
 settled() { [ "$(missing)" = 0 ] && [ "$(field /auctions/vase/statistics total)" = "$accepted" ]; }
-until_so settled
+# One auction's messages are counted one at a time, so a slow store leaves a backlog.
+counted=-1
+until until_so settled >/dev/null || [ "$(field /auctions/vase/statistics total)" = "$counted" ]; do
+  counted=$(field /auctions/vase/statistics total)
+done
 stored=$(field /auctions/vase bids) counted=$(field /auctions/vase/statistics total)
 echo "$stored stored, $counted counted, $(mailed | wc -l) mailed; $(missing) ids differ" | show
 [ "$accepted" -gt 100 ] && [ "$unanswered" = 0 ] || fail "bids have failed: $(tail bids.txt)"

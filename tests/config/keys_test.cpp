@@ -32,7 +32,8 @@ std::string file_with(const section& in, const key& of, const std::string& writt
         out += std::string{k.name} + " = " + written + '\n';
         there = true;
       } else if (s.name == "store" && (is_for_replicas(of) || is_for_replicas(k))) {
-        if (k.name == "replicas" && is_for_replicas(of)) out += "replicas = 5\n";
+        if (k.name == "replicas" && is_for_replicas(of))
+          out += written == of.example ? "replicas = 3\n" : "replicas = 5\n";
       } else if (k.required || (s.name == "tls" && k.name != "insecure") ||
                  (s.name == "store" && of.name != "file" && k.name != "file") ||
                  (s.name == "queue" && !k.example.empty())) {

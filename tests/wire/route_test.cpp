@@ -95,21 +95,22 @@ TEST_CASE("a delivery appends its timeout and progress, and a newer event its sc
   coppice::testing::executor run;
   carrier c{{.from = {}, .lane = "q/7", .event = 20}};
   c.sent.delivery = std::make_shared<attempt>(core_of(run.system()), 0, 100,
-                                              delivery_progress{4, 5, 6, 7, {{8, 9}}, 10});
+                                              delivery_progress{4, 5, 6, 7, {{8, 9}}, 10, 11});
   request_node<look> x{look{"a"}};
   x.from(&c);
   std::vector<std::byte> sent;
   writer to{sent};
   put_route(to, x, coppice::wire::event_schema{"{s}", "ab"});
   CHECK(sent ==
-        bytes({0x99, 0, 0,    0,    0xa3, 'q', '/', '7',  20,  0xa0, 0xc2, 100,  0x96, 4,  5,
-               6,    7, 0x91, 0x92, 8,    9,   10,  0xa3, '{', 's',  '}',  0xa2, 'a',  'b'}));
+        bytes({0x99, 0, 0,    0,    0xa3, 'q', '/', '7', 20,   0xa0, 0xc2, 100, 0x97, 4,   5,
+               6,    7, 0x91, 0x92, 8,    9,   10,  11,  0xa3, '{',  's',  '}', 0xa2, 'a', 'b'}));
   reader from{sent, 1'000};
   coppice::wire::route found;
   REQUIRE(get_route(from, true, found));
   CHECK(found.timeout == 100);
   CHECK(found.progress.settled == c.sent.delivery->progress.settled);
   CHECK(found.progress.key == 10);
+  CHECK(found.progress.follows == 11);
   CHECK(found.schema.value().names == "ab");
 }
 

@@ -223,7 +223,14 @@ void member_supervisor::watch_etcd(bool is_recovering) {
     if (std::exchange(had_data, own_.has_data()) && !had_data)
       throw bad_result{error{errc::failed, own_.data_directory() + " was deleted"}};
     if (had_data) own_.clear(marker::joining);
-    if (!is_recovering && own_.has(marker::recover)) return;
+    if (!is_recovering && own_.has(marker::recover)) {
+      // The request may be old, and another member may have returned since.
+      if (std::ranges::none_of(addresses_, [this](const std::string& other) {
+            return other != own_.address() && api_.list(with_, other);
+          }))
+        return;
+      own_.clear(marker::recover);
+    }
     if (poll != 0 && has_served) continue;
 
     const auto list = api_.list(with_, own_.address());
