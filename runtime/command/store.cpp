@@ -127,8 +127,8 @@ int change_format(const std::string& file, bool with_log, const terminal& to) {
   if (struct stat status{}; ::stat(file.c_str(), &status) != 0 || status.st_size == 0)
     return refused({errc::invalid, file + ": there is no store that this user can read"}, to,
                    exit_usage);
-  if (auto complete = store::check_has_all_commits(file); !complete)
-    return refused(complete.error(), to, exit_usage);
+  // Not an error: a release that refuses the file of a killed store merges its WAL.
+  const std::string warning = store::lost_wal_warning(file);
   const int wanted = with_log ? store::sqlite_file::format : store::sqlite_file::format_without_log;
   const auto before = store::sqlite_file::change_format(
       file, wanted, {[&](bool, const std::string& line) { to.err << line << std::endl; }});
@@ -138,6 +138,7 @@ int change_format(const std::string& file, bool with_log, const terminal& to) {
   if (!before)
     return refused(before.error(), to,
                    before.error().code() == errc::invalid ? exit_usage : exit_failed);
+  if (!warning.empty()) to.err << "warning: " << warning << '\n';
   to.out << file << (*before == wanted ? " already has format " : " now has format ") << wanted
          << (with_log ? ", which releases up to 0.3 refuse\n" : ", which every release reads\n");
   return 0;
