@@ -7,8 +7,8 @@ namespace coppice::store {
 
 std::vector<member_status> survey_members(const member_api& api, const server_options& with) {
   std::vector<std::future<member_status>> asked;
-  for (const std::string& address : servers_in(with.url).all)
-    asked.push_back(std::async([&, address] { return api.status(with, address); }));
+  for (const std::string& at : servers_in(with.url).all)
+    asked.push_back(std::async([&, at] { return api.status(with, at); }));
   std::vector<member_status> all;
   all.reserve(asked.size());
   for (auto& each : asked) all.push_back(each.get());

@@ -17,7 +17,7 @@ namespace coppice::store {
 
 std::string to_text(const membership& record) {
   std::string text = "coppice members 1\n" + record.servers_id + '\n';
-  for (const std::string& address : record.addresses) text += address + '\n';
+  for (const std::string& at : record.addresses) text += at + '\n';
   return text + "end\n";
 }
 
@@ -82,9 +82,9 @@ std::vector<std::string> member_addresses(const store_config& store) {
   return all;
 }
 
-std::string peer_address_of(const std::string& address) {
-  const std::size_t port = address.rfind(':') + 1;
-  return address.substr(0, port) + std::to_string(std::stoi(address.substr(port)) + 1);
+std::string peer_address_of(const std::string& at) {
+  const std::size_t port = at.rfind(':') + 1;
+  return at.substr(0, port) + std::to_string(std::stoi(at.substr(port)) + 1);
 }
 
 }  // namespace coppice::store

@@ -36,6 +36,6 @@ result<void> check_no_members_beside(const std::string& file);
 /// the record over the nodes' hosts.
 std::vector<std::string> member_addresses(const store_config& store);
 /// Where the member at this address listens for the other members.
-std::string peer_address_of(const std::string& address);
+std::string peer_address_of(const std::string& at);
 
 }  // namespace coppice::store
