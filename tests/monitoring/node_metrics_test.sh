@@ -6,7 +6,7 @@ set -u
 build=$(cd "${1:?usage: node_metrics_test.sh BUILD_DIRECTORY}" && pwd) || exit 2
 . "$(dirname "$0")/cluster.sh"
 stopped=''
-trap '[ -z "$stopped" ] || kill -CONT "$stopped"; close_hall; rm -rf "$folder"' EXIT
+trap '[ -z "$stopped" ] || kill -CONT "$stopped" "$up"; close_hall; rm -rf "$folder"' EXIT
 
 value() { curl -sf "http://${http[alpha]}/metrics" | awk -v name="$1" '$1 == name { print $2 }'; }
 holds() {  # holds SERIES OPERATOR NUMBER
@@ -39,11 +39,12 @@ coppice queue pause hooks >/dev/null && until_so post_hook 1 || fail "the first 
 before=$(value "$commits") quick_before=$(value "$quick_commits")
 [ "${before:-0}" -gt 0 ] || fail "no commit was recorded"
 stopped=$(grep -lszx "$folder/shop[.]db" /proc/[0-9]*/cmdline | cut -d/ -f3)
-kill -STOP "$stopped" || fail "there is no store process"
+# `up` is paused too, or it would replace the store before the node notices.
+[ -n "$stopped" ] && kill -STOP "$up" "$stopped" || fail "there is no store process"
 post_hook 2 &
 posting=$!
 await coppice_store_up == 0  # after three seconds
-kill -CONT "$stopped" && stopped=''
+kill -CONT "$stopped" "$up" && stopped=''
 wait $posting
 await "$commits" '>' "$before"
 expect "$quick_commits" '<' "$quick_before + $(value "$commits") - $before"
