@@ -603,6 +603,7 @@ void proxy::hear(proxy_event& n) {
         break;
       }
       ending_ = false;
+      at_->gone = false;  // the proxy may have set it after `counterpart::renew` cleared it
       if (state_ == state::absent) state_ = state::unknown;
       break;
     case proxy_event::about::ended:
@@ -612,8 +613,10 @@ void proxy::hear(proxy_event& n) {
         end_address(reason(exit_reason::kind::noproc, absence_.why));
         if (at_->pinned) break;
       }
-      if (!is_gone()) forget_target();
       const bool restarted = n.what_about == proxy_event::about::restarted;
+      const bool has_new_target = restarted && !at_->pinned;  // the path in the next incarnation
+      if (has_new_target) at_->gone = false;
+      if (has_new_target || !is_gone()) forget_target();
       if (restarted && at_->pinned) end_address(reason(exit_reason::kind::noproc, n.text));
       else lose(reason(exit_reason::kind::unreachable, n.text), false);
       break;
