@@ -109,7 +109,7 @@ void persister::advance() {
   if (idle_wait* const waiter = std::exchange(until_idle_, nullptr)) here_.complete(*waiter);
 }
 
-/// An inbox has one message of each sender in flight. If the first of a batch started a commit
+/// An inbox has one run of each sender in flight. If the first of a batch started a commit
 /// alone, the others would wait for two, in the receiver and again in the inbox. The credit returns
 /// when the messages ahead of it in the mailbox have been handled.
 void persister::gather_or_advance() {

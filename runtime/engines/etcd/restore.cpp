@@ -14,7 +14,9 @@ namespace {
 /// Nesting lets one request, and so one disk flush, carry more than `etcd_operations` records.
 constexpr std::size_t rows_per_nested_transaction = 64, rows_per_restore_request = 1'024;
 
-/// Restores into an empty prefix. The writer first claims the prefix with a store mark that nodes
+/// Restores into an empty prefix, unless `server_options::replaces_records` is set.
+///
+/// The writer first claims the prefix with a store mark that nodes
 /// refuse and that is unique to this restore. Every later write requires that mark, so a second
 /// restore takes the prefix over and makes the first one fail. `commit` writes a normal mark.
 class etcd_writer : public snapshot_writer {
