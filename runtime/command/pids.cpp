@@ -77,10 +77,13 @@ std::optional<process_id> identify(pid_t number) {
   if (bracket == std::string::npos) return std::nullopt;
   std::istringstream rest{text.substr(bracket + 1)};
   std::string field;
-  constexpr int start_time = 22;
+  constexpr int thread_count = 20, start_time = 22;
+  bool is_zombie = false;
   for (int i = 3; i < start_time; ++i) {
     rest >> field;
-    if (i == 3 && (field == "Z" || field == "X")) return std::nullopt;  // has ended
+    if (i == 3) is_zombie = field == "Z" || field == "X";
+    // The state is the main thread's. Ports and locks are held until the last thread has exited.
+    if (i == thread_count && is_zombie && (field == "1" || field == "0")) return std::nullopt;
   }
   process_id id{.number = number};
   rest >> id.started;

@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -16,6 +17,7 @@
 #include <fstream>
 #include <future>
 #include <string>
+#include <thread>
 
 #include "process.hpp"
 #include "skip.hpp"
@@ -230,4 +232,24 @@ TEST_CASE("a process that ends while it is identified causes no error") {
       REQUIRE_NOTHROW(identify(child));
     CHECK_FALSE(identify(child));
   }
+}
+
+TEST_CASE("a process has not ended while a thread outlives its main thread") {
+  const pid_t child = ::fork();
+  if (child == 0) {
+    const std::thread other{[] { std::this_thread::sleep_for(60s); }};
+    ::syscall(SYS_exit, 0);
+  }
+  const auto is_zombie = [child] {
+    std::string line;
+    std::getline(std::ifstream{"/proc/" + std::to_string(child) + "/stat"}, line);
+    return line.find(") Z ") != std::string::npos;
+  };
+  for (int i = 0; i < 20'000 && !is_zombie(); ++i) std::this_thread::sleep_for(1ms);
+  CHECK(is_zombie());
+  const process_id id = identify(child).value_or(process_id{child});
+  CHECK(!has_ended(id, 0ms));
+  ::kill(child, SIGKILL);
+  CHECK(has_ended(id, 20s));
+  CHECK(::waitpid(child, nullptr, WNOHANG) == child);
 }
