@@ -6,6 +6,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/store/batcher_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <atomic>
@@ -64,6 +65,15 @@ class caller : public actor<go_on> {
   std::uint64_t number_;
   std::atomic<std::uint64_t>* answers_;
 };
+
+inline auto file_engine(const std::string& file) {
+  return [file](coppice::system& home) {
+    return home.spawn<store::batcher>(
+        {.id = "store", .capacity = 60'000, .own_thread = true},
+        std::shared_ptr<store::sqlite_file>{std::move(store::sqlite_file::open(file, 0ms).value())},
+        std::make_shared<store::health>());
+  };
+}
 
 /// What `watch` finds of the number of answers, while they are given. `engine`: makes the store of
 /// a system; `build` the tree, in which something counts.

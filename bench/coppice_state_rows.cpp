@@ -10,7 +10,6 @@
 
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/queue.hpp>
-#include <coppice/runtime/store/batcher_private.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 
 #include <sqlite3.h>
@@ -60,15 +59,6 @@ class slow_clerk : public actor<interleaved<order>> {
  private:
   std::atomic<std::uint64_t>* handled_;
 };
-
-auto file_engine(const std::string& file) {
-  return [file](coppice::system& home) {
-    return home.spawn<store::batcher>(
-        {.id = "store", .capacity = 60'000, .own_thread = true},
-        std::shared_ptr<store::sqlite_file>{std::move(store::sqlite_file::open(file, 0ms).value())},
-        std::make_shared<store::health>());
-  };
-}
 
 double raw_changes_per_second(const std::string& file, std::uint64_t each) {
   sqlite3* db = nullptr;

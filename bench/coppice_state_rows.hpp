@@ -8,6 +8,12 @@ namespace coppice::bench {
 
 void durable_64(std::chrono::seconds);
 void durable_512(std::chrono::seconds);
+void journal_append(std::chrono::seconds);
+void table_row(std::chrono::seconds);
+void indexed_change(std::chrono::seconds);
+void journal_paging(std::chrono::seconds);
+void index_paging(std::chrono::seconds);
+void table_activation(std::chrono::seconds);
 void queue_put(std::chrono::seconds);
 void queue_through(std::chrono::seconds);
 void queue_backlog(std::chrono::seconds sending);

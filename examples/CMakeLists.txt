@@ -64,6 +64,12 @@ target_link_libraries(bank PRIVATE coppice_runtime)
 set_target_properties(bank PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/bank)
 coppice_instrument(bank)
 
+# stock: event sourcing with a journal, a table and an index.
+add_executable(stock stock/stock.cpp)
+target_link_libraries(stock PRIVATE coppice_runtime)
+set_target_properties(stock PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/stock)
+coppice_instrument(stock)
+
 # catalog: product pages under overload.
 add_executable(catalog catalog/catalog.cpp)
 target_link_libraries(catalog PRIVATE coppice_runtime_core)

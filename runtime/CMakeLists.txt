@@ -103,6 +103,7 @@ set_source_files_properties(http/fetch.cpp http/redirect.cpp http/transfer.cpp
                             PROPERTIES UNITY_GROUP curl)
 set_source_files_properties(http/event_streams.cpp http/json_document.cpp http/json_text.cpp
                             http/json_value.cpp http/route_table.cpp http/routes.cpp
+                            http/index_routes.cpp
                             PROPERTIES UNITY_GROUP routes)
 set_source_files_properties(trace/http_collector.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # Of a file that is included g++ wants no base with a type of its own, and no parameter that is named

@@ -19,7 +19,10 @@
 #include <coppice/runtime/cluster/cluster.hpp>
 #include <coppice/runtime/durable/commit.hpp>
 #include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/durable/index.hpp>
+#include <coppice/runtime/durable/journal.hpp>
 #include <coppice/runtime/durable/key_listing.hpp>
+#include <coppice/runtime/durable/table.hpp>
 #include <coppice/runtime/http/fetch.hpp>
 #include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/http/routes.hpp>

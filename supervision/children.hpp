@@ -47,6 +47,17 @@ template <class E>
 struct topic_builder;
 template <class T, class... As>
 class single_group;
+template <class T, auto... Fields>
+struct index_builder;
+template <class Collection>
+struct collection_traits;
+
+struct index_options {
+  std::string id;
+  /// The oldest `schema_version` whose upgrades keep the values of the indexed fields. 0: the
+  /// current one, so a new version has the index filled again.
+  std::uint32_t since_version = 0;
+};
 }  // namespace detail
 
 namespace detail {
@@ -435,6 +446,27 @@ class children {
   template <class E, class... Cs>
   void subscribe_volatile(std::string_view id, const ref<E>& of_topic, const ref<Cs...>& listener) {
     detail::topic_builder<E>::subscribe_volatile(*this, id, of_topic, ref<E>{listener});
+  }
+
+  /// Adds an index over fields of the state of `T`, in the builder that has added its `group`. See
+  /// runtime/durable/index.hpp.
+  template <class T, auto... Fields>
+  auto index(const detail::index_options& options, const ref<>& group) {
+    static_assert(
+        requires { sizeof(detail::index_builder<T, Fields...>); },
+        "coppice: include <coppice/runtime/durable/index.hpp> to use an index");
+    return detail::index_builder<T, Fields...>::add(*this, options, group);
+  }
+  template <class T, auto... Fields>
+  auto index(std::string_view id, const ref<>& group) {
+    return index<T, Fields...>(detail::index_options{std::string{id}}, group);
+  }
+
+  /// Adds an actor that answers `read_journal` without activating the actors of `group`. See
+  /// runtime/durable/journal.hpp.
+  template <class Journal>
+  auto journal_reader(std::string_view id, const ref<>& group, const Journal& of) {
+    return detail::collection_traits<Journal>::add_reader(*this, id, group, of);
   }
 
   /// Adds a guard before an actor that fails now and then: the holder of its ref asks as if it were

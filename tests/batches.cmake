@@ -74,6 +74,8 @@ batch(single killed lease single)
 batch(outbox backlog deferral deliver fairness idempotency record reminder runs topic)
 batch(outbox changed_build migration)
 
+batch(collections format index journal table)
+
 batch(routes json routes)
 
 batch(process external faults isolated rules)

@@ -70,4 +70,19 @@ constexpr std::string_view field_name() noexcept {
 template <std::size_t I, class T>
 inline constexpr std::string_view field_name_of = field_name<I, T>();
 
+/// The position of the `Field` at `address` among the arguments. An empty field of another type
+/// may have the same address.
+template <class Field>
+struct position_of_field {
+  const void* address;
+
+  template <class... Fs>
+  std::size_t operator()(const Fs&... each) const noexcept {
+    std::size_t position = 0;
+    (void)(((std::is_same_v<const Fs, const Field> && &each == address) || (++position, false)) ||
+           ...);
+    return position;
+  }
+};
+
 }  // namespace coppice::detail

@@ -18,6 +18,7 @@ struct catalog_announcement {
   };
   phase now = phase::earlier_release;
   std::vector<std::uint64_t> unreadable{};  ///< the identities of entries
+  std::vector<std::uint64_t> trusted_indexes{};  ///< see `index_witness`
 
   bool operator==(const catalog_announcement&) const = default;
 };

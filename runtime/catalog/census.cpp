@@ -54,6 +54,7 @@ void schema_census::add(const store::piece& row) {
   const auto [id, rest] = split_row_key(row.key);
   if (id.empty()) return;
   switch (row.key.front()) {
+    case 'm':
     case 's': return add_record(id, rest, row.value);
     case 'o':
     case 'w': return add_outbox_row(id, row.value);
@@ -72,7 +73,7 @@ void schema_census::add(const store::piece& row) {
 void schema_census::skip_range_of(std::string_view key) {
   const std::string id = split_row_key(key).first;
   const char root = key.front();
-  if (root == 's') skipped_.emplace(id, data_role::state);
+  if (root == 's' || root == 'm') skipped_.emplace(id, data_role::state);
   if (root == 'i') skipped_.insert({{id, data_role::request}, {id, data_role::reply}});
   if (root == 'o' || root == 'q') skipped_.emplace(receiver_of_queue(id), data_role::message);
   if (root == 'w' || root == 'q') skipped_.emplace(receiver_of_queue(id), data_role::reminder);

@@ -47,6 +47,14 @@ void check_coexistence(const build_description& running, const build_description
     else found.prevents_rollback.insert(why);
   }
   if (running.is_inferred) return;
+  for (const auto& [id, identity] : next.indexes) {
+    const bool is_new = !running.indexes.contains(id);
+    if (is_new || running.indexes.at(id) != identity)
+      found.warnings.insert(
+          "the index '" + id +
+          "' refuses queries until the restart is over and it has been filled" +
+          (is_new ? "" : "; if only the state's version has changed, set its `since_version`"));
+  }
   for (const declared_type& type : running.types)
     if (const std::string why = why_misread(type.written, next);
         !why.empty() && !found.unreadable.contains(why))

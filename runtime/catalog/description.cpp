@@ -7,6 +7,7 @@
 #include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
+#include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/durable/unknown_fields_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
@@ -97,6 +98,9 @@ std::string conflict_of(const catalog_entry& entry, const declared_type& type, b
                ? changed_field(match.reading, match.written, own, {})
                : why;
   if (entry.role != data_role::state) return changed_key(entry, type.written);
+  if (const std::int32_t was = entry.key_position, is = type.written.key_position;
+      was > 0 && is > 0 && was != is)
+    return kind_conflict(static_cast<collection_kind>(was), static_cast<collection_kind>(is));
   const std::string seen = knows_versions ? entry.shape : with_plain_marks(entry.shape);
   if (std::string why = unknown_fields::conflict({seen, entry.names}, own); !why.empty())
     return why;
@@ -117,7 +121,10 @@ build_description describe_build(core& home) {
   build_description build;
   for (const auto& [id, of] : durable_registry::of(home).all_types()) {
     if (of.state.own)
-      build.types.push_back(declare(id, {data_role::state, of.state.own}, of.is_served));
+      build.types.push_back(
+          declare(id, {data_role::state, of.state.own, {}, of.rows_of}, of.is_served));
+    if (const auto rows = durable_registry::of(home).rows_of(id))
+      for (const declared_index& x : rows->indexes) build.indexes[x.id] = x.identity;
     for (const schema_use& use : of.events)
       if (!use.of->event.starts_with("coppice."))
         build.types.push_back(declare(id, use, of.is_served));
@@ -140,7 +147,8 @@ build_description describe_build(core& home) {
 build_description infer_build(const stored_schemas& stored) {
   build_description build{.is_inferred = true};
   for (catalog_entry entry : stored.entries) {
-    if (entry.role >= data_role::dead_letter || !is_well_formed(entry.shape) || entry.shape == "{}")
+    if (entry.role >= data_role::dead_letter || !is_well_formed(entry.shape) ||
+        entry.shape == "{}" || is_collection_id(entry.id))
       continue;
     const std::string whole = entry.shape;
     const schema_node first = first_version_of(parse_shape(whole));
@@ -158,7 +166,8 @@ build_description infer_build(const stored_schemas& stored) {
 std::uint64_t fingerprint_of(const build_description& build, std::string_view id) {
   std::uint64_t sum = 0;
   for (const declared_type& type : build.types)
-    if (id.empty() ? !type.written.id.empty() : type.written.id == id)
+    if (id.empty() ? !type.written.id.empty()
+                   : type.written.id == id || group_in_id(type.written.id) == id)
       sum += route_hash(hex_of(type.written.identity()) + type.readable_shape +
                         type.written.key_field);
   return sum;
@@ -183,7 +192,8 @@ std::string subject_of(const catalog_entry& entry, const std::string& event) {
   };
   const std::string name = event.empty() ? "" : ' ' + quoted(event), id = quoted(entry.id);
   switch (entry.role) {
-    case data_role::state: return "the state of " + id;
+    case data_role::state:
+      return (is_collection_id(entry.id) ? "the rows of " : "the state of ") + id;
     case data_role::message: return "the messages" + name + " for " + id;
     case data_role::reminder: return "the reminders" + name + " of " + id;
     case data_role::request: return "the requests" + name + " under the idempotency keys of " + id;
@@ -209,7 +219,7 @@ std::string why_unreadable(const catalog_entry& entry, const build_description& 
                 : "");
   }
   if (build.is_inferred) {
-    const bool lacks_first = is_well_formed(entry.shape) &&
+    const bool lacks_first = !is_collection_id(entry.id) && is_well_formed(entry.shape) &&
                              has_versions(shape_text(first_version_of(parse_shape(entry.shape))));
     return lacks_first ? subject_of(entry, entry.event) +
                              ": an earlier release needs a `downgrade` to version 1"

@@ -27,6 +27,7 @@ struct build_description {
   std::string store_file{};  ///< empty: it uses servers, or no store
   /// It has been inferred from the data of an earlier release, which knows no versions.
   bool is_inferred = false;
+  std::map<std::string, std::uint64_t> indexes{};  ///< their identities, by id
 };
 
 /// The reply to `GET /api/catalog`, and a program's description of itself.

@@ -5,6 +5,9 @@
 #include <coppice/runtime/catalog/scan_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
+#include <coppice/runtime/durable/rows/index_rules_private.hpp>
+#include <coppice/runtime/durable/rows/row_format_private.hpp>
+#include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
 
 #include <map>
 #include <memory>
@@ -21,7 +24,8 @@ constexpr std::chrono::milliseconds edit_timeout{3'000};
 
 /// Nothing: there is nothing to erase.
 std::optional<store::change> erasure_of(const erase_record& which, const store::record& found,
-                                        const receiver& group, const schema& own) {
+                                        const receiver& group, const group_rows& rows,
+                                        std::uint64_t stamp, collection_ledger& erased) {
   dedup_table table;
   const auto record = parse_record(found.value, table);
   if (record && record->erased && table.outbox.reminders.empty()) return std::nullopt;
@@ -29,10 +33,19 @@ std::optional<store::change> erasure_of(const erase_record& which, const store::
   for (const auto& [name, x] : std::exchange(table.outbox.reminders, {}))
     erasure.pieces.push_back(
         {reminder_key(which.group, x.due, x.nonce, erasure.key.substr(2)), {}});
+  erased = std::exchange(table.collections, {});
+  // An index whose row cannot be found is left out of the mark, and so is filled again.
+  write_mark mark{stamp};
+  for (const declared_index& each : rows.indexes) {
+    const auto row = each.row_key_in(found.value, which.actor);
+    if (row) mark.indexes.push_back(each.identity);
+    if (row && !row->empty()) erasure.pieces.push_back({*row, {}});
+  }
+  erasure.pieces.push_back(mark.as_row(which.group));
   const bool may_expire = group.what == receiver::kind::keyed && !table.has_unacknowledged();
   std::vector<std::byte> buffer;
   erasure.value =
-      encode_record(table, {nullptr, nullptr, nullptr, nullptr, own, false},
+      encode_record(table, {nullptr, nullptr, nullptr, nullptr, *rows.state, false},
                     {may_expire ? record_content::kind::tombstone : record_content::kind::erased},
                     buffer)
           .value();
@@ -50,18 +63,21 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
     const auto type = registry_.state_type_of(request.group);
     if (!type && registry_.receiver_named(request.group)) return slot.answer(converted_page{});
     if (!type) return slot.answer(type.error());
-    const std::string prefix = actor_record_key(request.group, {});
-    const auto work = std::make_shared<page>(page{request.group, *type, std::move(slot)});
+    const std::string prefix = is_collection_id(request.group)
+                                   ? collection_prefix(request.group)
+                                   : actor_record_key(request.group, {});
+    const auto work = std::make_shared<page>(
+        page{request.group, prefix, *type, std::move(slot), registry_.unique_id()});
     ask(store_,
         store::look{removed_fields_key(request.group), records_per_page,
-                    prefix + key_segment(request.after) + '\0', end_of_prefix(prefix)},
+                    prefix + request.after + '\0', end_of_prefix(prefix)},
         edit_timeout)
         .then([this, work, key_at = prefix.size()](const result<store::record>& found) {
           if (!found) return finish(*work, found.error());
           read_value(found->value, work->removed);
           for (const store::piece& row : found->rows) {
             ++work->outcome.examined;
-            work->outcome.next = from_key_segment(row.key.substr(key_at));
+            work->outcome.next = row.key.substr(key_at);
             if (!needs_conversion(row.value, *work->type.own)) continue;
             ++work->in_flight;
             convert(work, work->outcome.next, max_edit_attempts);
@@ -71,7 +87,7 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
   }
 
   task<result<refresh_progress>> on(const refresh_catalog& request) {
-    if (!registry_.receiver_named(request.id))
+    if (!registry_.receiver_named(request.id) && !registry_.state_type_of(request.id))
       co_return error{errc::not_found,
                       "this node has no group, queue or topic '" + request.id + "'"};
     if (request.is_first_step) scans_.erase(request.id);
@@ -93,18 +109,23 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
   task<result<done>> on(const erase_record& request) {
     const auto type = registry_.state_type_of(request.group);
     if (!type) co_return type.error();
+    const auto rows = registry_.rows_of(request.group);
+    if (!rows) co_return error{errc::invalid, "rows are erased with their key: name its group"};
     const receiver_ptr group = registry_.receiver_named(request.group);
+    erased_rows erased{request.group, request.actor, {}};
     for (int attempt = 0; group && attempt < max_edit_attempts; ++attempt) {
       auto reading =
           ask(store_, store::look{actor_record_key(request.group, request.actor)}, edit_timeout);
       const auto found = co_await reading;
       if (!found) co_return found.error();
-      auto erasure = erasure_of(request, *found, *group, *type->own);
+      auto erasure =
+          erasure_of(request, *found, *group, *rows, registry_.unique_id(), erased.heads);
       if (!erasure && attempt == 0) co_return error{errc::not_found, "the key has no state"};
       if (!erasure) co_return done{};
       auto writing = ask(store_, std::move(*erasure), edit_timeout);
       const auto written = co_await writing;
       if (!written) co_return written.error();
+      sweep_soon(cell_->home(), erased);
       if (written->version != 0) co_return done{};
     }
     co_return error{errc::later, "its actor keeps writing the record; try again"};
@@ -112,9 +133,10 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
 
  private:
   struct page {
-    std::string group;
+    std::string group, prefix;
     state_type type;
     reply_slot<converted_page> slot;
+    std::uint64_t stamp;  ///< of its write mark
     removed_fields removed{};
     converted_page outcome{};
     std::size_t in_flight = 1;  ///< the scan, and then its records
@@ -128,15 +150,18 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
     else work.slot.answer(work.of_store.error());
   }
   static void leave_unchanged(page& work, const std::string& key, const error& why) {
-    work.outcome.failures.emplace_back(key, why.why() ? why.why()->what : why.message());
+    std::string shown = from_key_segment(key.substr(0, key.find('/')));
+    if (is_collection_id(work.group)) shown += ", row " + key_text_in_row(work.prefix + key);
+    work.outcome.failures.emplace_back(shown, why.why() ? why.why()->what : why.message());
     finish(work, {});
   }
 
-  /// A scan returns no versions, so the record is read again.
+  /// A scan returns no versions, so the record is read again. A row has a version of its own, so
+/// its actor is not disturbed.
   void convert(const std::shared_ptr<page>& work, const std::string& key, int attempts) {
     if (attempts == 0)
       return leave_unchanged(*work, key, {errc::later, "another build keeps writing it"});
-    ask(store_, store::look{actor_record_key(work->group, key)}, edit_timeout)
+    ask(store_, store::look{work->prefix + key}, edit_timeout)
         .then([this, work, key, attempts](const result<store::record>& found) {
           if (!found) return finish(*work, found.error());
           if (std::string why = work->removed.reuse_in(found->value, *work->type.own); !why.empty())
@@ -144,15 +169,21 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
           auto value = convert_record(found->value, work->type);
           if (!value) return leave_unchanged(*work, key, value.error());
           if (value->empty()) return finish(*work, {});
-          write(work, key, attempts,
-                {actor_record_key(work->group, key), found->version, std::move(*value)});
+          if (const auto fits = check_row_size(*value); !fits && is_collection_id(work->group))
+            return leave_unchanged(*work, key, fits.error());
+          write(work, key, attempts, {work->prefix + key, found->version, std::move(*value)});
         });
   }
 
   void write(const std::shared_ptr<page>& work, const std::string& key, int attempts,
              store::change change) {
     store::piece row;
-    if (const schema_use use{data_role::state, work->type.own};
+    const auto rows = registry_.rows_of(group_in_id(work->group));
+    const declared_collection* const of =
+        is_collection_id(work->group) ? rows->collection(work->group.substr(rows->group.size() + 1))
+                                      : nullptr;
+    if (!of) change.pieces.push_back(rows->mark(work->stamp));
+    if (const schema_use use = of ? use_of(*of) : schema_use{data_role::state, work->type.own};
         !registry_.registered.contains(use.identity(work->group))) {
       row = use.entry_for(work->group).as_row();
       change.pieces.push_back(row);

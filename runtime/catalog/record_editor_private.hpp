@@ -19,7 +19,7 @@ struct converted_page {
       failures{};  ///< keys, and why they are unchanged
   std::string next{};  ///< for `after`; empty: this was the last page
 };
-/// Rewrites one page of records as this build writes them.
+/// Rewrites one page of records, or of the rows of a journal or table, as this build writes them.
 struct convert_records {
   std::string group, after{};
   using reply = converted_page;
@@ -37,7 +37,8 @@ struct refresh_catalog {
   using reply = refresh_progress;
 };
 
-/// Removes a key's state and reminders, even if they are unreadable. `not_found`: it has none.
+/// Removes a key's state, rows and reminders, even if they are unreadable. `not_found`: it has
+/// none.
 struct erase_record {
   std::string group, actor;
   using reply = done;

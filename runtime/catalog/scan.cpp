@@ -16,7 +16,7 @@ constexpr std::uint32_t rows_per_page = 256;
 constexpr std::size_t sampled_rows = 512, sampled_bytes = std::size_t{4} << 20;
 
 /// Messages move from `o/` and `w/` to `q/`, and the records of partitions list their schemas.
-std::vector<std::string> all_roots() { return {"i/", "o/", "w/", "q/", "s/", "u/", "k/"}; }
+std::vector<std::string> all_roots() { return {"i/", "m/", "o/", "w/", "q/", "s/", "u/", "k/"}; }
 
 }  // namespace
 
@@ -31,7 +31,7 @@ catalog_scan catalog_scan::everything() { return {all_roots(), false}; }
 catalog_scan catalog_scan::of(const std::string& id) {
   const std::string own = key_segment(id) + '/',
                     inbox = key_segment(derived_id(id, ".inbox")) + '/';
-  std::vector<std::string> prefixes{"k/" + own, "i/" + own};
+  std::vector<std::string> prefixes{"k/" + own, "i/" + own, "m/" + own};
   for (int pass = 0; pass < 2; ++pass)
     prefixes.insert(prefixes.end(), {"o/" + own, "w/" + own, "q/" + inbox, "q/" + own});
   prefixes.insert(prefixes.end(), {"s/" + inbox, "s/" + own});

@@ -7,6 +7,7 @@
 #include <coppice/runtime/cluster/start_failures_private.hpp>
 #include <coppice/runtime/wire/counterpart_private.hpp>
 #include <coppice/supervision/groups/detail/messages_missed.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 #include <atomic>
@@ -150,6 +151,7 @@ class group_hosts::teller final
       if (!groups_.empty()) tell_node(*p);
     } else if (m.to != opinion::suspect) {  // its next incarnation announces its groups again
       p->said = {};
+      witness_.lose(p->name);
       p->confirmed.reset();
       if (was_reachable) report_missed_messages();
       agreement_.lose(index_of(*p));
@@ -176,8 +178,7 @@ class group_hosts::teller final
     agreement_.hear(index_of(*p), std::exchange(h.store, {}));
     last->heard.store = agreement_.announcement();
     last->heard.was_unknown = p->said.what.node.empty();
-    if (h.catalog.now == detail::catalog_announcement::phase::earlier_release)
-      others_->met_earlier_release = true;
+    note_release(h);
     const bool news = p->said.what != h;
     p->said = {std::move(h)};
     apply_agreement();
@@ -272,6 +273,18 @@ class group_hosts::teller final
   std::size_t index_of(const peer& p) const { return static_cast<std::size_t>(&p - peers_.data()); }
 
   static std::string id_in(const std::string& path) { return path.substr(path.rfind('/') + 1); }
+  void note_release(const hosting& h) {
+    detail::index_witness::peer said{
+        .is_earlier_release = h.catalog.now == detail::catalog_announcement::phase::earlier_release,
+        .is_leaving = h.leaving,
+        .trusted = h.catalog.trusted_indexes};
+    if (said.is_earlier_release) {
+      others_->met_earlier_release = true;
+      for (const hosted_group& g : h.groups) said.unmarked_groups.insert(id_in(g.path));
+    }
+    witness_.hear(h.node, std::move(said));
+  }
+
   void publish_served() const {
     std::set<std::string> queues, all;
     const auto add = [&](const std::string& path, bool is_queue) {
@@ -372,6 +385,7 @@ class group_hosts::teller final
         all.groups.push_back({path, g.copies, g.failures.rank(), g.queue, g.max_copies});
     std::lock_guard lock{others_->guard};
     all.catalog = others_->catalog;
+    all.catalog.trusted_indexes = witness_.trusted();
     return all;
   }
   void tell_node(const peer& p) { tell_node(p.name, own()); }
@@ -454,6 +468,7 @@ class group_hosts::teller final
   }
 
   const std::shared_ptr<others> others_;
+  detail::index_witness& witness_ = detail::context_of(*cell_).index_peers;
   store_agreement agreement_;
   store_agreement::verdict verdict_ = store_agreement::verdict::undecided;
   store_announcement announced_;

@@ -371,7 +371,8 @@ void command_line::state_commands() {
   };
   below("list", "Prints the keys that have state, one per line.", &list_state)
       ->add_option("--prefix", o_.what, "only keys that begin with this");
-  below("get", "Prints the committed state of a key as JSON.", &get_state)
+  below("get", "Prints the committed state of a key as JSON, or its rows in GROUP/NAME.",
+        &get_state)
       ->add_option("actor-key", o_.what, "as `list` prints it; 0 for a singleton")
       ->required();
   below("migrate",
@@ -382,7 +383,7 @@ void command_line::state_commands() {
       ->add_flag("--drained", o_.drained,
                  "for a queue: its broker holds no message of an earlier build");
   CLI::App* const erase =
-      below("erase", "Deletes the state and the reminders of a key.",
+      below("erase", "Deletes the state, rows and reminders of a key.",
             [this](const auto& c, const auto& group, const auto& key, const auto& to) {
               return erase_state(c, group, key, o_.yes, to);
             });

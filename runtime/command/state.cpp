@@ -12,6 +12,7 @@
 
 #include <boost/json.hpp>
 #include <set>
+#include <sstream>
 #include <utility>
 
 namespace coppice::command {
@@ -58,6 +59,30 @@ int state_failure(const std::string& why, const terminal& to) {
 
 int flush_state(const terminal& to) {
   return to.out.flush() ? 0 : state_failure("the output could not be written", to);
+}
+
+/// Prints a state, or each row of a page as a line. Returns the cursor of the next page, if any.
+std::string print_state(const std::string& answer, std::ostream& to) {
+  constexpr std::string_view first_line = "{\"rows\":[\n";
+  if (!answer.starts_with(first_line)) {
+    to << answer;
+    return {};
+  }
+  std::istringstream lines{answer.substr(first_line.size())};
+  std::string line;
+  while (std::getline(lines, line) && line.starts_with('{'))
+    to << line.substr(0, line.rfind('}') + 1) << '\n';
+  return boost::json::parse(std::string{first_line} + line).at("next").as_string().c_str();
+}
+
+/// The group, and then its journals and tables.
+std::set<std::string> with_collections(const cluster_config& config, const std::string& group) {
+  std::set<std::string> ids{group};
+  for (const node_config& node : config.nodes)
+    if (const auto report = catalog_of(config, node, false))
+      for (const detail::declared_type& type : report->build.types)
+        if (type.written.id.starts_with(group + '/')) ids.insert(type.written.id);
+  return ids;
 }
 
 /// A node with another build could not read the converted records, or would write old ones again.
@@ -170,26 +195,38 @@ int list_state(const cluster_config& config, const std::string& group, const std
 }
 
 int get_state(const cluster_config& config, const std::string& group, const std::string& key,
-              const terminal& to) {
-  const auto answer =
-      state_reader{config}.post("/api/state/get", {{"group", group}, {"key", key_argument(key)}});
-  if (!answer) return state_failure(sentence(answer.error()), to);
-  to.out << *answer;
+              const terminal& to) try {
+  state_reader nodes{config};
+  std::string after;
+  do {
+    const auto answer = nodes.post(
+        "/api/state/get", {{"group", group}, {"key", key_argument(key)}, {"after", after}});
+    if (!answer)
+      return state_failure(
+          sentence(answer.error()) + (after.empty() ? "" : "\nThe rows are incomplete."), to);
+    after = print_state(*answer, to.out);
+  } while (!after.empty() && to.out);
   return flush_state(to);
+} catch (const std::exception& e) {
+  return state_failure(std::string{"the node's answer is malformed: "} + e.what(), to);
 }
 
 int migrate_state(const cluster_config& config, const std::string& group, bool is_broker_drained,
                   const terminal& to) try {
-  migration work{config, group, to};
-  result<void> outcome = work.run("convert", false);
-  if (outcome) outcome = work.run("refresh", is_broker_drained);
-  if (work.has_begun()) to.out << work.totals() << std::endl;
-  if (!outcome)
-    return state_failure(
-        sentence(outcome.error()) + (work.has_begun() ? "\nRepeat the command to continue." : ""),
-        to);
+  bool has_failures = false;
+  for (const std::string& id : with_collections(config, group)) {
+    migration work{config, id, to};
+    result<void> outcome = work.run("convert", false);
+    if (outcome) outcome = work.run("refresh", is_broker_drained);
+    if (work.has_begun()) to.out << work.totals() << std::endl;
+    if (!outcome)
+      return state_failure(
+          sentence(outcome.error()) + (work.has_begun() ? "\nRepeat the command to continue." : ""),
+          to);
+    has_failures = has_failures || work.has_failures();
+  }
   to.out << "Messages are not converted; `coppice restart --check` says what needs an old type.\n";
-  if (!work.has_failures()) return flush_state(to);
+  if (!has_failures) return flush_state(to);
   return state_failure(
       "Deploy a build that can convert these records, or use `coppice state erase`.", to);
 } catch (const std::exception& e) {
@@ -199,8 +236,9 @@ int migrate_state(const cluster_config& config, const std::string& group, bool i
 int erase_state(const cluster_config& config, const std::string& group, const std::string& key,
                 bool is_confirmed, const terminal& to) {
   if (!is_confirmed) {
-    to.err << "this deletes the state and the reminders of the key, and cannot be undone: confirm "
-              "with --yes\n";
+    to.err
+        << "this deletes the state, rows and reminders of the key, and cannot be undone: confirm "
+           "with --yes\n";
     return exit_usage;
   }
   boost::json::object body{{"group", group}, {"key", key_argument(key)}, {"action", "erase"}};

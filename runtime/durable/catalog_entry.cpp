@@ -56,6 +56,7 @@ store::piece catalog_entry::as_row() const {
 
 catalog_entry schema_use::entry_for(std::string_view id) const {
   catalog_entry entry{std::string{id}, role, {}, of->shape, of->names};
+  if (rows_of) entry.key_position = static_cast<unsigned char>(*rows_of);
   if (is_under_idempotency_key(role)) {
     entry.event = request_name(route_hash(request));
   } else if (role != data_role::state) {

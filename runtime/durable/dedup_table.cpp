@@ -150,8 +150,9 @@ void dedup_table::write(writer& to, std::string_view names,
     if (appended > 0) at = to.text(at, with_names);
     to.close(with_log ? put_nested(to, at, *e.log, 0) : at);
   };
-  to.array(all_.size() + commits.size() + !names.empty() + (outbox.counter != 0) +
-           outbox.reminders.size());
+  const bool has_nameless = !names.empty() || appended_at != 0;
+  to.array(all_.size() + commits.size() + has_nameless + (outbox.counter != 0) +
+           outbox.reminders.size() + collections.size());
   for (const caller& c : all_) write_entry(c, {});
   commits.for_each([&](const commit_id& x) { write_entry({"@", x.writer, 0, x.number}, {}); });
   if (outbox.counter != 0) write_entry({"#", outbox.counter}, {});
@@ -159,9 +160,13 @@ void dedup_table::write(writer& to, std::string_view names,
     write_entry(
         {'#' + key_segment(name), r.nonce, static_cast<std::uint64_t>(r.due), r.fingerprint},
         r.schema);
-  entry nameless;
+  for (const collection_head& x : collections)
+    write_entry({'#' + std::string{collection_head_prefix} + static_cast<char>(x.kind) + x.name,
+                 x.generation, x.first, x.last},
+                {});
+  entry nameless{{}, static_cast<std::uint64_t>(appended_at)};
   if (!attachment.empty()) nameless.answers.push_back({0, {attachment.begin(), attachment.end()}});
-  if (!names.empty()) write_entry(nameless, names);
+  if (has_nameless) write_entry(nameless, names);
 }
 
 bool dedup_table::read(reader& from, std::string& names, std::vector<std::byte>* attachment) {
@@ -171,14 +176,22 @@ bool dedup_table::read(reader& from, std::string& names, std::vector<std::byte>*
   bytes_ = 0;
   outbox = {};
   commits = {};
+  collections.clear();
+  appended_at = 0;
   for (entry& e : stored) {
     if (e.node.empty()) {
       names = std::move(e.names);
+      appended_at = static_cast<std::int64_t>(e.last);
       if (attachment && !e.answers.empty()) *attachment = std::move(e.answers.front().bytes);
     } else if (e.node == "@") {
       commits.add({e.last, e.commit});
     } else if (e.node == "#") {
       outbox.counter = e.last;
+    } else if (constexpr std::size_t kind_at = 1 + collection_head_prefix.size();
+               e.node.size() > kind_at &&
+               e.node.compare(1, kind_at - 1, collection_head_prefix) == 0) {
+      collections.push_back({e.node.substr(kind_at + 1), collection_kind{e.node[kind_at]}, e.last,
+                             e.oldest, e.commit});
     } else if (e.node.starts_with('#') && e.node.find('/') == std::string::npos) {
       outbox.reminders[from_key_segment(std::string_view{e.node}.substr(1))] = {
           static_cast<std::int64_t>(e.oldest), e.last, e.commit, std::move(e.names)};

@@ -4,6 +4,8 @@
 
 #include <coppice/actors/detail/cell_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/rows/group_rows_private.hpp>
+#include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -76,7 +78,8 @@ void durable_turns::add_use(std::vector<schema_use>& to, const schema_use& use) 
 }
 
 void durable_turns::check(const cell& parent, const group_spec& spec, const state_type& state,
-                          const std::vector<schema_use>& events) {
+                          const std::vector<schema_use>& events,
+                          const std::vector<collection_spec>& collections) {
   durable_registry& registry = durable_registry::of(parent.home());
   if (!registry.open_store)
     throw bad_result{error{errc::invalid,
@@ -85,10 +88,20 @@ void durable_turns::check(const cell& parent, const group_spec& spec, const stat
                                "node, see coppice::run and coppice::node",
                            parent.path()}};
   registry.open_store();
-  if (const auto added = registry.add(spec.id, parent.path() + '/' + spec.id,
-                                      {state, events, context_of(parent).has_role(spec.role)});
-      !added)
-    throw bad_result{error{errc::invalid, added.error().why()->what, parent.path()}};
+  const auto require = [&parent](const auto& outcome) {
+    if (!outcome)
+      throw bad_result{error{errc::invalid, outcome.error().why()->what, parent.path()}};
+  };
+  const std::string path = parent.path() + '/' + spec.id;
+  const bool is_served = context_of(parent).has_role(spec.role);
+  require(registry.add(spec.id, path, {state, events, is_served}));
+  if (!state.own) return;
+  const auto rows = group_rows::of(spec.id, *state.own, collections, registry.unique_id());
+  require(rows);
+  registry.declare_rows(*rows);
+  for (const declared_collection& x : (*rows)->collections)
+    require(registry.add(x.id, path, {x.type, {}, is_served, x.kind}));
+  if (!collections.empty()) start_row_sweeper(parent.home());
 }
 
 void durable_turns::declare(cell& group, const group_spec& spec, bool is_singleton, bool is_topic) {
@@ -108,7 +121,9 @@ std::shared_ptr<durable_place> durable_turns::place_of(const cell& group, const 
   place->key = key;
   place->scope = keyed ? consumer_scope::one_key : consumer_scope::many_keys;
   place->record = actor_record_key(group.id(), key);
-  place->at = durable_registry::of(group.home()).open_store();
+  const durable_registry& registry = durable_registry::of(group.home());
+  place->at = registry.open_store();
+  place->rows = registry.rows_of(group.id());
   return place;
 }
 

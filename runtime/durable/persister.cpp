@@ -5,6 +5,7 @@
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/key_lookahead_private.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
+#include <coppice/runtime/durable/rows/actor_rows_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
@@ -154,6 +155,7 @@ void persister::start_commit(bool writes) {
     record_has_replies_ = dedup_.has_answers();
     if (state_.allows_stale_reads) in_flight_value_ = next.value;
     if (!rows_.empty()) next.pieces = sent_rows_ = std::exchange(rows_, {});
+    if (place_->rows && !commits_.is_cleaning_up()) add_write_mark(next);
   }
   commits_.begin(phase);
   sent_.add(std::move(unsent_));
@@ -184,6 +186,7 @@ void persister::on_store_reply() {
   const std::unique_ptr<request_node<store::change>> x{
       static_cast<request_node<store::change>*>(std::exchange(commit_.answer, nullptr))};
   const auto got = x->outcome();
+  if (sent_period_ != 0) settle_write_mark(got && got->version != 0);
   if (!got && got.error().code() == errc::limit) return retry_later();
   if (!got && got.error().code() == errc::invalid && sent_turns_.count > 0) {
     sent_.add(std::move(unsent_));

@@ -68,6 +68,7 @@ std::optional<store::look> persister::load(const store::record& found) {
     return std::nullopt;
   }
   if (state_.allows_stale_reads) committed_ = found.value;
+  load_rows();
   commits_.on_loaded(found.version);
   record_has_replies_ = dedup_.has_answers();
   return std::nullopt;

@@ -97,12 +97,15 @@ void persister::add_outbox_to_commit() {
 }
 
 std::vector<const store::piece*> persister::uncommitted_rows(std::string_view from,
-                                                             std::string_view to) const {
+                                                             std::string_view to,
+                                                             bool with_turn) const {
   std::vector<const store::piece*> found;
   if (!context_.rules.see_uncommitted_keys) return found;
-  for (const std::vector<store::piece>* const rows : {&rows_, &sent_rows_})
-    for (auto row = rows->rbegin(); row != rows->rend(); ++row)
+  for (const std::vector<store::piece>* const list : {&turn_rows_, &rows_, &sent_rows_}) {
+    if (list == &turn_rows_ && !with_turn) continue;
+    for (auto row = list->rbegin(); row != list->rend(); ++row)
       if (row->key >= from && row->key < to) found.push_back(&*row);
+  }
   return found;
 }
 

@@ -164,6 +164,7 @@ void persister::erase() {
   will_change();
   erased_ = true;
   preserved_.reset();
+  erase_rows();
   if (outbox_ || !dedup_.outbox.reminders.empty()) outbox().cancel_all_reminders();
 }
 
@@ -207,15 +208,19 @@ void persister::ask(cell* to, request* x, waiting& w, std::int64_t ms) {
   advance();
 }
 
+task<> persister::end_if_refused() {
+  if (!refusal_) co_return;
+  roll_back(here_.take_waiting_event(), turn_, *refusal_);
+  idle_wait never;  // the incarnation ends instead
+  here_.expect(never, 0);
+  co_await never;
+}
+
 task<> persister::save() {
   if (!in_turn())
     throw std::logic_error{"`commit` (`save_so_far`) can be called only in a handler"};
-  if (refusal_) {
-    roll_back(here_.take_waiting_event(), turn_, *refusal_);
-    idle_wait never;  // the incarnation ends instead
-    here_.expect(never, 0);
-    co_await never;
-  }
+  auto ending = end_if_refused();
+  co_await ending;
   detect_changes();
   watch_state();
   stage_turn(nullptr);
@@ -293,6 +298,7 @@ tick persister::commit_deadline(const deferred_output* x) const noexcept {
 
 void persister::stage_turn(deferred_output* x) {
   update_sharing();
+  if (own_rows_) stage_rows();
   if (turn_.changed) source_ = source::current;
   if (turn_.changed || turn_.adds_rows) {
     turns_.add({1, turn_, x, commit_deadline(x)});

@@ -127,6 +127,7 @@ result<stored_record> parse_record(std::string_view value, dedup_table& table) {
   std::vector<std::byte> attachment;
   if (format != lone_format && !table.read(from, record.names, &attachment)) return damaged();
   record.erased = from.at_end();
+  if (record.erased) table.collections.clear();  // release 0.2 keeps them
   if (!record.erased && !from.text(record.shape)) return damaged();
   record.state = from.rest();
   if (!attachment.empty() && !join_versions(record, attachment)) return damaged();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/detail/registry.hpp>
 
+#include <coppice/runtime/durable/rows/group_rows_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <random>
@@ -92,7 +93,38 @@ std::vector<std::string> durable_registry::inspectable_groups() const {
   std::vector<std::string> ids;
   for (const auto& [id, group] : groups_)
     if (group.types.state.own) ids.push_back(id);
+  for (const auto& [id, at] : indexes_) ids.push_back(id);
   return ids;
+}
+
+void durable_registry::declare_rows(std::shared_ptr<const group_rows> rows) {
+  const std::lock_guard lock{mutex_};
+  rows_[rows->group].swap(rows);
+}
+
+std::shared_ptr<const group_rows> durable_registry::rows_of(std::string_view group) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = rows_.find(group);
+  return found == rows_.end() ? nullptr : found->second;
+}
+
+result<std::shared_ptr<const group_rows>> durable_registry::rows_at(const ref<>& group) const {
+  if (const cell* const at = detail_ref::get(group); at && receiver_at(*at))
+    if (auto rows = rows_of(at->id())) return rows;
+  return error{errc::invalid, "an index or journal reader needs the ref of a durable group, and '" +
+                                  group.path() + "' is none"};
+}
+
+void durable_registry::declare_index(const std::string& id, const ref<>& at) {
+  ref<> earlier;  // destroyed without the lock
+  const std::lock_guard lock{mutex_};
+  earlier = std::exchange(indexes_[id], at);
+}
+
+ref<> durable_registry::index_named(const std::string& id) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = indexes_.find(id);
+  return found == indexes_.end() ? ref<>{} : found->second;
 }
 
 void durable_registry::declare(const std::string& id, receiver what) {

@@ -531,7 +531,9 @@ response api::implementation::get_state(const request& asked) {
     tell({"state/get", group, who(asked), true, why});
     return refusal(400, why, example);
   }
-  const auto state = node.state_json(group, key);
+  const auto state = group.find('/') == std::string::npos
+                         ? node.state_json(group, key)
+                         : node.rows_json(group, key, key_from_text(value_of(texts, "after")));
   tell({"state/get", group + ' ' + key_to_text(key), who(asked), true,
         state ? "done" : state.error().message()});
   if (!state) return refusal_of(state.error());

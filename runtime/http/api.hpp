@@ -290,6 +290,11 @@ class node_view {
   virtual result<state_keys_page> state_keys(const std::string& group, const std::string& prefix,
                                              const std::string& after, std::uint32_t limit);
   virtual result<std::string> state_json(const std::string& group, const std::string& key);
+  /// A page of the key's rows in the journal or table `<group>/<name>`.
+  virtual result<std::string> rows_json(const std::string& id, const std::string& key,
+                                        const std::string& /*after*/) {
+    return state_json(id, key);
+  }
 
   /// Nothing: the node does not support degraded modes.
   virtual std::optional<mode_report> modes() { return std::nullopt; }

@@ -219,8 +219,11 @@ routes& routes::operator=(const routes& other) = default;
 routes& routes::operator=(routes&& other) noexcept = default;
 routes::~routes() = default;
 
-detail::route& routes::append(const char* method, std::string_view pattern) {
-  return all_.emplace_back(detail::route{method, std::string{pattern}});
+detail::route& routes::append(const char* method, std::string_view pattern, const ref<>& to,
+                              route_options options) {
+  return all_.emplace_back(
+      detail::route{method, std::string{pattern}, options.status,
+                    options.deadline.count() == 0 ? options_.deadline : options.deadline, to});
 }
 
 router::router(const routes& api) : impl_(std::make_unique<implementation>(api, *cell_)) {

@@ -79,13 +79,18 @@ class routes {
     add<E>("DELETE", pattern, to, options);
   }
 
+  /// Serves pages of an index's keys. The parameters are its leading fields, `FIELD.from` and
+  /// `FIELD.to` for the next one, `after` and `limit`.
+  void get(std::string_view pattern, const detail::index_address& of, route_options options = {});
+  /// The same for the number of keys.
+  void count(std::string_view pattern, const detail::index_address& of, route_options options = {});
+
   /// Streams a topic's messages as server-sent events: those of one key if the pattern has the
   /// event's key as its parameter, or else all. Nothing is stored. A stream that may have missed a
   /// message ends, so that its client reconnects and reads the current state.
   template <class E>
   void events(std::string_view pattern, const ref<E>& topic) {
-    detail::route& made = append("GET", pattern);
-    made.target = topic;
+    detail::route& made = append("GET", pattern, topic, {});
     detail::describe_event<E>(made);
     made.key_text = &detail::key_text_of<E>;
     made.json_text = &detail::json_text_of<E>;
@@ -102,16 +107,14 @@ class routes {
     static_assert(detail::request_event<E>,
                   "coppice: a route responds with the event's reply: give the event a `using reply "
                   "= ...;`, such as coppice::done");
-    detail::route& made = append(method, pattern);
-    made.status = options.status;
-    made.deadline = options.deadline.count() == 0 ? options_.deadline : options.deadline;
-    made.target = to;
+    [[maybe_unused]] detail::route& made = append(method, pattern, to, options);
     if constexpr (detail::request_event<E> && !std::is_same_v<E, request>) {
       detail::describe_event<E>(made);
       made.forward = &detail::forward_as_event<E>;
     }
   }
-  detail::route& append(const char* method, std::string_view pattern);
+  detail::route& append(const char* method, std::string_view pattern, const ref<>& to,
+                        route_options options);
 
   routes_options options_;
   std::vector<detail::route> all_;

@@ -5,6 +5,7 @@
 #include <coppice/runtime/catalog/scan_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
+#include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
 
@@ -250,6 +251,7 @@ void node_catalog::start() {
   std::call_once(started_, [this] {
     if (of_.store->peers) set_verdict("the node is comparing its build with the stored data");
     of_.home->spawn<monitor>({.id = "coppice.catalog"}, this);
+    start_row_sweeper(core_of(*of_.home));  // an earlier build may have left rows
   });
 }
 

@@ -209,6 +209,8 @@ void memory_store::attach(coppice::system& home, const std::string& node) {
       batching ? store::address{home.spawn<batching_connection>(how, state_, node, *batching)}
                : store::address{home.spawn<connection>(how, state_, node)};
   detail::durable_registry& registry = detail::durable_registry::of(core);
+  registry.last_unique_id = state_->connections << 32;  // a seed replays the same keys
+  detail::context_of(core).index_peers.forget_trust();
   const auto user = std::make_shared<detail::durable_registry*>(&registry);
   registry.open_store = [address, user] { return store::address{address}; };
   registry.on_group_added = [to = state_](const std::string& id, const detail::schema& own) {

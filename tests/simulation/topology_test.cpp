@@ -134,6 +134,8 @@ TEST_CASE("without one of the outbox's rules, a generated topology breaks a guar
   CHECK(finds(&fault_switches::poll_outbox, stranded_row, 6, reminds));
   CHECK(finds(&fault_switches::check_reminder_nonce, stale_reminder, 6, reminds));
   CHECK(finds(&fault_switches::see_uncommitted_keys, different_reply, 14, repeats));
+  CHECK(finds(&fault_switches::see_uncommitted_keys, wrong_rows, 1,
+              [](const plan& p) { return p.uses_rows(); }));
 }
 
 TEST_CASE("without the quarantine, a poison message keeps crashing processes" *

@@ -119,10 +119,17 @@ struct fencing_token {};
 struct retry_later {};
 struct isolation_options {};
 struct external_options {};
+struct journal {};
+struct table {};
+struct find_keys {};
+struct count_keys {};
+struct index_ref {};
+struct index_options {};
 
 /// Each name would be ambiguous if the library declared it too.
 using own_names =
     std::tuple<child_options, dynamic_options, group_options, guard_options, inbox_options,
                queue_options, retry_options, listener, listener_options, listener_state,
                get_listener_state, singleton, singleton_actor, singleton_ref, commit, fencing_token,
-               retry_later, isolation_options, external_options>;
+               retry_later, isolation_options, external_options, journal, table, find_keys,
+               count_keys, index_ref, index_options>;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// The keys of a durable group, and the state of one key. Reads are audited, so nothing is polled.
+// The keys of a durable group, and one key's state or rows. Reads are audited, so none is polled.
 
 import {linkToNode} from './actions.js';
 import {nodeUrl} from './api.js';
@@ -29,7 +29,11 @@ function keyList(host, group, {prefix = '', after = '', key: selected}) {
       {key},
       h(
         'button.name',
-        {type: 'button', 'aria-current': key === selected, onclick: () => setParams({key})},
+        {
+          type: 'button',
+          'aria-current': key === selected,
+          onclick: () => setParams({key, row: ''}),
+        },
         key,
       ),
     );
@@ -56,15 +60,21 @@ function keyList(host, group, {prefix = '', after = '', key: selected}) {
   );
 }
 
-function stateOfKey(host, group, key = '') {
-  const state = key && loadOnce(nodeUrl(host.name, 'state/get'), {group, key});
-  const show = values => (state && values.key === key ? refresh([state]) : setParams(values));
+function stateOfKey(host, group, {key = '', row = ''}) {
+  const state = key && loadOnce(nodeUrl(host.name, 'state/get'), {group, key, after: row});
+  const hasRows = group.includes('/') && state.data?.rows && 'next' in state.data;
+  const show = values =>
+    state && values.key === key && !row ? refresh([state]) : setParams({...values, row: ''});
   return ui.card(
     'Committed state',
     state.loadedAt && ui.muted(`read at ${clock(state.loadedAt)}`),
     h(
       'div.padded',
       ui.form(show, ui.field('Key', ui.textInput({name: 'key', value: key})), ui.submit('Read')),
+      hasRows &&
+        ui.button('Next rows', () => setParams({row: state.data.next}), {
+          disabled: !state.data.next,
+        }),
     ),
     state
       ? ui.loaded(state, value => h('div.padded', ui.code(json(value), 'State')))
@@ -90,11 +100,13 @@ export function state({cluster, params}) {
       () => {},
       ui.field(
         'Durable group',
-        ui.select(group, names, value => setParams({group: value, prefix: '', after: '', key: ''})),
+        ui.select(group, names, value =>
+          setParams({group: value, prefix: '', after: '', key: '', row: ''}),
+        ),
       ),
     ),
     host.may_act
-      ? h('div.columns.state', keyList(host, group, params), stateOfKey(host, group, params.key))
+      ? h('div.columns.state', keyList(host, group, params), stateOfKey(host, group, params))
       : only(`This group does not run on ${cluster.node}`, linkToNode(host)),
   ];
 }

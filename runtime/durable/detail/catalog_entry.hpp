@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/durable/detail/collection.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 
@@ -30,11 +31,12 @@ enum class data_role : std::uint8_t {
 
 /// A schema that may be stored. Stored: fields are appended.
 struct catalog_entry {
-  std::string id{};  ///< of a group, queue or topic
+  std::string id{};  ///< of a group, queue, topic, journal or table
   data_role role = data_role::state;
   std::string event{};  ///< its name; under an idempotency key, see `request_name`
   std::string shape{}, names{};
-  std::int32_t key_position = -1;  ///< from 1; 0: the event has no key; -1: it is unknown
+  /// From 1; 0: the event has no key; -1: it is unknown. Of rows: their `collection_kind`.
+  std::int32_t key_position = -1;
   std::string key_field{};
 
   stored_schema as_stored() const noexcept { return {shape, names, event}; }
@@ -48,11 +50,17 @@ struct schema_use {
   data_role role;
   const schema* of;
   std::string_view request{};  ///< under an idempotency key: the name of its event, or of its type
+  std::optional<collection_kind> rows_of{};
 
   catalog_entry entry_for(std::string_view id) const;
   /// That of `entry_for`, without allocating.
   std::uint64_t identity(std::string_view id) const noexcept;
 };
+
+/// The catalog treats a journal or table like a group, with the rows as its states.
+inline schema_use use_of(const collection_spec& x) noexcept {
+  return {data_role::state, x.type.own, {}, x.kind};
+}
 
 /// The rows of idempotency keys have only a hash of their event's name.
 std::string request_name(std::uint64_t hash);

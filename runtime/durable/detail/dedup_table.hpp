@@ -3,6 +3,7 @@
 
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/actors/detail/envelope.hpp>
+#include <coppice/runtime/durable/detail/collection_ledger.hpp>
 #include <coppice/runtime/durable/detail/commit_log.hpp>
 #include <coppice/runtime/durable/detail/delivery_log.hpp>
 #include <coppice/runtime/durable/detail/outbox_ledger.hpp>
@@ -70,6 +71,9 @@ class dedup_table {
   outbox_ledger outbox;
   /// Stored as entries named `@`, which older releases preserve.
   commit_log commits;
+  collection_ledger collections;
+  /// Of a journal's entry, which is stored like a record. In milliseconds since 1970.
+  std::int64_t appended_at = 0;
 
  private:
   // These are stored in records: fields may only be appended.

@@ -59,7 +59,7 @@ struct durable_turns {
       if constexpr (!is_topic_partition<T>) state = type_of_state(static_cast<const T*>(nullptr));
       T::template events<stored_events>::template list<T>(events);
     }
-    check(parent, spec, state, events);
+    check(parent, spec, state, events, collections_of<T>());
   }
   /// Makes the group a receiver of outbox messages.
   template <class T>
@@ -150,7 +150,8 @@ struct durable_turns {
 
  private:
   static void check(const cell& parent, const group_spec& spec, const state_type& state,
-                    const std::vector<schema_use>& events);
+                    const std::vector<schema_use>& events,
+                    const std::vector<collection_spec>& collections);
   static void add_use(std::vector<schema_use>& to, const schema_use& use);
   static void declare(cell& group, const group_spec& spec, bool is_singleton, bool is_topic);
   template <class State, class... Es>

@@ -24,6 +24,8 @@ class key_lookahead;
 class node_context;
 class outbox_buffer;
 struct receiver;
+struct actor_rows;
+struct group_rows;
 
 /// What one incarnation of a durable actor leaves to the next.
 struct durable_place {
@@ -39,6 +41,7 @@ struct durable_place {
   std::string record;  ///< its key in the store
   store::address at;
   consumer_scope scope = consumer_scope::one_key;
+  std::shared_ptr<const group_rows> rows;  ///< null for a partition
 
   // Left by the previous incarnation, if it crashed.
   output_list sent;  ///< waited for a commit in flight; the record shows whether that succeeded
@@ -159,6 +162,8 @@ class persister {
   /// Throws `bad_result` in a turn that handles no event.
   void refuse_turn(error why);
   bool is_turn_refused() const noexcept { return refusal_.has_value(); }
+  /// If the turn is refused, rolls it back at once and never returns.
+  task<> end_if_refused();
   /// Logs, once for each group, that `send` to a durable receiver can lose the message.
   void hint_at_deliver(const cell& to);
 
@@ -171,8 +176,8 @@ class persister {
   /// See `outbox_buffer::next_counter`.
   std::uint64_t unique_number();
   /// The rows from `from` to before `to` whose commit is not acknowledged, newest first.
-  std::vector<const store::piece*> uncommitted_rows(std::string_view from,
-                                                    std::string_view to) const;
+  std::vector<const store::piece*> uncommitted_rows(std::string_view from, std::string_view to,
+                                                    bool with_turn = false) const;
   /// Null while there is no record, whose version would reveal the rows of another process.
   key_lookahead* lookahead();
   /// As `intercept`. Also true for a reminder that is not to fire.
@@ -189,6 +194,13 @@ class persister {
   void end_stored(request_node<stored_message>* x, result<done> outcome);
   /// The current turn's message; null: it did not come from an inbox.
   const stored_message* stored_in_turn() const noexcept { return stored_; }
+
+  // ---- journals, tables and indexes: persister_rows.cpp -----------------------------------------
+  actor_rows& rows();
+  /// Never returns if another process has written the record: the event is handled again.
+  task<> check_version();
+  /// Refuses the turn because this build cannot read a row.
+  void refuse_for_build(const error& why);
 
   // ---- commits ----------------------------------------------------------------------------------
   void set_commit_hook(commit_hook* x) noexcept { hook_ = x; }
@@ -290,6 +302,15 @@ class persister {
   void add_outbox_to_commit();
   std::uint64_t counter_floor();
 
+  // persister_rows.cpp
+  void load_rows();
+  void erase_rows();
+  void stage_rows();
+  std::uint64_t mark_period() const noexcept;
+  void add_write_mark(store::change& to);
+  /// The write has ended. If it took so long that a fill may have missed it, this writes a mark.
+  void settle_write_mark(bool is_written);
+
   // persister.cpp
   /// Starts a commit or releases output, if either is due.
   void advance();
@@ -343,6 +364,7 @@ class persister {
   std::unique_ptr<node, void (*)(node*) noexcept> unpacked_{nullptr, &destroy};  ///< its event
   std::unique_ptr<outbox_buffer> outbox_;  ///< null until it is needed
   std::unique_ptr<key_lookahead> lookahead_;  ///< likewise
+  std::unique_ptr<actor_rows> own_rows_;  ///< likewise
   tick run_began_at_ = 0;  ///< of the last delivery that followed no other
 
   // The next commit, and the one in flight.
@@ -353,6 +375,7 @@ class persister {
       0;  ///< its identity; spares a burst the work of adding it again
   turn_batch turns_, sent_turns_;
   tick sent_at_ = 0;  ///< of the first attempt
+  std::uint64_t sent_period_ = 0;  ///< its `mark_period`; 0: no write of a state is in flight
   commit_wait commit_;
   idle_wait* until_idle_ = nullptr;
 };

@@ -20,13 +20,20 @@
 #include <utility>
 #include <vector>
 
+namespace coppice {
+class system;
+}
+
 namespace coppice::detail {
+
+struct group_rows;
 
 /// What a group, queue or topic of this build stores.
 struct stored_types {
   state_type state{};  ///< empty: it has no state of the program's
   std::vector<schema_use> events{};
   bool is_served = false;  ///< by this node
+  std::optional<collection_kind> rows_of{};  ///< set for a journal or table
 };
 
 /// The last record of a group that an actor could not read.
@@ -49,6 +56,8 @@ class durable_registry {
   std::function<store::address()> open_store;
   /// The actor that is told about receivers and outbox rows. Set together with `open_store`.
   cell_ptr relay;
+  coppice::system* relay_home = nullptr;
+  std::once_flag sweeper_started;
   /// The largest row that the store's engine takes. The node sets it before it starts its tree.
   std::size_t max_value_bytes = std::size_t{9} << 20;
   /// A second process of this node can use the store, as in an overlapping deployment. That is true
@@ -60,6 +69,10 @@ class durable_registry {
   /// The number of this process's last commit.
   std::atomic<std::uint64_t> last_commit{0};
   std::atomic<std::uint32_t> lookups_ahead{0};  ///< in flight; see `key_lookahead`
+  std::atomic<std::size_t> cached_row_bytes{0};  ///< see `row_cache`
+  /// Begins at a random number, so ids depend neither on clocks nor on what the store remembers.
+  std::atomic<std::uint64_t> last_unique_id{writer_id};
+  std::uint64_t unique_id() noexcept { return ++last_unique_id; }
   registered_entries registered;
   /// For a store in a test, which has no node to keep its catalog. Called by `add`; may be null.
   std::function<void(const std::string& id, const schema& state)> on_group_added;
@@ -77,8 +90,18 @@ class durable_registry {
   void note_erased(const std::string& group, const std::string& key);
   /// By group.
   std::map<std::string, unreadable_record> unreadable() const;
-  /// The ids of the groups that can be inspected.
+  /// The ids of the groups, journals, tables and indexes that can be inspected.
   std::vector<std::string> inspectable_groups() const;
+
+  /// Replaces the group's earlier ones, for the actors that are activated from now on.
+  void declare_rows(std::shared_ptr<const group_rows> rows);
+  /// Null: there is no such durable group.
+  std::shared_ptr<const group_rows> rows_of(std::string_view group) const;
+  result<std::shared_ptr<const group_rows>> rows_at(const ref<>& group) const;
+  /// `id` is `<group>/<name>`.
+  void declare_index(const std::string& id, const ref<>& at);
+  /// Empty: there is none.
+  ref<> index_named(const std::string& id) const;
 
   /// Replaces an earlier declaration of the id, and fills in `backlog` and `at`.
   void declare(const std::string& id, receiver what);
@@ -104,6 +127,8 @@ class durable_registry {
 
   mutable std::mutex mutex_;
   std::map<std::string, entry> groups_;  ///< by id
+  std::map<std::string, std::shared_ptr<const group_rows>, std::less<>> rows_;  ///< by group
+  std::map<std::string, ref<>> indexes_;
   std::map<std::string, receiver_ptr> receivers_;  ///< by id
   std::map<const cell*, receiver_ptr> receivers_by_address_;
   std::map<std::string, std::shared_ptr<receiver_backlog>> backlogs_;  ///< by id

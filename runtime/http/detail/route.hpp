@@ -16,6 +16,9 @@
 /// A route with its event's type erased.
 namespace coppice::detail {
 
+struct index_address;
+struct index_route;
+
 /// A request that a router has yet to answer.
 struct route_call {
   const actor_base* router;
@@ -49,22 +52,9 @@ struct route {
   /// Of an event stream: the `key_text` that a parameter selects. Throws `json_mistake`.
   std::string (*selected_key)(const json_value& parameter) = nullptr;
 
+  std::shared_ptr<const index_route> queried{};  ///< of a route to an index; owns `fields`
+
   bool has_body() const noexcept { return method != "GET" && method != "DELETE"; }
-};
-
-/// The position of the `Field` at `address` among the arguments. An empty field of another type
-/// may have the same address.
-template <class Field>
-struct position_of_field {
-  const void* address;
-
-  template <class... Fs>
-  std::size_t operator()(const Fs&... each) const noexcept {
-    std::size_t position = 0;
-    (void)(((std::is_same_v<const Fs, const Field> && &each == address) || (++position, false)) ||
-           ...);
-    return position;
-  }
 };
 
 template <class E, class Field>
@@ -99,12 +89,7 @@ void clear_missing_key(const route& of, const json_value& input, E& event) {
 }
 
 template <class E>
-void forward_as_event(const route& self, cell& asker, const json_value& input, route_call& call) {
-  E event{};
-  with_fields(event, read_json_members{input, json_names<E>, !self.has_body(), self.idempotency_key,
-                                       self.key});
-  if constexpr (names_idempotency_key<E>) clear_missing_key(self, input, event);
-  check_key_sizes(self, input);
+void ask_for_route(const route& self, cell& asker, E event, route_call& call) {
   const auto timeout = call.timeout(self.deadline, asker.now());
   detail_asked::make<E>(asker, detail_ref::get(self.target), std::move(event), timeout.count())
       .then([call = std::move(call)](result<typename E::reply> reply) mutable {
@@ -117,6 +102,16 @@ void forward_as_event(const route& self, cell& asker, const json_value& input, r
           call.succeed(std::move(json));
         }
       });
+}
+
+template <class E>
+void forward_as_event(const route& self, cell& asker, const json_value& input, route_call& call) {
+  E event{};
+  with_fields(event, read_json_members{input, json_names<E>, !self.has_body(), self.idempotency_key,
+                                       self.key});
+  if constexpr (names_idempotency_key<E>) clear_missing_key(self, input, event);
+  check_key_sizes(self, input);
+  ask_for_route(self, asker, std::move(event), call);
 }
 
 template <class E>

@@ -330,6 +330,7 @@ class outbox_relay final
 void start_outbox_relay(coppice::system& home) {
   clock_monitor::start(home);
   durable_registry& registry = durable_registry::of(core_of(home));
+  registry.relay_home = &home;
   if (!registry.relay)
     registry.relay = cell_ptr{detail_ref::get(home.spawn<outbox_relay>({.id = "coppice.outbox"}))};
 }

@@ -23,6 +23,8 @@ result<void> check_reminder(const outbox_buffer& outbox, const reminder_time& wh
   if (when.name.empty() || when.name.size() > longest_reminder_name)
     return refuse(errc::invalid, "a reminder's name must have 1 to 100 bytes; this one has " +
                                      std::to_string(when.name.size()));
+  if (when.name.starts_with(collection_head_prefix))
+    return refuse(errc::invalid, "a reminder's name must not begin with a zero byte and 'rows'");
   if (when.is_periodic && (when.period < shortest_period || when.period > longest_period))
     return refuse(errc::invalid,
                   "a reminder's period must be from 10 ms to 10 years; this one is " +

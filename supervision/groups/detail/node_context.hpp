@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/supervision/groups/detail/fault_switches.hpp>
+#include <coppice/supervision/groups/detail/index_witness.hpp>
 #include <coppice/supervision/groups/detail/internal_limits.hpp>
 
 #include <atomic>
@@ -73,6 +74,7 @@ class node_context final : public core::extension {
   std::function<bool()> has_store;
   /// Gets the builders of nested supervisors, while a program only describes itself.
   std::vector<std::function<void(children&)>>* nested_builders = nullptr;
+  index_witness index_peers;
   fault_switches rules;
   internal_limits limits;
 

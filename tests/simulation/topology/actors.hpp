@@ -6,6 +6,8 @@
 #include "traces.hpp"
 
 #include <coppice/actors/actor.hpp>
+#include <coppice/runtime/durable/index.hpp>
+#include <coppice/runtime/store/table_private.hpp>
 #include <coppice/runtime/testing/simulation.hpp>
 
 #include <map>
@@ -75,6 +77,7 @@ struct stored_state {
   std::map<std::string, expected_reminder> reminders{};
   std::vector<received_message> received{};  ///< by the consumer of a further subscription
   std::map<std::string, int> deferrals{};  ///< by request
+  std::size_t indexed = 0;  ///< the number of executions, if the plan `uses_rows`
 };
 struct read_state {
   static constexpr std::string_view name = "topology.read_state";
@@ -91,12 +94,14 @@ struct inlet {
   ref<idempotent_message> idempotent{};
   ref<deferrable_message> deferrable{};
   std::vector<ref<read_state>> subscribers{};  ///< of a topic; empty if the node lacks one
+  ref<find_keys> by_count{};
 };
 
 /// Shared by all actors of a run.
 struct context {
   const plan& planned;
   testing::simulation* run = nullptr;
+  const store::table* records = nullptr;
   history seen{};
   bool misbehaving = true;  ///< false: handlers no longer fail or overrun on purpose
   std::map<std::size_t, int> failures{};  ///< deliberate ones, by message

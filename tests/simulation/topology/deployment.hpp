@@ -28,6 +28,7 @@ class deployment {
                .send_burst = [this](milliseconds delay) { send_burst(delay); }},
               verbose} {
     shared.run = &run;
+    shared.records = &nodes.store.records();
     for (const stage& s : p.stages)
       if (s.broker_partitions > 0) nodes.add_broker(s.id, s.broker_partitions);
   }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include "actors.hpp"
+#include "collections.hpp"
 
 #include <coppice/runtime/queue/outbox.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
@@ -22,6 +22,13 @@ class durable_handler
                              deferrable_message, wake_up, read_state>> {
  public:
   using handler::handler;
+  static constexpr auto collections = std::tuple{executions_log, latest_executions};
+
+  task<> started() {
+    if (!planned().uses_rows()) co_return;
+    auto comparing = rows_.compare(state().executions);
+    co_await comparing;
+  }
   task<result<done>> on(const keyed_message& m) { return apply(m.body, {}); }
   task<result<done>> on(const keyless_message& m) { return apply(m.body, {}); }
   task<result<executed>> on(const idempotent_message& m) {
@@ -75,6 +82,11 @@ class durable_handler
       co_await saved;
     }
     changed.executions.push_back(call.id);
+    if (planned().uses_rows()) rows_.add_last_execution(changed);
+    if (planned().uses_rows() && call.message % 7 == 0) {
+      auto comparing = rows_.compare(changed.executions);
+      co_await comparing;
+    }
     changed.reminders.erase(fired);
     pass_on(call, body);
     co_return reply;
@@ -244,6 +256,8 @@ class durable_handler
     options_.shared->run->note(text);
     seen().seen_by_actors.push_back({kind, text});
   }
+
+  const mirrored_rows<durable_handler> rows_{*this, *options_.shared};
 };
 
 }  // namespace topology

@@ -77,6 +77,7 @@ enum class violation_kind : std::uint8_t {
   in_flight,  ///< after healing, a request never ends
   wrong_trace,
   needless_death,  ///< one message has crashed more than two processes
+  wrong_rows,  ///< a journal, table or index differs from the state
 };
 inline const char* name_of(violation_kind kind) {
   constexpr const char* names[] = {"lost",
@@ -95,7 +96,8 @@ inline const char* name_of(violation_kind kind) {
                                    "backlog",
                                    "in_flight",
                                    "wrong_trace",
-                                   "needless_death"};
+                                   "needless_death",
+                                   "wrong_rows"};
   return names[static_cast<int>(kind)];
 }
 

@@ -37,6 +37,8 @@ class liveness_checker {
     if (found_.empty() && !pending_reminder_.empty() && target_.nodes.deleted_dead_letters == 0)
       found_.push_back({violation_kind::lost, pending_reminder_});
     eventually(violation_kind::unreachable, 1min, [this] { return unreadable_subscriber(); });
+    if (found_.empty())
+      eventually(violation_kind::wrong_rows, 1min, [this] { return unindexed_key(); });
     return found_;
   }
 
@@ -256,6 +258,21 @@ class liveness_checker {
             pending_reminder_ = where(node, i) + "the reminder '" + name + "' never fired";
         }
     }
+    return {};
+  }
+
+  problem unindexed_key() {
+    for (std::size_t i = 0; i < plan_.stages.size(); ++i)
+      for (std::size_t node = 0; node < plan_.nodes; ++node) {
+        const inlet at = target_.processes[node].stages[i];
+        if (!at.by_count) continue;
+        const auto state = target_.nodes.ask(node, at.state, read_state{"0"});
+        if (!state) return where(node, i) + state.error().message();
+        const auto page = target_.nodes.ask(node, at.by_count, find_keys{{state->indexed}});
+        if (!page) return where(node, i) + page.error().message();
+        if (state->indexed > 0 && std::ranges::count(page->keys, "0") != 1)
+          return where(node, i) + "the index lacks key 0";
+      }
     return {};
   }
 

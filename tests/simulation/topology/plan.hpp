@@ -108,6 +108,7 @@ struct plan : environment {
     return std::any_of(stages.begin(), stages.end(),
                        [how](const stage& s) { return s.forwards == how; });
   }
+  bool uses_rows() const { return seed % 8 < 2; }
   bool uses_outbox() const {
     return defers_requests != hand_off::ask ||
            std::any_of(stages.begin(), stages.end(),

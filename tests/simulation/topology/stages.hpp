@@ -33,18 +33,22 @@ inline inlet add_stage(children& tree, const handler_options& options) {
   const bool has_keys = options.shared->planned.keys > 0;
   const auto any_message = [](const auto& to) { return inlet{to, to, to}; };
   const auto keyed_only = [](const auto& to) { return inlet{to, {}, to}; };
+  const auto index_of = [&](const ref<>& group) -> ref<find_keys> {
+    if (!options.shared->planned.uses_rows()) return {};
+    return tree.index<durable_handler, &stored_state::indexed>(s.id + "_index", group);
+  };
   switch (s.kind) {
     case part::plain: return any_message(tree.add<plain_handler>(s.group.child, options));
     case part::replicas: return any_message(tree.replicas<plain_handler>(s.group, options));
     case part::singleton: return any_message(tree.single<plain_handler>(s.group, options));
     case part::durable_singleton: {
       const auto to = tree.single<durable_handler>(s.group, options);
-      return {to, to, to, to, to};
+      return {to, to, to, to, to, {}, index_of(to)};
     }
     case part::keyed: return keyed_only(tree.keyed<plain_handler>(s.group, options));
     case part::durable_keyed: {
       const auto to = tree.keyed<durable_handler>(s.group, options);
-      return {to, {}, to, to, to};
+      return {to, {}, to, to, to, {}, index_of(to)};
     }
     case part::guard:
       if (has_keys) return {.keyed = tree.guard(s.guard, options.next.keyed)};

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// The part of a durable actor's turns and commits that concerns journals, tables and indexes.
+#include <coppice/runtime/durable/detail/persister.hpp>
+
+#include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/rows/actor_rows_private.hpp>
+#include <coppice/runtime/durable/rows/index_rules_private.hpp>
+#include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
+
+namespace coppice::detail {
+
+namespace {
+
+class deferred_sweep final : public deferred_output {
+ public:
+  deferred_sweep(core& home, erased_rows what) noexcept : home_(home), what_(std::move(what)) {}
+  void release() noexcept override { sweep_soon(home_, std::move(what_)); }
+
+ private:
+  core& home_;
+  erased_rows what_;
+};
+
+}  // namespace
+
+actor_rows& persister::rows() {
+  if (!own_rows_)
+    own_rows_.reset(
+        new actor_rows{*place_->rows, row_cache{registry_.cached_row_bytes}, dedup_.collections});
+  return *own_rows_;
+}
+
+void persister::load_rows() {
+  if (!place_->rows) return;
+  own_rows_.reset();
+  for (const declared_index& each : place_->rows->indexes)
+    rows().index_keys.push_back(erased_ ? "" : each.row_key(state_.state, key()));
+}
+
+void persister::erase_rows() {
+  if (!own_rows_ && dedup_.collections.empty()) return;
+  if (collection_ledger heads = std::exchange(rows().heads, {}); !heads.empty())
+    defer(new deferred_sweep{here_.home(), {std::string{group_id()}, key(), std::move(heads)}});
+}
+
+void persister::stage_rows() {
+  actor_rows& own = *own_rows_;
+  own.written_rows = own.written_bytes = 0;
+  if (!in_turn()) {
+    own.newer_fields.clear();
+    own.earlier_newer_fields.clear();
+  }
+  if (!turn_.changed) return;
+  dedup_.collections = own.heads;
+  for (std::size_t i = 0; i < own.index_keys.size(); ++i) {
+    std::string now = erased_ ? "" : own.declared.indexes[i].row_key(state_.state, key());
+    if (now == own.index_keys[i]) continue;
+    if (!own.index_keys[i].empty()) turn_rows_.push_back({std::move(own.index_keys[i]), {}});
+    if (!now.empty()) turn_rows_.push_back({now, key()});
+    own.index_keys[i] = std::move(now);
+  }
+}
+
+/// Rows that another owner has written would not match this incarnation's state.
+task<> persister::check_version() {
+  update_sharing();
+  if (!shared_) co_return;
+  unsent_.add(new deferred_check);
+  advance();
+  auto checked = until_idle();
+  co_await checked;
+}
+
+/// A queued message waits for another build, as with an unreadable record.
+void persister::refuse_for_build(const error& why) {
+  const bool is_queued = mark_ && !mark_->lane.empty();
+  refuse_turn(error{is_queued ? errc::later : why.code(), why.why()});
+}
+
+// ---- write marks: see index_rules_private.hpp ---------------------------------------------------
+
+/// Without other writers, no fill can begin until this process has ended.
+std::uint64_t persister::mark_period() const noexcept {
+  return shared_ ? 2 + static_cast<std::uint64_t>(here_.now() / write_mark::period_ms) : 1;
+}
+
+void persister::add_write_mark(store::change& to) {
+  sent_period_ = mark_period();
+  if (place_->rows->marked_period.load(std::memory_order_relaxed) != sent_period_)
+    to.pieces.push_back(place_->rows->mark(sent_period_));
+}
+
+void persister::settle_write_mark(bool is_written) {
+  const std::uint64_t period = std::exchange(sent_period_, 0);
+  std::atomic<std::uint64_t>& marked = place_->rows->marked_period;
+  if (is_written && marked.load(std::memory_order_relaxed) < period) marked = period;
+  if (mark_period() > period + 1)
+    detail_ref::get(place_->at)
+        ->send(new event_node<store::change>(catalog_change({place_->rows->mark(mark_period())})));
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,271 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// The shell around `index_rules` and `index_fill`, which also answers the index's queries.
+#include <coppice/actors/detail/health.hpp>
+#include <coppice/actors/failure_kind.hpp>
+#include <coppice/actors/log.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/row_codec_private.hpp>
+#include <coppice/runtime/durable/rows/index_fill_private.hpp>
+#include <coppice/runtime/durable/rows/index_query_private.hpp>
+#include <coppice/runtime/durable/rows/index_rules_private.hpp>
+#include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
+#include <coppice/runtime/durable/rows/store_session_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
+#include <coppice/supervision/groups/detail/rendezvous.hpp>
+
+#include <algorithm>
+
+namespace coppice::detail {
+
+struct index_check_due {
+  static constexpr auto priority = never_shed;
+};
+
+class index_actor final
+    : public actor<interleaved<find_keys>, interleaved<count_keys>, interleaved<index_check_due>> {
+ public:
+  explicit index_actor(declared_index of) : index_(std::move(of)) {}
+  void started() { send_after("check", milliseconds{0}, index_check_due{}); }
+
+  task<result<key_page>> on(const find_keys& query) {
+    try {
+      check_page_limit(query.limit).value();
+      const auto range = rows_for_query(index_, query);
+      const store_session session{*cell_, store_session::request_timeout};
+      auto checking = require_complete(session);
+      co_await checking;
+      row_scan scan{range.first, range.second, query.limit};
+      auto reading = session.complete(scan);
+      co_await reading;
+      key_page page;
+      for (store::piece& row : scan.rows()) page.keys.push_back(std::move(row.value));
+      if (scan.has_more()) page.next = index_cursor(index_, scan.rows().back().key);
+      co_return page;
+    } catch (const bad_result& failure) {
+      co_return failure.error();
+    }
+  }
+
+  task<result<key_count>> on(const count_keys& query) {
+    constexpr std::uint32_t max_count = 1'000'000, rows_per_read = 10'000;
+    if (query.limit < 1 || query.limit > max_count)
+      co_return invalid_request("`limit` must be from 1 to 1000000");
+    try {
+      auto range = rows_for_query(index_, {query.equal, query.from, query.to});
+      const store_session session{*cell_, store_session::request_timeout};
+      auto checking = require_complete(session);
+      co_await checking;
+      key_count total{0, true};
+      while (total.has_more && total.count < query.limit) {
+        row_scan scan{range.first, range.second,
+                      std::min(query.limit - total.count, rows_per_read)};
+        auto reading = session.complete(scan);
+        co_await reading;
+        total = {total.count + static_cast<std::uint32_t>(scan.rows().size()), scan.has_more()};
+        if (total.has_more) range.first = scan.rows().back().key + '\0';
+      }
+      co_return total;
+    } catch (const bad_result& failure) {
+      co_return failure.error();
+    }
+  }
+
+  task<> on(const index_check_due&) {
+    if (std::exchange(is_checking_, true)) co_return;
+    try {
+      for (bool has_acted = true; has_acted;) {
+        auto stepping = step();
+        has_acted = co_await stepping;
+      }
+    } catch (const bad_result& failure) {
+      if (failure.error().code() != errc::moved) failure_ = failure.error().message();
+    }
+    is_checking_ = false;
+    const bool is_settled = reason_.empty() && !durable_registry::has_other_writers(cell_->home());
+    if (!is_settled)
+      send_after("check", is_starting() && !reason_.empty() ? starting_poll : poll,
+                 index_check_due{});
+  }
+
+ private:
+  using action = index_rules::action;
+  using phase = index_status::phase;
+  static constexpr milliseconds starting_poll{20}, poll{1'000};
+
+  bool is_starting() const { return cell_->now() - started_at_ < index_rules::peer_wait_ms + 500; }
+  index_witness::view peers() const { return witness_.view_of(index_.group, index_.identity); }
+  store::look status_question() const {
+    return index_view::question(index_.group, index_.identity);
+  }
+
+  /// Right after the start a query waits, because a peer or a short fill is likely to settle it.
+  task<> require_complete(const store_session& session) {
+    while (is_starting() && !reason_.empty() && !is_stale_) {
+      auto waiting = pause(starting_poll);
+      co_await waiting;
+    }
+    const index_witness::view before = peers();
+    auto reading = session.read(status_question());
+    const auto record = co_await reading;
+    const std::string why =
+        index_view{record, index_.group, index_.identity}.why_incomplete(before);
+    if (why.empty()) co_return;
+    if (reason_.empty() && !is_checking_) send_after("check", milliseconds{0}, index_check_due{});
+    throw bad_result{not_now("the index '" + index_.id + "' is incomplete: " + why)};
+  }
+
+  void publish(std::string why) {
+    if (why.empty()) failure_.clear();
+    if (!failure_.empty()) why += "; the last attempt failed: " + failure_;
+    if (why == reason_) return;
+    if (why.empty()) log(*this, "the index is complete");
+    else log(*this, "the index refuses queries", {{"why", why}});
+    complete_.value = why.empty() ? 1 : 0;
+    if (why.empty()) incomplete_.clear();
+    else incomplete_.raise(started_at_ + 2 * index_rules::peer_wait_ms);
+    reason_ = std::move(why);
+  }
+
+  /// False: there is nothing more to do now.
+  task<bool> step() {
+    const store_session session{*cell_, longest_wait};
+    const index_witness::view seen = peers();
+    const tick asked_at = cell_->now();
+    auto reading = session.read(status_question());
+    const auto record = co_await reading;
+    const index_view stored{record, index_.group, index_.identity};
+    const bool is_shared = durable_registry::has_other_writers(cell_->home());
+    version_ = record.version;
+    is_stale_ = is_shared && stored.marks != stored.status.marks;
+    publish(stored.why_incomplete(seen));
+
+    const action next = rules_.next(stored, seen, is_shared, asked_at, cell_->now());
+    if (next == action::wait) co_return false;
+    if (next == action::fill) {
+      auto filling = fill(session, stored.marks);
+      co_await filling;
+    } else if (next == action::reset) {
+      auto writing = write_status(session, phase::unfilled, stored.status.marks);
+      co_await writing;
+    } else if (next == action::mark) {
+      auto writing = session.write(
+          catalog_change(std::vector(1, write_mark{registry_.unique_id()}.as_row(index_.group))));
+      co_await writing;
+    }
+    if (!seen.earlier_node.empty()) co_return false;
+    witness_.trust(index_.group, index_.identity, seen.sightings);
+    co_return true;
+  }
+
+  /// Throws `moved` if another node has written it.
+  task<> write_status(const store_session& session, phase now, std::uint64_t marks,
+                      std::vector<store::piece> rows = {}) {
+    const std::string key = index_status_key(index_.group, index_.identity),
+                      value = row_value(index_status{now, marks, registry_.unique_id()});
+    auto writing = session.write({key, version_, value, false, std::move(rows)});
+    version_ = co_await writing;
+    written_at_ = cell_->now();
+    if (version_ != 0) co_return;
+    auto reading = session.read({key});  // the store's client may have sent the change twice
+    const auto found = co_await reading;
+    if (found.value != value) throw bad_result{error{errc::moved}};
+    version_ = found.version;
+  }
+
+  task<> fill(const store_session& session, std::uint64_t marks) {
+    auto claiming = write_status(session, phase::filling, marks);
+    co_await claiming;
+    auto opening = session.read({removed_fields_key(index_.group)});
+    const auto catalog = co_await opening;
+    removed_fields removed;
+    read_value(catalog.value, removed);
+    index_fill work{index_, std::move(removed)};
+    try {
+      while (!work.is_done()) {
+        auto advancing = advance(session, work, marks);
+        co_await advancing;
+      }
+    } catch (const bad_result& failure) {
+      if (failure.error().code() == errc::invalid)
+        registry_.note_unreadable(cell_->home(), index_.group,
+                                  {work.last_actor(), failure.error().why()->what, cell_->now()});
+      throw;
+    }
+    auto finishing = write_status(session, phase::complete, marks);
+    co_await finishing;
+  }
+
+  task<> advance(const store_session& session, index_fill& work, std::uint64_t marks) {
+    if (auto question = work.question()) {
+      auto reading = session.read(std::move(*question));
+      const auto page = co_await reading;
+      work.take(page.rows);
+    }
+    std::vector<store::piece> rows = work.take_writes();
+    if (!rows.empty() || cell_->now() - written_at_ >= index_rules::heartbeat_ms) {
+      auto writing = write_status(session, phase::filling, marks, std::move(rows));
+      co_await writing;
+    }
+    const std::vector<std::string> keys = work.begin_checks();
+    const std::function check = [&work](std::size_t i, const std::string& x) { work.check(i, x); };
+    auto checking = session.read_each(keys, check);
+    co_await checking;
+  }
+
+  const declared_index index_;
+  durable_registry& registry_ = durable_registry::of(cell_->home());
+  index_witness& witness_ = context_of(*cell_).index_peers;
+  const tick started_at_ = cell_->now();
+  index_rules rules_{context_of(*cell_).nodes - 1, started_at_};
+  bool is_checking_ = false;
+  bool is_stale_ = false;  ///< its fill has to wait for the marks to stand still
+  std::uint64_t version_ = 0;  ///< of the status
+  tick written_at_ = 0;
+  std::string reason_ = "it has not been checked", failure_;  ///< empty while it is complete
+  health_signal incomplete_{cell_->home().health, {cell_->path(), "is an incomplete index"}};
+  metric_series& complete_ =
+      cell_->home().metrics.own(metric_kind::gauge, "coppice_index_complete",
+                                "Whether the index answers queries.", {{"index", index_.id}});
+};
+
+index_address add_index(children& to, const index_options& options, const ref<>& group,
+                        index_spec spec) {
+  cell& parent = *detail_ref::get(to.self());
+  durable_registry& registry = durable_registry::of(parent.home());
+  const auto before = registry.rows_at(group).value();
+  const auto require = [&](bool holds, const char* rule) {
+    if (!holds)
+      throw bad_result{
+          error{errc::invalid, "the index '" + options.id + "' " + rule, parent.path()}};
+  };
+  require(detail_ref::get(group)->parent() == &parent,
+          "must be added by the builder that adds its group, before any of its actors runs");
+  require(before->state->hash == spec.own->hash, "names another actor class than its group has");
+  require(!before->collection(options.id), "needs another id than the group's journals and tables");
+  require(options.since_version <= spec.version, "has a `since_version` above the state's version");
+
+  // A record that lacks an appended field is indexed by its default value.
+  std::string definition =
+      before->group + '/' + options.id + '/' +
+      std::to_string(options.since_version == 0 ? spec.version : options.since_version);
+  for (const index_field& field : spec.fields)
+    definition.append(1, '/').append(field.name.empty() ? std::to_string(field.position)
+                                                        : std::string{field.name}) +=
+        static_cast<char>(field.is);
+  const std::uint64_t identity = route_hash(definition + spec.default_values);
+  const declared_index added{std::move(spec), before->group, before->group + '/' + options.id,
+                             identity, index_prefix(before->group, identity)};
+
+  // A stop would wait for the fill, which any node can resume.
+  const ref<find_keys, count_keys> at =
+      to.add<index_actor>({.id = options.id, .shutdown = brutal_kill}, added);
+  std::vector<declared_index> all = before->indexes;
+  all.push_back(added);
+  registry.declare_rows(std::shared_ptr<const group_rows>{new group_rows{
+      before->group, before->state, before->writer, before->collections, std::move(all)}});
+  registry.declare_index(added.id, at);
+  start_row_sweeper(parent.home());
+  return {at, added.fields};
+}
+
+}  // namespace coppice::detail

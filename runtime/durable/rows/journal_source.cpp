@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/durable/detail/collection_access.hpp>
+
+#include <coppice/actors/failure_kind.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/rows/row_format_private.hpp>
+#include <coppice/runtime/durable/rows/store_session_private.hpp>
+#include <coppice/runtime/durable/store_keys_private.hpp>
+
+namespace coppice::detail {
+
+namespace {
+
+task<collection_head> read_journal_head(const store_session& session, const declared_collection& of,
+                                        const std::string& key) {
+  auto reading = session.read({actor_record_key(of.group, key)});
+  const auto record = co_await reading;
+  const auto head = head_in_record(record.value, of.name);
+  const std::string why = head ? kind_conflict(head->kind, of.kind) : head.error().why()->what;
+  if (why.empty()) co_return *head;
+  throw bad_result{
+      error{errc::invalid, '\'' + of.id + "' of '" + key + "' cannot be read: " + why}};
+}
+
+}  // namespace
+
+journal_source::journal_source(cell& parent, const ref<>& group, const collection_spec& wanted) {
+  const auto rows = durable_registry::of(parent.home()).rows_at(group).value();
+  declared_ = {rows, &rows->require(wanted)};
+}
+
+task<result<page_summary>> journal_source::read(cell& here, std::string key, entry_range range,
+                                                const row_sink& into) const {
+  constexpr std::size_t longest_key = 256;
+  if (key.empty() || key.size() > longest_key)
+    co_return invalid_request("`id` must have 1 to 256 bytes");
+  if (const auto valid = check_page_limit(range.limit); !valid) co_return valid.error();
+  try {
+    const store_session session{here, store_session::request_timeout};
+    auto opening = read_journal_head(session, *declared_, key);
+    const auto head = co_await opening;
+    row_scan pages = row_scan::of_journal(
+        generation_prefix(declared_->prefix, key, head.generation), head, range);
+    auto reading = session.complete(pages);
+    co_await reading;
+    page_summary summary = pages.finish_journal(head, range);
+    if (summary.is_trimmed) {
+      auto checking = read_journal_head(session, *declared_, key);
+      const auto now = co_await checking;
+      if (now.generation != head.generation) co_return page_summary{};  // erased meanwhile
+    }
+    auto decoding = session.decode(*declared_, pages.rows(), into);
+    co_await decoding;
+    co_return summary;
+  } catch (const bad_result& failure) {
+    co_return failure.error();
+  }
+}
+
+}  // namespace coppice::detail

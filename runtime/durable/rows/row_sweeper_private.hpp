@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/durable/detail/collection_ledger.hpp>
+
+/// The actor `/coppice.rows` deletes the rows of erased actors, old entries of journals, and the
+/// rows of indexes that the program no longer has. It never writes an actor's record.
+namespace coppice::detail {
+
+/// Further calls do nothing. Thread-safe.
+void start_row_sweeper(core& home);
+
+struct erased_rows {
+  std::string group, actor;
+  collection_ledger heads;
+};
+/// A hint: the periodic pass finds whatever it misses.
+void sweep_soon(core& home, erased_rows which) noexcept;
+
+}  // namespace coppice::detail

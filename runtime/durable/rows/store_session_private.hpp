@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/durable/rows/group_rows_private.hpp>
+#include <coppice/runtime/durable/rows/row_scan_private.hpp>
+
+namespace coppice::detail {
+
+/// Awaited requests to the store, for one turn of any actor. Each throws `bad_result` if it fails.
+class store_session {
+ public:
+  /// For a turn that a caller waits for.
+  static constexpr std::chrono::seconds request_timeout{10};
+  /// Gets the key of each row that has fields of a newer build.
+  using newer_fields_sink = std::function<void(const std::string& key, preserved_fields)>;
+
+  store_session(cell& here, store::address at, std::chrono::milliseconds timeout) noexcept
+      : here_(here), at_(std::move(at)), timeout_(timeout) {}
+  store_session(cell& here, std::chrono::milliseconds timeout);
+
+  task<store::record> read(store::look question) const;
+  /// Reads the records concurrently, and passes each to `take` with its position.
+  task<> read_each(const std::vector<std::string>& keys,
+                   const std::function<void(std::size_t, const std::string&)>& take) const;
+  /// The new version; 0: the record has another than the expected one.
+  task<std::uint64_t> write(store::change what) const;
+  task<> complete(row_scan& scan) const;
+  /// Fails with `invalid` for a row that this build cannot read.
+  task<> decode(const declared_collection& of, std::span<const store::piece> rows,
+                const row_sink& into, newer_fields_sink keep = {}) const;
+
+ private:
+  template <class Request>
+  asked<Request> send(Request what) const {
+    return detail_asked::make<Request>(here_, detail_ref::get(at_), std::move(what),
+                                       timeout_.count());
+  }
+
+  cell& here_;
+  const store::address at_;
+  const std::chrono::milliseconds timeout_;
+};
+
+}  // namespace coppice::detail

@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "lockers.hpp"
+
+#include <coppice/runtime/http/routes.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
+
+#include <array>
+#include <random>
+
+using namespace lockers;
+
+namespace {
+
+void add_four(process& s) {
+  s.turn("a", {becomes({"north", 10})});
+  s.turn("b", {becomes({"north", -5})});
+  s.turn("c", {becomes({"north", 9})});
+  s.turn("d", {becomes({"northeast", 0})});
+}
+
+}  // namespace
+
+TEST_CASE("an index finds equal leading fields and a range of the next, in pages") {
+  site s;
+  add_four(s);
+  CHECK(s.keys() == "b c a d ");
+  CHECK(s.keys({.equal = {"north", 9U}}) == "c ");
+  CHECK(s.keys({.equal = {"north"}, .from = -5, .to = 10}) == "b c ");
+  CHECK(s.keys({.from = "northa"}) == "d ");
+  const key_page first = *s.run.ask(s.by_region, find_keys{.equal = {"north"}, .limit = 2});
+  CHECK(s.keys({.equal = {"north"}, .after = first.next, .limit = 1}) == "a ");
+  CHECK(has(s.keys({.equal = {"south"}, .after = first.next}), "previous page"));
+  CHECK(has(s.keys({.equal = {"north", true}}), "`battery`"));
+  CHECK(has(s.keys({.equal = {"north", 1}, .to = 2}), "more values"));
+  s.turn("b", {erases()});
+  s.turn("d", {becomes({"north", 0})});
+  CHECK(s.keys({.equal = {"north"}}) == "d c a ");
+}
+
+TEST_CASE("indexed values sort as their types do") {
+  const auto ascends = [](const std::vector<index_value>& all) {
+    return std::ranges::adjacent_find(all, std::greater_equal{}, &detail::index_access::bytes_of) ==
+           all.end();
+  };
+  CHECK(ascends({std::optional<int>{}, INT64_MIN, -1, 0, 255, 256, UINT64_MAX}));
+  CHECK(ascends({-HUGE_VAL, -2.5, -1e-300, 0.0, 1e-300, 3.0F, HUGE_VAL, NAN}));
+  CHECK_FALSE(ascends({-0.0, 0.0}));
+  CHECK(ascends(
+      {std::chrono::hours::min(), -1500ms, -1s, -1ns, 0h, 999ms, 1s, std::chrono::hours::max()}));
+  CHECK(ascends({"", std::string{'\0'}, "a", std::string(256, 'a'), std::string(999, 'a'), "b"}));
+}
+
+TEST_CASE("long texts in an index stay apart") {
+  site s;
+  const std::string common(5'000, '\0');
+  s.turn("a", {becomes({common + 'a'})});
+  s.turn("b", {becomes({common + 'b'})});
+  CHECK(s.keys({.equal = {common + 'b', 0}}) == "b ");
+}
+
+TEST_CASE("an index is the target of routes") {
+  site s;
+  add_four(s);
+  http::routes api;
+  api.get("/lockers", s.by_region);
+  api.count("/{region}/count", s.by_region);
+  const auto router = s.run.system().spawn<http::router>({.id = "api"}, api);
+  const auto get = [&](const char* path, decltype(http::request::query) query) {
+    const auto got =
+        s.run.ask(router, http::request{.method = "GET", .path = path, .query = std::move(query)});
+    return std::to_string(got.value().status) + got->body;
+  };
+  CHECK(get("/lockers", {{"region", "north"}, {"battery.from", "-4"}}) ==
+        "200{\"keys\":[\"c\",\"a\"],\"next\":\"\"}\n");
+  CHECK(get("/north/count", {{"limit", "3"}}) == "200{\"count\":3,\"has_more\":false}\n");
+  CHECK(get("/north/count", {{"limit", "2"}}) == "200{\"count\":2,\"has_more\":true}\n");
+  CHECK(has(get("/lockers", {{"battery", "1"}}), "field 'region' is missing"));
+  CHECK(get("/north/count", {{"battery", "full"}}).starts_with("400"));
+  CHECK(get("/lockers", {{"after", "xyz"}}).starts_with("400"));
+  CHECK(get("/lockers", {{"limit", "0"}}).starts_with("400"));
+}
+
+TEST_CASE("a fill under load repairs what a build without the index has changed") {
+  site s;
+  s.store.lose_one_reply_in(10);
+  std::minstd_rand random{3};
+  std::map<std::string, int> model;  // 0: erased
+  for (const bool is_indexed : {false, true, false, true, true}) {
+    s.is_indexed = is_indexed;
+    s.restart();
+    for (int i = 0; i < 400; ++i) {
+      const std::string key = std::to_string(random() % (i % 2 == 0 ? 250 : 5));
+      const int battery = model[key] = static_cast<int>(random() % 3);
+      s.run.send(s.all, s.event(key, {battery == 0 ? erases() : becomes({"north", battery})}));
+      s.run.advance(1ms * (i % 2));
+    }
+    s.run.advance(2s);
+    std::array<std::string, 3> expected;
+    for (const auto& [key, battery] : model)
+      expected.at(static_cast<std::size_t>(battery)) += key + ' ';
+    if (is_indexed) CHECK(s.keys({.limit = 1'000}) == expected[1] + expected[2]);
+  }
+}
+
+TEST_CASE("an index refuses queries while another process writes without it") {
+  site s;
+  add_four(s);
+  process old{s.store, false};
+  const auto pass = [&](std::chrono::seconds time) {
+    for (; time > 0s; --time)
+      for (testing::executor* const run : {&s.run, &old.run}) run->advance(1s);
+  };
+  for (const auto idle : {1s, 4s, 9s, 15s, 1s}) {
+    old.turn("a", {becomes({"south", static_cast<int>(idle.count())})});
+    CHECK(has(s.keys(), "a build without it has written"));
+    pass(idle);
+  }
+  pass(15s);
+  CHECK(s.keys() == "b c d a ");
+
+  // This commit carries no mark, and reaches the store after the fill.
+  old.run.advance(5s - old.run.now() % 5s);
+  old.turn("a", {becomes({"south"})});
+  s.store.outage(true);
+  old.run.send(old.all, old.event("a", {becomes({"east"})}));
+  old.run.advance(15s);
+  s.store.outage(false);
+  s.run.advance(15s);
+  CHECK(s.keys() == "b c d a ");
+  pass(15s);
+  CHECK(s.keys() == "a b c d ");
+}
+
+TEST_CASE("an index is checked after an earlier release may have written") {
+  site s;
+  add_four(s);
+  CHECK(s.keys() == "b c a d ");
+  s.overwrite("s/lockers/e", s.store.records().read({"s/lockers/b"}).value);
+  s.overwrite("s/lockers/b", "");
+  SUBCASE("while no node was running") { s.restart(); }
+  SUBCASE("as a peer") {
+    detail::index_witness& peers = detail::context_of(detail::core_of(s.run.system())).index_peers;
+    peers.hear("beta", {{"lockers"}, true});
+    CHECK(has(s.keys(), "node beta"));
+    peers.lose("beta");
+    s.run.advance(1min);
+    CHECK(has(s.keys(), "node beta"));
+    peers.hear("beta", {});
+    s.run.advance(2s);
+  }
+  CHECK(s.keys() == "e c a d ");
+}
+
+TEST_CASE("an unreadable record keeps the index incomplete until it is erased") {
+  site s;
+  add_four(s);
+  s.overwrite("s/lockers/b", "damaged");
+  s.restart();
+  CHECK(has(s.keys(), "is incomplete"));
+  CHECK(std::ranges::any_of(s.run.logged(), [](const auto& x) { return has(x, "record of 'b'"); }));
+  REQUIRE(
+      s.run.ask(detail::start_record_editor(s.run.system()), detail::erase_record{"lockers", "b"}));
+  s.run.advance(2s);
+  CHECK(s.keys() == "c a d ");
+}
+
+TEST_CASE("the rows of a removed index are deleted once they are stale") {
+  site s;
+  add_four(s);
+  s.is_indexed = false;
+  s.restart();
+  s.run.advance(1min);
+  CHECK(s.rows("n/") == 4);
+  s.turn("a", {becomes({"south"})});
+  s.run.advance(1h);
+  CHECK(s.rows("n/") == 0);
+}
+
+TEST_CASE("an index that is added after its group has started fails the start") {
+  site s;
+  s.other_build = [&s](children& top) {
+    top.supervise("later", [all = top.keyed<locker>("lockers", &s.turns)](children& below) {
+      below.index<locker, &status::region, &status::battery>("by-region", all);
+    });
+  };
+  s.restart();
+  CHECK(has(s.tree->ended().value_or(exit_reason::killed()).text(),
+            "the builder that adds its group"));
+}
+
+TEST_CASE("a restarted node takes the index over from its peers, which never refuse") {
+  testing::memory_store store{{.max_latency = 2ms}};
+  const scripts none;
+  std::array<std::optional<supervised_tree>, 3> trees;
+  std::array<index_ref, 3> indexes;
+  const auto start = [&](testing::simulated_node& n) {
+    store.connect(n);
+    n.plant(trees.at(n.index())
+                .emplace(n.system(), "fleet",
+                         [&, i = n.index()](children& top) {
+                           indexes.at(i) = top.index<locker, &status::region, &status::battery>(
+                               "by-region", top.keyed<locker>("lockers", &none));
+                         })
+                .root());
+  };
+  const auto end = [&](testing::simulated_node& n) {
+    indexes.at(n.index()) = {};
+    trees.at(n.index()).reset();
+  };
+  testing::simulation run{{.nodes = {"a", "b", "c"}, .on_start = start, .on_end = end}};
+  run.start();
+  run.advance(5s);
+  const auto status_row = [&] {
+    return store.records().read({{}, 1, "k/%i", "k/%j"}).rows.at(0).value;
+  };
+  const std::string filled = status_row();
+  for (std::size_t node = 0; node < 3; ++node) {
+    run.end(node, testing::crash::killed);
+    run.start(node);
+    run.advance(5s);
+  }
+  CHECK(status_row() == filled);
+  run.run_on(2, [&](testing::simulated_node& n) { CHECK(n.run().ask(indexes[2], find_keys{})); });
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "lockers.hpp"
+
+#include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/rows/row_cache_private.hpp>
+
+#include <random>
+
+using namespace lockers;
+
+TEST_CASE("a table behaves like a map while earlier turns are uncommitted") {
+  site s;
+  s.store.lose_one_reply_in(20);
+  std::minstd_rand random{7};
+  std::map<std::string, char> model;
+  const auto any_key = [&] {
+    std::string key(random() % 4, ' ');
+    for (char& c : key) c = "\0a/\xff"[random() % 4];
+    return key;
+  };
+  const auto any_writes = [&] {
+    std::vector<step> all;
+    for (auto count = random() % 4; count > 0; --count) {
+      const std::string key = any_key();
+      const char value = model[key] = static_cast<char>('a' + random() % 26);
+      all.push_back(value < 'k' ? removes(key) : stores(key, {value}));
+      if (value < 'k') model.erase(key);
+    }
+    return all;
+  };
+  for (int round = 0; round < 300; ++round) {
+    for (int i = 0; i < 2; ++i) s.run.send(s.all, s.event("a", any_writes()));
+    std::vector<step> steps = any_writes();
+    const std::string wanted = any_key();
+    table_range<std::string> range{.prefix = any_key().substr(0, random() % 2),
+                                   .limit = static_cast<std::uint32_t>(1 + random() % 9)};
+    if (random() % 2 == 0) range.after = any_key();
+    if (random() % 2 == 0) range.before = any_key();
+    steps.insert(steps.end(), {scans(range), finds(wanted)});
+    std::string expected;
+    std::uint32_t count = 0;
+    for (const auto& [key, value] : model) {
+      if (!key.starts_with(range.prefix) || key <= range.after ||
+          (range.before && key >= range.before))
+        continue;
+      if (++count <= range.limit) expected += key + '=' + value + ' ';
+    }
+    if (count > range.limit) expected += '+';
+    REQUIRE(s.turn("a", steps) == expected + (model.contains(wanted) ? model[wanted] : '-'));
+    if (round % 50 == 0) s.restart();
+  }
+}
+
+TEST_CASE("integer keys are in numerical order") {
+  site s;
+  const step fills = [](locker& self) {
+    for (const int key : {10, -1, INT32_MIN, 9, 256, 0}) slots.put(self, key, "");
+  };
+  s.turn("a", {fills});
+  CHECK(s.turn("a", {[](locker& self) { return self.rows(slots, {.before = 256}); }}) ==
+        "-2147483648 -1 0 9 10 ");
+}
+
+TEST_CASE("the cache is bounded, and empty at activation") {
+  site s;
+  const auto& cached =
+      detail::durable_registry::of(detail::core_of(s.run.system())).cached_row_bytes;
+  std::vector<step> steps;
+  for (char c = 'a'; c <= 'z'; ++c) steps.push_back(stores({c}, std::string(300'000, c)));
+  steps.push_back(finds("a"));
+  CHECK(s.turn("a", steps) == "a");
+  CHECK(cached > 0);
+  CHECK(cached <= detail::row_cache::max_bytes);
+  s.restart();
+  CHECK(s.turn("a", {scans({.after = "b"})}) == "c=c d=d e=e +");
+  CHECK(cached == 0);
+
+  std::atomic<std::size_t> full{detail::row_cache::max_node_bytes};
+  detail::row_cache last{full};
+  last.put({"k", "v"});
+  CHECK(last.find("k") == nullptr);
+}
