@@ -125,6 +125,7 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
       auto writing = ask(store_, std::move(*erasure), edit_timeout);
       const auto written = co_await writing;
       if (!written) co_return written.error();
+      ++registry_.erasures;
       sweep_soon(cell_->home(), erased);
       if (written->version != 0) co_return done{};
     }

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/system.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
+#include <coppice/supervision/calls.hpp>
 
 #include <cstdint>
 #include <string>

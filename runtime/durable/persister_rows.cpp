@@ -33,12 +33,14 @@ actor_rows& persister::rows() {
 void persister::load_rows() {
   if (!place_->rows) return;
   own_rows_.reset();
+  if (!place_->rows->collections.empty()) rows().seen_erasures = registry_.erasures;
   for (const declared_index& each : place_->rows->indexes)
     rows().index_keys.push_back(erased_ ? "" : each.row_key(state_.state, key()));
 }
 
 void persister::erase_rows() {
   if (!own_rows_ && dedup_.collections.empty()) return;
+  ++rows().changes;
   if (collection_ledger heads = std::exchange(rows().heads, {}); !heads.empty())
     defer(new deferred_sweep{here_.home(), {std::string{group_id()}, key(), std::move(heads)}});
 }
@@ -64,7 +66,9 @@ void persister::stage_rows() {
 /// Rows that another owner has written would not match this incarnation's state.
 task<> persister::check_version() {
   update_sharing();
-  if (!shared_) co_return;
+  const std::uint64_t erasures = registry_.erasures;
+  if (std::exchange(rows().seen_erasures, erasures) != erasures) commits_.on_shared();
+  else if (!shared_) co_return;
   unsent_.add(new deferred_check);
   advance();
   auto checked = until_idle();

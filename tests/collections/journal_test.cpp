@@ -148,3 +148,26 @@ TEST_CASE("a stale read sees the committed state while rows wait, and cannot wri
   s.store.outage(false);
   CHECK(s.turn("a", {reads()}) == "1:x ");
 }
+
+TEST_CASE("a refusal that a continuation catches leaves no gap") {
+  site s;
+  s.turn("a", {appends("x"), [&s](locker& self) {
+                 self.ask(s.reader, read_journal<std::string>{"a"}, 1s).then([&self](const auto&) {
+                   CHECK_THROWS(history.append(self, std::string(600'000, '!')));
+                   history.append(self, "y");
+                 });
+               }});
+  s.run.advance(1s);
+  CHECK(s.page({"a"}) == "1:x 2:y ");
+}
+
+TEST_CASE("a reader gets the newest entry although each commit replaces the whole journal") {
+  site s;
+  s.turn("a", {appends("x", 1, recent)});
+  for (int i = 0; i < 200; ++i)
+    s.run.send(s.all, s.event("a", {appends("x", 20, recent), saves()}));
+  for (int i = 0; i < 10; ++i)
+    CHECK(
+        s.run.ask(s.recent_reader, read_journal<std::string>{"a", 0, 0, 1, true})->entries.size() ==
+        1);
+}

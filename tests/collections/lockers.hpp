@@ -77,7 +77,7 @@ class locker : public durable<status, play, peek> {
  public:
   static constexpr auto collections = std::tuple{history, recent, parcels, slots};
   explicit locker(const scripts* all) : all_(*all) {}
-  using durable::change, durable::erase;
+  using durable::ask, durable::change, durable::erase;
 
   task<std::string> on(const play& p) {
     std::string text;

@@ -80,3 +80,32 @@ TEST_CASE("the cache is bounded, and empty at activation") {
   last.put({"k", "v"});
   CHECK(last.find("k") == nullptr);
 }
+
+TEST_CASE("a read includes what a continuation has written while it waited") {
+  site s;
+  s.turn("a", {stores("p", "1")});
+  s.restart();
+  const step asks = [&s](locker& self) {
+    self.ask(s.reader, read_journal<std::string>{}, 1s).then([&self](const auto&) {
+      parcels.put(self, "p", "2");
+    });
+  };
+  CHECK(s.turn("a", {asks, finds("p")}) == "2");
+}
+
+TEST_CASE("an actor notices at its next read that an operator has erased it") {
+  site s;
+  s.turn("a", {stores("p", "1")});
+  REQUIRE(
+      s.run.ask(detail::start_record_editor(s.run.system()), detail::erase_record{"lockers", "a"}));
+  s.run.advance(1s);
+  CHECK(s.turn("a", {finds("p"), scans()}) == "-");
+}
+
+TEST_CASE("a stored key beyond the key's type counts as an unreadable row") {
+  site s;
+  s.turn("a", {[](locker& self) {
+           table<std::int64_t, std::string>{"slots"}.put(self, INT64_MAX, "");
+         }});
+  CHECK(s.turn("a", {[](locker& self) { return self.rows(slots, {}); }}).starts_with("invalid"));
+}

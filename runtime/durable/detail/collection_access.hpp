@@ -89,7 +89,8 @@ class collection_access {
   void refuse(const error& why);
   bool accepts_key(const std::string& key);
   void write(std::string key, const state_codec* value, std::int64_t time);
-  task<> fetch(row_scan& pages);
+  /// `plan` gives the scan for the current head.
+  task<row_scan> fetch(std::function<row_scan(const collection_head&)> plan);
   task<> decode(std::span<const store::piece> rows, const row_sink& into);
 
   persister& actor_;

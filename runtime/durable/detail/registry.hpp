@@ -70,6 +70,7 @@ class durable_registry {
   std::atomic<std::uint64_t> last_commit{0};
   std::atomic<std::uint32_t> lookups_ahead{0};  ///< in flight; see `key_lookahead`
   std::atomic<std::size_t> cached_row_bytes{0};  ///< see `row_cache`
+  std::atomic<std::uint64_t> erasures{0};  ///< by operators, which the actors may not know yet
   /// Begins at a random number, so ids depend neither on clocks nor on what the store remembers.
   std::atomic<std::uint64_t> last_unique_id{writer_id};
   std::uint64_t unique_id() noexcept { return ++last_unique_id; }

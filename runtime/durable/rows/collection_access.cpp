@@ -88,13 +88,15 @@ void collection_access::write(std::string key, const state_codec* value, std::in
                    "a turn may write 10000 rows and 8 MiB; use several turns, or await `commit` in "
                    "between"});
   if (declared_.kind != collection_kind::journal) own.cache.put(row);
+  ++own.changes;
   actor_.add_row(std::move(row));
 }
 
 std::uint64_t collection_access::append(const state_codec& entry) {
   collection_head& of = head_for_write();
   const std::int64_t lag = declared_.max_age.count() > 0 ? clock_lag_ms(actor_.here().home()) : 0;
-  write(prefix_of(of) + ordered_integer(++of.last), &entry, actor_.wall_now() + lag);
+  write(prefix_of(of) + ordered_integer(of.last + 1), &entry, actor_.wall_now() + lag);
+  ++of.last;  // only now, because the caller may catch a refusal
 
   // Appends also trim, so that no rate of them outruns the sweeper. Neighbouring rows share a page
   // of the store. Of a larger excess, after the limit was lowered, the sweeper deletes the rest.
@@ -113,18 +115,25 @@ void collection_access::put(const std::string& key, const state_codec* value) {
 
 // ---- reading ------------------------------------------------------------------------------------
 
-task<> collection_access::fetch(row_scan& pages) {
-  if (actor_.is_turn_refused() || !head() || !pages.question()) co_return;
-  pages.overlay(actor_.uncommitted_rows(pages.from(), pages.to(), true));
+/// Reads again if a continuation has written rows while the turn was suspended.
+task<row_scan> collection_access::fetch(std::function<row_scan(const collection_head&)> plan) {
   const store_session session{actor_.here(), actor_.store_address(), longest_wait};
-  auto reading = session.complete(pages);
-  co_await reading;
-  auto checked = actor_.check_version();
-  co_await checked;
+  for (;;) {
+    const std::uint64_t changes = actor_.rows().changes;
+    row_scan pages = plan(head() ? *head() : collection_head{});
+    if (actor_.is_turn_refused() || !head() || !pages.question()) co_return pages;
+    pages.overlay(actor_.uncommitted_rows(pages.from(), pages.to(), true));
+    auto reading = session.complete(pages);
+    co_await reading;
+    auto checked = actor_.check_version();
+    co_await checked;
+    if (actor_.rows().changes == changes) co_return pages;
+  }
 }
 
 task<> collection_access::decode(std::span<const store::piece> rows, const row_sink& into) {
-  const auto keep = [this](const std::string& key, preserved_fields fields) {
+  const store_session::newer_fields_sink keep = [this](const std::string& key,
+                                                       preserved_fields fields) {
     actor_rows& own = actor_.rows();
     if (declared_.kind == collection_kind::journal) return;
     if (own.newer_fields.size() == max_turn_rows)
@@ -145,11 +154,10 @@ task<> collection_access::decode(std::span<const store::piece> rows, const row_s
 
 task<page_summary> collection_access::read(entry_range range, const row_sink& into) {
   if (const auto valid = check_page_limit(range.limit); !valid) refuse(valid.error());
-  const collection_head of = head() ? *head() : collection_head{};
-  row_scan pages = row_scan::of_journal(prefix_of(of), of, range);
-  auto fetching = fetch(pages);
-  co_await fetching;
-  page_summary summary = pages.finish_journal(of, range);
+  auto fetching = fetch(
+      [&](const collection_head& of) { return row_scan::of_journal(prefix_of(of), of, range); });
+  row_scan pages = co_await fetching;
+  page_summary summary = pages.finish_journal(head() ? *head() : collection_head{}, range);
   auto decoding = decode(pages.rows(), into);
   co_await decoding;
   co_return summary;
@@ -163,13 +171,13 @@ task<> collection_access::get(std::string key, const row_sink& into) {
     if (const std::string* const cached = own.cache.find(row.key)) {
       row.value = *cached;
     } else {
-      const std::size_t written = own.written_rows;
-      row_scan pages{row.key, row.key + '\0', 1};
-      auto fetching = fetch(pages);
-      co_await fetching;
+      auto fetching = fetch([&](const collection_head& of) {
+        row.key = prefix_of(of) + key;
+        return row_scan{row.key, row.key + '\0', 1};
+      });
+      row_scan pages = co_await fetching;
       if (!pages.rows().empty()) row = std::move(pages.rows().front());
-      // A continuation may have written the row while the turn was suspended.
-      if (own.written_rows == written) own.cache.put(row);
+      own.cache.put(row);
     }
   }
   auto decoding = decode(std::span{&row, row.value.empty() ? 0U : 1U}, into);
@@ -180,9 +188,9 @@ task<bool> collection_access::scan(row_range range, const row_sink& into) {
   if (const auto valid = check_page_limit(range.limit); !valid) refuse(valid.error());
   for (const std::string* const key : {&range.prefix, &range.after, &range.before})
     accepts_key(*key);
-  row_scan pages = row_scan::of_table(prefix_of(head() ? *head() : collection_head{}), range);
-  auto fetching = fetch(pages);
-  co_await fetching;
+  auto fetching =
+      fetch([&](const collection_head& of) { return row_scan::of_table(prefix_of(of), range); });
+  row_scan pages = co_await fetching;
   auto decoding = decode(pages.rows(), into);
   co_await decoding;
   co_return pages.has_more();

@@ -32,10 +32,8 @@ class index_actor final
       check_page_limit(query.limit).value();
       const auto range = rows_for_query(index_, query);
       const store_session session{*cell_, store_session::request_timeout};
-      auto checking = require_complete(session);
-      co_await checking;
       row_scan scan{range.first, range.second, query.limit};
-      auto reading = session.complete(scan);
+      auto reading = read_if_complete(session, scan);
       co_await reading;
       key_page page;
       for (store::piece& row : scan.rows()) page.keys.push_back(std::move(row.value));
@@ -53,13 +51,11 @@ class index_actor final
     try {
       auto range = rows_for_query(index_, {query.equal, query.from, query.to});
       const store_session session{*cell_, store_session::request_timeout};
-      auto checking = require_complete(session);
-      co_await checking;
       key_count total{0, true};
       while (total.has_more && total.count < query.limit) {
         row_scan scan{range.first, range.second,
                       std::min(query.limit - total.count, rows_per_read)};
-        auto reading = session.complete(scan);
+        auto reading = read_if_complete(session, scan);
         co_await reading;
         total = {total.count + static_cast<std::uint32_t>(scan.rows().size()), scan.has_more()};
         if (total.has_more) range.first = scan.rows().back().key + '\0';
@@ -98,6 +94,22 @@ class index_actor final
     return index_view::question(index_.group, index_.identity);
   }
 
+  /// The same fill must be valid before and after the scan.
+  task<> read_if_complete(const store_session& session, row_scan& scan) {
+    for (std::uint64_t before = valid_fill_;;) {
+      row_scan attempt = scan;
+      if (before != 0) {
+        auto reading = session.complete(attempt);
+        co_await reading;
+      }
+      auto checking = require_complete(session);
+      co_await checking;
+      if (std::exchange(before, valid_fill_) != valid_fill_) continue;
+      scan = std::move(attempt);
+      co_return;
+    }
+  }
+
   /// Right after the start a query waits, because a peer or a short fill is likely to settle it.
   task<> require_complete(const store_session& session) {
     while (is_starting() && !reason_.empty() && !is_stale_) {
@@ -107,8 +119,9 @@ class index_actor final
     const index_witness::view before = peers();
     auto reading = session.read(status_question());
     const auto record = co_await reading;
-    const std::string why =
-        index_view{record, index_.group, index_.identity}.why_incomplete(before);
+    const index_view stored{record, index_.group, index_.identity};
+    const std::string why = stored.why_incomplete(before);
+    valid_fill_ = why.empty() ? stored.status.write : 0;
     if (why.empty()) co_return;
     if (reason_.empty() && !is_checking_) send_after("check", milliseconds{0}, index_check_due{});
     throw bad_result{not_now("the index '" + index_.id + "' is incomplete: " + why)};
@@ -220,6 +233,7 @@ class index_actor final
   bool is_checking_ = false;
   bool is_stale_ = false;  ///< its fill has to wait for the marks to stand still
   std::uint64_t version_ = 0;  ///< of the status
+  std::uint64_t valid_fill_ = 0;  ///< the `write` of the status at the last query; 0: incomplete
   tick written_at_ = 0;
   std::string reason_ = "it has not been checked", failure_;  ///< empty while it is complete
   health_signal incomplete_{cell_->home().health, {cell_->path(), "is an incomplete index"}};

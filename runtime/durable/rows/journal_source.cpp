@@ -22,6 +22,22 @@ task<collection_head> read_journal_head(const store_session& session, const decl
       error{errc::invalid, '\'' + of.id + "' of '" + key + "' cannot be read: " + why}};
 }
 
+/// Appends can replace all entries of a short journal between two reads, so this takes one.
+/// Nothing: the journal is not short.
+task<std::optional<page_summary>> read_short_journal(const store_session& session,
+                                                     std::string prefix, collection_head head,
+                                                     entry_range range, row_scan& into) {
+  auto reading = session.read(
+      {{}, 2 * row_scan::max_limit, prefix + ordered_integer(head.first), end_of_prefix(prefix)});
+  const auto found = co_await reading;
+  if (found.rows.empty() || ordered_bits(found.rows.back().key) < head.last) co_return std::nullopt;
+  head.last = ordered_bits(found.rows.back().key);
+  into = row_scan::of_journal(prefix, head, range);
+  for (const store::piece& row : found.rows) into.overlay({&row});
+  while (into.question()) into.take({});
+  co_return into.finish_journal(head, range);
+}
+
 }  // namespace
 
 journal_source::journal_source(cell& parent, const ref<>& group, const collection_spec& wanted) {
@@ -48,6 +64,12 @@ task<result<page_summary>> journal_source::read(cell& here, std::string key, ent
       auto checking = read_journal_head(session, *declared_, key);
       const auto now = co_await checking;
       if (now.generation != head.generation) co_return page_summary{};  // erased meanwhile
+      if (pages.rows().empty() && now.last > head.last) {
+        auto retrying = read_short_journal(
+            session, generation_prefix(declared_->prefix, key, now.generation), now, range, pages);
+        const auto whole = co_await retrying;
+        summary = whole.value_or(summary);
+      }
     }
     auto decoding = session.decode(*declared_, pages.rows(), into);
     co_await decoding;

@@ -104,7 +104,7 @@ class row_sweeper final : public actor<interleaved<erased_rows>, interleaved<era
     if (!head) co_return to;
     const auto declared = registry_.rows_of(place->group);
     const collection_spec* const limits = declared ? declared->collection(place->name) : nullptr;
-    const auto expired = [&] {
+    const std::function expired = [&] {
       return count_expired(page.rows, place->generation, *head, limits, trusted_time());
     };
     for (bool has_more = expired() > 0; has_more;) {

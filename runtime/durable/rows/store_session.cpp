@@ -20,6 +20,13 @@ namespace {
   throw bad_result{error{errc::invalid, text, here.path()}};
 }
 
+result<preserved_fields> decode_row(const stored_record& row, std::string_view key,
+                                    std::int64_t time, const row_sink& into) try {
+  return decode_state(row, into(key_in_row(key), time));
+} catch (const std::range_error& of_key) {
+  return error{errc::invalid, of_key.what()};
+}
+
 }  // namespace
 
 store_session::store_session(cell& here, std::chrono::milliseconds timeout)
@@ -77,7 +84,7 @@ task<> store_session::decode(const declared_collection& of, std::span<const stor
     }
     if (const std::string why = removed.reuse(as, *of.type.own); !why.empty())
       throw_unreadable_row(here_, of, row.key, why);
-    const auto newer = decode_state(*parsed, into(key_in_row(row.key), header.appended_at));
+    const auto newer = decode_row(*parsed, row.key, header.appended_at, into);
     if (!newer) throw_unreadable_row(here_, of, row.key, newer.error().why()->what);
     if (*newer && keep) keep(row.key, *newer);
   }
