@@ -42,6 +42,7 @@ find_package(OpenSSL 3.0 REQUIRED)
 find_package(tomlplusplus REQUIRED)
 find_package(prometheus-cpp REQUIRED)
 find_package(SQLite3 REQUIRED)
+find_library(COPPICE_CCTZ_LIBRARY cctz REQUIRED)  # Debian 12's has no CMake package
 find_package(CURL 7.87 REQUIRED)
 if(COPPICE_POSTGRESQL)
   find_package(PostgreSQL 14 REQUIRED)

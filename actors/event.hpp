@@ -9,6 +9,7 @@
 #include <type_traits>
 
 #include <coppice/actors/detail/fields.hpp>
+#include <tuple>
 
 /// What an event is: a plain aggregate, no macro, no base class.
 ///
@@ -149,10 +150,18 @@ template <class E, class K>
 struct member<K E::*> {
   using type = K;
 };
+template <class Key>
+inline constexpr bool is_member_tuple = false;
+template <class... Es, class... Ks>
+inline constexpr bool is_member_tuple<const std::tuple<Ks Es::*...>*> = sizeof...(Ks) > 0;
+/// `static constexpr auto key = std::tuple{&visit::site, &visit::page};`
+template <class E>
+concept has_compound_key = is_member_tuple<decltype(&E::key)>;
 /// An event that names one of its fields its key: `static constexpr auto key = &visit::page;`. A
 /// field that is called `key` is none.
 template <class E>
-concept keyed_event = requires { typename member<std::remove_cv_t<decltype(E::key)>>::type; };
+concept keyed_event =
+    has_compound_key<E> || requires { typename member<std::remove_cv_t<decltype(E::key)>>::type; };
 
 /// Defined in detail/event_codec.hpp. The library compiles the records of its own events once, and
 /// declares them `extern template`.

@@ -12,7 +12,7 @@ error fail(failure_kind kind, std::string what) {
 }
 
 failure_kind failure_kind_of(const error& e) noexcept {
-  constexpr auto last = static_cast<std::uint8_t>(failure_kind::forbidden);
+  constexpr auto last = static_cast<std::uint8_t>(failure_kind::unauthenticated);
   if (e.code() != errc::failed || !e.why() || e.why()->kind > last)
     return failure_kind::unspecified;
   return static_cast<failure_kind>(e.why()->kind);

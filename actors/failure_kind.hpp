@@ -11,11 +11,17 @@
 ///
 ///     return coppice::fail(coppice::failure_kind::not_found, "no such auction");
 ///
-/// The code is still `errc::failed`. An HTTP listener maps the kinds to 404, 409 and 403.
+/// The code is still `errc::failed`. An HTTP listener maps the kinds to 404, 409, 403 and 401.
 namespace coppice {
 
 /// The numbers are stored and sent to other nodes: append new ones.
-enum class failure_kind : std::uint8_t { unspecified, not_found, conflict, forbidden };
+enum class failure_kind : std::uint8_t {
+  unspecified,
+  not_found,
+  conflict,
+  forbidden,
+  unauthenticated
+};
 
 error fail(failure_kind kind, std::string what);
 

@@ -94,6 +94,8 @@ auto while_they_ask(Engine engine, Build build, Watch watch) {
 template <class Engine, class Build>
 double per_second(Engine engine, Build build) {
   return while_they_ask(engine, build, [](const std::atomic<std::uint64_t>& answers) {
+    // Actors that fill their tables take longer to start.
+    for (int i = 0; i < 500 && answers < 1'000; ++i) std::this_thread::sleep_for(10ms);
     const std::uint64_t before = answers;
     const auto since = clock::now();
     std::this_thread::sleep_for(measured);

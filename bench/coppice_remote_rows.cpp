@@ -339,6 +339,8 @@ constexpr row<std::chrono::seconds> rows[] = {
     {"guarded_rtt_p50", &guarded_rtt},
     {"http_door", &http_door},
     {"http_routes", &http_routes},
+    {"socket_echo", &socket_echo},
+    {"socket_idle", &socket_idle},
     {"http_client", &http_client},
     {"traced_http", &traced_http},
     {"dashboards_10", &dashboards_10},

@@ -76,6 +76,7 @@ constexpr target targets[] = {
     {"guarded_rtt_p50", {}, {}, 0.95},
     {"http_door", {}, {}, 0.7},
     {"http_routes", {}, {}, 0.8},
+    {"socket_echo", {}, {}, 0.6},
     {"http_client", {}, {}, 0.8},
     {"traced_http", {}, {}, 0.95},
     {"dashboards_10", {}, {}, 0.95},

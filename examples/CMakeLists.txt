@@ -15,6 +15,16 @@ if(TARGET auction_test)
   coppice_instrument(auction_test)
 endif()
 
+# fleet: sockets, authentication and a workflow. Its first version is for tests/examples/fleet.py.
+add_subdirectory(fleet)
+add_executable(fleet_1 EXCLUDE_FROM_ALL fleet/main.cpp fleet/hsm.cpp)
+target_compile_definitions(fleet_1 PRIVATE FLEET_VERSION=1)
+target_link_libraries(fleet_1 PRIVATE coppice_runtime)
+coppice_instrument(fleet fleet_1)
+if(TARGET fleet_test)
+  coppice_instrument(fleet_test)
+endif()
+
 # sensor: roles, permissions, and a ref to an actor on another node.
 add_executable(sensor sensor/sensor.cpp)
 target_link_libraries(sensor PRIVATE coppice_runtime_core)

@@ -97,13 +97,16 @@ coppice_engine(kafka RdKafka::rdkafka)
 set_source_files_properties(wire/dialler.cpp wire/listener.cpp wire/poller.cpp wire/socket_link.cpp
                             wire/sockets.cpp
                             http/channel.cpp http/client.cpp http/connection.cpp http/server.cpp
+                            http/websocket.cpp
                             PROPERTIES UNITY_GROUP asio)
 # An object of their own, which the linker leaves out unless a program uses the HTTP client.
 set_source_files_properties(http/fetch.cpp http/redirect.cpp http/transfer.cpp
                             PROPERTIES UNITY_GROUP curl)
 set_source_files_properties(http/event_streams.cpp http/json_document.cpp http/json_text.cpp
                             http/json_value.cpp http/route_table.cpp http/routes.cpp
-                            http/index_routes.cpp
+                            http/index_routes.cpp http/journal_cursor.cpp http/live_clients.cpp
+                            http/live_journals.cpp http/live_presence.cpp
+                            http/openapi.cpp http/route_call.cpp http/route_rules.cpp
                             PROPERTIES UNITY_GROUP routes)
 set_source_files_properties(trace/http_collector.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # Of a file that is included g++ wants no base with a type of its own, and no parameter that is named
@@ -120,7 +123,7 @@ endif()
 foreach(library coppice_runtime coppice_runtime_core)
   target_link_libraries(${library} PRIVATE
                         spdlog::spdlog OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core
-                        SQLite::SQLite3 CURL::libcurl backtrace
+                        SQLite::SQLite3 CURL::libcurl backtrace cctz
                         $<BUILD_INTERFACE:CLI11::CLI11>
                         $<BUILD_INTERFACE:tomlplusplus::tomlplusplus>)
 endforeach()

@@ -25,6 +25,7 @@
 #include <coppice/runtime/durable/table.hpp>
 #include <coppice/runtime/http/fetch.hpp>
 #include <coppice/runtime/http/listener.hpp>
+#include <coppice/runtime/http/presence.hpp>
 #include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/process/external.hpp>
@@ -36,6 +37,7 @@
 #include <coppice/runtime/single/singleton.hpp>
 #include <coppice/supervision/calls.hpp>
 #include <coppice/supervision/children.hpp>
+#include <coppice/supervision/key.hpp>
 #include <coppice/supervision/mode.hpp>
 #include <coppice/supervision/options.hpp>
 #include <coppice/supervision/supervised_tree.hpp>

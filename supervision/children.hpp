@@ -464,8 +464,8 @@ class children {
 
   /// Adds an actor that answers `read_journal` without activating the actors of `group`. See
   /// runtime/durable/journal.hpp.
-  template <class Journal>
-  auto journal_reader(std::string_view id, const ref<>& group, const Journal& of) {
+  template <class Journal, class... Es>
+  auto journal_reader(std::string_view id, const ref<Es...>& group, const Journal& of) {
     return detail::collection_traits<Journal>::add_reader(*this, id, group, of);
   }
 

@@ -210,6 +210,13 @@ if(COPPICE_EXAMPLES)
       set_property(TEST examples.${name} APPEND PROPERTY LABELS long)
     endif()
   endforeach()
+  add_test(NAME build_fleet_1
+           COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR} --target fleet fleet_1)
+  add_test(NAME fleet.upgrade COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/examples/fleet_test.sh
+                                      ${PROJECT_BINARY_DIR} --upgrade --chaos 30s)
+  set_tests_properties(build_fleet_1 fleet.upgrade PROPERTIES TIMEOUT 900 LABELS servers RUN_SERIAL ON)
+  set_tests_properties(build_fleet_1 PROPERTIES FIXTURES_SETUP fleet_1)
+  set_tests_properties(fleet.upgrade PROPERTIES FIXTURES_REQUIRED fleet_1)
   foreach(server etcd postgresql)
     add_test(NAME smoke.stock_${server}
              COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/examples/stock_test.sh ${PROJECT_BINARY_DIR} ${server})

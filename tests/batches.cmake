@@ -71,12 +71,12 @@ batch(queue commit_size crash node_stop overload queue two_processes)
 
 batch(single killed lease single)
 
-batch(outbox backlog deferral deliver fairness idempotency record reminder runs topic)
+batch(outbox backlog calendar deferral deliver fairness idempotency record reminder runs topic)
 batch(outbox changed_build migration)
 
 batch(collections format index journal table)
 
-batch(routes json routes)
+batch(routes json routes callers frames sockets)
 
 batch(process external faults isolated rules)
 

@@ -17,7 +17,7 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "libcaf-dev (>= 0.17), libcaf-dev (<< 0.18), \
-libboost1.81-dev | libboost-dev (>= 1.81), libspdlog-dev, libcurl4-openssl-dev, libpq-dev, librabbitmq-dev, librdkafka-dev (>= 2.0), libsqlite3-dev, libssl-dev, prometheus-cpp-dev")
+libboost1.81-dev | libboost-dev (>= 1.81), libspdlog-dev, libcurl4-openssl-dev, libpq-dev, librabbitmq-dev, librdkafka-dev (>= 2.0), libsqlite3-dev, libcctz-dev, tzdata, libssl-dev, prometheus-cpp-dev")
 set(CPACK_PACKAGE_DESCRIPTION "Coppice is a C++20 actor runtime for services that must stay up.
 Events are messages between actors; supervisors restart what fails, as in
 Erlang/OTP; one file spreads the tree of actors over nodes.

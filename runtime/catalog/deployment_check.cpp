@@ -52,8 +52,10 @@ void check_coexistence(const build_description& running, const build_description
     if (is_new || running.indexes.at(id) != identity)
       found.warnings.insert(
           "the index '" + id +
-          "' refuses queries until the restart is over and it has been filled" +
-          (is_new ? "" : "; if only the state's version has changed, set its `since_version`"));
+          "' refuses queries until the restart is over and it has been filled, so restart with "
+          "`--watch 0` if it has clients" +
+          (is_new ? ""
+                  : "; if its fields keep their types and values, `since_version` avoids this"));
   }
   for (const declared_type& type : running.types)
     if (const std::string why = why_misread(type.written, next);

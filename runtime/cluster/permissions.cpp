@@ -48,6 +48,7 @@ bool permissions::allow(const std::vector<std::string>& roles, std::string_view 
   }
   if (path.starts_with("/coppice.")) return false;
   if (event == "coppice.adopt") return true;  // it only makes a queue read the store
+  if (event == "coppice.appended") return true;  // and this the followers of a journal
   // The name of the event inside a `coppice.deliver` is checked when it arrives.
   const bool relation =
       event == "coppice.watch" || event == "coppice.link" || event == "coppice.deliver";

@@ -7,6 +7,7 @@
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
+#include <algorithm>
 #include <utility>
 
 namespace coppice::detail {
@@ -23,13 +24,19 @@ std::uint64_t entry_identity(std::string_view id, data_role role, std::uint64_t 
   return ((route_hash(id) * odd + event) * odd + fields) * odd + static_cast<unsigned>(role);
 }
 
+/// The positions of several fields are the digits of one number.
 std::int32_t key_position_in(const schema& of) {
   if (!of.key_in) return 0;
   const schema_node newest = forms_of(parse_shape(of.shape)).rbegin()->second;
-  for (std::size_t i = 0; i < newest.parts.size() && !of.key_field.empty(); ++i)
-    if (of.fields[newest.parts[i].first_name - 1] == of.key_field)
-      return static_cast<std::int32_t>(i + 1);
-  return -1;
+  constexpr std::int64_t base = 257;
+  std::int64_t digits = 0;
+  for (const std::string_view key : of.key_fields) {
+    const auto found = std::ranges::find_if(
+        newest.parts, [&](const schema_node& x) { return of.fields[x.first_name - 1] == key; });
+    if (key.empty() || found == newest.parts.end()) return -1;
+    digits = (digits * base + (found - newest.parts.begin()) + 1) % INT32_MAX;
+  }
+  return digits == 0 ? -1 : static_cast<std::int32_t>(digits);
 }
 
 }  // namespace
@@ -62,7 +69,8 @@ catalog_entry schema_use::entry_for(std::string_view id) const {
   } else if (role != data_role::state) {
     entry.event = of->event;
     entry.key_position = key_position_in(*of);
-    entry.key_field = of->key_field;
+    for (const std::string_view key : of->key_fields)
+      entry.key_field.append(entry.key_field.empty() ? "" : ", ") += key;
   }
   return entry;
 }

@@ -121,16 +121,25 @@ class journal_reader_actor final : public actor<interleaved<read_journal<Entry>>
   const journal_source source_;
 };
 
+/// A reader, with what a route needs to know. The key of `Event` names the route's parameters.
+template <class Request, class Event>
+struct journal_address : ref<Request> {
+  std::shared_ptr<journal_feed> feed;
+  bool is_singleton = false;
+};
+
 template <class Entry>
 struct collection_traits<journal<Entry>> {
   static collection_spec spec_of(const journal<Entry>& x) {
     return {x.name, collection_kind::journal, state_type_of<row_of<Entry>>(), x.max_entries,
             x.max_age};
   }
-  static ref<read_journal<Entry>> add_reader(children& to, std::string_view id, const ref<>& group,
-                                             const journal<Entry>& x) {
-    return to.add<journal_reader_actor<Entry>>(
-        id, journal_source{*detail_ref::get(to.self()), group, spec_of(x)});
+  template <class... Es>
+  static auto add_reader(children& to, std::string_view id, const ref<Es...>& group,
+                         const journal<Entry>& x) {
+    const journal_source source{to, id, group, spec_of(x)};
+    return journal_address<read_journal<Entry>, std::tuple_element_t<0, std::tuple<Es..., done>>>{
+        to.add<journal_reader_actor<Entry>>(id, source), source.feed(), source.is_singleton()};
   }
 };
 }  // namespace detail

@@ -2,6 +2,7 @@
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 
 #include <coppice/actors/detail/trace_span.hpp>
+#include <coppice/runtime/durable/calendar_private.hpp>
 #include <coppice/runtime/durable/detail/order_hash.hpp>
 #include <coppice/runtime/durable/reminder_identity_private.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
@@ -61,6 +62,11 @@ bool outbox_buffer::has_reminder(std::string_view name) const {
                                           : ledger_.reminders.contains(name);
 }
 
+std::size_t outbox_buffer::reminders_before_turn(std::string_view prefix) const {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      ledger_.reminders, [prefix](const auto& x) { return x.first.starts_with(prefix); }));
+}
+
 std::optional<std::int64_t> outbox_buffer::due_of_same_reminder(const stored_message& x) const {
   const auto found = ledger_.reminders.find(x.reminder);
   if (turn_reminders_.contains(x.reminder) || found == ledger_.reminders.end() ||
@@ -99,9 +105,9 @@ void outbox_buffer::finish_reminder(const stored_message& fired, std::int64_t no
       found->second.nonce != fired.nonce)
     return;
   if (fired.period <= 0) return cancel_reminder(fired.reminder);
-  const std::int64_t due = found->second.due;
-  const std::int64_t missed = std::max<std::int64_t>(now - due, 0) / fired.period;
-  set_reminder(fired, due + (missed + 1) * fired.period);
+  stored_message next = fired;
+  const std::int64_t due = advance_reminder(next, found->second.due, now);
+  set_reminder(std::move(next), due);
 }
 
 // ---- staging ------------------------------------------------------------------------------------

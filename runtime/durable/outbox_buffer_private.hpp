@@ -70,6 +70,7 @@ class outbox_buffer {
   /// the reminder, or sets a periodic one for its first period after `now`.
   void finish_reminder(const stored_message& fired, std::int64_t now);
   bool has_reminder(std::string_view name) const;
+  std::size_t reminders_before_turn(std::string_view prefix) const;
   /// When the reminder with this name, period and event is due. Empty: there is none.
   std::optional<std::int64_t> due_of_same_reminder(const stored_message& x) const;
   /// Whether the reminder with this name is known to be stored with the schema of `x`.

@@ -7,6 +7,7 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/retry.hpp>
 #include <coppice/actors/time.hpp>
+#include <coppice/runtime/durable/calendar_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/early_reminder_private.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
@@ -144,15 +145,19 @@ bool persister::intercept_stored(request_node<stored_message>* x) {
   }
   const std::int64_t now = wall_now(), early_by = found->second.due - now;
   if (early_by <= 0 || !context_.rules.check_reminder_time) return false;
-  if (message.period <= 0 || early_by <= 2 * message.period) {
+  if (!is_too_far_ahead(message, found->second.due, now)) {
     answer_stored(x, coppice::retry_later(early_reminder_text(early_by, context_.node)));
     return true;
   }
-  // A clock that was ahead has scheduled it. It keeps its phase, and waits at least one period
-  // because it may just have fired.
+  // A clock that was ahead has scheduled it. One without a calendar keeps its phase, and waits at
+  // least one period because it may just have fired.
   here_.detach_in_hand();
   begin(false);
-  outbox().set_reminder(message, now + message.period + (early_by - 1) % message.period + 1);
+  stored_message next = message;
+  const std::int64_t skipped =
+      calendar_suffix_in(next).empty() ? (early_by - 1) % next.period + 1 : 0;
+  const std::int64_t due = advance_reminder(next, now + skipped, now);
+  outbox().set_reminder(std::move(next), due);
   turn_.adds_rows = true;
   end(new deferred_reply<stored_message>{x, done{}});
   return true;

@@ -2,6 +2,7 @@
 #include <coppice/runtime/durable/reminder_identity_private.hpp>
 
 #include <coppice/actors/detail/shape_versions_private.hpp>
+#include <coppice/runtime/durable/calendar_private.hpp>
 #include <coppice/runtime/durable/fingerprint_private.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
@@ -20,9 +21,14 @@ std::string short_hash(std::string_view text) {
   return hash;
 }
 
+std::string schedule_text(const stored_message& x) {
+  const std::string_view calendar = calendar_suffix_in(x);
+  return calendar.empty() ? std::to_string(x.period) : std::string{calendar};
+}
+
 std::string schema_hash(const stored_message& x) { return short_hash(x.shape + x.names); }
 std::string kind_hash(const stored_message& x) {
-  return short_hash(x.event + '/' + std::to_string(x.period));
+  return short_hash(x.event + '/' + schedule_text(x));
 }
 
 /// Element n is a hash of the first n fields, whatever the order within their sets and maps.
@@ -58,7 +64,7 @@ bool has_appended_fields(const stored_message& x, std::uint64_t fingerprint) {
 }  // namespace
 
 std::uint64_t reminder_fingerprint(const stored_message& x) {
-  return route_hash(x.event + '/' + std::to_string(x.period) + '/' + x.fields);
+  return route_hash(x.event + '/' + schedule_text(x) + '/' + x.fields);
 }
 
 std::string reminder_hashes(const stored_message& x) {

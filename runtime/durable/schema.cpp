@@ -64,9 +64,10 @@ const schema* new_schema(const schema_source& from) {
   };
   std::unique_ptr<schema> made = make(nullptr);
   if (has_versions(made->shape)) made->with_all_versions = make(&all_versions);
-  std::string_view key = from.key_signature;
-  key = key.substr(0, key.find_last_not_of(")]") + 1);
-  made->key_field = key.substr(key.rfind(':') + 1);
+  for (std::string_view key : from.key_signatures) {
+    key = key.substr(0, key.find_last_not_of(")]") + 1);
+    made->key_fields.push_back(key.substr(key.rfind(':') + 1));
+  }
   made->ignored_version = from.ignored_version;
   return made.release();
 }

@@ -73,6 +73,8 @@ void connection::close() {
 }
 
 void connection::on_tick(clock::time_point now) {
+  if (phase_ == phase::upgraded)
+    return records_->wants_disconnect() ? close() : session_->on_tick(now);
   if (phase_ == phase::streaming && records_->wants_disconnect()) return close();
   if (phase_ == phase::streaming && !writing_ && now - last_written_ >= limits().stream_pause) {
     // Keep-alive: only a write detects a peer that disappeared silently.
@@ -362,7 +364,8 @@ void connection::handle_request() {
 
 void connection::hand_over_for_later(request asked) {
   at_work(true);
-  if (home_.ending && is_event_source(asked)) return respond(reconnect_later(), false, with_body_);
+  if (home_.ending && is_event_source(asked))
+    return respond(reconnect_later(header_in(asked, "origin")), false, with_body_);
   if (home_.ending) return refuse(503, "the service is stopping", {});
   phase_ = phase::handling;
   deadline_ = clock::now() + home_.options.answer_within;
@@ -433,6 +436,8 @@ void connection::respond(response answer, bool keep, bool with_body) {
   since_ = clock::now();
   timed_out_ = false;
   afterwards_ = std::exchange(answer.afterwards, nullptr);
+  if (answer.status == 101 && answer.records && answer.records->link_)
+    return upgrade(std::move(answer.records));
   if (answer.status < 200 || answer.status > 999) {
     if (answer.records) answer.records->end();
     answer =
@@ -519,6 +524,30 @@ void connection::drain() {
 
 void connection::end_stream() {
   if (phase_ == phase::streaming) records_->end();
+  if (phase_ == phase::upgraded) session_->leave();
+}
+
+void connection::upgrade(std::shared_ptr<stream> lines) {
+  if (home_.tls)
+    return refuse(501, "this server has no WebSocket over TLS", "use a listener behind a proxy");
+  if (buffer_.size() > 0)  // RFC 6455, 4.1
+    return refuse(400, "data has arrived before the end of the WebSocket handshake",
+                  "wait for the response");
+  phase_ = phase::upgraded;
+  report_response(101);
+  records_ = std::move(lines);
+  session_ =
+      websocket_session::accept(channel_, *header_, records_, limits(), [weak = weak_from_this()] {
+        if (const auto me = weak.lock()) me->close();
+      });
+  records_->attach(limits().stream_bytes, [&at = home_.context, weak = std::weak_ptr{session_}] {
+    asio::post(at, [weak] {
+      if (const auto session = weak.lock()) session->flush();
+    });
+  });
+  header_.reset();
+  buffer_.shrink_to_fit();
+  if (home_.ending) session_->leave();
 }
 
 void connection::begin_stream() {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/http/server_private.hpp>
+#include <coppice/runtime/http/websocket_private.hpp>
 
 #include <array>
 #include <chrono>
@@ -44,6 +45,7 @@ class connection : public std::enable_shared_from_this<connection> {
     handling,  ///< the request is queued or being handled
     responding,  ///< the response is being written
     streaming,
+    upgraded,  ///< to a WebSocket
     draining,  ///< output is complete; further input is discarded
     closed,
   };
@@ -77,6 +79,7 @@ class connection : public std::enable_shared_from_this<connection> {
   bool has_left();
   void drain();
   void begin_stream();
+  void upgrade(std::shared_ptr<stream> lines);
   void write_stream();
   void write_records(std::string records, bool last);
   void watch_for_end();
@@ -106,6 +109,7 @@ class connection : public std::enable_shared_from_this<connection> {
   bool is_privileged_ = false;  ///< the client of the current request may POST
   std::string head_, body_;  ///< of the response
   std::shared_ptr<stream> records_;
+  std::shared_ptr<websocket_session> session_;
   std::function<void()> afterwards_;
   bool writing_ = false;
   clock::time_point last_written_{};

@@ -246,13 +246,14 @@ bool door::start(arrival a) {
     return false;
   }
   const bool is_stream = is_event_source(a.what);
+  std::string origin{is_stream ? header_in(a.what, "origin") : ""};
   admission_->on_start(++in_hand_);
   const bool starts_late = 2 * left < options_.deadline;
   if (a.trace) detail::begin_span(a.trace, *cell_);
   const detail::trace_scope scope{a.trace};
   ask(to_, std::move(a.what), left)
-      .then([this, starts_late, is_stream, flow = a.flow, to = std::move(a.answer),
-             trace = std::move(a.trace)](result<response> r) mutable {
+      .then([this, starts_late, is_stream, origin = std::move(origin), flow = a.flow,
+             to = std::move(a.answer), trace = std::move(a.trace)](result<response> r) mutable {
         --in_hand_;
         waiting_requests_->finish(flow);
         if (starts_late && !r && r.error().code() == errc::timeout) note_late_timeout();
@@ -260,7 +261,8 @@ bool door::start(arrival a) {
         if (trace && !r && with.status >= 500) fail_span(*trace, r.error().code(), r.error().why());
         note_status(trace.get(), with.status, 500);
         trace.end();
-        answered(to, !r && is_stream && with.status == 503 ? reconnect_later() : std::move(with));
+        answered(to,
+                 !r && is_stream && with.status == 503 ? reconnect_later(origin) : std::move(with));
         serve();
       });
   return true;
@@ -278,7 +280,8 @@ void door::shed(const arrival& a) {
   response busy = refuse(error{errc::overloaded});
   note_refused(a.trace, *cell_, errc::overloaded);
   note_status(a.trace.get(), busy.status, 500);
-  answered(a.answer, is_event_source(a.what) ? reconnect_later() : std::move(busy));
+  answered(a.answer, is_event_source(a.what) ? reconnect_later(header_in(a.what, "origin"))
+                                             : std::move(busy));
 }
 
 void door::answered(const way_back& to, response with) {

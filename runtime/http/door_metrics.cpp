@@ -11,9 +11,9 @@ namespace {
 /// A handler can return any number, so only standard status codes get a series of their own. The
 /// others are counted by class.
 std::string code_label(unsigned status) {
-  static constexpr std::pair<unsigned, unsigned> standard[] = {{200, 208}, {226, 226}, {300, 308},
-                                                               {400, 418}, {421, 426}, {428, 429},
-                                                               {431, 431}, {451, 451}, {500, 511}};
+  static constexpr std::pair<unsigned, unsigned> standard[] = {
+      {101, 101}, {200, 208}, {226, 226}, {300, 308}, {400, 418},
+      {421, 426}, {428, 429}, {431, 431}, {451, 451}, {500, 511}};
   for (const auto& [first, last] : standard)
     if (status >= first && status <= last) return std::to_string(status);
   return std::to_string(status / 100) + "xx";

@@ -16,6 +16,7 @@ unsigned status_of_kind(failure_kind kind) noexcept {
     case failure_kind::not_found: return 404;
     case failure_kind::conflict: return 409;
     case failure_kind::forbidden: return 403;
+    case failure_kind::unauthenticated: return 401;
     case failure_kind::unspecified: break;
   }
   return 400;
@@ -24,6 +25,7 @@ unsigned status_of_kind(failure_kind kind) noexcept {
 }  // namespace
 
 response error_status::complete(response with) const {
+  if (status == 401) with.headers.emplace_back("WWW-Authenticate", "Bearer");
   if (status == 503) with.headers.emplace_back("Retry-After", "1");
   return with;
 }
@@ -32,8 +34,24 @@ bool is_event_source(const request& asked) {
   return asked.accept == "text/event-stream" && asked.method == "GET";
 }
 
-response reconnect_later() {
-  return {.content_type = "text/event-stream", .body = ": the service is busy\nretry: 3000\n\n"};
+std::string_view header_in(const request& asked, const char* name) {
+  const auto found = asked.headers.find(name);
+  return found == asked.headers.end() ? std::string_view{} : found->second;
+}
+
+void allow_origin(response& to, std::string_view origin) {
+  if (origin.empty()) return;
+  to.headers.insert(to.headers.end(), {{"Access-Control-Allow-Origin", std::string{origin}},
+                                       {"Access-Control-Allow-Credentials", "true"},
+                                       {"Access-Control-Expose-Headers", "Retry-After"},
+                                       {"Vary", "Origin"}});
+}
+
+response reconnect_later(std::string_view origin) {
+  response busy{.content_type = "text/event-stream",
+                .body = ": the service is busy\nretry: 3000\n\n"};
+  allow_origin(busy, origin);
+  return busy;
 }
 
 error_status status_for(const actor_base& reporter, const error& why) {

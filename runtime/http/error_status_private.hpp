@@ -24,6 +24,12 @@ error_status status_for(const actor_base& reporter, const error& why);
 /// Whether a browser's `EventSource` may have sent it. That gives up for good after any status but
 /// 200 (HTML standard, 9.2.3), so it gets `reconnect_later` instead of a 503.
 bool is_event_source(const request& asked);
-response reconnect_later();
+/// It reveals nothing, so any origin may read it.
+response reconnect_later(std::string_view origin);
+
+/// Empty if it is missing. `name` is in small letters.
+std::string_view header_in(const request& asked, const char* name);
+/// Lets the scripts of that origin read the response. Does nothing if it is empty.
+void allow_origin(response& to, std::string_view origin);
 
 }  // namespace coppice::http

@@ -3,17 +3,13 @@
 
 namespace coppice::http {
 
-std::shared_ptr<stream> event_streams::open(subject of) {
+void event_streams::add(subject of, const std::shared_ptr<stream>& client) {
   const std::lock_guard lock{mutex_};
-  if (open_.size() >= limit_)
-    std::erase_if(open_, [](const auto& entry) {
-      const std::shared_ptr<stream> client = entry.second.lock();
-      return !client || client->closed();
-    });
-  if (open_.size() >= limit_) return nullptr;
-  auto made = std::make_shared<stream>(stream_format::event_stream);
-  open_.emplace(std::move(of), made);
-  return made;
+  if (open_.size() >= prune_at_) {
+    std::erase_if(open_, [](const auto& entry) { return entry.second.expired(); });
+    prune_at_ = 2 * open_.size();
+  }
+  open_.emplace(std::move(of), client);
 }
 
 void event_streams::publish(const subject& of, const std::function<std::string()>& json) {
@@ -39,12 +35,6 @@ void event_streams::end(std::size_t route) {
   for (auto next = open_.lower_bound({route, {}});
        next != open_.end() && next->first.first == route; next = open_.erase(next))
     if (const std::shared_ptr<stream> client = next->second.lock()) client->end();
-}
-
-void event_streams::end_all() {
-  const std::lock_guard lock{mutex_};
-  for (const auto& [of, each] : std::exchange(open_, {}))
-    if (const std::shared_ptr<stream> client = each.lock()) client->end();
 }
 
 }  // namespace coppice::http

@@ -14,29 +14,26 @@
 
 namespace coppice::http {
 
-/// The open server-sent event streams of a router. Their connections own them. Thread-safe.
+/// A router's streams and sockets that follow topics. Their connections own them. Thread-safe.
 class event_streams {
  public:
   /// A route's number, and the key that its client follows.
   using subject = std::pair<std::size_t, std::string>;
 
   /// `too_slow` counts the clients that are disconnected, and must outlive this object.
-  event_streams(std::size_t limit, detail::metric_series& too_slow) noexcept
-      : limit_(limit), too_slow_(too_slow) {}
+  explicit event_streams(detail::metric_series& too_slow) noexcept : too_slow_(too_slow) {}
 
-  /// Null if the limit is reached.
-  std::shared_ptr<stream> open(subject of);
+  void add(subject of, const std::shared_ptr<stream>& client);
   /// Calls `json` only if the subject has a client. Ends each stream that has no room.
   void publish(const subject& of, const std::function<std::string()>& json);
-  /// Ends the streams of one route, or of all.
+  /// Ends the streams of one route.
   void end(std::size_t route);
-  void end_all();
 
  private:
-  const std::size_t limit_;
   detail::metric_series& too_slow_;
   std::mutex mutex_;
   std::multimap<subject, std::weak_ptr<stream>> open_;
+  std::size_t prune_at_ = 0;  ///< the size at which destroyed streams are forgotten
 };
 
 }  // namespace coppice::http

@@ -8,7 +8,6 @@ namespace coppice::detail {
 struct index_route {
   std::vector<index_field> fields;
   std::vector<std::string> parameters{};
-  std::vector<std::string_view> names{};  ///< of the parameters
 };
 
 namespace {
@@ -34,6 +33,15 @@ index_value index_value_in(const json_value& given, const index_field& field) {
   }
   return given.is_text() && !given.text().starts_with('-') ? as(std::uint64_t{})
                                                            : as(std::int64_t{});
+}
+
+json_type_source parameter_type(index_field::kind of) {
+  using kind = index_field::kind;
+  if (of == kind::boolean) return &json_type_of<bool, false>;
+  if (of == kind::text) return &json_type_of<std::string, false>;
+  if (of == kind::time) return &json_type_of<std::chrono::sys_seconds, false>;
+  if (of == kind::single || of == kind::real) return &json_type_of<double, false>;
+  return &json_type_of<std::int64_t, false>;
 }
 
 template <class Query>
@@ -69,8 +77,12 @@ void describe_query(route& into, const index_address& of) {
     for (const char* const suffix : {"", ".from", ".to"})
       made->parameters.push_back(std::string{field.name} + suffix);
   }
-  made->names.assign(made->parameters.begin(), made->parameters.end());
-  into.fields = made->names;
+  into.fields.assign(made->parameters.begin(), made->parameters.end());
+  into.further_inputs = {{"after", &json_type_of<std::string, false>},
+                         {"limit", &json_type_of<std::uint32_t, false>}};
+  for (std::size_t i = 2; i < into.fields.size(); ++i)
+    into.further_inputs.push_back({into.fields[i], parameter_type(of.fields[(i - 2) / 3].is)});
+  into.output = &json_type_of<typename Query::reply, false>;
   into.queried = made;
   into.forward = &forward_as_query<Query>;
 }

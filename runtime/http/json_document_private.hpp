@@ -35,6 +35,8 @@ class json_document {
   }
   json_value root() const noexcept { return {*this, &tree_}; }
 
+  bool ignores_unknown_fields = false;
+
  private:
   std::array<unsigned char, 2'048> buffer_{};
   boost::json::monotonic_resource arena_{buffer_.data(), buffer_.size()};

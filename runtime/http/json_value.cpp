@@ -185,6 +185,7 @@ std::optional<json_value> json_value::member(std::string_view name) const {
 
 void json_value::allow_only(std::span<const std::string_view> known) const {
   for (const auto& each : object_in(*this, parsed(value_))) {
+    if (document_->ignores_unknown_fields) return;
     const std::string_view name{each.key().data(), each.key().size()};
     if (std::find(known.begin(), known.end(), name) != known.end()) continue;
     std::string fields;

@@ -2,7 +2,7 @@
 #pragma once
 
 #include <coppice/actors/failure_kind.hpp>
-#include <coppice/runtime/http/detail/route.hpp>
+#include <coppice/runtime/http/detail/route_feed.hpp>
 #include <coppice/runtime/http/door.hpp>
 
 #include <chrono>
@@ -13,6 +13,18 @@
 #include <type_traits>
 #include <utility>
 #include <vector>
+
+namespace coppice::detail {
+/// From a router's connections, feeds and timer to the router.
+struct client_notice {
+  using runtime_only = void;
+  static constexpr auto priority = never_shed;
+  enum class kind : std::uint8_t { tick, frame, closed, appended };
+  kind what = kind::tick;
+  std::uint64_t client = 0;
+  std::string text{};
+};
+}  // namespace coppice::detail
 
 /// A JSON API in front of actors: each route turns a request into an event, and its reply into
 /// JSON. See docs/concepts/routes.md.
@@ -34,14 +46,26 @@ struct routes_options {
   std::size_t body_bytes = std::size_t{1024} * 1024;
   /// A body with more levels of nesting gets 400. 1 to 100.
   std::uint32_t depth = 32;
-  /// Open event streams of one router; a further one gets 503. Each takes one of the listener's
-  /// `connections`, so keep this below that limit.
+  /// Open event streams and sockets of one router; a further one gets 503. Each takes one of the
+  /// listener's `connections`, so keep this below that limit.
   std::uint32_t streams = 500;
+  /// A socket that is silent for this long is pinged, and closed after as long again. 100 ms to 24
+  /// h.
+  std::chrono::milliseconds ping_interval{20'000};
+  /// The longest that an actor waits for `disconnected` from a node that has died. 1 s to 24 h.
+  std::chrono::milliseconds presence_timeout{60'000};
+  /// Streams and sockets end after this long, so their clients authenticate again. 0: never.
+  std::chrono::milliseconds max_lifetime{0};
 };
 
 struct route_options {
   unsigned status = 200;  ///< of a success: 200 to 299
   std::chrono::milliseconds deadline{0};  ///< 0: that of `routes_options`
+  bool is_public = false;  ///< it needs no authentication
+  /// It is authenticated, but its target does not have all of the caller's fields.
+  bool lacks_caller_fields = false;
+  bool ignore_unknown_fields = false;  ///< in bodies and frames, at any depth
+  bool presence = false;  ///< of a socket: see presence.hpp
 };
 
 /// A list of routes, to be copied into a `router`, which checks them when it starts.
@@ -89,13 +113,64 @@ class routes {
   /// event's key as its parameter, or else all. Nothing is stored. A stream that may have missed a
   /// message ends, so that its client reconnects and reads the current state.
   template <class E>
-  void events(std::string_view pattern, const ref<E>& topic) {
-    detail::route& made = append("GET", pattern, topic, {});
-    detail::describe_event<E>(made);
-    made.key_text = &detail::key_text_of<E>;
-    made.json_text = &detail::json_text_of<E>;
-    made.selected_key = &detail::selected_key_of<E>;
+  void events(std::string_view pattern, const ref<E>& topic, route_options options = {}) {
+    append("GET", pattern, {}, options, detail::route::kind::events).feed = detail::feed_of(topic);
   }
+  /// Streams one key's journal. Each entry has an id, after which a client can resume on any node.
+  template <class Request, class Event>
+  void events(std::string_view pattern, const detail::journal_address<Request, Event>& reader,
+              route_options options = {}) {
+    append("GET", pattern, {}, options, detail::route::kind::events).feed = detail::feed_of(reader);
+  }
+  /// Serves pages of a journal. The parameters are the key's fields, and those of `journal_range`.
+  template <class Request, class Event>
+  void get(std::string_view pattern, const detail::journal_address<Request, Event>& reader,
+           route_options options = {}) {
+    detail::describe_reader(append("GET", pattern, reader, options), reader);
+  }
+
+  /// A WebSocket whose text frames become the event `E`. See docs/concepts/sockets.md.
+  template <class E, class... Es>
+  void socket(std::string_view pattern, const ref<Es...>& to, route_options options = {}) {
+    add<E>("GET", pattern, to, options);
+    all_.back().is = detail::route::kind::socket;
+    all_.back().key.parts_in = &detail::key_parts_in<E>;
+  }
+  /// The same, and it follows a topic or a journal's reader, as `events` does.
+  template <class E, class... Es, std::convertible_to<ref<>> Source>
+  void socket(std::string_view pattern, const ref<Es...>& to, const Source& out,
+              route_options options = {}) {
+    socket<E>(pattern, to, options);
+    all_.back().feed = detail::feed_of(out);
+  }
+
+  /// Requires a caller for every route that is not public. The fields of the struct `Caller`
+  /// override those of the same names in each request and frame. `check` must not block.
+  template <class Caller>
+  void authenticate(std::function<result<Caller>(const request&)> check) {
+    authentication_ = {detail::json_names<Caller>,
+                       [check = std::move(check)](detail::cell&, const request& asked, std::int64_t,
+                                                  const auto& then) {
+                         then(detail::checked_caller(check, asked));
+                       }};
+  }
+  /// The same with an actor, for `struct E { http::request request; using reply = Caller; };`.
+  template <class Caller, class E>
+  void authenticate(const ref<E>& checker) {
+    authentication_ = {
+        detail::json_names<Caller>,
+        [checker](detail::cell& asker, const request& asked, std::int64_t ms, auto then) {
+          detail_asked::make<E>(asker, detail_ref::get(checker), E{asked}, ms)
+              .then([then = std::move(then)](const result<Caller>& caller) {
+                then(detail::fields_of_caller(caller));
+              });
+        }};
+  }
+
+  /// Lets the pages of an origin, such as `https://app.example.com`, use all routes (CORS).
+  void allow_origin(std::string origin);
+  /// Serves an OpenAPI 3.0 description of the other routes.
+  void describe(std::string_view pattern, route_options options = {});
 
  private:
   friend class router;
@@ -114,21 +189,25 @@ class routes {
     }
   }
   detail::route& append(const char* method, std::string_view pattern, const ref<>& to,
-                        route_options options);
+                        route_options options, detail::route::kind is = {});
 
   routes_options options_;
   std::vector<detail::route> all_;
+  detail::route_authentication authentication_;
+  std::vector<std::string> origins_;
 };
 
 /// Serves `routes`, for a `door` or for an actor in front of it. It handles any number of requests
-/// at a time. Its event streams end when it does.
-class router : public actor<request> {
+/// at a time. Its streams and sockets end when it does.
+class router : public actor<request, detail::client_notice> {
  public:
   /// Fails to start if a route or an option is invalid.
   explicit router(const routes& api);
   ~router();
 
   void on(request asked, reply_slot<response> slot);
+  void on(const detail::client_notice& notice);
+  task<> stopping(const exit_reason& why);
 
  private:
   struct implementation;

@@ -9,6 +9,10 @@
 #include <string>
 #include <string_view>
 
+namespace coppice::detail {
+struct client_link;
+}
+
 /// A response without an end: records for one client, written by whatever thread has changes to
 /// report.
 ///
@@ -49,6 +53,7 @@ class stream {
 
  private:
   friend class connection;
+  friend struct detail::client_link;
 
   void append(std::string_view record);
   void tell_gap();
@@ -70,6 +75,7 @@ class stream {
   bool disconnect_ = false;    ///< by the producer
   bool detached_ = false;      ///< by the connection
   std::function<void()> wake_;
+  std::shared_ptr<detail::client_link> link_;
 };
 
 }  // namespace coppice::http

@@ -47,6 +47,13 @@ void api_view::add_build(problem_list& to) const {
       to.push_back({"unreadable", group,
                     detail::escaped(here + '\'' + group + "' has unreadable records: " + last.why,
                                     detail::escape_style::line)});
+  for (const std::string& id : detail::durable_registry::of(core).inspectable_groups()) {
+    const std::string path = detail::durable_registry::of(core).index_named(id).path();
+    if (const auto found =
+            path.empty() ? std::nullopt : core.health.problem_at(path, core.clock.read());
+        found && found->path == path)
+      to.push_back({"index", id, (here + path).append(" ").append(found->what) + "; see its log"});
+  }
   detail::node_context& context = detail::context_of(core);
   if (const auto percentage = context.get_or_create(context.responses)
                                   .high_failure_percentage(std::chrono::steady_clock::now()))

@@ -65,6 +65,14 @@ void remind_every(durable<State, Es...>& actor, std::string_view name,
                  event);
 }
 
+/// Like `remind_every`, at the times of `{.cron = "30 2 * * *", .zone = "Europe/Berlin"}`. The
+/// default zone is UTC. A wrong expression or zone refuses the turn with `invalid`.
+template <class E, class State, class... Es>
+void remind_on(durable<State, Es...>& actor, std::string_view name,
+               const detail::calendar_time& when, const E& event) {
+  detail::remind(actor, {name, 0, 0, true, false, &when}, event);
+}
+
 /// Returns whether there was such a reminder.
 template <class State, class... Es>
 bool cancel_reminder(durable<State, Es...>& actor, std::string_view name) {

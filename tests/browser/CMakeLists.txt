@@ -17,3 +17,12 @@ add_test(NAME browser.dashboard
 set_tests_properties(browser.dashboard PROPERTIES
                      TIMEOUT 600 LABELS "servers;browser" FIXTURES_REQUIRED browser_service
                      SKIP_RETURN_CODE 77 RUN_SERIAL ON ENVIRONMENT "${sanitizer_options}")
+
+if(COPPICE_EXAMPLES)
+  add_dependencies(browser_service fleet)
+  add_test(NAME browser.fleet
+           COMMAND python3 -B -u ${CMAKE_CURRENT_SOURCE_DIR}/fleet_test.py ${PROJECT_BINARY_DIR})
+  set_tests_properties(browser.fleet PROPERTIES
+                       TIMEOUT 600 LABELS "servers;browser" FIXTURES_REQUIRED browser_service
+                       SKIP_RETURN_CODE 77 ENVIRONMENT "${sanitizer_options}")
+endif()

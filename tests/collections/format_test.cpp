@@ -27,6 +27,13 @@ struct kilos {
   using previous_version = grams;
   static kilos upgrade(const grams& x) { return {x.weight / 1'000.0}; }
 };
+struct status_v2 {
+  std::string region{};
+  static constexpr int schema_version = 2;
+  using previous_version = status;
+  static status_v2 upgrade(const status& x) { return {"new " + x.region}; }
+  static status downgrade(const status_v2& x) { return {x.region.substr(4)}; }
+};
 struct weigh {
   std::string id = "a";
   static constexpr auto key = &weigh::id;
@@ -48,6 +55,10 @@ class scale : public durable<status, weigh> {
     loads.put(*this, Key{}, row);
     co_return text;
   }
+};
+
+struct mover : durable<status_v2, weigh> {
+  std::string on(const weigh&) { return change().region = "new south"; }
 };
 
 struct scales : site {
@@ -98,6 +109,21 @@ TEST_CASE(
   CHECK(s.store.records().read({"s/scales/a"}).version == version);
   CHECK(has(s.deploy<scale<grams>>().weight(), "the row '0' of the key 'a'"));
   CHECK(s.deploy<scale<kilos>>().weight() == "0.001000");
+}
+
+TEST_CASE("an index follows a migration of its field, and the rollback") {
+  scales s;
+  for (const char* const key : {"a", "b"}) s.turn(key, {becomes({"north"})});
+  s.other_build = [&s](children& top) {
+    s.group = top.keyed<mover>("lockers");
+    s.by_region = top.index<mover, &status_v2::region>("by-region", s.group);
+  };
+  s.restart();
+  s.weight();
+  CHECK(s.keys({.equal = {"new north"}}) == "b ");
+  s.other_build = nullptr;
+  s.restart();
+  CHECK(s.keys({.equal = {"south"}}) == "a ");
 }
 
 TEST_CASE("a table whose kind of key has changed is refused, and does not look empty") {

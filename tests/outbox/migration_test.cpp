@@ -241,7 +241,7 @@ TEST_CASE("stored versions and the catalog keep their format, and the previous b
 TEST_CASE("a schema is registered by its first write, and not again") {
   purses s;
   s.start<cents>();
-  const auto rows = [&s] { return s.store.records().read({{}, 100, "k/", "k0"}).rows; };
+  const auto rows = [&s] { return s.store.records().read({{}, 100, "k/a", "k0"}).rows; };
   s.pay<cents>("ann", 0);
   CHECK(rows().empty());
   s.pay<cents>("ann", 1);

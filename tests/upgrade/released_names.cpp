@@ -119,6 +119,8 @@ struct fencing_token {};
 struct retry_later {};
 struct isolation_options {};
 struct external_options {};
+struct connected {};
+struct disconnected {};
 struct journal {};
 struct table {};
 struct find_keys {};
@@ -132,4 +134,4 @@ using own_names =
                queue_options, retry_options, listener, listener_options, listener_state,
                get_listener_state, singleton, singleton_actor, singleton_ref, commit, fencing_token,
                retry_later, isolation_options, external_options, journal, table, find_keys,
-               count_keys, index_ref, index_options>;
+               count_keys, index_ref, index_options, connected, disconnected>;

@@ -93,11 +93,13 @@ void build_check::print(const terminal& to, bool is_verbose) const {
       to.out << "not checked: the events and replies that nodes of an earlier release exchange\n";
     if (!plan_.on_brokers.empty())
       to.out << "not checked: what earlier releases and other programs have left on brokers\n";
-    if (found_.prevents_rollback.empty() && !has_failed_)
+    if (found_.prevents_rollback.empty() && !has_failed_ && unchecked_.empty())
       to.out << "The new build can be rolled back.\n";
     list(to.out, "note: ", found_.old_versions);
-    to.out << (has_passed() ? "The new build can read all stored data.\n"
-                            : "The check has failed.\n");
+    const char* const verdict = unchecked_.empty()
+                                    ? "The new build can read all stored data.\n"
+                                    : "The programs that were checked can read all stored data.\n";
+    to.out << (has_passed() ? verdict : "The check has failed.\n");
   }
   to.out.flush();
 }

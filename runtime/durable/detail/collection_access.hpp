@@ -11,6 +11,7 @@
 namespace coppice::detail {
 
 class row_scan;
+class journal_feed;
 
 /// A row is stored like a state, which is a struct.
 template <class V>
@@ -100,13 +101,18 @@ class collection_access {
 /// Reads the journals of a group from the store.
 class journal_source {
  public:
-  /// Throws `bad_result` unless `group` is a durable group that declares the journal.
-  journal_source(cell& parent, const ref<>& group, const collection_spec& wanted);
+  /// Adds the actor of its feed. Throws `bad_result` unless `group` is a durable group that
+/// declares the journal.
+  journal_source(children& to, std::string_view id, const ref<>& group,
+                 const collection_spec& wanted);
+  std::shared_ptr<journal_feed> feed() const;
+  bool is_singleton() const noexcept { return is_singleton_; }
   task<result<page_summary>> read(cell& here, std::string key, entry_range range,
                                   const row_sink& into) const;
 
  private:
   std::shared_ptr<const declared_collection> declared_;
+  bool is_singleton_ = false;
 };
 
 }  // namespace coppice::detail

@@ -48,6 +48,10 @@ concept storable_event =
 template <class T>
 inline constexpr bool is_topic_partition = false;
 
+/// For an event of the runtime, a specialisation has an object `one` whose `run` calls the handler.
+template <class E>
+struct handler_wrapper {};
+
 /// How the turns of a durable actor run; see `handle` and `describe` in actor.hpp.
 struct durable_turns {
   /// Registers a group of `T`. Throws unless there is a store.
@@ -194,6 +198,8 @@ struct durable_turns {
                     "coppice: an event with an idempotency key must be a request: give it a `using "
                     "reply = coppice::done;`");
       return itself().run_once(object, event);
+    } else if constexpr (requires { handler_wrapper<E>::one; }) {
+      return handler_wrapper<E>::one.run(object, event);
     } else {
       return object.on(event);
     }

@@ -52,7 +52,7 @@ struct schema {
   std::string_view event;  ///< the declared name; empty: the type has none
   key_reader key_in;  ///< null: the type is not an event with a key
   std::uint64_t hash = 0;  ///< of `as_stored`
-  std::string_view key_field{};  ///< its name
+  std::vector<std::string_view> key_fields{};  ///< their names
   /// A `schema_version` that does not count, because the type has no `previous_version`.
   std::uint32_t ignored_version = 0;
   std::shared_ptr<const schema> with_all_versions{};  ///< null: no part has versions
@@ -105,8 +105,8 @@ void collect_names(std::vector<std::string_view>& to, const enclosing* around) {
 /// A named event whose key `key_of` accepts.
 template <class E>
 concept event_with_stored_key =
-    !wire_name<E>().empty() && keyed_event<E> && !std::same_as<type_of_key<E>, bool> &&
-    (std::same_as<type_of_key<E>, std::string> || std::integral<type_of_key<E>>);
+    !wire_name<E>().empty() &&
+    (has_compound_key<E> || key_part<typename member<std::remove_cv_t<decltype(E::key)>>::type>);
 
 template <class E>
 std::string key_in_envelope(const node& x) {
@@ -121,13 +121,18 @@ constexpr const char* signature_with_member() noexcept {
   return __PRETTY_FUNCTION__;
 }
 
+template <class T>
+inline constexpr auto key_signatures_of = []<std::size_t... I>(std::index_sequence<I...>) {
+  return std::array{signature_with_member<std::get<I>(T::key)>()...};
+}(std::make_index_sequence<std::tuple_size_v<decltype(T::key)>>{});
+
 /// What a schema is made of.
 struct schema_source {
   std::string_view event;
   shape_writer shape = nullptr;
   void (*names)(std::vector<std::string_view>& to, const enclosing* around) = nullptr;
   schema::key_reader key_in = nullptr;
-  const char* key_signature = "";
+  std::span<const char* const> key_signatures{};
   std::uint32_t ignored_version = 0;
 };
 const schema* new_schema(const schema_source& from);
@@ -143,8 +148,12 @@ const schema& schema_of() {
     }
     if constexpr (event_with_stored_key<T>) {
       from.key_in = &key_in_envelope<T>;
-      if constexpr (requires { signature_with_member<T::key>(); })
-        from.key_signature = signature_with_member<T::key>();
+      if constexpr (has_compound_key<T>) {
+        from.key_signatures = key_signatures_of<T>;
+      } else if constexpr (requires { signature_with_member<T::key>(); }) {
+        static constexpr const char* only = signature_with_member<T::key>();
+        from.key_signatures = {&only, 1};
+      }
     }
     if constexpr (has_schema_version<T> && !versioned_type<T>)
       from.ignored_version = static_cast<std::uint32_t>(T::schema_version);

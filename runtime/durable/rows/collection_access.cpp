@@ -5,6 +5,7 @@
 #include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/rows/actor_rows_private.hpp>
+#include <coppice/runtime/durable/rows/journal_feed_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/durable/rows/store_session_private.hpp>
 
@@ -96,6 +97,7 @@ std::uint64_t collection_access::append(const state_codec& entry) {
   collection_head& of = head_for_write();
   const std::int64_t lag = declared_.max_age.count() > 0 ? clock_lag_ms(actor_.here().home()) : 0;
   write(prefix_of(of) + ordered_integer(of.last + 1), &entry, actor_.wall_now() + lag);
+  declared_.feed->announce(actor_);
   ++of.last;  // only now, because the caller may catch a refusal
 
   // Appends also trim, so that no rate of them outruns the sweeper. Neighbouring rows share a page

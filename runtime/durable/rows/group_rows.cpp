@@ -2,6 +2,7 @@
 #include <coppice/runtime/durable/rows/group_rows_private.hpp>
 
 #include <coppice/runtime/durable/rows/index_rules_private.hpp>
+#include <coppice/runtime/durable/rows/journal_feed_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 
 #include <algorithm>
@@ -27,8 +28,9 @@ result<std::string> declared_index::row_key_in(std::string_view record,
   if (!parsed) return parsed.error();
   if (parsed->erased) return std::string{};
   std::string values;
+  const auto never_written = [](const void*, writer&) {};
   if (const auto decoded =
-          decode_state(*parsed, {&values, nullptr, decode_values, nullptr, *own, false});
+          decode_state(*parsed, {&values, never_written, decode_values, nullptr, *own, false});
       !decoded)
     return decoded.error();
   return (prefix + values).append(actor);
@@ -47,7 +49,8 @@ result<std::shared_ptr<const group_rows>> group_rows::of(const std::string& grou
                                       "'_', '-' or '.'"};
     if (spec.max_age.count() < 0)
       return error{errc::invalid, "the `max_age` of '" + id + "' must not be negative"};
-    made->collections.push_back({spec, group, id, collection_prefix(id)});
+    made->collections.push_back(
+        {spec, group, id, collection_prefix(id), std::make_shared<journal_feed>()});
   }
   return std::shared_ptr<const group_rows>{made};
 }

@@ -9,10 +9,13 @@
 
 namespace coppice::detail {
 
+class journal_feed;
+
 struct declared_collection : collection_spec {
   std::string group;
   std::string id;  ///< `<group>/<name>`, as the catalog and operators know it
   std::string prefix;  ///< of its rows
+  std::shared_ptr<journal_feed> feed;
 };
 
 struct declared_index : index_spec {

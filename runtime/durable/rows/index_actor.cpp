@@ -87,6 +87,8 @@ class index_actor final
   using action = index_rules::action;
   using phase = index_status::phase;
   static constexpr milliseconds starting_poll{20}, poll{1'000};
+  static constexpr tick unhealthy_after_ms = 6'000;
+  static constexpr const char* unchecked = "it has not been checked";
 
   bool is_starting() const { return cell_->now() - started_at_ < index_rules::peer_wait_ms + 500; }
   index_witness::view peers() const { return witness_.view_of(index_.group, index_.identity); }
@@ -135,7 +137,8 @@ class index_actor final
     else log(*this, "the index refuses queries", {{"why", why}});
     complete_.value = why.empty() ? 1 : 0;
     if (why.empty()) incomplete_.clear();
-    else incomplete_.raise(started_at_ + 2 * index_rules::peer_wait_ms);
+    else if (reason_.empty() || reason_ == unchecked)
+      incomplete_.raise(cell_->now() + unhealthy_after_ms);
     reason_ = std::move(why);
   }
 
@@ -235,7 +238,7 @@ class index_actor final
   std::uint64_t version_ = 0;  ///< of the status
   std::uint64_t valid_fill_ = 0;  ///< the `write` of the status at the last query; 0: incomplete
   tick written_at_ = 0;
-  std::string reason_ = "it has not been checked", failure_;  ///< empty while it is complete
+  std::string reason_ = unchecked, failure_;  ///< empty while it is complete
   health_signal incomplete_{cell_->home().health, {cell_->path(), "is an incomplete index"}};
   metric_series& complete_ =
       cell_->home().metrics.own(metric_kind::gauge, "coppice_index_complete",

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/rows/journal_feed_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/durable/rows/store_session_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
@@ -40,10 +41,16 @@ task<std::optional<page_summary>> read_short_journal(const store_session& sessio
 
 }  // namespace
 
-journal_source::journal_source(cell& parent, const ref<>& group, const collection_spec& wanted) {
-  const auto rows = durable_registry::of(parent.home()).rows_at(group).value();
+journal_source::journal_source(children& to, std::string_view id, const ref<>& group,
+                               const collection_spec& wanted) {
+  const durable_registry& registry = durable_registry::of(detail_ref::get(to.self())->home());
+  const auto rows = registry.rows_at(group).value();
   declared_ = {rows, &rows->require(wanted)};
+  is_singleton_ = registry.receiver_named(rows->group)->what == receiver::kind::singleton;
+  declared_->feed->add_actor(to, derived_id(std::string{id}, ".feed"));
 }
+
+std::shared_ptr<journal_feed> journal_source::feed() const { return declared_->feed; }
 
 task<result<page_summary>> journal_source::read(cell& here, std::string key, entry_range range,
                                                 const row_sink& into) const {

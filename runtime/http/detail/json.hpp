@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/field_names.hpp>
 #include <coppice/runtime/http/detail/json_value.hpp>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <limits>
@@ -132,7 +133,8 @@ struct read_json_members {
   std::span<const std::string_view> names;
   /// Which fields without a default may be missing: all or one, but never `required`.
   bool all_optional = false;
-  std::string_view one_optional{}, required{};
+  std::string_view one_optional{};
+  std::span<const std::string_view> required{};
 
   template <class... Fs>
   void operator()(Fs&... each) const {
@@ -146,7 +148,8 @@ struct read_json_members {
     else if (!may_omit(name) && !has_json_default(field)) from.reject_member(name, "is missing");
   }
   bool may_omit(std::string_view name) const noexcept {
-    return name != required && (all_optional || name == one_optional);
+    return std::count(required.begin(), required.end(), name) == 0 &&
+           (all_optional || name == one_optional);
   }
 };
 

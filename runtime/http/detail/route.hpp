@@ -2,7 +2,7 @@
 #pragma once
 
 #include <coppice/actors/actor.hpp>
-#include <coppice/runtime/http/detail/json.hpp>
+#include <coppice/runtime/http/detail/json_type.hpp>
 #include <coppice/runtime/http/http.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
 
@@ -18,13 +18,21 @@ namespace coppice::detail {
 
 struct index_address;
 struct index_route;
+class journal_feed;
 
-/// A request that a router has yet to answer.
+/// Values of fields as in a query, by name. They override the input, the last one first.
+using bound_fields = std::vector<std::pair<std::string_view, std::string>>;
+
+/// A request or a frame that a router has yet to answer.
 struct route_call {
   const actor_base* router;
-  reply_slot<http::response> slot;
+  std::optional<reply_slot<http::response>> slot;  ///< none for a frame
   unsigned status;  ///< of a success
+  std::string origin{};  ///< that may read the response
+  bool is_event_source = false;
+  std::function<void(const http::response&)> to_socket{};
 
+  void respond(http::response with);
   void succeed(std::string json);
   void fail(const error& why);
   /// The route's deadline, or the rest of the listener's if that is less. A receiver that had more
@@ -32,30 +40,108 @@ struct route_call {
   std::chrono::milliseconds timeout(std::chrono::milliseconds of_route, tick now);
 };
 
+/// The fields of an event's key.
+struct route_key {
+  std::vector<std::string_view> names{};
+  /// Their texts; those that `input` lacks have their initial values. Throws `json_mistake`.
+  std::vector<std::string> (*parts_in)(const route_key& self, const json_value& input) = nullptr;
+  json_type_source event = nullptr;
+};
+
+/// A `journal_page` with its values as JSON.
+struct json_page {
+  struct entry {
+    std::uint64_t sequence = 0;
+    std::int64_t time = 0;
+    std::string json{};
+  };
+  std::vector<entry> entries{};
+  std::uint64_t last = 0;
+  bool has_more = false;
+  std::string generation{};
+};
+struct page_request {
+  std::string key{};
+  std::uint64_t after = 0;
+  std::uint32_t limit = 1;
+  bool newest_first = false;
+};
+
+/// The topic or journal that a route's clients follow.
+struct route_feed {
+  ref<> source{};
+  route_key key{};
+  json_type_source type = nullptr;  ///< null: there is none
+  // Of a topic:
+  std::vector<std::string> (*key_parts)(const void* event) = nullptr;
+  std::string (*json_text)(const void* event) = nullptr;
+  // Of a journal:
+  std::shared_ptr<journal_feed> hints{};
+  void (*read)(cell& asker, const ref<>& reader, const page_request& wanted, std::int64_t ms,
+               std::function<void(result<json_page>)> then) = nullptr;
+};
+
 struct route {
+  enum class kind : std::uint8_t { request, events, socket, description };
   std::string method;
   std::string pattern;
+  // See `http::route_options`.
   unsigned status = 200;
   std::chrono::milliseconds deadline{0};
-  ref<> target{};
-  /// The names of the event's fields; of its key and idempotency key, or empty.
-  std::span<const std::string_view> fields{};
-  std::string_view key{}, idempotency_key{};
+  bool is_public = false, lacks_caller_fields = false, ignore_unknown_fields = false,
+       presence = false;
 
+  ref<> target{};
+  kind is = kind::request;
+  std::vector<std::string_view> fields{};  ///< of its input
+  route_key key{};
+  std::string_view idempotency_key{};
   /// Makes the event from `input` and asks `target`. Throws `json_mistake` before it takes `call`.
-  /// Null for an event stream, and for a target that takes the `http::request` itself.
+  /// Null without a target, and for one that takes the `http::request` itself.
   void (*forward)(const route& self, cell& asker, const json_value& input,
                   route_call& call) = nullptr;
-  /// Of an event stream: an event's key and its JSON.
-  std::string (*key_text)(const void* event) = nullptr;
-  std::string (*json_text)(const void* event) = nullptr;
-  /// Of an event stream: the `key_text` that a parameter selects. Throws `json_mistake`.
-  std::string (*selected_key)(const json_value& parameter) = nullptr;
+  route_feed feed{};
+  std::shared_ptr<const index_route> queried{};  ///< of a route to an index; owns the `fields`
 
-  std::shared_ptr<const index_route> queried{};  ///< of a route to an index; owns `fields`
+  /// The types of the fields that `key.event` does not have.
+  std::vector<json_member> further_inputs{};
+  json_type_source output = nullptr;  ///< null: it is an `http::response`
 
-  bool has_body() const noexcept { return method != "GET" && method != "DELETE"; }
+  bool has_body() const noexcept {
+    return is == kind::socket || (method != "GET" && method != "DELETE");
+  }
 };
+
+/// How a router finds out who is calling.
+struct route_authentication {
+  using continuation = std::function<void(result<bound_fields>)>;
+  std::span<const std::string_view> fields{};
+  /// Null: all routes are public. It is done with the request when it calls the continuation.
+  std::function<void(cell& asker, const http::request&, std::int64_t ms, continuation)> check{};
+};
+
+template <class Caller>
+result<bound_fields> fields_of_caller(const result<Caller>& caller) {
+  if (!caller) return caller.error();
+  bound_fields all;
+  const auto add = [&all]<class F>(const F& x) {
+    static_assert(std::is_same_v<F, std::string> || std::is_integral_v<F> || std::is_enum_v<F>,
+                  "coppice: the fields of a caller must be strings, integers, enums or bools");
+    std::string& text = all.emplace_back(json_names<Caller>[all.size()], "").second;
+    if constexpr (std::is_same_v<F, std::string>) text = x;
+    else write_json(text, x);
+  };
+  with_fields(*caller, [&](const auto&... each) { (add(each), ...); });
+  return all;
+}
+
+/// A crash would end all of the router's sockets, and log a message that may hold the credentials.
+template <class Check>
+result<bound_fields> checked_caller(const Check& check, const http::request& asked) try {
+  return fields_of_caller(check(asked));
+} catch (const std::exception&) {
+  return error{errc::crashed, "the function given to `authenticate` has thrown an exception"};
+}
 
 template <class E, class Field>
 std::string_view name_of_member(Field E::*member) {
@@ -68,14 +154,51 @@ concept names_idempotency_key =
     requires { typename member<std::remove_cv_t<decltype(E::idempotency_key)>>::type; };
 
 template <class E>
+std::vector<std::string> key_parts_in(const route_key& self, const json_value& input) {
+  E event{};
+  auto name = self.names.begin();
+  const auto read = [&](auto& part) {
+    if (const auto given = input.member(*name++)) read_json(*given, part);
+  };
+  std::apply([&](auto... each) { (read(event.*each), ...); }, key_members<E>());
+  return detail::key_parts_of(event);
+}
+
+template <class E, class... Fs>
+json_type key_type_in(Fs E::*... each) {
+  return {json_type::kind::object,
+          {json_member{name_of_member(each), &json_type_of<Fs, false>}...}};
+}
+
+/// The event's other fields need no JSON form.
+template <class E>
+route_key route_key_of() {
+  if constexpr (!keyed_event<E>) return {};
+  else
+    return {std::apply([](auto... each) { return std::vector{name_of_member(each)...}; },
+                       key_members<E>()),
+            &key_parts_in<E>, [] {
+              return std::apply([](auto... each) { return key_type_in(each...); },
+                                key_members<E>());
+            }};
+}
+
+template <class E>
 void describe_event(route& into) {
-  into.fields = json_names<E>;
-  if constexpr (keyed_event<E>) into.key = name_of_member(E::key);
+  into.fields.assign(json_names<E>.begin(), json_names<E>.end());
+  if constexpr (has_compound_key<E>) into.key = route_key_of<E>();
+  else if constexpr (keyed_event<E>) into.key.names = {name_of_member(E::key)};
+  into.key.event = &json_type_of<E, true>;
+  if constexpr (!std::is_same_v<typename E::reply, http::response>)
+    into.output = &json_type_of<typename E::reply, false>;
   if constexpr (names_idempotency_key<E>) into.idempotency_key = name_of_member(E::idempotency_key);
 }
 
 /// Rejects a key or an idempotency key that the receiver would refuse, to name its field.
-void check_key_sizes(const route& of, const json_value& input);
+void check_key_sizes(const route_key& key, std::string_view idempotency_key,
+                     const json_value& input);
+/// The whole key, which `input` must have. Without fields it is that of a singleton.
+std::string key_in_input(const route_key& key, const json_value& input);
 
 /// All requests without an idempotency key would share the field's initial value, unless its
 /// initialiser generates a new one each time.
@@ -95,7 +218,7 @@ void ask_for_route(const route& self, cell& asker, E event, route_call& call) {
       .then([call = std::move(call)](result<typename E::reply> reply) mutable {
         if (!reply) return call.fail(reply.error());
         if constexpr (std::is_same_v<typename E::reply, http::response>) {
-          call.slot.answer(std::move(*reply));
+          call.respond(std::move(*reply));
         } else {
           std::string json;
           write_json(json, *reply);
@@ -108,23 +231,10 @@ template <class E>
 void forward_as_event(const route& self, cell& asker, const json_value& input, route_call& call) {
   E event{};
   with_fields(event, read_json_members{input, json_names<E>, !self.has_body(), self.idempotency_key,
-                                       self.key});
+                                       self.key.names});
   if constexpr (names_idempotency_key<E>) clear_missing_key(self, input, event);
-  check_key_sizes(self, input);
+  check_key_sizes(self.key, self.idempotency_key, input);
   ask_for_route(self, asker, std::move(event), call);
-}
-
-template <class E>
-std::string key_text_of(const void* event) {
-  if constexpr (keyed_event<E>) return key_of(*static_cast<const E*>(event));
-  else return {};
-}
-
-template <class E>
-std::string selected_key_of([[maybe_unused]] const json_value& parameter) {
-  E event{};
-  if constexpr (keyed_event<E>) read_json(parameter, event.*E::key);
-  return key_text_of<E>(&event);
 }
 
 template <class E>

@@ -78,6 +78,7 @@ class broker_actor final : public actor<E, poll_broker> {
 
   /// The field of a bare event that is the message's body.
   static auto& text_in(auto& event) {
+    static_assert(!has_compound_key<E>, "coppice: the key of a bare event must be one field");
     if constexpr (has_key_field) {
       auto& [first, second] = event;
       static_assert(std::is_same_v<decltype(first), decltype(second)>,

@@ -43,12 +43,18 @@ void deliver_encoded(persister& from, cell* to, const encoded_event& event);
 cell_ptr find_receiver(const actor_base& here, std::string_view id,
                        std::initializer_list<const event_type*> events);
 
+struct calendar_time {
+  std::string_view cron;
+  std::string_view zone = "UTC";
+};
+
 struct reminder_time {
   std::string_view name;
   std::int64_t due;  ///< in milliseconds since 1970
   std::int64_t period;
   bool is_periodic;
   bool is_relative = false;  ///< `due` is a delay from now
+  const calendar_time* calendar = nullptr;  ///< replaces `due` and `period`
 };
 
 /// The latest time that fits into a reminder's key, in the year 10889.
@@ -68,5 +74,7 @@ std::int64_t reminder_due_in(const actor_base& here, std::chrono::milliseconds d
 void set_reminder(persister& of, const reminder_time& when, const encoded_event& event);
 bool cancel_stored_reminder(persister& of, std::string_view name);
 bool has_stored_reminder(persister& of, std::string_view name);
+/// Those with this prefix that were set when the turn began.
+std::size_t count_stored_reminders(persister& of, std::string_view prefix);
 
 }  // namespace coppice::detail

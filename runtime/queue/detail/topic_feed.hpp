@@ -12,10 +12,6 @@
 
 namespace coppice::detail {
 
-/// Tells the other nodes whether this feed has listeners, or that it is ready for a drain.
-void announce_feed(cell& feed, bool has_listeners);
-void release_feed(cell& feed);
-
 /// Sends a topic's messages to the volatile subscriptions of its node, and tells the observers when
 /// some may be missing. The nodes know each other's feeds as they know the replicas of a group.
 class feed_fanout {

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/durable/calendar_private.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -24,7 +26,10 @@ inline std::uint32_t receiver_of_message(std::string_view body) {
 /// In milliseconds. 0: it is not a periodic reminder.
 inline std::int64_t period_of_message(std::string_view body) {
   stored_message message;
-  return read_value(body, message) ? message.period : 0;
+  if (!read_value(body, message)) return 0;
+  // A calendar's later intervals may be much shorter than this one.
+  constexpr std::int64_t hour = 3'600'000;
+  return calendar_suffix_in(message).empty() ? message.period : std::min(message.period, hour);
 }
 
 }  // namespace coppice::detail

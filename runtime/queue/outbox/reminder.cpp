@@ -2,7 +2,9 @@
 #include <coppice/runtime/queue/outbox/outgoing_private.hpp>
 
 #include <coppice/actors/detail/deferral_scope.hpp>
+#include <coppice/actors/failure_kind.hpp>
 #include <coppice/actors/time.hpp>
+#include <coppice/runtime/durable/calendar_private.hpp>
 #include <coppice/runtime/queue/admission_private.hpp>
 
 #include <algorithm>
@@ -25,7 +27,8 @@ result<void> check_reminder(const outbox_buffer& outbox, const reminder_time& wh
                                      std::to_string(when.name.size()));
   if (when.name.starts_with(collection_head_prefix))
     return refuse(errc::invalid, "a reminder's name must not begin with a zero byte and 'rows'");
-  if (when.is_periodic && (when.period < shortest_period || when.period > longest_period))
+  if (when.is_periodic && !when.calendar &&
+      (when.period < shortest_period || when.period > longest_period))
     return refuse(errc::invalid,
                   "a reminder's period must be from 10 ms to 10 years; this one is " +
                       std::to_string(when.period) + " ms");
@@ -44,6 +47,18 @@ result<void> check_reminder(const outbox_buffer& outbox, const reminder_time& wh
 bool is_unchanged(const reminder_time& when, std::int64_t due, std::int64_t now) {
   if (when.is_periodic || when.due == due) return true;
   return due <= now && (when.is_relative || when.due <= now + 1);  // times are rounded up
+}
+
+/// Returns when it is first due.
+result<std::int64_t> apply_calendar(stored_message& to, const calendar_time& when,
+                                    std::int64_t now) {
+  const auto schedule = cron_schedule::parse(when.cron, when.zone);
+  if (!schedule) return schedule.error();
+  if (schedule->next_after(now) == cron_schedule::never)
+    return invalid_request("all times of the cron expression are skipped in its time zone");
+  to.from += calendar_suffix(when.cron, when.zone);
+  to.period = longest_period;
+  return advance_reminder(to, now, now);
 }
 
 }  // namespace
@@ -66,6 +81,11 @@ void set_reminder(persister& of, const reminder_time& when, const encoded_event&
                          0,
                          when.period};
   std::int64_t due = when.due;
+  if (when.calendar) {
+    const auto first = apply_calendar(message, *when.calendar, of.wall_now());
+    if (!first) return of.refuse_turn(error_access::declined(first.error()));
+    due = *first;
+  }
   bool keeps_time = false;
   if (of.turn_trigger() == persister::trigger::start) {
     const auto earlier = outbox.due_of_same_reminder(message);
@@ -91,6 +111,10 @@ bool cancel_stored_reminder(persister& of, std::string_view name) {
 bool has_stored_reminder(persister& of, std::string_view name) {
   of.check_in_turn();
   return of.outbox().has_reminder(name);
+}
+
+std::size_t count_stored_reminders(persister& of, std::string_view prefix) {
+  return of.outbox().reminders_before_turn(prefix);
 }
 
 }  // namespace coppice::detail

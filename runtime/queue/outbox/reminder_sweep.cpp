@@ -54,8 +54,9 @@ std::vector<store::piece> reminder_sweep::take(const store::record& page, tick n
   for (const store::piece& row : page.rows) {
     outbox_row stored;
     if (!is_from_future(row) || !read_value(row.value, stored) || stored.messages.empty()) continue;
-    const std::int64_t period = period_of_message(stored.messages.front().body);
-    if (period > 0 && time_in_key(row.key, prefix_) > limit + 2 * period) ahead.push_back(row);
+    if (stored_message x; read_value(stored.messages.front().body, x) &&
+                          is_too_far_ahead(x, time_in_key(row.key, prefix_), limit))
+      ahead.push_back(row);
   }
   has_found_ = has_found_ || !ahead.empty();
   cursor_ = page.rows.back().key + '\0';

@@ -94,15 +94,4 @@ void add_subscription(children& to, topic_context& topic, const queue_spec& spec
       durable_registry::of(detail_ref::get(to.self())->home()).open_store());
 }
 
-void announce_feed(cell& feed, bool has_listeners) {
-  if (const cell_ptr registry = spawned(feed.home(), "coppice.groups"))
-    registry->send(new event_node<group_opened>(
-        {detail_ref::make<group_ref>(&feed), has_listeners ? 1u : 0u}));
-}
-
-void release_feed(cell& feed) {
-  if (const cell_ptr registry = spawned(feed.home(), "coppice.groups"))
-    registry->send(new event_node<group_emptied>({detail_ref::make<group_ref>(&feed)}));
-}
-
 }  // namespace coppice::detail

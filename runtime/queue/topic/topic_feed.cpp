@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/deferral_scope.hpp>
+#include <coppice/supervision/groups/node_feed_private.hpp>
 
 namespace coppice::detail {
 

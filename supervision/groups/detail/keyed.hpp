@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/supervision/groups/detail/event_key.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 
@@ -25,18 +26,6 @@
 /// The group supervises its actors and routes events to them. An actor is created on the first
 /// event for its key, and passivated after it has been idle for a while.
 namespace coppice::detail {
-
-template <keyed_event E>
-using type_of_key = typename member<std::remove_cv_t<decltype(E::key)>>::type;
-
-template <keyed_event E>
-std::string key_of(const E& event) {
-  static_assert(std::is_same_v<type_of_key<E>, std::string> ||
-                    (std::integral<type_of_key<E>> && !std::is_same_v<type_of_key<E>, bool>),
-                "coppice: the key of an event must be a std::string or an integer");
-  if constexpr (std::is_same_v<type_of_key<E>, std::string>) return event.*E::key;
-  else return std::to_string(event.*E::key);
-}
 
 class keyed_group;
 

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/http/stream.hpp>
+
+#include <atomic>
+#include <chrono>
+
+namespace coppice::detail {
+
+/// What a router and a connection share besides the stream, which owns it. A WebSocket is a
+/// response with status 101 and a stream of JSON lines, each of which becomes a text frame.
+struct client_link {
+  /// Null for a stream that no router tracks.
+  static std::shared_ptr<client_link>& of(http::stream& x) noexcept { return x.link_; }
+  /// Leaves most of the stream's capacity to replies.
+  static bool has_room(const http::stream& x) {
+    const std::lock_guard lock{x.guard_};
+    return x.waiting_.size() + x.in_flight_ < x.capacity_ / 4;
+  }
+  /// Unlike `stream::push`, it drops nothing. The caller bounds what waits.
+  static void push(http::stream& x, std::string_view record) {
+    const std::lock_guard lock{x.guard_};
+    if (x.ended_ || x.detached_) return;
+    x.append(record);
+    if (x.wake_ && x.in_flight_ == 0) x.wake_();
+  }
+  /// What waits. The previous call's lines have been written.
+  static std::string take(http::stream& x) {
+    x.written();
+    return x.take();
+  }
+  static bool is_at_end(const http::stream& x) { return x.at_end(); }
+  /// Whether this line is the reply to a frame, or its error.
+  static bool is_answer(std::string_view line) noexcept {
+    return line.starts_with(R"({"reply":)") || line.starts_with(R"({"error":)");
+  }
+
+  ~client_link() { on_closed(); }
+
+  std::function<void()> on_closed;
+  /// The next frame is read when this one's answer has been written.
+  std::function<void(std::string)> on_frame;
+  std::size_t frame_bytes;
+  std::chrono::milliseconds ping_interval;
+  std::atomic<std::uint16_t> close_code{1001};  ///< for the end of the stream
+};
+
+}  // namespace coppice::detail

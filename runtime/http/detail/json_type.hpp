@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/http/detail/json.hpp>
+
+#include <limits>
+#include <vector>
+
+/// The JSON form of a type as data, for `routes::describe`.
+namespace coppice::detail {
+
+struct json_type;
+/// A function, because a type may contain itself.
+using json_type_source = json_type (*)();
+
+struct json_member {
+  std::string_view name;  ///< empty unless it is a field
+  json_type_source type;
+  bool is_required = true;
+};
+
+struct json_type {
+  enum class kind : std::uint8_t {
+    boolean,
+    integer,
+    real,
+    text,
+    time,
+    optional,
+    object,
+    map,
+    tuple,
+    list
+  };
+  json_type(kind what, std::initializer_list<json_member> of = {}, std::string_view cpp_name = {});
+  /// An integer's range.
+  json_type(std::int64_t lowest, std::uint64_t highest);
+
+  kind is;
+  std::vector<json_member> parts;
+  std::string_view name;  ///< of a struct
+  std::int64_t min = 0;
+  std::uint64_t max = 0;  ///< also the size of a `std::array`
+};
+
+/// A request may omit fields that a reply always has.
+template <class T, bool IsInput>
+json_type json_type_of();
+
+template <class T, bool IsInput, class... Fs, std::size_t... I>
+json_type json_object_of(types<Fs...>, std::index_sequence<I...>) {
+  json_type made{json_type::kind::object,
+                 {json_member{json_names<T>[I], &json_type_of<std::remove_cv_t<Fs>, IsInput>}...},
+                 pretty_name<T>()};
+  if constexpr (IsInput) {
+    [[maybe_unused]] T initial{};
+    ((made.parts[I].is_required = !detail::has_json_default(field_at<I>(initial))), ...);
+  }
+  return made;
+}
+
+template <class T, bool IsInput, std::size_t... I>
+json_type json_tuple_of(std::index_sequence<I...>) {
+  return {json_type::kind::tuple,
+          {json_member{
+              {}, &json_type_of<std::remove_cvref_t<std::tuple_element_t<I, T>>, IsInput>}...}};
+}
+
+template <class T, bool IsInput>
+json_type json_type_of() {
+  using enum wire_kind;
+  using as = json_type::kind;
+  constexpr wire_kind kind = json_kind<T>();
+  if constexpr (kind == boolean) return {as::boolean};
+  else if constexpr (kind == integer)
+    return {std::numeric_limits<T>::min(), std::numeric_limits<T>::max()};
+  else if constexpr (kind == enumeration) return json_type_of<std::underlying_type_t<T>, false>();
+  else if constexpr (kind == duration) return json_type_of<typename T::rep, false>();
+  else if constexpr (kind == real) return {as::real};
+  else if constexpr (kind == text) return {as::text};
+  else if constexpr (kind == time) return {as::time};
+  else if constexpr (kind == aggregate)
+    return json_object_of<T, IsInput>(field_types<T>{}, std::make_index_sequence<field_count<T>>{});
+  else if constexpr (kind == tuple)
+    return json_tuple_of<T, IsInput>(std::make_index_sequence<std::tuple_size_v<T>>{});
+  else if constexpr (map_of_texts<T>)
+    return {as::map, {json_member{{}, &json_type_of<typename T::mapped_type, IsInput>}}};
+  else {
+    json_type made{kind == optional ? as::optional : as::list,
+                   {json_member{{}, &json_type_of<typename T::value_type, IsInput>}}};
+    if constexpr (kind == array) made.max = std::tuple_size_v<T>;
+    return made;
+  }
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/queue/reminder.hpp>
+
+/// Tells a durable actor about the sockets of its key. It lists both events, and the route says
+/// `{.presence = true}`. See docs/concepts/sockets.md.
+///
+///     done on(const http::connected&) { return change().online = true, done{}; }
+///     done on(const http::disconnected& d) { return change().online = d.open > 0, done{}; }
+namespace coppice::http {
+
+/// Comes before the socket's first frame. An error refuses the socket.
+struct connected {
+  static constexpr std::string_view name = "coppice_http.connected";
+  std::string id;  ///< the actor's key
+  std::string socket;  ///< unique
+  std::uint32_t open = 0;  ///< the key's sockets, with this one
+  std::chrono::milliseconds timeout{60'000};  ///< the routes' `presence_timeout`
+  static constexpr auto key = &connected::id;
+  using reply = done;
+};
+
+/// Follows each accepted `connected` once, also if the socket's node was killed.
+struct disconnected {
+  static constexpr std::string_view name = "coppice_http.disconnected";
+  std::string id, socket;
+  std::uint32_t open = 0;  ///< the key's other sockets
+  static constexpr auto key = &disconnected::id;
+  using reply = done;
+};
+
+}  // namespace coppice::http
+
+namespace coppice::detail {
+
+/// Each socket is a reminder for its `disconnected`, which the router postpones by repeating
+/// `connected`.
+struct presence_lease {
+  template <class T, class E>
+  task<result<done>> run(T& object, E event) const {
+    constexpr bool is_opening = std::same_as<E, http::connected>;
+    constexpr const char* prefix = "coppice.socket.";
+    const std::string name = prefix + event.socket;
+    result<done> outcome = done{};
+    if (coppice::has_reminder(object, name) != is_opening) {
+      const std::size_t before =
+          count_stored_reminders(durable_turns::persister_of(object), prefix);
+      event.open = static_cast<std::uint32_t>(is_opening ? before + 1 : before - 1);
+      if constexpr (is_task<decltype(object.on(event))>) {
+        auto own = object.on(event);
+        auto returned = co_await own;
+        outcome = std::move(returned);
+      } else {
+        outcome = object.on(event);
+      }
+    }
+    if (!outcome) co_return outcome;
+    if constexpr (is_opening)
+      coppice::remind_after(object, name, event.timeout,
+                            http::disconnected{event.id, event.socket});
+    else coppice::cancel_reminder(object, name);
+    co_return outcome;
+  }
+};
+
+template <>
+struct handler_wrapper<http::connected> {
+  static constexpr presence_lease one{};
+};
+template <>
+struct handler_wrapper<http::disconnected> : handler_wrapper<http::connected> {};
+
+}  // namespace coppice::detail

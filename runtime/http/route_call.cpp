@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/http/route_call_private.hpp>
+
+#include <coppice/runtime/http/json_document_private.hpp>
+
+#include <boost/beast/http/status.hpp>
+
+#include <algorithm>
+
+namespace coppice::http {
+
+namespace {
+
+constexpr std::size_t max_key_bytes = 256;
+
+/// A bare value, or a quoted string as in RFC 8941, 3.3.3.
+std::string unquoted_key(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
+  text = text.substr(0, text.find_last_not_of(" \t") + 1);
+  if (text.size() < 2 || text.front() != '"' || text.back() != '"') return std::string{text};
+  std::string key;
+  for (text = text.substr(1, text.size() - 2); !text.empty(); text.remove_prefix(1)) {
+    if (text.starts_with(R"(\")") || text.starts_with(R"(\\)")) text.remove_prefix(1);
+    key += text.front();
+  }
+  return key;
+}
+
+/// A header that is repeated arrives as a list, and counts once if all its values are equal.
+std::string key_in_header(std::string_view value) {
+  std::string first = unquoted_key(value.substr(0, value.find(',')));
+  for (std::size_t at = value.find(','); at != std::string_view::npos;) {
+    const std::string_view rest = value.substr(at + 1);
+    if (!rest.starts_with(' ') || unquoted_key(rest.substr(0, rest.find(','))) != first)
+      return unquoted_key(value);
+    at = value.find(',', at + 1);
+  }
+  return first;
+}
+
+/// Adds the values that take precedence over the body, the strongest last.
+void add_query_and_headers(const detail::route& route, const request& asked,
+                           boost::json::object& fields) {
+  for (const auto& [name, value] : asked.query)
+    if (std::ranges::count(route.fields, name) > 0) fields[name] = value;
+  const auto header = asked.headers.find("idempotency-key");
+  // Clients add the header to any request, so it must not replace the key of the actor.
+  if (header == asked.headers.end() || route.idempotency_key.empty() ||
+      (std::ranges::count(route.key.names, route.idempotency_key) > 0 &&
+       fields.contains(route.idempotency_key)))
+    return;
+  const std::string key = key_in_header(header->second);
+  // An unset variable in a client must not turn deduplication off.
+  if (key.empty() || key.size() > max_key_bytes)
+    throw detail::json_mistake{
+        std::string{route.idempotency_key},
+        "comes from the header Idempotency-Key, which must have 1 to 256 bytes"};
+  fields[route.idempotency_key] = key;
+}
+
+}  // namespace
+
+response problem(const error_status& what, std::string_view field) {
+  const auto title =
+      boost::beast::http::obsolete_reason(boost::beast::http::int_to_status(what.status));
+  std::string body = R"({"title":)";
+  detail::append_json_text(body, {title.data(), title.size()});
+  body += R"(,"status":)" + std::to_string(what.status) + R"(,"detail":)";
+  detail::append_json_text(body, what.message + (what.hint.empty() ? "" : "; ") + what.hint);
+  if (!field.empty()) detail::append_json_text(body += R"(,"field":)", field);
+  return what.complete(
+      {.status = what.status, .content_type = "application/problem+json", .body = body + "}\n"});
+}
+
+response wrong_field(const detail::json_mistake& wrong) {
+  return problem({400, "field '" + wrong.field + "' " + wrong.what}, wrong.field);
+}
+
+void forward_input(const detail::route& to, detail::cell& asker, const route_input& from,
+                   detail::route_call& call) {
+  detail::json_document input;
+  input.ignores_unknown_fields = to.ignore_unknown_fields;
+  const result<void> parsed = input.parse(from.body, from.max_depth);
+  if (!parsed || !input.tree().is_object()) {
+    const bool is_too_deep = !parsed && parsed.error().code() == errc::limit;
+    return call.respond(problem(
+        {400,
+         is_too_deep
+             ? "the body has more than " + std::to_string(from.max_depth) + " levels of nesting"
+             : "the body must be a JSON object",
+         parsed ? "it does not begin with '{'" : parsed.error().why()->what}));
+  }
+  try {
+    boost::json::object& fields = input.tree().get_object();
+    if (from.asked) add_query_and_headers(to, *from.asked, fields);
+    for (const auto& [name, value] : from.bound)
+      if (std::ranges::count(to.fields, name) > 0) fields[name] = value;
+    to.forward(to, asker, input.root(), call);
+  } catch (const detail::json_mistake& wrong) {
+    call.respond(wrong_field(wrong));
+  }
+}
+
+std::vector<std::string> bound_key_parts(const detail::route_key& key,
+                                         const detail::bound_fields& bound) {
+  if (key.names.empty()) return {};
+  detail::json_document input;
+  for (const auto& [name, value] : bound) input.tree().get_object()[name] = value;
+  const detail::json_value fields = input.root();
+  detail::check_key_sizes(key, {}, fields);
+  std::vector<std::string> all = key.parts_in(key, fields), selected;
+  for (std::size_t i = 0; i < all.size(); ++i)
+    if (fields.member(key.names[i])) selected.push_back(std::move(all[i]));
+  return selected;
+}
+
+}  // namespace coppice::http
+
+namespace coppice::detail {
+
+void route_call::respond(http::response with) {
+  if (!slot) return to_socket(with);
+  if (is_event_source && with.status >= 503) with = http::reconnect_later({});
+  http::allow_origin(with, origin);
+  slot->answer(std::move(with));
+}
+
+void route_call::succeed(std::string json) {
+  json += '\n';
+  respond({.status = status, .body = std::move(json)});
+}
+
+std::chrono::milliseconds route_call::timeout(std::chrono::milliseconds of_route, tick now) {
+  const request* const caller = slot ? detail_slot::peek(*slot) : nullptr;
+  if (!caller) return of_route;
+  return std::chrono::milliseconds{std::clamp<tick>(caller->until - now, 1, of_route.count())};
+}
+
+void route_call::fail(const error& why) { respond(http::problem(http::status_for(*router, why))); }
+
+void check_key_sizes(const route_key& key, std::string_view idempotency_key,
+                     const json_value& input) {
+  const auto check = [&input](std::string_view name, std::size_t fewest) {
+    const std::optional<json_value> given = input.member(name);
+    if (given && given->is_text() &&
+        (given->text().size() > http::max_key_bytes || given->text().size() < fewest))
+      given->reject("must have 1 to 256 bytes");
+  };
+  for (const std::string_view name : key.names) check(name, 1);
+  if (!idempotency_key.empty()) check(idempotency_key, 0);
+  if (key.names.size() > 1 && joined_key(key.parts_in(key, input)).size() > http::max_key_bytes)
+    input.reject_member(key.names.back(), "is too long; the whole key may have 256 bytes");
+}
+
+std::string key_in_input(const route_key& key, const json_value& input) {
+  for (const std::string_view name : key.names)
+    if (!input.member(name)) input.reject_member(name, "is missing");
+  check_key_sizes(key, {}, input);
+  return key.names.empty() ? "0" : joined_key(key.parts_in(key, input));
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/http/route_rules_private.hpp>
+
+#include <coppice/runtime/http/presence.hpp>
+#include <coppice/runtime/http/route_call_private.hpp>
+#include <coppice/runtime/http/text_private.hpp>
+
+#include <algorithm>
+
+namespace coppice::http {
+
+namespace {
+
+bool has_name(const auto& names, std::string_view name) {
+  return std::ranges::count(names, name) > 0;
+}
+
+bool is_between(std::chrono::milliseconds x, std::int64_t shortest_ms) {
+  return x.count() >= shortest_ms && x <= std::chrono::hours{24};
+}
+
+std::string why_unprotected(const detail::route& route, const route_binding& bound) {
+  using kind = detail::route::kind;
+  if (route.lacks_caller_fields || route.is == kind::description) return {};
+  for (const std::string_view name : bound.of_caller) {
+    const bool is_in_feed = !route.feed.type || has_name(route.feed.key.names, name);
+    if (is_in_feed && (route.is == kind::events || has_name(route.fields, name))) continue;
+    return (is_in_feed ? "its target" : "the key of its topic or journal") +
+           (" lacks the caller's field '" + std::string{name}) +
+           "'; add it, or set the option `lacks_caller_fields` or `is_public`";
+  }
+  return {};
+}
+
+std::string why_unbound(const detail::route_key& key, const route_binding& bound) {
+  for (const std::string_view name : key.names)
+    if (!bound.has(name))
+      return "the key's field '" + std::string{name} + "' must come from the pattern or the caller";
+  return {};
+}
+
+std::string why_no_presence(const detail::route& route, const route_binding& bound) {
+  const detail::cell* const to = detail_ref::get(route.target);
+  if (route.is == detail::route::kind::socket && to && to->type().durable &&
+      to->accepts(detail::event_type_of<connected>) &&
+      to->accepts(detail::event_type_of<disconnected>))
+    return why_unbound(route.key, bound);
+  return "`presence` needs a socket to a durable actor that lists `http::connected` and "
+         "`http::disconnected`";
+}
+
+}  // namespace
+
+bool route_binding::has(std::string_view name) const {
+  return has_name(parameters, name) || has_name(of_caller, name);
+}
+
+std::string why_invalid(const routes_options& options, const std::vector<std::string>& origins) {
+  if (options.depth < 1 || options.depth > 100) return "depth must be from 1 to 100";
+  if (!is_between(options.ping_interval, 100)) return "ping_interval must be from 100 ms to 24 h";
+  if (!is_between(options.presence_timeout, 1'000))
+    return "presence_timeout must be from 1 s to 24 h";
+  if (options.max_lifetime.count() < 0) return "max_lifetime must not be negative";
+  for (const std::string& origin : origins)
+    if (const std::size_t at = origin.find("://");
+        at == std::string::npos || origin.find_first_of("/*", at + 3) != std::string::npos ||
+        origin != small_letters(origin))
+      return "origin '" + origin +
+             "' must be written like https://app.example.com, in small letters and without a path";
+  return {};
+}
+
+std::string why_invalid(const detail::route& route, const route_binding& bound) {
+  using kind = detail::route::kind;
+  if (route.status < 200 || route.status > 299) return "its status must be from 200 to 299";
+  if (!is_between(route.deadline, 1) && (route.is != kind::events || route.feed.read))
+    return "its deadline must be from 1 ms to 24 h";
+  if (route.is == kind::socket && !route.output)
+    return "the reply to a frame cannot be an `http::response`";
+  for (const std::string& name : bound.parameters) {
+    const bool selects = has_name(route.feed.key.names, name);
+    // A misspelt parameter would give each client the messages of all keys.
+    if (!selects && (route.is == kind::events || !why_unbound(route.feed.key, bound).empty()))
+      return "the only parameter of an event stream can be the event's `key`, or its fields";
+    if (!selects && route.forward && !has_name(route.fields, name))
+      return "its event has no field '" + name + "'";
+  }
+  std::string why = why_unprotected(route, bound);
+  if (why.empty() && route.feed.read) why = why_unbound(route.feed.key, bound);
+  if (why.empty() && route.presence) why = why_no_presence(route, bound);
+  return why;
+}
+
+/// The scheme is not compared, because a proxy in front may have ended TLS.
+bool is_cross_origin(const request& asked) {
+  const std::string_view origin = header_in(asked, "origin");
+  return !origin.empty() &&
+         !small_letters(origin).ends_with("://" + small_letters(header_in(asked, "host")));
+}
+
+response preflight_response(const request& asked, const std::string& methods) {
+  return {.status = 204,
+          .headers = {{"Access-Control-Allow-Methods", methods},
+                      {"Access-Control-Allow-Headers",
+                       std::string{header_in(asked, "access-control-request-headers")}},
+                      {"Access-Control-Max-Age", "600"}}};
+}
+
+std::optional<response> handshake_refusal(const request& asked) {
+  const auto mentions = [&asked](const char* header, const char* word) {
+    return small_letters(header_in(asked, header)).find(word) != std::string::npos;
+  };
+  if (!mentions("upgrade", "websocket") || !mentions("connection", "upgrade") ||
+      header_in(asked, "sec-websocket-version") != "13") {
+    response refused = problem({426, "this route is a WebSocket", "connect with version 13"});
+    refused.headers = {{"Upgrade", "websocket"}, {"Sec-WebSocket-Version", "13"}};
+    return refused;
+  }
+  if (const std::string_view key = header_in(asked, "sec-websocket-key");
+      key.size() != 24 || !key.ends_with("=="))
+    return problem({400, "Sec-WebSocket-Key must be 16 bytes in base64"});
+  return std::nullopt;
+}
+
+}  // namespace coppice::http

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/http/routes.hpp>
+
+#include <optional>
+
+/// Which routes a router accepts, and which requests for them. Pure.
+namespace coppice::http {
+
+/// The fields of a route that its client's input cannot set.
+struct route_binding {
+  std::vector<std::string> parameters;  ///< of its pattern
+  std::span<const std::string_view> of_caller;
+  bool is_authenticated;
+  bool has(std::string_view name) const;
+};
+
+// These return why it cannot work, or empty text.
+std::string why_invalid(const routes_options& options, const std::vector<std::string>& origins);
+std::string why_invalid(const detail::route& route, const route_binding& bound);
+
+/// Whether a page of another origin than the service's own has sent it.
+bool is_cross_origin(const request& asked);
+/// The answer to a browser that asks whether it may send a request.
+response preflight_response(const request& asked, const std::string& methods);
+/// RFC 6455, 4.2.1. Nothing: it is a valid handshake.
+std::optional<response> handshake_refusal(const request& asked);
+
+}  // namespace coppice::http

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/http/websocket_private.hpp>
+
+#include <coppice/runtime/http/client_link_private.hpp>
+
+#include <boost/beast/core/flat_buffer.hpp>
+#include <boost/beast/websocket/stream.hpp>
+
+namespace coppice::http {
+
+class beast_session final : public websocket_session,
+                            public std::enable_shared_from_this<beast_session> {
+ public:
+  using clock = std::chrono::steady_clock;
+  using failure = boost::system::error_code;
+
+  beast_session(std::shared_ptr<channel> over, std::shared_ptr<stream> lines, const limits& bounds,
+                std::function<void()> on_end)
+      : channel_(std::move(over)),
+        lines_(std::move(lines)),
+        write_timeout_(bounds.write_deadline),
+        on_end_(std::move(on_end)) {
+    socket_.auto_fragment(false);
+    socket_.read_message_max(
+        std::max<std::size_t>(std::min(bounds.body_bytes, link_.frame_bytes), 1));
+    socket_.control_callback([this](auto, auto) { note_heard(); });
+    socket_.set_option(boost::beast::websocket::stream_base::decorator{
+        [](boost::beast::websocket::response_type& r) { r.set("Server", "coppice"); }});
+  }
+
+  void start(const boost::beast::http::request_header<>& upgrade) {
+    writing_since_ = clock::now();
+    socket_.async_accept(
+        boost::beast::websocket::request_type{upgrade},
+        [me = shared_from_this()](failure failed) { me->on_written(failed, true); });
+  }
+
+  void flush() override {
+    if (writing_since_) return;
+    if (unwritten_.empty()) {
+      detail::client_link::take(*lines_).swap(batch_);  // an assignment would keep its memory
+      unwritten_ = batch_;
+    }
+    if ((is_leaving_ && !is_awaiting_answer_) ||
+        (unwritten_.empty() && detail::client_link::is_at_end(*lines_)))
+      return close();
+    if (unwritten_.empty()) return;
+    const std::string_view line = unwritten_.substr(0, unwritten_.find('\n'));
+    unwritten_.remove_prefix(line.size() + 1);
+    writing_since_ = clock::now();
+    socket_.async_write(boost::asio::buffer(line),
+                        [me = shared_from_this(), is_answer = detail::client_link::is_answer(line)](
+                            failure failed, std::size_t) { me->on_written(failed, is_answer); });
+  }
+
+  void leave() override {
+    is_leaving_ = true;
+    flush();
+  }
+
+  void on_tick(clock::time_point now) override {
+    // A client that does not read must not delay a shutdown.
+    const auto patience = is_leaving_ ? std::chrono::milliseconds{1'000} : write_timeout_;
+    if (writing_since_ && now - *writing_since_ > patience) return on_end_();
+    // Nothing is read while the actor works, so silence then says nothing about the client.
+    if (!is_reading_ || is_leaving_ || now - quiet_since_ < link_.ping_interval) return;
+    if (std::exchange(is_awaiting_pong_, true)) return on_end_();
+    quiet_since_ = now;
+    if (!std::exchange(is_pinging_, true))
+      socket_.async_ping({}, [me = shared_from_this()](failure) { me->is_pinging_ = false; });
+  }
+
+ private:
+  void note_heard() {
+    quiet_since_ = clock::now();
+    is_awaiting_pong_ = false;
+  }
+
+  void on_written(failure failed, bool may_read) {
+    // A pending read may be completing the client's closing handshake.
+    if (failed) return is_reading_ ? leave() : on_end_();
+    writing_since_.reset();
+    if (may_read) is_awaiting_answer_ = false;
+    if (may_read && !is_leaving_) read();
+    flush();
+  }
+
+  void read() {
+    is_reading_ = true;
+    note_heard();
+    socket_.async_read(
+        frame_, [me = shared_from_this()](failure failed, std::size_t) { me->on_read(failed); });
+  }
+
+  void on_read(failure failed) {
+    is_reading_ = false;
+    if (failed) return on_end_();
+    if (is_leaving_) return;
+    if (socket_.got_binary()) {
+      link_.close_code = boost::beast::websocket::close_code::unknown_data;
+      return leave();
+    }
+    is_awaiting_answer_ = true;
+    link_.on_frame({static_cast<const char*>(frame_.data().data()), frame_.size()});
+    frame_.clear();
+    if (constexpr std::size_t kept_bytes = 4'096; frame_.capacity() > kept_bytes)
+      frame_.shrink_to_fit();
+  }
+
+  void close() {
+    is_leaving_ = true;
+    writing_since_ = clock::now();
+    socket_.async_close({link_.close_code.load()},
+                        [me = shared_from_this()](failure) { me->on_end_(); });
+  }
+
+  const std::shared_ptr<channel> channel_;
+  const std::shared_ptr<stream> lines_;
+  detail::client_link& link_ = *detail::client_link::of(*lines_);
+  const std::chrono::milliseconds write_timeout_;
+  const std::function<void()> on_end_;
+  boost::beast::websocket::stream<boost::asio::ip::tcp::socket&, false> socket_{channel_->socket()};
+  boost::beast::flat_buffer frame_;
+  std::string batch_;
+  std::string_view unwritten_;  ///< of the batch
+  std::optional<clock::time_point> writing_since_;
+  clock::time_point quiet_since_{};
+  bool is_reading_ = false, is_awaiting_answer_ = false, is_leaving_ = false;
+  bool is_pinging_ = false, is_awaiting_pong_ = false;
+};
+
+std::shared_ptr<websocket_session> websocket_session::accept(
+    std::shared_ptr<channel> over, const boost::beast::http::request_header<>& upgrade,
+    std::shared_ptr<stream> lines, const limits& bounds, std::function<void()> on_end) {
+  auto made =
+      std::make_shared<beast_session>(std::move(over), std::move(lines), bounds, std::move(on_end));
+  made->start(upgrade);
+  return made;
+}
+
+}  // namespace coppice::http

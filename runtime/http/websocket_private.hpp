@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/http/channel_private.hpp>
+#include <coppice/runtime/http/http.hpp>
+
+#include <boost/beast/http/message.hpp>
+
+namespace coppice::http {
+
+/// A connection after its upgrade (RFC 6455). All members run on the server's I/O thread.
+class websocket_session {
+ public:
+  /// Completes the handshake. `on_end` must close the channel; it may be called several times.
+  static std::shared_ptr<websocket_session> accept(
+      std::shared_ptr<channel> over, const boost::beast::http::request_header<>& upgrade,
+      std::shared_ptr<stream> lines, const limits& bounds, std::function<void()> on_end);
+  virtual ~websocket_session() = default;
+
+  /// The stream has lines, or has ended.
+  virtual void flush() = 0;
+  /// Closes once the frame in flight is answered.
+  virtual void leave() = 0;
+  virtual void on_tick(std::chrono::steady_clock::time_point now) = 0;
+};
+
+}  // namespace coppice::http

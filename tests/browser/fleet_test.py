@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Uses examples/fleet from a page of another origin in Chromium. Usage: fleet_test.py BUILD_DIRECTORY"""
+import sys
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "examples"))
+
+from cluster import eventually, require, run_scenarios
+from launched import Launched
+from webdriver import Browser, is_installed
+
+CLIENT = """
+  const base = `127.0.0.1:${arguments[0]}/lockers/7`;
+  window.seen = {socket: [], stream: []};
+  window.command = text => fetch(`http://${base}/commands`, {
+    method: 'POST', headers: {Authorization: 'Bearer a', 'Idempotency-Key': text}, body: JSON.stringify({text}),
+  }).then(response => response.status, () => 0);
+  new EventSource(`http://${base}/commands?token=a&after=0`).onmessage = e => seen.stream.push(JSON.parse(e.data));
+  const socket = new WebSocket(`ws://${base}/socket?token=a&after=0`);
+  socket.onclose = e => seen.socket.push(e.code);
+  socket.onmessage = e => {
+    const {event, reply} = JSON.parse(e.data);
+    if (event || reply) seen.socket.push(event ?? reply);
+    if (event) socket.send('{"region":"north","firmware":"1","battery":80}');
+  };
+"""
+
+
+def use_fleet() -> None:
+    cluster = Launched(Path(sys.argv[1]).resolve(), "examples/fleet/fleet", (2, 2), listen_flag="--listen",
+                       arguments=["--origin", "ORIGIN"])
+    origin, file = f"http://127.0.0.1:{cluster.door + 1}", cluster.folder / "cluster.toml"
+    file.write_text(file.read_text().replace("ORIGIN", origin))
+    with cluster, Browser(cluster.folder) as page:
+        def expect(script: str, value: object) -> None:
+            eventually(lambda: require((got := page.run(f"return {script}")) == value, f"{script} is {got}"))
+
+        eventually(lambda: [cluster.get("/rollouts/r?token=a", node) for node in (0, 1)])
+        page.open(f"{origin}/openapi.json")
+        page.run(CLIENT, cluster.door)
+        expect("command('one')", 202)
+        expect("seen", {"socket": ["one", {}], "stream": ["one"]})
+        cluster.coppice("restart", "node-0", "--watch", "0")
+        expect("command('two')", 202)
+        expect("seen", {"socket": ["one", {}, 1001], "stream": ["one", "two"]})
+
+        page.open(f"http://127.0.0.1:{cluster.door}/openapi.json")  # an origin that is not listed
+        page.run(CLIENT, cluster.door + 1)
+        expect("command('three')", 0)
+        expect("seen", {"socket": [1006], "stream": []})
+
+
+if not is_installed():
+    print("skipped: chromium and chromedriver are not on the PATH; run ./dev check browser")
+    sys.exit(77)
+sys.exit(run_scenarios({"fleet": use_fleet}, None))

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// The rules of RFC 6455, and flow control, on a real connection.
+#include <coppice/actors/outside.hpp>
+#include <coppice/runtime/base/unique_fd_private.hpp>
+#include <coppice/runtime/http/listener.hpp>
+#include <coppice/runtime/http/routes.hpp>
+#include <coppice/supervision/supervised_tree.hpp>
+
+#include <doctest/doctest.h>
+
+#include <netinet/in.h>
+#include <sys/socket.h>
+
+#include <atomic>
+#include <thread>
+
+using namespace coppice;
+using namespace std::chrono_literals;
+
+struct echo {
+  std::string t;
+  using reply = std::string;
+};
+class echoer : public actor<echo> {
+ public:
+  explicit echoer(std::atomic<bool>* is_held) : is_held_(*is_held) {}
+  task<std::string> on(const echo& e) {
+    for (is_held_ = e.t == "hold"; is_held_;) {
+      auto waiting = pause(1ms);
+      co_await waiting;
+    }
+    co_return e.t;
+  }
+
+ private:
+  std::atomic<bool>& is_held_;
+};
+
+struct peer {
+  explicit peer(std::chrono::milliseconds ping_interval = 1min, const std::string& version = "13") {
+    ref<http::get_listener_state> listener;
+    tree.emplace(home, "echo", [&](children& top) {
+      http::routes api{{.body_bytes = 120, .ping_interval = ping_interval}};
+      api.socket<echo>("/", top.add<echoer>("echo", &is_held));
+      listener = top.add<http::listener>("listener", http::listener_options{"127.0.0.1:0"},
+                                         top.add<http::router>("api", api));
+    });
+    tree->wait_until_up(30s).value();
+    const std::string at =
+        outside{home}.ask(listener, http::get_listener_state{}, 30s).value().address;
+    const auto port = static_cast<std::uint16_t>(std::stoi(at.substr(at.find(':') + 1)));
+    const sockaddr_in to{AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
+    const timeval patience{30, 0};
+    ::setsockopt(socket.get(), SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+    REQUIRE(::connect(socket.get(), reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0);
+    write(
+        "GET / HTTP/1.1\r\nHost: x\r\nConnection: keep-alive, Upgrade\r\nUpgrade: WebSocket\r\n"
+        "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: " +
+        version + "\r\n\r\n");
+    for (int i = 0; i < 1'000 && !head.ends_with("\r\n\r\n"); ++i) head += read(1);
+  }
+  ~peer() { is_held = false; }
+  bool write(const std::string& bytes) const {
+    return ::send(socket.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT) ==
+           std::ssize(bytes);
+  }
+  std::string read(std::size_t size) const {
+    std::string bytes(size, '\0');
+    const auto got = size == 0 ? 0 : ::recv(socket.get(), bytes.data(), size, MSG_WAITALL);
+    REQUIRE((got >= 0 || errno != EAGAIN));
+    return got == std::ssize(bytes) ? bytes : "";
+  }
+  /// The opcode and the payload, or a close frame's code. Empty at the end of the connection.
+  std::string next() const {
+    const std::string start = read(2);
+    if (start.empty()) return "";
+    const std::string payload = read(static_cast<unsigned char>(start[1]));
+    if (start[0] != '\x88') return std::to_string(start[0] & 15) + ' ' + payload;
+    return std::to_string(payload.at(0) * 256 + static_cast<unsigned char>(payload.at(1)));
+  }
+  /// With a mask of zeros.
+  static std::string frame(char first, const std::string& payload) {
+    return std::string{first, static_cast<char>(0x80 | payload.size()), 0, 0, 0, 0} + payload;
+  }
+  void hold() const {
+    write(frame('\x81', R"({"t":"hold"})"));
+    for (int i = 0; i < 30'000 && !is_held; ++i) std::this_thread::sleep_for(1ms);
+  }
+
+  std::atomic<bool> is_held{false};
+  coppice::system home;
+  std::optional<supervised_tree> tree;
+  unique_fd socket{::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
+  std::string head;
+};
+
+TEST_CASE_FIXTURE(peer,
+                  "fragments are joined, pings are answered between them, and a close is echoed") {
+  CHECK(head.find("s3pPLMBiTxaQ9kYGzzhZRbK+xOo=") != std::string::npos);  // the example in 1.3
+  write(frame('\x01', "{\"t\":\"\xc3") + frame('\x89', "hi") + frame('\x80', "\xa4\"}") +
+        frame('\x8a', "") + frame('\x81', R"({"t":"b"})") + frame('\x88', "\x03\xe8"));
+  for (const std::string expected :
+       {"10 hi", "1 {\"reply\":\"\xc3\xa4\"}", R"(1 {"reply":"b"})", "1000", ""})
+    CHECK(next() == expected);
+  CHECK(peer{1min, "8"}.head.starts_with("HTTP/1.1 426"));
+}
+
+TEST_CASE("a frame that breaks a rule closes the socket with that rule's code") {
+  const auto frame = &peer::frame;
+  const std::string half(70, ' ');
+  const std::vector<std::pair<std::string, std::string>> all{
+      {"\x81\x02{}", "1002"},  // 5.1: no mask
+      {frame('\xc1', "{}"), "1002"},  // 5.2: a reserved bit
+      {frame('\x83', ""), "1002"},  // 5.2: a reserved opcode
+      {frame('\x80', "{}"), "1002"},  // 5.4: a continuation of nothing
+      {frame('\x01', "{") + frame('\x81', "}"), "1002"},  // 5.4: interleaved messages
+      {frame('\x09', ""), "1002"},  // 5.5: a fragmented control frame
+      {frame('\x88', "\x03\xed"), "1002"},  // 7.4.1: the reserved code 1005
+      {frame('\x82', "{}"), "1003"},
+      {frame('\x81', "\xff"), "1007"},  // 8.1
+      {frame('\x01', half) + frame('\x80', half), "1009"}};
+  for (const auto& each : all) {
+    const peer client;
+    client.write(each.first);
+    CHECK(client.next() == each.second);
+  }
+}
+
+TEST_CASE("a client that does not answer a ping is disconnected") {
+  const peer client{100ms};
+  CHECK(client.next() == "9 ");
+  CHECK(client.next().empty());
+}
+
+TEST_CASE_FIXTURE(peer, "a slow actor stops the reading of its socket") {
+  hold();
+  std::string burst;
+  for (int i = 0; i < 1'000; ++i) burst += frame('\x81', R"({"t":"x"})" + std::string(100, ' '));
+  int bursts = 0;
+  for (; bursts < 1'000 && write(burst); ++bursts) std::this_thread::sleep_for(2ms);
+  CHECK(bursts < 1'000);
+  is_held = false;
+  CHECK(next() == R"(1 {"reply":"hold"})");
+  CHECK(next() == R"(1 {"reply":"x"})");
+}
+
+TEST_CASE_FIXTURE(peer, "a listener that stops answers the frame in flight, and closes with 1001") {
+  hold();
+  tree->request_stop();
+  std::this_thread::sleep_for(50ms);
+  is_held = false;
+  CHECK(next() == R"(1 {"reply":"hold"})");
+  CHECK(next() == "1001");
+}
