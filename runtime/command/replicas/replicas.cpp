@@ -20,8 +20,8 @@ namespace coppice::command {
 namespace {
 
 template <class Condition>
-bool holds_within_a_minute(const Condition& holds) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes{1};
+bool holds_within(std::chrono::seconds time, const Condition& holds) {
+  const auto deadline = std::chrono::steady_clock::now() + time;
   for (; std::chrono::steady_clock::now() < deadline;
        std::this_thread::sleep_for(std::chrono::milliseconds{100}))
     if (holds()) return true;
@@ -40,7 +40,10 @@ std::string objection_to_recovery(const cluster_config& config, const store_memb
   if (!survivor.is_running() || !survivor.has_data())
     return "the member must be running on this machine, with its data";
   const store::member_api& api = member_api_of(config);
-  if (api.status(survivor.credentials(), survivor.address()).serves())
+  // A member believes in its leader for up to two election timeouts after the majority is lost.
+  if (!holds_within(std::chrono::seconds{3}, [&] {
+        return !api.status(survivor.credentials(), survivor.address()).serves();
+      }))
     return "the store has a majority, and replaces members without data by itself";
   for (const store_member& other : store_member::all_of(config))
     if (other.number() != survivor.number() &&
@@ -67,7 +70,7 @@ int recover_member(const cluster_config& config, std::size_t number, bool is_con
     return exit_usage;
   }
   survivor.set(marker).value();
-  const bool serves = holds_within_a_minute([&] {
+  const bool serves = holds_within(std::chrono::minutes{1}, [&] {
     return !survivor.has(marker) &&
            member_api_of(config).status(survivor.credentials(), survivor.address()).serves();
   });
@@ -119,7 +122,7 @@ result<std::shared_ptr<void>> run_stopped_members(const cluster_config& config,
     words.insert(words.begin(), process.program);
     running->all.emplace_back(std::move(words), own_environment());
   }
-  if (!holds_within_a_minute([&] { return missing_members(config).empty(); }))
+  if (!holds_within(std::chrono::minutes{1}, [&] { return missing_members(config).empty(); }))
     return error{errc::unreachable, missing_members(config)};
   return std::shared_ptr<void>{running};
 } catch (const bad_result& failure) {
