@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/key.hpp>
 
-#include <coppice/supervision/groups/detail/event_key.hpp>
+#include <coppice/supervision/detail/event_key.hpp>
 
 namespace coppice {
 

@@ -53,6 +53,7 @@ std::uint64_t cron_values(std::string_view list, const cron_field_rule& rule) {
     const int first = range == "*" ? rule.low : cron_value(range.substr(0, dash), rule);
     int last = range == "*" || slash != none ? rule.high : first;
     if (dash != none) last = cron_value(range.substr(dash + 1), rule);
+    if (last == 0 && first > 0 && rule.words.starts_with("sun")) last = rule.high;  // fri-sun
     if (step < 0 || first < 0 || last < first) return 0;
     for (int value = first; value <= last; value += step) bits |= std::uint64_t{1} << value;
     if (item.size() == list.size()) return bits;

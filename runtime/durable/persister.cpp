@@ -185,8 +185,8 @@ void persister::on_store_reply() {
                 error{errc::timeout, "the store did not reply to a commit", here_.path()});
   const std::unique_ptr<request_node<store::change>> x{
       static_cast<request_node<store::change>*>(std::exchange(commit_.answer, nullptr))};
-  const auto got = x->outcome();
-  if (sent_period_ != 0) settle_write_mark(got && got->version != 0);
+  auto got = x->outcome();
+  if (sent_period_ != 0 && awaits_write_mark(got)) return;
   if (!got && got.error().code() == errc::limit) return retry_later();
   if (!got && got.error().code() == errc::invalid && sent_turns_.count > 0) {
     sent_.add(std::move(unsent_));

@@ -40,7 +40,7 @@ void persister::load_rows() {
 
 void persister::erase_rows() {
   if (!own_rows_ && dedup_.collections.empty()) return;
-  ++rows().changes;
+  rows().is_read_outdated = true;
   if (collection_ledger heads = std::exchange(rows().heads, {}); !heads.empty())
     defer(new deferred_sweep{here_.home(), {std::string{group_id()}, key(), std::move(heads)}});
 }
@@ -94,13 +94,22 @@ void persister::add_write_mark(store::change& to) {
     to.pieces.push_back(place_->rows->mark(sent_period_));
 }
 
-void persister::settle_write_mark(bool is_written) {
+bool persister::awaits_write_mark(result<store::written>& reply) {
+  if (late_reply_) {
+    reply = *late_reply_;
+    late_reply_.reset();
+  } else if (reply && mark_period() > sent_period_ + 1) {
+    late_reply_ = *reply;
+    here_.ask(detail_ref::get(place_->at),
+              new request_node<store::change>(catalog_change({place_->rows->mark(mark_period())})),
+              commit_, std::chrono::milliseconds::max().count());
+    return true;
+  }
   const std::uint64_t period = std::exchange(sent_period_, 0);
   std::atomic<std::uint64_t>& marked = place_->rows->marked_period;
-  if (is_written && marked.load(std::memory_order_relaxed) < period) marked = period;
-  if (mark_period() > period + 1)
-    detail_ref::get(place_->at)
-        ->send(new event_node<store::change>(catalog_change({place_->rows->mark(mark_period())})));
+  if (reply && reply->version != 0 && marked.load(std::memory_order_relaxed) < period)
+    marked = period;
+  return false;
 }
 
 }  // namespace coppice::detail

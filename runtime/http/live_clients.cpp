@@ -187,10 +187,15 @@ void live_clients::on(const detail::client_notice& notice) {
 }
 
 void live_clients::on_frame(client& c, const std::string& text) {
+  if (const auto most = options_.max_lifetime.count();
+      most > 0 && here_.now() - c.opened_at >= most)
+    return close(c);
+  c.has_frame = true;
   detail::route_call call{&router_, std::nullopt, 200};
   call.to_socket = [this, id = c.id](const response& with) {
     (with.status == 200 ? frames_ : failed_frames_)->add(1);
-    const client* const to = find(id);
+    client* const to = find(id);
+    if (to) to->has_frame = false;
     const auto output = to ? to->output.lock() : nullptr;
     std::string line = (with.status == 200 ? R"({"reply":)" : R"({"error":)") + with.body;
     line.back() = '}';  // replaces the line break
@@ -207,13 +212,13 @@ void live_clients::arm_tick() {
 
 void live_clients::on_tick() {
   const detail::tick now = here_.now(), lifetime = options_.max_lifetime.count();
+  int renewals_left = 1'000;  // they share no slots, which one slow actor could fill
   for (auto next = clients_.begin(); next != clients_.end();) {
     client& c = (next++)->second;
     if (c.opening) continue;
     if (c.cursor && !c.is_reading && now >= c.read_at) want_read(c);
-    if (lifetime > 0 && now - c.opened_at >= lifetime) close(c);
-    else if (c.renew_at != 0 && now >= c.renew_at && notifications_ < max_notifications)
-      announce(c);
+    if (lifetime > 0 && now - c.opened_at >= lifetime && !c.has_frame) close(c);
+    else if (c.renew_at != 0 && now >= c.renew_at && renewals_left-- > 0) announce(c);
   }
   is_ticking_ = false;
   if (!clients_.empty()) arm_tick();

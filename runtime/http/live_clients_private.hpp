@@ -44,6 +44,7 @@ class live_clients {
     std::weak_ptr<stream> output{};
     /// Until it has its position and the actor has accepted it.
     std::optional<std::pair<detail::route_call, response>> opening{};
+    bool has_frame = false;  ///< in flight
 
     std::string feed_key{};
     std::optional<journal_cursor> cursor{};
@@ -59,6 +60,7 @@ class live_clients {
   struct departure {
     std::size_t route;
     std::string actor_key, socket;
+    std::map<std::string, std::string> fields;
   };
 
   client* find(std::uint64_t id);
@@ -111,7 +113,7 @@ class live_clients {
 
   std::string socket_prefix_;  ///< unique to this incarnation
   std::deque<departure> departures_;
-  std::size_t notifications_ = 0;  ///< in flight
+  std::size_t notifications_ = 0;  ///< of departures, in flight
   bool is_sending_departures_ = false;
 };
 

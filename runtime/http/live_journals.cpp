@@ -42,6 +42,7 @@ void live_clients::take_hints() {
 void live_clients::want_read(client& c) {
   c.may_have_more = true;
   c.read_at = 0;
+  if (c.opening && c.renew_at != 0) return;  // the actor may still refuse it
   const auto output = c.output.lock();
   if (output && detail::client_link::has_room(*output) && !std::exchange(c.is_reading, true))
     readers_.push_back(c.id);
@@ -85,8 +86,12 @@ void live_clients::on_page(client& c, result<detail::json_page> page) {
     push(json, json + "\nevent: gone\nretry: 60000");
     return close(c, cannot_resume);
   }
-  const bool is_first = c.opening && c.renew_at == 0;
-  if (is_first) push(R"({"id":")" + cursor.id() + "\"}", "{}\nevent: position\nid: " + cursor.id());
+  if (c.opening) {
+    push(R"({"id":")" + cursor.id() + "\"}", "{}\nevent: position\nid: " + cursor.id());
+    c.may_have_more =
+        c.may_have_more || page->has_more || (all_[c.route].presence && !page->entries.empty());
+    if (all_[c.route].presence) return announce(c);
+  }
   for (const detail::json_page::entry& entry : page->entries) {
     cursor.pass(entry);
     const std::string id = cursor.id();
@@ -95,7 +100,7 @@ void live_clients::on_page(client& c, result<detail::json_page> page) {
   c.read_at =
       here_.now() + std::max(shortest_poll_ms, poll_ms_per_follower * std::ssize(followers_));
   if (page->has_more || c.may_have_more) want_read(c);
-  if (is_first) all_[c.route].presence ? announce(c) : accept(c);
+  accept(c);
 }
 
 }  // namespace coppice::http

@@ -126,14 +126,19 @@ class openapi_writer {
       case kind::time: return {{"type", "string"}, {"format", "date-time"}};
       case kind::integer:
         return {{"type", "integer"},
-                {"format", type.max > INT32_MAX ? "int64" : "int32"},
+                {"format", type.max > INT64_MAX   ? "uint64"
+                           : type.max > INT32_MAX ? "int64"
+                                                  : "int32"},
                 {"minimum", type.min},
                 {"maximum", type.max}};
       case kind::object: return named_schema(source, type);
       case kind::map: return {{"type", "object"}, {"additionalProperties", parts.front()}};
       case kind::optional:
-        if (parts.front().as_object().contains("$ref"))
-          return {{"type", "object"}, {"nullable", true}, {"allOf", parts}};
+        if (parts.front().as_object().contains("$ref")) {
+          parts.push_back(
+              object{{"type", "object"}, {"nullable", true}, {"enum", boost::json::array(1)}});
+          return with_member("anyOf", parts);
+        }
         parts.front().as_object()["nullable"] = true;
         return parts.front().as_object();
       case kind::tuple:

@@ -3,6 +3,9 @@
 
 #include <coppice/runtime/queue/reminder.hpp>
 
+#include <coppice/actors/priority.hpp>
+#include <map>
+
 /// Tells a durable actor about the sockets of its key. It lists both events, and the route says
 /// `{.presence = true}`. See docs/concepts/sockets.md.
 ///
@@ -13,8 +16,10 @@ namespace coppice::http {
 /// Comes before the socket's first frame. An error refuses the socket.
 struct connected {
   static constexpr std::string_view name = "coppice_http.connected";
+  static constexpr auto priority = coppice::priority::critical;
   std::string id;  ///< the actor's key
   std::string socket;  ///< unique
+  std::map<std::string, std::string> fields{};  ///< of the caller and the path
   std::uint32_t open = 0;  ///< the key's sockets, with this one
   std::chrono::milliseconds timeout{60'000};  ///< the routes' `presence_timeout`
   static constexpr auto key = &connected::id;
@@ -25,6 +30,7 @@ struct connected {
 struct disconnected {
   static constexpr std::string_view name = "coppice_http.disconnected";
   std::string id, socket;
+  std::map<std::string, std::string> fields{};  ///< of the caller and the path
   std::uint32_t open = 0;  ///< the key's other sockets
   static constexpr auto key = &disconnected::id;
   using reply = done;
@@ -34,8 +40,8 @@ struct disconnected {
 
 namespace coppice::detail {
 
-/// Each socket is a reminder for its `disconnected`, which the router postpones by repeating
-/// `connected`.
+/// Each socket is a periodic reminder, which outlasts failures, for its `disconnected`, which the
+/// router postpones by repeating `connected`.
 struct presence_lease {
   template <class T, class E>
   task<result<done>> run(T& object, E event) const {
@@ -57,8 +63,8 @@ struct presence_lease {
     }
     if (!outcome) co_return outcome;
     if constexpr (is_opening)
-      coppice::remind_after(object, name, event.timeout,
-                            http::disconnected{event.id, event.socket});
+      coppice::remind_every(object, name, event.timeout,
+                            http::disconnected{event.id, event.socket, event.fields});
     else coppice::cancel_reminder(object, name);
     co_return outcome;
   }

@@ -21,13 +21,16 @@ bool is_between(std::chrono::milliseconds x, std::int64_t shortest_ms) {
 
 std::string why_unprotected(const detail::route& route, const route_binding& bound) {
   using kind = detail::route::kind;
-  if (route.lacks_caller_fields || route.is == kind::description) return {};
+  if (route.is == kind::description) return {};
   for (const std::string_view name : bound.of_caller) {
+    if ((' ' + route.lacks_caller_fields + ' ').find(' ' + std::string{name} + ' ') !=
+        std::string::npos)
+      continue;
     const bool is_in_feed = !route.feed.type || has_name(route.feed.key.names, name);
     if (is_in_feed && (route.is == kind::events || has_name(route.fields, name))) continue;
     return (is_in_feed ? "its target" : "the key of its topic or journal") +
            (" lacks the caller's field '" + std::string{name}) +
-           "'; add it, or set the option `lacks_caller_fields` or `is_public`";
+           "'; add it, name it in the option `lacks_caller_fields`, or set `is_public`";
   }
   return {};
 }

@@ -62,8 +62,8 @@ struct route_options {
   unsigned status = 200;  ///< of a success: 200 to 299
   std::chrono::milliseconds deadline{0};  ///< 0: that of `routes_options`
   bool is_public = false;  ///< it needs no authentication
-  /// It is authenticated, but its target does not have all of the caller's fields.
-  bool lacks_caller_fields = false;
+  /// The caller's fields that its target does not have, separated by spaces.
+  std::string_view lacks_caller_fields{};
   bool ignore_unknown_fields = false;  ///< in bodies and frames, at any depth
   bool presence = false;  ///< of a socket: see presence.hpp
 };

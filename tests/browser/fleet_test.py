@@ -5,7 +5,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "examples"))
 
-from cluster import eventually, require, run_scenarios
+from cluster import eventually, request, require, run_scenarios
 from launched import Launched
 from webdriver import Browser, is_installed
 
@@ -48,6 +48,16 @@ def use_fleet() -> None:
         page.run(CLIENT, cluster.door + 1)
         expect("command('three')", 0)
         expect("seen", {"socket": [1006], "stream": []})
+
+        for number in range(200):
+            request(cluster.door, "POST", "/lockers/7/commands?token=a", f'{{"text":"later {number}"}}')
+        page.open(f"http://127.0.0.1:{cluster.admin}/")
+        page.click("nav a", "State")
+        page.click("option", "twins/commands")
+        page.click(".keys button", "a:7")
+        page.see("pre", '"value": "two"')
+        page.click("button", "Next rows")
+        page.see("pre", '"value": "later 199"')
 
 
 if not is_installed():

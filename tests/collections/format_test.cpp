@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Stored rows under other builds and releases.
+#include "golden_rows.hpp"
 #include "lockers.hpp"
 
 #include <coppice/runtime/catalog/description_private.hpp>
-#include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
-
-#include <fstream>
 
 using namespace lockers;
 
@@ -135,29 +133,15 @@ TEST_CASE("a table whose kind of key has changed is refused, and does not look e
 }
 
 TEST_CASE("journals, tables and indexes keep their stored format") {
-  const std::string golden = COPPICE_SOURCE_DIR "/tests/store/golden/collection-rows.txt";
   site s;
-  if (const char* const again = ::secure_getenv("COPPICE_REGENERATE"); again && *again == '1') {
+  if (golden_rows::is_regenerating()) {
     s.turn("a/b", {appends("x", 2), stores("p", "1"), becomes({"north", -5}),
                    [](locker& self) { slots.put(self, -7, "s"); }});
     s.keys();
-    std::string text;
-    for (const auto& [key, row] : s.store.records().all())
-      for (const std::string& bytes : {key, row.value}) {
-        for (const char c : bytes) detail::append_hex(text, static_cast<unsigned char>(c), 2);
-        text += bytes == key ? ' ' : '\n';
-      }
-    std::ofstream{golden} << text;
+    golden_rows::save(s.store.records(), "collection-rows.txt");
   }
-  const auto bytes_in = [](std::string_view hex) {
-    std::string bytes;
-    for (; !hex.empty(); hex.remove_prefix(2))
-      bytes += static_cast<char>(detail::hex_in<unsigned char>(hex.substr(0, 2)));
-    return bytes;
-  };
   s.keys();  // so that no fill replaces the stored rows
-  std::ifstream file{golden};
-  for (std::string key, value; file >> key >> value;) s.overwrite(bytes_in(key), bytes_in(value));
+  golden_rows::load(s.store.records(), "collection-rows.txt");
   CHECK(s.keys({.equal = {"north", -5}}) == "a/b ");
   CHECK(s.run.ask(s.reader, read_journal<std::string>{"a/b"})->entries.at(0).time >
         s.run.wall_time() - 1min);

@@ -122,11 +122,16 @@ TEST_CASE("an index refuses queries while another process writes without it") {
   old.run.advance(5s - old.run.now() % 5s);
   old.turn("a", {becomes({"south"})});
   s.store.outage(true);
-  old.run.send(old.all, old.event("a", {becomes({"east"})}));
+  bool is_released = false;
+  old.run.send(old.all,
+               old.event("a", {becomes({"east"}), saves(), [&](locker&) { is_released = true; }}));
   old.run.advance(15s);
   s.store.outage(false);
   s.run.advance(15s);
   CHECK(s.keys() == "b c d a ");
+  for (int i = 0; i < 100 && !is_released; ++i) old.run.advance(1ms);
+  old.restart();
+  CHECK(has(s.keys(), "a build without it has written"));
   pass(15s);
   CHECK(s.keys() == "a b c d ");
 }

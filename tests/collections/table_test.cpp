@@ -109,3 +109,17 @@ TEST_CASE("a stored key beyond the key's type counts as an unreadable row") {
          }});
   CHECK(s.turn("a", {[](locker& self) { return self.rows(slots, {}); }}).starts_with("invalid"));
 }
+
+TEST_CASE("a read ends although continuations keep writing to its range") {
+  site s;
+  s.turn("a", {stores("p", "1")});
+  int polls = 0;
+  std::function<void(locker&)> poll = [&](locker& self) {
+    parcels.put(self, "p", "2");
+    if (++polls < 1'000)
+      self.ask(s.by_region, find_keys{}, 1ms).then([&](const auto&) { poll(self); });
+  };
+  CHECK(s.turn("a", {poll, scans()}) == "p=2 ");
+  CHECK(polls < 100);
+  s.restart();
+}

@@ -96,7 +96,7 @@ TEST_CASE("a state may grow by fields at its end, and an older build still serve
 TEST_CASE("a record is its key, and a format, its last commit, field names, a shape and a state") {
   coppice::store::table all;
   REQUIRE(ask<first>(all, 7));
-  REQUIRE(all.all().size() == 2);  // with its row in the catalog
+  REQUIRE(all.all().size() == 3);  // with its schema and a write mark in the catalog
   CHECK(all.all().rbegin()->first == "s/accounts/a");
   using namespace std::string_literals;
   std::string value = all.all().rbegin()->second.value;
@@ -117,12 +117,12 @@ TEST_CASE("what is erased is as new, and takes no room once its actor is passiva
   CHECK(s.run.ask(accounts, types::add{"a", 0})->total == 0);
   CHECK(s.store.all.all().at("s/accounts/a").value[0] == coppice::store::tombstone_format);
   s.run.advance(11min);
-  CHECK(s.store.all.all().size() == 1);  // the row in the catalog
+  CHECK(s.store.all.all().size() == 2);  // the rows in the catalog
   CHECK(s.run.ask(accounts, types::add{"a", 4})->total == 4);
   CHECK(s.run.ask(accounts, types::add{"a", 4})->total == 8);
   s.run.send(accounts, types::drop{"a", 5});
   CHECK(s.run.ask(accounts, types::add{"a", 0})->total == 5);
-  CHECK(s.store.all.all().size() == 2);
+  CHECK(s.store.all.all().size() == 3);
 }
 
 TEST_CASE("an event whose state would be too large is refused, and no other") {
@@ -191,7 +191,7 @@ TEST_CASE("a record of a cluster says who has asked, also when its state was era
   m.run.send(m.accounts, member::types::drop{"b"});
   m.run.run_until_idle();
   const auto& all = m.store.all.all();
-  REQUIRE(all.size() == 3);
+  REQUIRE(all.size() == 4);
   CHECK(all.at("s/accounts/a").value[0] == 2);
   CHECK(all.at("s/accounts/b").value[0] == 3);
   const char* const anew = std::getenv("COPPICE_REGENERATE");

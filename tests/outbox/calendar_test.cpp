@@ -21,6 +21,7 @@ TEST_CASE("cron times agree with cronsim, also when clocks change") {
     for (std::int64_t next = 0; words >> next; time = next)
       CHECK_MESSAGE(schedule.next_after(time * 1'000) == next * 1'000, cron, ";", rest);
   }
+  CHECK(cron_schedule::parse("0 0 * * sat-sun", "UTC").value().next_after(48h / 1ms) == 72h / 1ms);
   CHECK(cases > 250);
 }
 

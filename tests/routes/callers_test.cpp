@@ -49,10 +49,12 @@ TEST_CASE_FIXTURE(site, "a route that could reach another caller's data fails th
     more = [add](children&, http::routes& api) { add(api); };
     return restart();
   };
-  CHECK(has(with([&](http::routes& api) { api.get<get_visits>("/v/{id}", all); }),
+  CHECK(has(with([&](http::routes& api) {
+              api.get<get_visits>("/v/{id}", all, {.lacks_caller_fields = "ten"});
+            }),
             "caller's field 'tenant'"));
   CHECK(with([&](http::routes& api) {
-          api.get<get_visits>("/v/{id}", all, {.lacks_caller_fields = true});
+          api.get<get_visits>("/v/{id}", all, {.lacks_caller_fields = "user tenant"});
         }).empty());
   CHECK(has(with([&](http::routes& api) { api.socket<say>("/s/{text}", all, news); }),
             "the event's `key`"));

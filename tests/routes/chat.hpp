@@ -34,24 +34,37 @@ struct get_visits {
   static constexpr auto key = &get_visits::id;
   using reply = visits;
 };
+struct work {
+  static constexpr std::string_view name = "chat.work";
+  std::string id;
+  std::chrono::seconds time{0};
+  static constexpr auto key = &work::id;
+};
 inline constexpr journal<std::string> lines{.name = "lines", .max_entries = 8};
 
-class room : public durable<visits, say, get_visits, http::connected, http::disconnected> {
+class room : public durable<visits, say, get_visits, work, http::connected, http::disconnected> {
  public:
   static constexpr auto collections = std::tuple{lines};
   result<done> on(const say& s) {
     if (s.text == "no") return fail(failure_kind::conflict, "refused");
     if (s.text == "erase") erase();
     else lines.append(*this, s.text);
+    if (s.text == "daily")
+      remind_on(*this, "r", {"0 9 * * *", "Europe/Berlin"}, say{s.tenant, s.room, "r"});
     return done{};
+  }
+  task<> on(const work& w) {
+    auto working = pause(w.time);
+    co_await working;
   }
   visits on(const get_visits&) { return state(); }
   result<done> on(const http::connected& c) {
-    if (c.open > 2) return fail(failure_kind::forbidden, "the room is full");
+    if (c.open > 2 && key() == "a:1") return fail(failure_kind::forbidden, "the room is full");
     change().log += '+' + std::to_string(c.open);
     return done{};
   }
   task<done> on(const http::disconnected& d) {
+    CHECK(d.fields.at("tenant") == "a");
     change().log += '-' + std::to_string(d.open);
     co_return done{};
   }

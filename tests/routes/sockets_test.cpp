@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "chat.hpp"
+#include "golden_rows.hpp"
 
 #include <array>
 
@@ -99,6 +100,40 @@ TEST_CASE_FIXTURE(site, "an actor is told once of each connect and disconnect") 
   CHECK(presence() == "+1+2-1-0");
   run.advance(5min);
   CHECK(presence() == "+1+2-1-0");
+}
+
+TEST_CASE_FIXTURE(site, "a socket gets no entry before its actor has accepted it") {
+  const std::array sockets{call(handshake("/1/socket")), call(handshake("/1/socket"))};
+  says("a");
+  run.send(all, work{"a:1", 1s});
+  for (int i = 0; i < 20; ++i) run.send(all, say{"a", 1, "b"});
+  run.send(all, work{"a:1", 1s});
+  CHECK(call(handshake("/1/socket", "0")).status == 403);
+}
+
+TEST_CASE_FIXTURE(site, "sockets stay connected while their actor lags and another is stuck") {
+  std::vector<http::response> sockets(300);
+  for (http::response& each : sockets) each = call(handshake("/2/socket"));
+  sockets.push_back(call(handshake("/1/socket")));
+  run.send(all, work{"a:2", 200s});
+  run.send(all, work{"a:1", 8s});
+  for (int i = 0; i < 100; ++i, run.advance(1s)) run.send(all, work{"a:1", 1s});
+  run.advance(10s);
+  CHECK(presence() == "+1");
+}
+
+TEST_CASE_FIXTURE(site, "presence, calendar reminders and compound keys keep their stored format") {
+  if (golden_rows::is_regenerating()) {
+    const http::response socket = call(handshake("/1/socket"));
+    says("daily");
+    golden_rows::save(store.records(), "connected-rows.txt", {"m/", "s/rooms/", "w/"});
+    return;
+  }
+  golden_rows::load(store.records(), "connected-rows.txt");
+  restart();
+  run.advance(33h);
+  CHECK(presence() == "+1-0");
+  CHECK(events(call(handshake("/1/socket", "0"))) == "dailyrr");
 }
 
 TEST_CASE_FIXTURE(site, "sockets are limited in number and in lifetime") {

@@ -308,8 +308,9 @@ class persister {
   void stage_rows();
   std::uint64_t mark_period() const noexcept;
   void add_write_mark(store::change& to);
-  /// The write has ended. If it took so long that a fill may have missed it, this writes a mark.
-  void settle_write_mark(bool is_written);
+  /// True: the write took so long that a fill may have missed it, so `reply` waits for a mark.
+  /// The next call restores it.
+  bool awaits_write_mark(result<store::written>& reply);
 
   // persister.cpp
   /// Starts a commit or releases output, if either is due.
@@ -376,6 +377,7 @@ class persister {
   turn_batch turns_, sent_turns_;
   tick sent_at_ = 0;  ///< of the first attempt
   std::uint64_t sent_period_ = 0;  ///< its `mark_period`; 0: no write of a state is in flight
+  std::optional<store::written> late_reply_;
   commit_wait commit_;
   idle_wait* until_idle_ = nullptr;
 };

@@ -15,7 +15,8 @@ struct actor_rows {
   row_cache cache;
   collection_ledger heads{};  ///< with the changes of the current turn
   std::vector<std::string> index_keys{};  ///< of its row in each index; empty: it has no state
-  std::uint64_t changes = 0;  ///< rises with each write and erase
+  std::string read_from{}, read_to{};  ///< the range of the last read of the store
+  bool is_read_outdated = false;  ///< a row in it has been written since it began
   std::uint64_t seen_erasures = 0;  ///< see `durable_registry::erasures`
 
   // Since the turn began or was last committed:

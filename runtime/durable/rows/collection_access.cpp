@@ -89,7 +89,7 @@ void collection_access::write(std::string key, const state_codec* value, std::in
                    "a turn may write 10000 rows and 8 MiB; use several turns, or await `commit` in "
                    "between"});
   if (declared_.kind != collection_kind::journal) own.cache.put(row);
-  ++own.changes;
+  if (row.key < own.read_to && row.key >= own.read_from) own.is_read_outdated = true;
   actor_.add_row(std::move(row));
 }
 
@@ -117,19 +117,23 @@ void collection_access::put(const std::string& key, const state_codec* value) {
 
 // ---- reading ------------------------------------------------------------------------------------
 
-/// Reads again if a continuation has written rows while the turn was suspended.
+/// Reads again if a continuation has written to the range while the turn was suspended. If that
+/// keeps happening, the result is that of the moment when the last attempt began.
 task<row_scan> collection_access::fetch(std::function<row_scan(const collection_head&)> plan) {
   const store_session session{actor_.here(), actor_.store_address(), longest_wait};
-  for (;;) {
-    const std::uint64_t changes = actor_.rows().changes;
+  actor_rows& own = actor_.rows();
+  for (int attempts_left = 3;; --attempts_left) {
     row_scan pages = plan(head() ? *head() : collection_head{});
     if (actor_.is_turn_refused() || !head() || !pages.question()) co_return pages;
+    own.read_from = pages.from();
+    own.read_to = pages.to();
+    own.is_read_outdated = false;
     pages.overlay(actor_.uncommitted_rows(pages.from(), pages.to(), true));
     auto reading = session.complete(pages);
     co_await reading;
     auto checked = actor_.check_version();
     co_await checked;
-    if (actor_.rows().changes == changes) co_return pages;
+    if (!own.is_read_outdated || attempts_left == 0) co_return pages;
   }
 }
 
@@ -156,10 +160,13 @@ task<> collection_access::decode(std::span<const store::piece> rows, const row_s
 
 task<page_summary> collection_access::read(entry_range range, const row_sink& into) {
   if (const auto valid = check_page_limit(range.limit); !valid) refuse(valid.error());
-  auto fetching = fetch(
-      [&](const collection_head& of) { return row_scan::of_journal(prefix_of(of), of, range); });
+  collection_head planned;
+  auto fetching = fetch([&](const collection_head& of) {
+    planned = of;
+    return row_scan::of_journal(prefix_of(of), of, range);
+  });
   row_scan pages = co_await fetching;
-  page_summary summary = pages.finish_journal(head() ? *head() : collection_head{}, range);
+  page_summary summary = pages.finish_journal(planned, range);
   auto decoding = decode(pages.rows(), into);
   co_await decoding;
   co_return summary;
@@ -179,7 +186,7 @@ task<> collection_access::get(std::string key, const row_sink& into) {
       });
       row_scan pages = co_await fetching;
       if (!pages.rows().empty()) row = std::move(pages.rows().front());
-      own.cache.put(row);
+      if (!own.is_read_outdated) own.cache.put(row);
     }
   }
   auto decoding = decode(std::span{&row, row.value.empty() ? 0U : 1U}, into);

@@ -114,9 +114,12 @@ class index_actor final
 
   /// Right after the start a query waits, because a peer or a short fill is likely to settle it.
   task<> require_complete(const store_session& session) {
-    while (is_starting() && !reason_.empty() && !is_stale_) {
+    constexpr int max_waiting = 500;  // leaves a turn for the check
+    while (is_starting() && !reason_.empty() && !is_stale_ && waiting_queries_ < max_waiting) {
       auto waiting = pause(starting_poll);
+      ++waiting_queries_;
       co_await waiting;
+      --waiting_queries_;
     }
     const index_witness::view before = peers();
     auto reading = session.read(status_question());
@@ -233,6 +236,7 @@ class index_actor final
   index_witness& witness_ = context_of(*cell_).index_peers;
   const tick started_at_ = cell_->now();
   index_rules rules_{context_of(*cell_).nodes - 1, started_at_};
+  int waiting_queries_ = 0;
   bool is_checking_ = false;
   bool is_stale_ = false;  ///< its fill has to wait for the marks to stand still
   std::uint64_t version_ = 0;  ///< of the status

@@ -28,8 +28,10 @@ task<collection_head> read_journal_head(const store_session& session, const decl
 task<std::optional<page_summary>> read_short_journal(const store_session& session,
                                                      std::string prefix, collection_head head,
                                                      entry_range range, row_scan& into) {
+  const bool wants_newest = range.newest_first && range.before == 0 && head.last > range.limit;
+  const std::uint64_t first = std::max(head.first, wants_newest ? head.last - range.limit : 0);
   auto reading = session.read(
-      {{}, 2 * row_scan::max_limit, prefix + ordered_integer(head.first), end_of_prefix(prefix)});
+      {{}, 2 * row_scan::max_limit, prefix + ordered_integer(first), end_of_prefix(prefix)});
   const auto found = co_await reading;
   if (found.rows.empty() || ordered_bits(found.rows.back().key) < head.last) co_return std::nullopt;
   head.last = ordered_bits(found.rows.back().key);

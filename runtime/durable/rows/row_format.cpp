@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 
+#include <coppice/actors/failure_kind.hpp>
 #include <coppice/runtime/durable/detail/ordered_bytes.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
@@ -75,8 +76,8 @@ std::string kind_conflict(collection_kind stored, collection_kind own) {
 
 result<void> check_row_size(std::string_view value) {
   if (value.size() <= max_collection_row_bytes) return {};
-  return error{errc::limit, "a row is too large: " + std::to_string(value.size()) +
-                                " bytes, and the limit is 512 KiB"};
+  return invalid_request("a row is too large: " + std::to_string(value.size()) +
+                         " bytes, and the limit is 512 KiB");
 }
 
 result<std::string> encode_row(const state_codec& value, std::int64_t time,

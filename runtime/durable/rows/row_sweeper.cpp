@@ -10,6 +10,7 @@
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/durable/rows/store_session_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
+#include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
 #include <deque>
@@ -67,8 +68,15 @@ class row_sweeper final : public actor<interleaved<erased_rows>, interleaved<era
  private:
   static constexpr milliseconds shortest_interval{10'000}, longest_interval{3'600'000};
   static constexpr std::size_t max_hints = 100'000, max_workers = 16;
-  /// Holds the cursor of the pass, so that nodes share it and restarts continue it.
-  static constexpr const char* progress_key = "m";
+
+  /// Holds the cursor of the pass, so that restarts continue it. Only nodes that know the same
+  /// journals share it.
+  std::string progress_key() const {
+    std::uint64_t digest = 0;
+    for (const auto& [name, types] : registry_.all_types())
+      if (types.rows_of == collection_kind::journal) digest += route_hash(name);
+    return "m:" + std::to_string(digest);
+  }
 
   store_session connect() const { return {*cell_, longest_wait}; }
 
@@ -127,7 +135,7 @@ class row_sweeper final : public actor<interleaved<erased_rows>, interleaved<era
   task<> continue_pass() {
     constexpr int steps_per_write = 256;
     const store_session session = connect();
-    auto opening = session.read({progress_key});
+    auto opening = session.read({progress_key()});
     const auto progress = co_await opening;
     if (const auto seen = std::exchange(version_, progress.version);
         seen != 0 && seen != progress.version)
@@ -141,7 +149,7 @@ class row_sweeper final : public actor<interleaved<erased_rows>, interleaved<era
         cursor = co_await sweeping;
       }
       if (steps < steps_per_write && version_ == 0) co_return;  // too short to be worth sharing
-      auto saving = session.write({progress_key, version_, std::max(cursor, root)});
+      auto saving = session.write({progress_key(), version_, std::max(cursor, root)});
       const std::uint64_t written = co_await saving;
       if (written == 0) co_return;
       version_ = written;

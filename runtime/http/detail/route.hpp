@@ -88,8 +88,9 @@ struct route {
   // See `http::route_options`.
   unsigned status = 200;
   std::chrono::milliseconds deadline{0};
-  bool is_public = false, lacks_caller_fields = false, ignore_unknown_fields = false,
-       presence = false;
+  bool is_public = false;
+  std::string lacks_caller_fields{};
+  bool ignore_unknown_fields = false, presence = false;
 
   ref<> target{};
   kind is = kind::request;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/supervision/groups/detail/event_key.hpp>
+#include <coppice/supervision/detail/event_key.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 
