@@ -86,7 +86,7 @@ class hoarder : public durable<increment, grow> {
     if (g.of > 0) change().count = g.of;
     for (std::uint64_t i = 0; i < g.entries; ++i) increments.append(*this, {i});
     for (std::uint64_t i = 0; i < g.rows; ++i) elements.put(*this, ++change().count, "x");
-    if (g.entries + g.rows == 0) stop();  // the next request activates it again
+    if (g.entries + g.rows == 0) stop(exit_reason{exit_reason::kind::renewed});  // without backoff
     return {};
   }
 };

@@ -98,8 +98,8 @@ bool persister::awaits_write_mark(result<store::written>& reply) {
   if (late_reply_) {
     reply = *late_reply_;
     late_reply_.reset();
-  } else if (reply && mark_period() > sent_period_ + 1) {
-    late_reply_ = *reply;
+  } else if (mark_period() > sent_period_ + 1) {
+    late_reply_ = reply;  // also an error, because an earlier attempt may have been written
     here_.ask(detail_ref::get(place_->at),
               new request_node<store::change>(catalog_change({place_->rows->mark(mark_period())})),
               commit_, std::chrono::milliseconds::max().count());

@@ -178,7 +178,7 @@ void live_clients::close_all() {
 // ---- notices ------------------------------------------------------------------------------------
 
 void live_clients::on(const detail::client_notice& notice) {
-  if (notice.what == notice_kind::tick) on_tick();
+  if (notice.what == notice_kind::timer) on_tick();
   else if (notice.what == notice_kind::appended) take_hints();
   else if (client* const c = find(notice.client))
     notice.what == notice_kind::frame ? on_frame(*c, notice.text) : close(*c);

@@ -86,12 +86,8 @@ void live_clients::on_page(client& c, result<detail::json_page> page) {
     push(json, json + "\nevent: gone\nretry: 60000");
     return close(c, cannot_resume);
   }
-  if (c.opening) {
+  if (c.opening)
     push(R"({"id":")" + cursor.id() + "\"}", "{}\nevent: position\nid: " + cursor.id());
-    c.may_have_more =
-        c.may_have_more || page->has_more || (all_[c.route].presence && !page->entries.empty());
-    if (all_[c.route].presence) return announce(c);
-  }
   for (const detail::json_page::entry& entry : page->entries) {
     cursor.pass(entry);
     const std::string id = cursor.id();
@@ -99,7 +95,9 @@ void live_clients::on_page(client& c, result<detail::json_page> page) {
   }
   c.read_at =
       here_.now() + std::max(shortest_poll_ms, poll_ms_per_follower * std::ssize(followers_));
-  if (page->has_more || c.may_have_more) want_read(c);
+  c.may_have_more = c.may_have_more || page->has_more;
+  if (c.opening && all_[c.route].presence) return announce(c);  // a refusal discards the output
+  if (c.may_have_more) want_read(c);
   accept(c);
 }
 

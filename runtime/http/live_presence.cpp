@@ -16,6 +16,10 @@ std::map<std::string, std::string> fields_by_name(const detail::bound_fields& bo
   return all;
 }
 
+bool is_refusal(errc code) {
+  return code == errc::failed || code == errc::not_found || code == errc::invalid;
+}
+
 }  // namespace
 
 void live_clients::announce(client& c) {
@@ -35,7 +39,7 @@ void live_clients::announce(client& c) {
         of->renew_at = outcome ? since + interval : here_.now() + std::min(interval, retry_ms);
         if (outcome) accept(*of);
         if (outcome && of->may_have_more) want_read(*of);
-        if (!outcome && (of->opening || outcome.error().code() == errc::failed))
+        if (!outcome && (of->opening || is_refusal(outcome.error().code())))
           refuse(*of, outcome.error());
         start_reads();
         send_departures();

@@ -19,8 +19,8 @@ namespace coppice::detail {
 struct client_notice {
   using runtime_only = void;
   static constexpr auto priority = never_shed;
-  enum class kind : std::uint8_t { tick, frame, closed, appended };
-  kind what = kind::tick;
+  enum class kind : std::uint8_t { timer, frame, closed, appended };
+  kind what = kind::timer;
   std::uint64_t client = 0;
   std::string text{};
 };

@@ -136,6 +136,48 @@ TEST_CASE("an index refuses queries while another process writes without it") {
   CHECK(s.keys() == "a b c d ");
 }
 
+TEST_CASE("a late commit leaves a mark even if its reply is lost and its retry expires") {
+  testing::memory_store store{{.max_latency = 4ms}};
+  process s{store}, old{store, false};
+  old.turn("a", {becomes({"south"}), stores("p", "1")});
+  const auto version = [&] { return store.records().read({"s/lockers/a"}).version; };
+  const std::uint64_t before = version();
+  const play late =
+      old.event("a", {scans(), [&](locker&) { store.outage(true); }, becomes({"east"})});
+  old.run.send(old.all, old.event("b", {[&](locker& self) {
+                                    self.ask(old.all, late, 20s).then([](const auto&) {});
+                                  }}));
+  old.run.advance(15s);
+  store.outage(false);
+  s.run.advance(15s);
+  store.lose_one_reply_in(1);
+  for (int i = 0; i < 1'000 && version() == before; ++i) old.run.advance(1ms);
+  REQUIRE(version() != before);
+  old.run.advance(10s);
+  store.lose_one_reply_in(0);
+  old.run.advance(1s);
+  s.run.advance(30s);
+  CHECK(s.keys({.equal = {"east"}}) == "a ");
+}
+
+TEST_CASE("keys that alternate at the pace of a fill do not stall it") {
+  testing::memory_store store{{.seed = 1, .max_latency = 10ms}};
+  process s{store, false};
+  for (const char* const key : {"a", "b", "c", "d"})
+    s.turn(key, {becomes({"north"}), stores("p", "1")});
+  s.is_indexed = true;
+  s.restart();
+  std::vector<step> steps;
+  for (int i = 1; i <= 600; ++i)
+    steps.insert(steps.end(), {becomes({"north", i % 2}), saves(), scans()});
+  for (const char* const key : {"a", "b", "c", "d"}) {
+    s.run.send(s.all, s.event(key, steps));
+    steps.insert(steps.begin(), scans());
+  }
+  s.run.advance(15s);
+  CHECK(s.keys().size() == 8);
+}
+
 TEST_CASE("an index is checked after an earlier release may have written") {
   site s;
   add_four(s);

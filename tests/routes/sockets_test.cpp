@@ -103,12 +103,15 @@ TEST_CASE_FIXTURE(site, "an actor is told once of each connect and disconnect") 
 }
 
 TEST_CASE_FIXTURE(site, "a socket gets no entry before its actor has accepted it") {
-  const std::array sockets{call(handshake("/1/socket")), call(handshake("/1/socket"))};
+  std::array sockets{call(handshake("/1/socket")), call(handshake("/1/socket"))};
+  SUBCASE("the room is full") {}
+  SUBCASE("it has room") { sockets[1] = {}; }
   says("a");
   run.send(all, work{"a:1", 1s});
   for (int i = 0; i < 20; ++i) run.send(all, say{"a", 1, "b"});
   run.send(all, work{"a:1", 1s});
-  CHECK(call(handshake("/1/socket", "0")).status == 403);
+  const http::response third = call(handshake("/1/socket", "0"));
+  CHECK(std::to_string(third.status) + events(third) == (sockets[1].records ? "403" : "101a!"));
 }
 
 TEST_CASE_FIXTURE(site, "sockets stay connected while their actor lags and another is stuck") {

@@ -377,7 +377,7 @@ class persister {
   turn_batch turns_, sent_turns_;
   tick sent_at_ = 0;  ///< of the first attempt
   std::uint64_t sent_period_ = 0;  ///< its `mark_period`; 0: no write of a state is in flight
-  std::optional<store::written> late_reply_;
+  std::optional<result<store::written>> late_reply_;
   commit_wait commit_;
   idle_wait* until_idle_ = nullptr;
 };

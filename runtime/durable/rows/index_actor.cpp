@@ -14,6 +14,7 @@
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
+#include <random>
 
 namespace coppice::detail {
 
@@ -215,7 +216,9 @@ class index_actor final
   }
 
   task<> advance(const store_session& session, index_fill& work, std::uint64_t marks) {
-    if (auto question = work.question()) {
+    const tick since = cell_->now();
+    auto question = work.question();
+    if (question) {
       auto reading = session.read(std::move(*question));
       const auto page = co_await reading;
       work.take(page.rows);
@@ -224,6 +227,12 @@ class index_actor final
     if (!rows.empty() || cell_->now() - written_at_ >= index_rules::heartbeat_ms) {
       auto writing = write_status(session, phase::filling, marks, std::move(rows));
       co_await writing;
+    }
+    if (!question) {
+      // An actor that alternates between two values could otherwise stay in step with the repairs.
+      const tick longest = std::min(4 * (cell_->now() - since + 1), index_rules::heartbeat_ms);
+      auto waiting = pause(milliseconds{static_cast<tick>(random_()) % longest});
+      co_await waiting;
     }
     const std::vector<std::string> keys = work.begin_checks();
     const std::function check = [&work](std::size_t i, const std::string& x) { work.check(i, x); };
@@ -236,6 +245,7 @@ class index_actor final
   index_witness& witness_ = context_of(*cell_).index_peers;
   const tick started_at_ = cell_->now();
   index_rules rules_{context_of(*cell_).nodes - 1, started_at_};
+  std::minstd_rand random_;
   int waiting_queries_ = 0;
   bool is_checking_ = false;
   bool is_stale_ = false;  ///< its fill has to wait for the marks to stand still
