@@ -136,7 +136,7 @@ TEST_CASE("an index refuses queries while another process writes without it") {
   CHECK(s.keys() == "a b c d ");
 }
 
-TEST_CASE("a late commit leaves a mark even if its reply is lost and its retry expires") {
+TEST_CASE("a late commit leaves a mark even if its actor never gets the reply") {
   testing::memory_store store{{.max_latency = 4ms}};
   process s{store}, old{store, false};
   old.turn("a", {becomes({"south"}), stores("p", "1")});
@@ -148,6 +148,9 @@ TEST_CASE("a late commit leaves a mark even if its reply is lost and its retry e
                                     self.ask(old.all, late, 20s).then([](const auto&) {});
                                   }}));
   old.run.advance(15s);
+  SUBCASE("its retry expires") {}
+  SUBCASE("the actor restarts") { old.run.send(old.all, old.event("a", {throws()})); }
+  old.run.run_until_idle();
   store.outage(false);
   s.run.advance(15s);
   store.lose_one_reply_in(1);
