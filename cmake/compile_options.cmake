@@ -27,6 +27,14 @@ if(COPPICE_SANITIZE)
   endif()
 endif()
 
+# clang optimises faster if it inlines only small functions, which is enough for tests.
+if(COPPICE_TESTS AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_BUILD_TYPE STREQUAL "Debug")
+  add_compile_options("SHELL:-mllvm -inline-threshold=45" "SHELL:-mllvm -inlinehint-threshold=45")
+  if(COPPICE_SANITIZE MATCHES "address")  # tests/CMakeLists.txt says why they turn this check off
+    add_compile_options(-fsanitize-address-use-after-return=never)
+  endif()
+endif()
+
 # The checks that take longest to compile, a third of all. Only actors/ keeps them, where memory is
 # laid out by hand.
 set(COPPICE_FEWER_CHECKS "")

@@ -21,12 +21,7 @@ function(coppice_objects name folder)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folder}/*.cpp)
   add_library(coppice_${name} OBJECT ${sources})
   if(CMAKE_UNITY_BUILD)
-    set(number 0)
-    foreach(source IN LISTS sources)
-      math(EXPR batch "${number} / ${CMAKE_UNITY_BUILD_BATCH_SIZE}")
-      math(EXPR number "${number} + 1")
-      set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${batch})
-    endforeach()
+    set_source_files_properties(${sources} PROPERTIES UNITY_GROUP rest)  # for modules with groups
   endif()
   target_include_directories(coppice_${name} PUBLIC ${PROJECT_BINARY_DIR}/include/runtime)
   target_link_libraries(coppice_${name} PUBLIC coppice_supervision PRIVATE ${ARGN})
@@ -148,6 +143,9 @@ coppice_instrument(coppice_command)
 install(TARGETS coppice_command)
 include(command_help)
 
+# Each unit parses the same headers. Larger ones are inlined less, which these modules can afford.
+set_target_properties(coppice_command_parts coppice_node PROPERTIES UNITY_BUILD_BATCH_SIZE 34)
+
 set(common_headers <coppice/actors/actor.hpp> <coppice/actors/outside.hpp> <algorithm> <charconv>
                    <condition_variable> <deque> <filesystem> <fstream> <functional> <future> <map>
                    <random> <set> <sstream> <thread> <unordered_map>)
@@ -168,4 +166,8 @@ coppice_use_headers(unoptimised coppice_base coppice_config coppice_http coppice
 foreach(target coppice_base coppice_config coppice_http coppice_trace coppice_dashboard
                coppice_catalog coppice_node coppice_command_parts coppice_command)
   target_compile_options(${target} PRIVATE $<$<CONFIG:Debug>:-O0>)
+endforeach()
+# These handle no messages or requests of a service, and compile a quarter faster this way.
+foreach(target coppice_config coppice_dashboard coppice_node coppice_command_parts)
+  target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
 endforeach()

@@ -157,9 +157,9 @@ list(FILTER simulations INCLUDE REGEX "^simulation\\.")
 # With a cost they begin early, so that none runs alone at the end.
 set_tests_properties(${simulations} PROPERTIES TIMEOUT 900 COST 50)
 
-# So do those that mostly wait.
+# So do the longest of the others.
 set_tests_properties(cluster.crowds_test command.store_test dashboard.nodes_test queue.node_stop_test
-                     single.killed_test PROPERTIES COST 40)
+                     single.killed_test config.mutation_test outbox.calendar_test PROPERTIES COST 40)
 
 target_include_directories(test_simulation PRIVATE simulation)
 target_include_directories(test_examples PRIVATE ${PROJECT_SOURCE_DIR}/examples)

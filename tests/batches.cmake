@@ -23,39 +23,37 @@ endfunction()
 batch(actors executor lane metric_registry outside pool processors rate_limit result run_queue slab
       load_shedder slice deferred_work search_budget stress timer_queue wheel missing_threads own_thread)
 batch(actors codec_golden codec_peers reader writer)
-batch(actors address ask mailbox metrics timer turn)
-batch(actors exit_order link watch event logging_page shape)
+batch(actors address ask mailbox metrics timer turn exit_order link watch event logging_page shape)
 batch(actors coroutine coroutines_page cycle failure probe ref weight)
 
 batch(supervision backoff_model budget choice decision guard_rules id_index plan spec verdict)
 batch(supervision address arguments auto_shutdown backoff call_order calls children dynamic feed)
-batch(supervision group guard ignore restart shutdown stuck subtree supervision_otp tree)
-batch(supervision mode overload pending_asks pool_scaling)
+batch(supervision group guard ignore restart shutdown stuck subtree supervision_otp tree
+      mode overload pending_asks pool_scaling)
 
 batch(config digest formats golden kafka keys mutation ranges read reference rules secret store toml url
       warnings)
 
-batch(wire certificates links poller tls)
-batch(wire frame handle_table peer_session route session watch_table)
+batch(wire certificates links poller tls frame handle_table peer_session route session watch_table)
 batch(wire backlog golden lanes proxy_table relations)
 
 batch(cluster liveness liveness_doubt liveness_options liveness_questions liveness_simulation
       cluster_log group_hosts mode_overrides optional_peers permissions phi store_agreement clock_rules
       outcomes crash_rules)
-batch(cluster cluster configuration liveness_suspended members silent supervisor_calls)
-batch(cluster attacks crowds)
+batch(cluster cluster configuration liveness_suspended members silent supervisor_calls
+      attacks crowds)
 
 batch(http api api_modes client door hostile metrics public_address server stream target tls trouble
       fetch overload protocol)
 
-batch(engines broker broker_words)
-batch(engines engines engine_records etcd)
+batch(engines broker broker_outages broker_words health https release)
+batch(engines engines engine_records etcd etcd_large_change etcd_operation etcd_pager etcd_scan
+      etcd_snapshot migration postgresql postgresql_snapshot rewind rows)
 
 batch(command chaos_plan cluster groups launcher missing output queues restart_plan rolling
-      watch_rules replicas)
-batch(command bring_up backup command_line modes pids remote store store_check store_faults up
-      topics whole_nodes)
-batch(command load load_hosts load_request load_schedule load_statistics)
+      watch_rules replicas
+      bring_up backup command_line modes pids remote store store_check store_faults up
+      topics whole_nodes load load_hosts load_request load_schedule load_statistics)
 
 batch(runtime cluster_setup metrics mode_file node program service_manager signal_rules stuck_handlers
       two_files log_file log_format log_writer node_settings strategies)
@@ -67,7 +65,7 @@ batch(durable commit_log commit_state dedup_table delivery_log durable gate keye
 
 batch(queue block_log broker_bridge broker_health early_delivery event_block offset_tracker
       partition_schedule retry_policy watch_thread)
-batch(queue commit_size crash node_stop overload queue two_processes)
+batch(queue commit_size crash partitioned_broker node_stop overload queue two_processes)
 
 batch(single killed lease single)
 
@@ -83,7 +81,8 @@ batch(process external faults isolated rules)
 batch(simulation away failure_kind group group_chaos group_troubles keyed keyed_chaos late_commit
       overlap singleton_start single_chaos store_batching deferral_chaos)
 batch(simulation actor_log clocks event_stream mixed_builds modes outbox overload overload_chaos
-      queue_chaos scaling simulation)
-batch(simulation contested_queue quarantine)
+      queue_chaos scaling simulation contested_queue quarantine)
 
 batch(trace context export node stored turn wire)
+
+batch(dashboard nodes parts)
