@@ -30,6 +30,10 @@ add_test(NAME layout.includes_refuses_what_it_should
 set_tests_properties(layout.includes layout.includes_refuses_what_it_should PROPERTIES
                      TIMEOUT 120 LABELS layout)
 
+add_test(NAME layout.top_level
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/top_level.sh ${PROJECT_SOURCE_DIR})
+set_tests_properties(layout.top_level PROPERTIES TIMEOUT 60 LABELS layout SKIP_RETURN_CODE 77)
+
 # What is installed stays: so nothing is by chance.
 add_test(NAME layout.headers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/headers.sh ${PROJECT_SOURCE_DIR})
 set_tests_properties(layout.headers PROPERTIES TIMEOUT 60 LABELS layout)
