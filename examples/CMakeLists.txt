@@ -103,14 +103,12 @@ set_target_properties(tickets PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/tickets)
 
 # tests/upgrade/run.sh compiles these services itself. The targets give clang-tidy compile commands.
-add_executable(upgrade_service EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/tests/upgrade/service.cpp)
+foreach(name service outbox_service rows_service)
+  add_executable(upgrade_${name} EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/tests/upgrade/${name}.cpp)
+  target_link_libraries(upgrade_${name} PRIVATE coppice_runtime)
+  coppice_instrument(upgrade_${name})
+endforeach()
 target_compile_definitions(upgrade_service PRIVATE APPENDED_FIELD)
-target_link_libraries(upgrade_service PRIVATE coppice_runtime)
-coppice_instrument(upgrade_service)
-add_executable(upgrade_outbox_service EXCLUDE_FROM_ALL
-               ${PROJECT_SOURCE_DIR}/tests/upgrade/outbox_service.cpp)
-target_link_libraries(upgrade_outbox_service PRIVATE coppice_runtime)
-coppice_instrument(upgrade_outbox_service)
 
 # The variant of the bank that tests/examples/transfers.sh runs.
 add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/transfers
@@ -119,3 +117,12 @@ add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/workers
                  ${PROJECT_BINARY_DIR}/tests/examples/workers)
 add_subdirectory(${PROJECT_SOURCE_DIR}/tests/command/lockers
                  ${PROJECT_BINARY_DIR}/tests/command/lockers)
+
+coppice_header_set(services PROGRAM <coppice/coppice.hpp> LINKS coppice_runtime)
+foreach(program auction auction_test bank catalog crashing_service decoder first fleet fleet_1
+                fleet_test hits hooks hooks_world lockers orders sensor starter stock supervision
+                tickets workers_service)
+  if(TARGET ${program})
+    coppice_use_headers(services ${program})
+  endif()
+endforeach()

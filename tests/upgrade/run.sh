@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
-# Tests upgrades and rollbacks between real builds of the releases and the current tree. upgrade.py
-# and outbox.py describe the scenarios.
+# Tests upgrades and rollbacks between real builds of the releases and the current tree. upgrade.py,
+# outbox.py and rows.py describe the scenarios.
 #
 # Usage: run.sh BUILD_DIRECTORY [SCENARIO]
 #   BUILD_DIRECTORY  a release build of the current tree; its libraries are brought up to date
@@ -62,7 +62,7 @@ if [ -z "$scenario" ]; then
   "$root/tests/examples/reconfigure.sh" "$build" --old-coppice "$work/6398330/bin/coppice" \
     --only old_up || failed=1
 fi
-if [[ $scenario != outbox-* ]]; then
+if [[ $scenario != outbox-* && $scenario != rows ]]; then
   compile service-current "$work/current" service.cpp
   compile service-appended "$work/current" service.cpp -DAPPENDED_FIELD
   for release in "${releases[@]}"; do
@@ -77,6 +77,11 @@ if [[ -z $scenario || $scenario == outbox-* ]]; then
   compile outbox-9174f75 "$work/9174f75" outbox_service.cpp
   python3 -B -u "$root/tests/upgrade/outbox.py" "$work/9174f75/bin/coppice" "$work/outbox-9174f75" \
     "$current" "$work/outbox-current" ${scenario:+"$scenario"} || failed=1
+fi
+if [[ -z $scenario || $scenario == rows ]]; then
+  compile rows-current "$work/current" rows_service.cpp
+  compile rows-9174f75 "$work/9174f75" rows_service.cpp
+  python3 -B -u "$root/tests/upgrade/rows.py" "$current" "$work"/rows-{9174f75,current} || failed=1
 fi
 if [ -z "$scenario" ]; then
   compile lockers-9174f75 "$work/9174f75" ../command/lockers/lockers.cpp
