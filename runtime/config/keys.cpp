@@ -128,7 +128,7 @@ constexpr key node_keys[] = {
      .example = "\"0.0.0.0:7101\""},
     {.name = "zone",
      .field = bind<&cluster_config::nodes, &node_config::zone>(),
-     .what = "The node's rack, hall or site. Replicas of a service are spread across zones.",
+     .what = "The node's rack, hall or site. Requests prefer replicas in the caller's zone.",
      .why = "By default all nodes are in one zone.",
      .range = name_length,
      .looks = &label,
@@ -138,7 +138,7 @@ constexpr key node_keys[] = {
      .field = bind<&cluster_config::nodes, &node_config::roles>(),
      .what = "Roles determine what the program runs on the node and which [[allow]] rules apply. "
              "The role \"admin\" may send any message to any actor, including the runtime's, "
-             "regardless of [[allow]]. With http_tls it may also kill and stop over HTTP.",
+             "regardless of [[allow]]. With http_tls it also has full access over HTTP.",
      .why = "By default a node has no roles and none of their permissions.",
      .range = list_length,
      .looks = &label,
@@ -170,18 +170,19 @@ constexpr key node_keys[] = {
     {.name = "http_token",
      .field = bind<&cluster_config::nodes, &node_config::http_token>(),
      .what = "The environment variable or file holding the token that HTTP clients must present, "
-             "not the token itself. It is read on demand. With http_tls it is required only to "
-             "kill or stop without an admin's certificate.",
+             "not the token itself. It is read on demand. With http_tls it is required only for "
+             "full access without an admin's certificate.",
      .why = "By default requests are unauthenticated, so only loopback is allowed.",
      .range = text_length,
      .looks = &secret_reference,
      .example = "\"env:SHOP_HTTP_TOKEN\""},
     {.name = "http_tls",
      .field = bind<&cluster_config::nodes, &node_config::http_tls>(),
-     .what = "If true, HTTP uses TLS 1.3 with the certificates from [tls]. Reading requires a "
-             "client certificate signed by the CA for a name in this cluster. Killing and "
-             "stopping also require either http_token or the certificate of a node with the role "
-             "\"admin\".",
+     .what =
+         "If true, HTTP uses TLS 1.3 with the certificates from [tls]. Reading requires a "
+         "client certificate signed by the CA for a name in this cluster. Changes and "
+         "stored data also require either http_token or the certificate of a node with the role "
+         "\"admin\".",
      .why = "HTTP usually stays on loopback, where it cannot be intercepted, and most probes and "
             "scrapers have no certificate."},
     {.name = "directory",
@@ -548,7 +549,8 @@ constexpr key store_keys[] = {
      .what = "The PEM certificate of the CA that signed the servers' certificates. Setting it "
              "enables TLS and verifies each server's identity.",
      .why = "By default etcd connections are unencrypted, and PostgreSQL connections follow the "
-            "URL's options.",
+            "URL's options. With `replicas` and TLS, all three files default to store/ beside "
+            "tls.ca.",
      .range = text_length,
      .looks = &file_path_per_node,
      .example = "\"certificates/store-ca.crt\""},
@@ -577,7 +579,7 @@ constexpr key store_keys[] = {
     {.name = "replicas",
      .field = bind<&cluster_config::store, &store_config::replicas>(),
      .what = "With 3 or 5, Coppice runs that many etcd members as the store, one beside each of "
-             "the first nodes.",
+             "the first required nodes. 2 and 4 are refused.",
      .why = "A single file is faster, and needs no etcd.",
      .unit = "copies",
      .range = {1, 5},

@@ -233,12 +233,12 @@ The [reference file](cluster.reference.toml) lists every key with its default.
 `coppice config check FILE` reports all errors in a file, each with its line and column.
 `coppice config explain KEY` prints a key's description from this page.
 
-- **Durations and sizes** are whole numbers. The key's suffix gives the unit: `_ms`, `_bytes`.
+- **Durations, sizes and counts** are whole numbers. A suffix gives the unit: `_ms`, `_bytes`.
 - **Relative paths** are resolved against the file's directory. In the paths of `[tls]` and `[log]`,
   `{node}` expands to the node's name, so all nodes can share one file.
 - **Secrets** are given by reference: `env:NAME` for an environment variable, or `file:PATH` for a
   file that only its owner should be able to read. Trailing spaces and empty lines in that file are
-  ignored. Secrets are read on demand, so you can rotate them while the node runs.
+  ignored. Secrets are read on demand, so you can rotate a file while the node runs.
 - **Keys that all nodes must agree on** are marked below. Nodes compare them when they connect. On a
   mismatch, both nodes log the differing lines and continue.
 - **Profiles** change defaults and never override explicit settings. `loopback` is for one machine.
@@ -257,8 +257,9 @@ void append_table(std::string& out, const section& in) {
   out += "\n## " + header_of(in) + "\n\n" + wrapped(what_of(in), "", file_width);
   out += "\n| Key | Type and range | Default | Description and rationale |\n|---|---|---|---|\n";
   for (const key& k : in.keys) {
+    const std::string unit{k.field.type == key_type::whole ? detail::unit_of(k) : ""};
     const std::string range = range_of(k);
-    out += "| `" + std::string{k.name} + "` | " + type_of(k);
+    out += "| `" + std::string{k.name} + "` | " + (unit.empty() ? type_of(k) : unit);
     if (!range.empty()) out += (k.field.type == key_type::choice ? ": " : "; ") + in_cell(range);
     const std::string usual = default_text(in, k, cluster_profile::usual);
     out += " | ";
