@@ -97,10 +97,11 @@ class totals : public durable<position, moved, rebuild, catch_up, list_articles>
     request_page();
     return {};
   }
-  task<done> on(const catch_up&) {
+  task<result<done>> on(const catch_up&) {
     auto reading = ask(reader_, read_journal<movement>{key(), state().sequence}, 5s);
     const auto page = co_await reading;
-    for (const auto& entry : page.value().entries) {
+    if (page.value().is_trimmed) co_return fail("a trimmed journal cannot be replayed");
+    for (const auto& entry : page->entries) {
       auto applying = apply(entry.sequence, entry.value);
       co_await applying;
     }
