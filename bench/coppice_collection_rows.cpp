@@ -100,7 +100,7 @@ double reads_per_second(subject what, std::uint64_t size) {
   coppice::system* home = nullptr;
   ref<grow> group;
   ref<read_journal<increment>> reader;
-  ref<find_keys> by_count;
+  ref<find_keys, count_keys> by_count;
   const auto engine = [&](coppice::system& in) {
     return file_engine(folder.file())(*(home = &in));
   };
@@ -122,6 +122,9 @@ double reads_per_second(subject what, std::uint64_t size) {
     }
     client.ask(group, grow{0, 1}, 30s).value();
     std::this_thread::sleep_for(300ms);
+    if (what == subject::keys &&
+        client.ask(by_count, count_keys{.from = 1, .limit = 1'000'000}, 30s).value().count != size)
+      throw std::runtime_error{"the index lacks keys"};
     std::minstd_rand random;
     const std::uint64_t starts_before = starts;
     std::uint64_t pages = 0;
