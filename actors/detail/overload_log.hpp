@@ -25,7 +25,7 @@ class overload_log {
   entry& entry_for(cell& receiver);
   void count_refusal(entry& of, cell& receiver, priority_level priority);
   /// Ends the overloads that are over, and writes the log records. Called by the driver of the
-/// clock.
+  /// clock.
   void advance(tick now) {
     if (open_.load(std::memory_order_relaxed) > 0) log_changes(now);
   }

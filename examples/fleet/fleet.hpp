@@ -244,9 +244,7 @@ inline http::routes build(children& top, const http::routes_options& options) {
   top.singleton<report>("report", by_status);
 
   http::routes api{options};
-  api.authenticate<caller>([lean](const http::request& r) -> result<caller> {
-    return lean && r.path.starts_with("/previews/") ? retry_later("no previews") : check_token(r);
-  });
+  api.authenticate<caller>(check_token);
   auto feed = top.journal_reader("commands", twins, commands);
   api.socket<telemetry>("/lockers/{id}/socket", twins, feed,
                         {.ignore_unknown_fields = true, .presence = true});
@@ -261,6 +259,7 @@ inline http::routes build(children& top, const http::routes_options& options) {
   api.get<sign_firmware>("/signatures/{id}", signers, {.deadline = 1s});
   api.get<sign<priority::normal>>("/codes/{id}", signers, {.deadline = 1s});
   api.get<sign<priority::optional>>("/previews/{id}", signers, {.deadline = 1s});
+  api.disable_in(lean, "GET", "/previews/{id}");
   api.describe("/openapi.json", {.is_public = true});
   return api;
 }

@@ -158,7 +158,7 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
   }
 
   /// A scan returns no versions, so the record is read again. A row has a version of its own, so
-/// its actor is not disturbed.
+  /// its actor is not disturbed.
   void convert(const std::shared_ptr<page>& work, const std::string& key, int attempts) {
     if (attempts == 0)
       return leave_unchanged(*work, key, {errc::later, "another build keeps writing it"});

@@ -6,6 +6,7 @@
 #include <coppice/runtime/durable/detail/record_format.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
+#include <coppice/supervision/detail/event_key.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -19,8 +20,7 @@ namespace detail {
 result<key_scan> key_scan::begin(const std::string& group, const list_keys& request) {
   if (request.limit == 0 || request.limit > list_keys::max_limit)
     return invalid_request("`limit` must be from 1 to " + std::to_string(list_keys::max_limit));
-  constexpr std::size_t longest_key = 256;
-  if (request.prefix.size() > longest_key || request.after.size() > longest_key)
+  if (request.prefix.size() > max_actor_key_bytes || request.after.size() > max_actor_key_bytes)
     return invalid_request("`prefix` and `after` must be at most 256 bytes long, like a key");
   key_scan scan;
   const std::string first = actor_record_key(group, request.prefix);

@@ -8,6 +8,8 @@
 
 namespace coppice::detail {
 
+class metric_series;
+
 /// What a router and a connection share besides the stream, which owns it. A WebSocket is a
 /// response with status 101 and a stream of JSON lines, each of which becomes a text frame.
 struct client_link {
@@ -43,6 +45,7 @@ struct client_link {
   std::function<void(std::string)> on_frame;
   std::size_t frame_bytes;
   std::chrono::milliseconds ping_interval;
+  metric_series* timeouts;  ///< of sockets
   std::atomic<std::uint16_t> close_code{1001};  ///< for the end of the stream
 };
 

@@ -59,6 +59,9 @@ bool live_clients::add_route(std::size_t number, const route_binding& bound) {
         &metrics.own(detail::metric_kind::gauge, "coppice_http_sockets", "Open WebSockets.", {});
     frames_ = frames("reply");
     failed_frames_ = frames("error");
+    timeouts_ =
+        &metrics.own(detail::metric_kind::counter, "coppice_http_socket_timeouts_total",
+                     "WebSockets that were closed because a ping or a write timed out.", {});
   }
   if (feed.read) observe_journal(number);
   if (!feed.json_text) return true;
@@ -115,7 +118,7 @@ response live_clients::response_for(client& c) const {
                               [tell = notifier(), id = c.id](std::string text) {
                                 tell({notice_kind::frame, id, std::move(text)});
                               },
-                              options_.body_bytes, options_.ping_interval});
+                              options_.body_bytes, options_.ping_interval, timeouts_});
   if (is_socket(c)) return {.status = 101, .records = output};
   return {.content_type = "text/event-stream",
           .headers = {{"X-Accel-Buffering", "no"}},  // or nginx holds the events back

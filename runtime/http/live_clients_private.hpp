@@ -101,6 +101,7 @@ class live_clients {
   std::uint64_t last_id_ = 0;
   bool is_ticking_ = false;
   detail::metric_series *sockets_ = nullptr, *frames_ = nullptr, *failed_frames_ = nullptr;
+  detail::metric_series* timeouts_ = nullptr;
 
   const std::shared_ptr<event_streams> subscribers_;
   std::map<std::size_t, std::shared_ptr<detail::topic_context>> topics_;  ///< by route

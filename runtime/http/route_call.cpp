@@ -11,7 +11,7 @@ namespace coppice::http {
 
 namespace {
 
-constexpr std::size_t max_key_bytes = 256;
+constexpr std::size_t max_idempotency_key_bytes = 256;
 
 /// A bare value, or a quoted string as in RFC 8941, 3.3.3.
 std::string unquoted_key(std::string_view text) {
@@ -51,7 +51,7 @@ void add_query_and_headers(const detail::route& route, const request& asked,
     return;
   const std::string key = key_in_header(header->second);
   // An unset variable in a client must not turn deduplication off.
-  if (key.empty() || key.size() > max_key_bytes)
+  if (key.empty() || key.size() > max_idempotency_key_bytes)
     throw detail::json_mistake{
         std::string{route.idempotency_key},
         "comes from the header Idempotency-Key, which must have 1 to 256 bytes"};
@@ -143,12 +143,12 @@ void check_key_sizes(const route_key& key, std::string_view idempotency_key,
   const auto check = [&input](std::string_view name, std::size_t fewest) {
     const std::optional<json_value> given = input.member(name);
     if (given && given->is_text() &&
-        (given->text().size() > http::max_key_bytes || given->text().size() < fewest))
+        (given->text().size() > max_actor_key_bytes || given->text().size() < fewest))
       given->reject("must have 1 to 256 bytes");
   };
   for (const std::string_view name : key.names) check(name, 1);
   if (!idempotency_key.empty()) check(idempotency_key, 0);
-  if (key.names.size() > 1 && joined_key(key.parts_in(key, input)).size() > http::max_key_bytes)
+  if (key.names.size() > 1 && joined_key(key.parts_in(key, input)).size() > max_actor_key_bytes)
     input.reject_member(key.names.back(), "is too long; the whole key may have 256 bytes");
 }
 

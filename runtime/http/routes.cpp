@@ -91,6 +91,8 @@ void router::implementation::authenticate(matched x) {
 
 void router::implementation::serve(matched& x) {
   const detail::route& route = api.all_[x.route];
+  for (const detail::mode_flag& degraded : route.disabled_in)
+    if (degraded) return x.call.fail({errc::later, "the route is disabled in a degraded mode"});
   if (route.is == kind::description) {
     if (description.empty()) description = openapi_of(here.path(), api.all_, bindings);
     return x.call.succeed(description);
@@ -128,6 +130,15 @@ detail::route& routes::append(const char* method, std::string_view pattern, cons
 }
 
 void routes::allow_origin(std::string origin) { origins_.push_back(std::move(origin)); }
+
+void routes::disable_in(const detail::mode_flag& degraded, std::string_view method,
+                        std::string_view pattern) {
+  for (detail::route& route : all_)
+    if (route.method == method && route.pattern == pattern)
+      return route.disabled_in.push_back(degraded);
+  throw bad_result{error{errc::invalid, "disable_in: there is no route " + std::string{method} +
+                                            ' ' + std::string{pattern} + "; add it first"}};
+}
 
 void routes::describe(std::string_view pattern, route_options options) {
   append("GET", pattern, {}, options, detail::route::kind::description);

@@ -169,6 +169,10 @@ class routes {
 
   /// Lets the pages of an origin, such as `https://app.example.com`, use all routes (CORS).
   void allow_origin(std::string origin);
+  /// While the mode is on, the earlier route with this method and pattern responds with 503. Open
+  /// streams and sockets stay open. Throws `bad_result` if there is no such route.
+  void disable_in(const detail::mode_flag& degraded, std::string_view method,
+                  std::string_view pattern);
   /// Serves an OpenAPI 3.0 description of the other routes.
   void describe(std::string_view pattern, route_options options = {});
 

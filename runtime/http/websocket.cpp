@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/websocket_private.hpp>
 
+#include <coppice/actors/detail/metric_registry.hpp>
 #include <coppice/runtime/http/client_link_private.hpp>
 
 #include <boost/beast/core/flat_buffer.hpp>
@@ -61,16 +62,21 @@ class beast_session final : public websocket_session,
   void on_tick(clock::time_point now) override {
     // A client that does not read must not delay a shutdown.
     const auto patience = is_leaving_ ? std::chrono::milliseconds{1'000} : write_timeout_;
-    if (writing_since_ && now - *writing_since_ > patience) return on_end_();
+    if (writing_since_ && now - *writing_since_ > patience) return time_out();
     // Nothing is read while the actor works, so silence then says nothing about the client.
     if (!is_reading_ || is_leaving_ || now - quiet_since_ < link_.ping_interval) return;
-    if (std::exchange(is_awaiting_pong_, true)) return on_end_();
+    if (std::exchange(is_awaiting_pong_, true)) return time_out();
     quiet_since_ = now;
     if (!std::exchange(is_pinging_, true))
       socket_.async_ping({}, [me = shared_from_this()](failure) { me->is_pinging_ = false; });
   }
 
  private:
+  void time_out() {
+    link_.timeouts->add(1);
+    on_end_();
+  }
+
   void note_heard() {
     quiet_since_ = clock::now();
     is_awaiting_pong_ = false;

@@ -11,6 +11,8 @@
 /// The key of an event as text. Stored.
 namespace coppice::detail {
 
+inline constexpr std::size_t max_actor_key_bytes = 256;
+
 template <class K>
 concept key_part = std::same_as<K, std::string> || (std::integral<K> && !std::same_as<K, bool>);
 

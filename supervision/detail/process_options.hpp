@@ -14,7 +14,7 @@ struct isolation_options {
   /// How long one handler may take, with its awaits. 10 ms to 24 h; 0: no limit.
   std::chrono::milliseconds handler_limit{60'000};
   /// The peak resident memory of one process, with the program's code. 16 MiB to 1 PiB; 0: no
-/// limit.
+  /// limit.
   std::uint64_t memory_bytes = 0;
 };
 

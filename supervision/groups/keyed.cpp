@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/hex_private.hpp>
 #include <coppice/actors/failure_kind.hpp>
+#include <coppice/supervision/detail/event_key.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
@@ -14,7 +15,6 @@ namespace coppice::detail {
 
 namespace {
 
-constexpr std::size_t longest_key = 256;
 /// Events buffered for an actor that is being passivated: the default mailbox capacity.
 constexpr std::size_t max_buffered_events = 10'000;
 
@@ -86,9 +86,9 @@ dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on) {
     cell_->detach_in_hand();
     static_cast<request*>(x)->stage = request_stage::waiting;
   }
-  if (key.empty() || key.size() > longest_key)
+  if (key.empty() || key.size() > max_actor_key_bytes)
     refuse(x, errc::invalid,
-           "a key must have 1 to " + std::to_string(longest_key) + " bytes; this one has " +
+           "a key must have 1 to " + std::to_string(max_actor_key_bytes) + " bytes; this one has " +
                std::to_string(key.size()),
            invalid_request_kind);
   else if (limits_.always > 0 && !is_number_below(key, limits_.always))

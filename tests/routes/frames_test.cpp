@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The rules of RFC 6455, and flow control, on a real connection.
+#include <coppice/actors/metrics.hpp>
 #include <coppice/actors/outside.hpp>
 #include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/http/listener.hpp>
@@ -49,10 +50,10 @@ struct peer {
     const std::string at =
         outside{home}.ask(listener, http::get_listener_state{}, 30s).value().address;
     const auto port = static_cast<std::uint16_t>(std::stoi(at.substr(at.find(':') + 1)));
-    const sockaddr_in to{AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
+    address = {AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
     const timeval patience{30, 0};
     ::setsockopt(socket.get(), SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
-    REQUIRE(::connect(socket.get(), reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0);
+    REQUIRE(connects(socket));
     write(
         "GET / HTTP/1.1\r\nHost: x\r\nConnection: keep-alive, Upgrade\r\nUpgrade: WebSocket\r\n"
         "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: " +
@@ -60,6 +61,10 @@ struct peer {
     for (int i = 0; i < 1'000 && !head.ends_with("\r\n\r\n"); ++i) head += read(1);
   }
   ~peer() { is_held = false; }
+  bool connects(const unique_fd& from) const {
+    return ::connect(from.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
+  }
+  bool is_listening() const { return connects(unique_fd{::socket(AF_INET, SOCK_STREAM, 0)}); }
   bool write(const std::string& bytes) const {
     return ::send(socket.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT) ==
            std::ssize(bytes);
@@ -91,6 +96,7 @@ struct peer {
   coppice::system home;
   std::optional<supervised_tree> tree;
   unique_fd socket{::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
+  sockaddr_in address{};
   std::string head;
 };
 
@@ -127,9 +133,10 @@ TEST_CASE("a frame that breaks a rule closes the socket with that rule's code") 
 }
 
 TEST_CASE("a client that does not answer a ping is disconnected") {
-  const peer client{100ms};
+  peer client{100ms};
   CHECK(client.next() == "9 ");
   CHECK(client.next().empty());
+  CHECK(metrics::value(client.home, "coppice_http_socket_timeouts_total") == 1);
 }
 
 TEST_CASE_FIXTURE(peer, "a slow actor stops the reading of its socket") {
@@ -147,7 +154,8 @@ TEST_CASE_FIXTURE(peer, "a slow actor stops the reading of its socket") {
 TEST_CASE_FIXTURE(peer, "a listener that stops answers the frame in flight, and closes with 1001") {
   hold();
   tree->request_stop();
-  std::this_thread::sleep_for(50ms);
+  for (int i = 0; i < 3'000 && is_listening(); ++i) std::this_thread::sleep_for(10ms);
+  CHECK_FALSE(is_listening());
   is_held = false;
   CHECK(next() == R"(1 {"reply":"hold"})");
   CHECK(next() == "1001");

@@ -2,9 +2,32 @@
 #include "chat.hpp"
 #include "golden_rows.hpp"
 
+#include <coppice/runtime/durable/commit.hpp>
+
 #include <array>
 
 using namespace chat;
+
+static_assert(
+    std::same_as<decltype(std::declval<children&>().add<http::router>("api", http::routes{})),
+                 ref<http::request>>,
+    "as in release 0.3");
+
+/// Commits while it accepts a socket, and refuses those of the room 2 afterwards.
+struct slow_room : durable<visits, say, get_visits, http::connected, http::disconnected> {
+  done on(const say&) { return {}; }
+  visits on(const get_visits&) { return state(); }
+  task<result<done>> on(const http::connected&) {
+    change().log += '+';
+    auto committing = commit(*this);
+    co_await committing;
+    auto working = pause(2s);
+    co_await working;
+    if (key() == "a:2") co_return fail(failure_kind::forbidden, "closed");
+    co_return done{};
+  }
+  done on(const http::disconnected&) { return change().log += '-', done{}; }
+};
 
 TEST_CASE_FIXTURE(site, "each frame gets its reply or error, and cannot name another key") {
   const http::response socket = call(handshake("/01/socket"));
@@ -100,6 +123,51 @@ TEST_CASE_FIXTURE(site, "an actor is told once of each connect and disconnect") 
   CHECK(presence() == "+1+2-1-0");
   run.advance(5min);
   CHECK(presence() == "+1+2-1-0");
+}
+
+TEST_CASE_FIXTURE(site, "a `connected` that commits and never ends is followed by `disconnected`") {
+  keyed_ref<slow_room> slow;
+  more = [&](children& top, http::routes& api) {
+    slow = top.keyed<slow_room>("slow");
+    api.socket<say>("/{room}/slow", slow, {.presence = true});
+  };
+  restart();
+  CHECK(call(handshake("/2/slow")).status == 403);
+  CHECK_FALSE(run.ask(router, handshake("/1/slow"), 1s).value_or(http::response{}).records);
+  restart();
+  run.advance(5min);
+  CHECK(run.ask(slow, get_visits{"a:1"}).value().log == "+-");
+  CHECK(run.ask(slow, get_visits{"a:2"}).value().log == "+");
+}
+
+TEST_CASE_FIXTURE(site, "a client continues after a page of the reader") {
+  says("a", 2);
+  const std::string page = call(handshake("/1", "0")).body, label = R"("generation":")";
+  last_id = "2-0-" + page.substr(page.find(label) + label.size(), 16);
+  says("b");
+  CHECK(resume() == "b");
+}
+
+TEST_CASE_FIXTURE(site, "a mode disables its routes, and keeps their open sockets") {
+  const auto lean = std::make_shared<detail::mode_value>();
+  const char* method = "POST";
+  more = [&](children&, http::routes& api) {
+    api.disable_in(detail::mode_flag{lean}, method, "/{room}");
+    api.disable_in(detail::mode_flag{lean}, "GET", "/news");
+  };
+  restart();
+  const http::request post{"POST", "/1", {{"token", "a"}}, R"({"text":"x"})"};
+  const http::response socket = call(handshake("/news"));
+  lean->on = true;
+  CHECK(call(post).status == 503);
+  CHECK(call(handshake("/news")).status == 503);
+  CHECK(call({"POST", "/1"}).status == 401);
+  CHECK(has(call(handshake("/1", "0")).body, "[]"));
+  CHECK(has(answer(socket, R"({"room":1,"text":"x"})"), "reply"));
+  lean->on = false;
+  CHECK(call(post).status == 200);
+  method = "PUT";
+  CHECK(has(restart(), "there is no route PUT /{room}"));
 }
 
 TEST_CASE_FIXTURE(site, "a socket gets no entry before its actor has accepted it") {

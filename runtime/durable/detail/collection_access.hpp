@@ -102,7 +102,7 @@ class collection_access {
 class journal_source {
  public:
   /// Adds the actor of its feed. Throws `bad_result` unless `group` is a durable group that
-/// declares the journal.
+  /// declares the journal.
   journal_source(children& to, std::string_view id, const ref<>& group,
                  const collection_spec& wanted);
   std::shared_ptr<journal_feed> feed() const;

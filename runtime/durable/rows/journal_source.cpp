@@ -7,6 +7,7 @@
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/durable/rows/store_session_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
+#include <coppice/supervision/detail/event_key.hpp>
 
 namespace coppice::detail {
 
@@ -56,8 +57,7 @@ std::shared_ptr<journal_feed> journal_source::feed() const { return declared_->f
 
 task<result<page_summary>> journal_source::read(cell& here, std::string key, entry_range range,
                                                 const row_sink& into) const {
-  constexpr std::size_t longest_key = 256;
-  if (key.empty() || key.size() > longest_key)
+  if (key.empty() || key.size() > max_actor_key_bytes)
     co_return invalid_request("`id` must have 1 to 256 bytes");
   if (const auto valid = check_page_limit(range.limit); !valid) co_return valid.error();
   try {

@@ -39,7 +39,7 @@ class record_fields {
   std::array<rd_kafka_vu_t, 8> fields_;
   std::size_t size_ = 0;
   /// Not `RD_KAFKA_VTYPE_HEADER`: before 2.12, librdkafka frees those twice if it refuses the
-/// record.
+  /// record.
   owned<rd_kafka_headers_t> headers_;
 };
 

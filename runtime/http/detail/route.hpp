@@ -5,6 +5,7 @@
 #include <coppice/runtime/http/detail/json_type.hpp>
 #include <coppice/runtime/http/http.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
+#include <coppice/supervision/modes/detail/mode_flag.hpp>
 
 #include <chrono>
 #include <span>
@@ -107,6 +108,7 @@ struct route {
   /// The types of the fields that `key.event` does not have.
   std::vector<json_member> further_inputs{};
   json_type_source output = nullptr;  ///< null: it is an `http::response`
+  std::vector<mode_flag> disabled_in{};
 
   bool has_body() const noexcept {
     return is == kind::socket || (method != "GET" && method != "DELETE");

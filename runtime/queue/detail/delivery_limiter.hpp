@@ -82,7 +82,7 @@ class delivery_limiter {
     breaker_open  ///< the circuit breaker is open; wait for a notification or for `next_probe`
   };
   /// Requests a permit for one delivery. After `allowed` or `probe` the caller holds it until
-/// `leave`.
+  /// `leave`.
   entry enter(waiter& s, tick now);
   /// Takes a permit only if no partition waits for one.
   bool try_enter();
