@@ -3,8 +3,8 @@
 # once. A file that is not listed here is compiled by itself.
 #
 # In a batch each file is wrapped in a namespace named after it (cmake/test_batch.cmake). Do not list
-# a file that depends on the qualified names of its own types, specialises a library's template, or
-# includes headers conditionally.
+# a file that depends on the qualified names of its own types, specialises a library's template,
+# reopens a header's namespace, or includes headers conditionally.
 
 # batch(LAYER NAME...): compiles tests/LAYER/NAME_test.cpp for all NAMEs as one translation unit.
 function(batch layer first)

@@ -2,7 +2,8 @@
 // A change that exceeds one etcd transaction places each row once, in ascending key order.
 #include "etcd_proxy.hpp"
 
-namespace etcd_tools {
+using namespace etcd_tools;
+
 namespace {
 
 using response = proxied_node::response;
@@ -149,4 +150,3 @@ TEST_CASE("large changes that leave their record absent do not lose each other's
 }
 
 }  // namespace
-}  // namespace etcd_tools

@@ -7,7 +7,8 @@
 #include "etcd_tools.hpp"
 #include "skip.hpp"
 
-namespace etcd_tools {
+using namespace etcd_tools;
+
 namespace {
 
 /// Adds root and a user with rights to the cluster's prefix only. Leaves authentication off.
@@ -214,4 +215,3 @@ TEST_CASE("an etcd server without a majority does not confirm a record's version
 }
 
 }  // namespace
-}  // namespace etcd_tools

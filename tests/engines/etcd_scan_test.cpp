@@ -2,7 +2,8 @@
 // A scan of etcd reads one revision, and finishes the large changes of writers that have died.
 #include "etcd_proxy.hpp"
 
-namespace etcd_tools {
+using namespace etcd_tools;
+
 namespace {
 
 const look outbox_scan{{}, 100, "o/", "o0"};
@@ -143,4 +144,3 @@ TEST_CASE("gets and scans that share an etcd request each receive their own resu
 }
 
 }  // namespace
-}  // namespace etcd_tools

@@ -8,7 +8,8 @@
 
 #include "etcd_tools.hpp"
 
-namespace etcd_tools {
+using namespace etcd_tools;
+
 namespace {
 
 using records = std::map<std::string, std::string>;
@@ -219,4 +220,3 @@ TEST_CASE("tombstones that are restored into etcd expire") {
 }
 
 }  // namespace
-}  // namespace etcd_tools

@@ -5,7 +5,8 @@
 #include <future>
 #include <map>
 
-namespace postgresql_tools {
+using namespace postgresql_tools;
+
 namespace {
 
 using contents = std::map<std::string, std::string>;
@@ -173,4 +174,3 @@ TEST_CASE("a PostgreSQL restore that the standby has not confirmed is an error")
 }
 
 }  // namespace
-}  // namespace postgresql_tools

@@ -4,7 +4,8 @@
 
 #include <future>
 
-namespace postgresql_tools {
+using namespace postgresql_tools;
+
 namespace {
 
 TEST_CASE("requests that wait for a PostgreSQL table lock leave no backends behind") {
@@ -152,4 +153,3 @@ TEST_CASE("no error of libpq reveals a password in the URL") {
 }
 
 }  // namespace
-}  // namespace postgresql_tools
