@@ -219,6 +219,10 @@ task<> persister::end_if_refused() {
 task<> persister::save() {
   if (!in_turn())
     throw std::logic_error{"`commit` (`save_so_far`) can be called only in a handler"};
+  if (!turn_.may_save)
+    throw std::logic_error{
+        "a handler of `connected` or `disconnected` cannot `commit`; `deliver` a message that does "
+        "the rest"};
   auto ending = end_if_refused();
   co_await ending;
   detect_changes();

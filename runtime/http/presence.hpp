@@ -48,18 +48,14 @@ struct presence_lease {
     constexpr bool is_opening = std::same_as<E, http::connected>;
     constexpr const char* prefix = "coppice.socket.";
     const std::string name = prefix + event.socket;
-    const auto renew = [&] {
-      if constexpr (is_opening)
-        coppice::remind_every(object, name, event.timeout,
-                              http::disconnected{event.id, event.socket, event.fields});
-    };
     result<done> outcome = done{};
     if (coppice::has_reminder(object, name) != is_opening) {
       const std::size_t before =
           count_stored_reminders(durable_turns::persister_of(object), prefix);
       event.open = static_cast<std::uint32_t>(is_opening ? before + 1 : before - 1);
       if constexpr (is_task<decltype(object.on(event))>) {
-        renew();  // the handler may `commit`, and never finish
+        // The handler's changes and the lease must commit together.
+        durable_turns::persister_of(object).forbid_save();
         auto own = object.on(event);
         auto returned = co_await own;
         outcome = std::move(returned);
@@ -67,8 +63,10 @@ struct presence_lease {
         outcome = object.on(event);
       }
     }
-    const bool is_open = is_opening == static_cast<bool>(outcome);
-    if (is_open) renew();
+    if (!outcome) co_return outcome;
+    if constexpr (is_opening)
+      coppice::remind_every(object, name, event.timeout,
+                            http::disconnected{event.id, event.socket, event.fields});
     else coppice::cancel_reminder(object, name);
     co_return outcome;
   }

@@ -13,20 +13,19 @@ static_assert(
                  ref<http::request>>,
     "as in release 0.3");
 
-/// Commits while it accepts a socket, and refuses those of the room 2 afterwards.
-struct slow_room : durable<visits, say, get_visits, http::connected, http::disconnected> {
-  done on(const say&) { return {}; }
+struct committing_room : durable<visits, say, get_visits, http::connected, http::disconnected> {
+  task<done> on(const say&) { return record('s', true); }
+  task<done> on(const http::connected&) { return record('+', key() == "a:1"); }
+  task<done> on(const http::disconnected&) { return record('-', false); }
   visits on(const get_visits&) { return state(); }
-  task<result<done>> on(const http::connected&) {
-    change().log += '+';
+
+  task<done> record(char letter, bool commits) {
+    change().log += letter;
+    if (!commits) co_return done{};
     auto committing = commit(*this);
     co_await committing;
-    auto working = pause(2s);
-    co_await working;
-    if (key() == "a:2") co_return fail(failure_kind::forbidden, "closed");
     co_return done{};
   }
-  done on(const http::disconnected&) { return change().log += '-', done{}; }
 };
 
 TEST_CASE_FIXTURE(site, "each frame gets its reply or error, and cannot name another key") {
@@ -125,19 +124,18 @@ TEST_CASE_FIXTURE(site, "an actor is told once of each connect and disconnect") 
   CHECK(presence() == "+1+2-1-0");
 }
 
-TEST_CASE_FIXTURE(site, "a `connected` that commits and never ends is followed by `disconnected`") {
-  keyed_ref<slow_room> slow;
+TEST_CASE_FIXTURE(site, "a presence handler cannot commit without its lease, but later turns can") {
+  keyed_ref<committing_room> group;
   more = [&](children& top, http::routes& api) {
-    slow = top.keyed<slow_room>("slow");
-    api.socket<say>("/{room}/slow", slow, {.presence = true});
+    group = top.keyed<committing_room>("committing");
+    api.socket<say>("/{room}/committing", group, {.presence = true});
   };
   restart();
-  CHECK(call(handshake("/2/slow")).status == 403);
-  CHECK_FALSE(run.ask(router, handshake("/1/slow"), 1s).value_or(http::response{}).records);
-  restart();
+  CHECK(call(handshake("/1/committing")).status == 500);
+  CHECK(has(answer(call(handshake("/2/committing")), R"({"text":"x"})"), "reply"));
   run.advance(5min);
-  CHECK(run.ask(slow, get_visits{"a:1"}).value().log == "+-");
-  CHECK(run.ask(slow, get_visits{"a:2"}).value().log == "+");
+  CHECK(run.ask(group, get_visits{"a:1"}).value().log.empty());
+  CHECK(run.ask(group, get_visits{"a:2"}).value().log == "+s-");
 }
 
 TEST_CASE_FIXTURE(site, "a client continues after a page of the reader") {

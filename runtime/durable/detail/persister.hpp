@@ -213,6 +213,8 @@ class persister {
   void will_store(std::string_view id, const schema_use& use);
   /// The same for a message that another build has encoded.
   void will_store_message(std::string_view id, stored_schema of);
+  /// Makes `save` throw for the rest of this turn.
+  void forbid_save() noexcept { turn_.may_save = false; }
   /// See `durable::save_so_far`.
   task<> save();
   /// Waits until everything is committed, before the actor stops.
@@ -239,6 +241,7 @@ class persister {
     bool lent = false;  ///< the handler has called `change`
     bool adds_rows = false;  ///< since the turn began or was last saved
     bool saved = false;  ///< the handler has called `save_so_far`
+    bool may_save = true;
   };
   /// The turns whose changes one commit writes.
   struct turn_batch {
