@@ -18,6 +18,10 @@ if(COPPICE_SANITIZE)
   # function is spawned without arguments.
   set(COPPICE_SANITIZE_FLAGS -fsanitize=${COPPICE_SANITIZE} -fno-sanitize=null
                              -fno-sanitize-recover=all -fno-omit-frame-pointer)
+  # clang 14 cannot assemble a coroutine that has both a fuzzer's counters and a function signature.
+  if(COPPICE_SANITIZE MATCHES "fuzzer")
+    list(APPEND COPPICE_SANITIZE_FLAGS -fno-sanitize=function)
+  endif()
   add_compile_options(${COPPICE_SANITIZE_FLAGS})
   add_link_options(-fsanitize=${COPPICE_SANITIZE})
   # ThreadSanitizer does not model fences, and g++ refuses them. Asio has one around each handler,
