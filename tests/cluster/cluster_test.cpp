@@ -248,6 +248,7 @@ TEST_CASE("actors can follow what is thought of the other nodes") {
   std::atomic<int> seen{0};
   c[0].cluster->follow(c[0].system->spawn<follower>({.id = "follower"}, &seen));
   CHECK(eventually([&] { return seen.load() == 1; }));
+  REQUIRE(c.all_up());  // beta announces its stop only once it has finished the handshake too
   c.nodes[1].reset();
   CHECK(eventually([&] { return seen.load() == 3; }));
 }
