@@ -31,6 +31,9 @@ from servers import RecordingProxy, Servers
 ACCOUNTS = 40
 CLIENTS = 48
 CLIENT_TIMEOUT = 1.0  # shorter than some faults, so that a repeat overlaps the first attempt
+# Exceeds the service's deadline. On a slow machine, repeats that all give up before their reply
+# would keep a hot account overloaded.
+PATIENT_TIMEOUT = 6.0
 SUBSCRIBERS = ("journal", "audit")
 BROKER_QUEUES = ("published", "delivered")
 
@@ -93,9 +96,12 @@ class Clients:
             self.progress.notify()
 
     def until_success(self, transfer: Transfer, turn: int) -> int:
-        end = time.monotonic() + DEADLINE
+        begin = time.monotonic()
+        end = begin + DEADLINE
         while True:
-            status, text = self.post(self.nodes[turn % 3], transfer.path())
+            is_late = time.monotonic() - begin > PATIENT_TIMEOUT
+            status, text = self.post(self.nodes[turn % 3], transfer.path(),
+                                     PATIENT_TIMEOUT if is_late else CLIENT_TIMEOUT)
             if status == 200:
                 return int(text)
             require(time.monotonic() < end, f"{transfer} keeps failing: {status} {text}")
@@ -104,7 +110,7 @@ class Clients:
             turn += 1
             time.sleep(0.03)
 
-    def post(self, node: Node, path: str) -> tuple[int, str]:
+    def post(self, node: Node, path: str, timeout: float) -> tuple[int, str]:
         key = threading.get_ident(), node
         if key not in self.connections:
             self.connections[key] = http.client.HTTPConnection(
@@ -112,6 +118,7 @@ class Clients:
         connection = self.connections[key]
         try:
             connection.request("POST", path)
+            connection.sock.settimeout(timeout)
             response = connection.getresponse()
             return response.status, response.read().decode()
         except (OSError, http.client.HTTPException) as error:
