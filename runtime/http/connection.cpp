@@ -443,7 +443,7 @@ void connection::respond(response answer, bool keep, bool with_body) {
     answer =
         refusal(500, "the handler returned the invalid status " + std::to_string(answer.status));
   }
-  report_response(answer.status);
+  report_response(reported_status(answer));
   const bool has_content = allows_content(answer.status), streamed = has_content && answer.records;
   if (!has_content) answer.body.clear();
   if (answer.records && !(with_body && has_content)) std::exchange(answer.records, nullptr)->end();

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/door_metrics_private.hpp>
 
+#include <coppice/runtime/http/error_status_private.hpp>
+
 #include <algorithm>
 #include <utility>
 
@@ -14,6 +16,7 @@ std::string code_label(unsigned status) {
   static constexpr std::pair<unsigned, unsigned> standard[] = {
       {101, 101}, {200, 208}, {226, 226}, {300, 308}, {400, 418},
       {421, 426}, {428, 429}, {431, 431}, {451, 451}, {500, 511}};
+  if (status == route_disabled) return "disabled";
   for (const auto& [first, last] : standard)
     if (status >= first && status <= last) return std::to_string(status);
   return std::to_string(status / 100) + "xx";

@@ -11,6 +11,8 @@ namespace coppice::http {
 
 namespace {
 
+constexpr std::string_view disabled_header = "Coppice-Disabled";
+
 unsigned status_of_kind(failure_kind kind) noexcept {
   switch (kind) {
     case failure_kind::not_found: return 404;
@@ -28,6 +30,18 @@ response error_status::complete(response with) const {
   if (status == 401) with.headers.emplace_back("WWW-Authenticate", "Bearer");
   if (status == 503) with.headers.emplace_back("Retry-After", "1");
   return with;
+}
+
+response mark_disabled(response refused) {
+  refused.headers.emplace_back(disabled_header, "true");
+  return refused;
+}
+
+unsigned reported_status(const response& sent) {
+  if (sent.status == 503)
+    for (const auto& header : sent.headers)
+      if (header.first == disabled_header) return route_disabled;
+  return sent.status;
 }
 
 bool is_event_source(const request& asked) {

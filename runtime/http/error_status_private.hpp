@@ -21,6 +21,13 @@ struct error_status {
 /// Logs the cause of a 500 for `reporter`, under a number that the client gets.
 error_status status_for(const actor_base& reporter, const error& why);
 
+/// Marks the 503 of a route that a mode has disabled. It is intended, so it must not fail a
+/// deployment or raise an alert: `reported_status` is then `route_disabled`.
+response mark_disabled(response refused);
+inline constexpr unsigned route_disabled = 1;
+/// The status under which a response is counted.
+unsigned reported_status(const response& sent);
+
 /// Whether a browser's `EventSource` may have sent it. That gives up for good after any status but
 /// 200 (HTML standard, 9.2.3), so it gets `reconnect_later` instead of a 503.
 bool is_event_source(const request& asked);

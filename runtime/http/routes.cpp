@@ -92,7 +92,9 @@ void router::implementation::authenticate(matched x) {
 void router::implementation::serve(matched& x) {
   const detail::route& route = api.all_[x.route];
   for (const detail::mode_flag& degraded : route.disabled_in)
-    if (degraded) return x.call.fail({errc::later, "the route is disabled in a degraded mode"});
+    if (degraded)
+      return x.call.respond(mark_disabled(problem(
+          {503, "this route is disabled while the service is degraded", "try again later"})));
   if (route.is == kind::description) {
     if (description.empty()) description = openapi_of(here.path(), api.all_, bindings);
     return x.call.succeed(description);

@@ -24,6 +24,8 @@ struct slow_reply_due {};
 class status_page : public actor<http::request, slow_reply_due> {
  public:
   void on(const http::request& r, reply_slot<http::response> slot) {
+    if (r.path == "/disabled")
+      return slot.answer(http::response{.status = 503, .headers = {{"Coppice-Disabled", "true"}}});
     if (r.path == "/slow") send_after("slow", 60ms, slow_reply_due{});
     if (r.path == "/slow" || r.path == "/hang") held_.push_back(std::move(slot));
     else slot.answer(http::response{.status = static_cast<unsigned>(std::stoul(r.path.substr(1)))});
@@ -86,6 +88,13 @@ TEST_CASE("responses are counted by status code, and timed until the reply") {
   CHECK(site.responses() == code_counts{{"200", 1}, {"404", 2}, {"500", 1}});
   CHECK(site.value("coppice_http_seconds_count") == 4);
   CHECK(site.value("coppice_http_seconds_sum") >= 0.05);
+}
+
+TEST_CASE("the 503 of a disabled route is not counted as a server error") {
+  measured_door site;
+  CHECK(site.exchange(get("/disabled")) == "503");
+  CHECK(site.exchange(get("/503")) == "503");
+  CHECK(site.responses() == code_counts{{"503", 1}, {"disabled", 1}});
 }
 
 TEST_CASE("the idle time of a connection is not part of the next request's latency") {

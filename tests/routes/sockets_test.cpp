@@ -157,7 +157,10 @@ TEST_CASE_FIXTURE(site, "a mode disables its routes, and keeps their open socket
   const http::request post{"POST", "/1", {{"token", "a"}}, R"({"text":"x"})"};
   const http::response socket = call(handshake("/news"));
   lean->on = true;
-  CHECK(call(post).status == 503);
+  const http::response refused = call(post);
+  CHECK(refused.status == 503);
+  CHECK(has(refused.body, "route is disabled"));
+  CHECK(refused.headers.back().first == "Coppice-Disabled");
   CHECK(call(handshake("/news")).status == 503);
   CHECK(call({"POST", "/1"}).status == 401);
   CHECK(has(call(handshake("/1", "0")).body, "[]"));
