@@ -28,6 +28,23 @@ struct committing_room : durable<visits, say, get_visits, http::connected, http:
   }
 };
 
+/// Its `disconnected` waits for a dependency, and fails while that is down.
+struct dependent_room : durable<visits, say, get_visits, http::connected, http::disconnected> {
+  explicit dependent_room(const bool* down) : is_down(down) {}
+  done on(const say&) { return {}; }
+  done on(const http::connected&) { return {}; }
+  task<result<done>> on(const http::disconnected&) {
+    auto waiting = pause(*is_down ? 5s : 0s);
+    co_await waiting;
+    if (*is_down) co_return fail("the dependency is down");
+    change().log += '-';
+    co_return done{};
+  }
+  visits on(const get_visits&) { return state(); }
+
+  const bool* is_down;
+};
+
 TEST_CASE_FIXTURE(site, "each frame gets its reply or error, and cannot name another key") {
   const http::response socket = call(handshake("/01/socket"));
   CHECK(answer(socket, R"({"tenant":"b","room":2,"text":"x"})")
@@ -136,6 +153,25 @@ TEST_CASE_FIXTURE(site, "a presence handler cannot commit without its lease, but
   run.advance(5min);
   CHECK(run.ask(group, get_visits{"a:1"}).value().log.empty());
   CHECK(run.ask(group, get_visits{"a:2"}).value().log == "+s-");
+}
+
+TEST_CASE_FIXTURE(site,
+                  "slow, failing disconnects spare other keys, and each succeeds once later") {
+  bool is_down = true;
+  keyed_ref<dependent_room> group;
+  more = [&](children& top, http::routes& api) {
+    group = top.keyed<dependent_room>("dependent", &is_down);
+    api.socket<say>("/{room}/dependent", group, {.presence = true});
+  };
+  restart();
+  std::vector<http::response> sockets(20);
+  for (http::response& each : sockets) each = call(handshake("/1/dependent"));
+  sockets.clear();
+  run.advance(10min);
+  CHECK(has(answer(call(handshake("/2/dependent")), R"({"text":"x"})"), "reply"));
+  is_down = false;
+  run.advance(5min);
+  CHECK(run.ask(group, get_visits{"a:1"}).value().log == std::string(20, '-'));
 }
 
 TEST_CASE_FIXTURE(site, "a client continues after a page of the reader") {
