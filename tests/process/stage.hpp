@@ -28,13 +28,36 @@ inline bool has(const std::string& text, const std::string& part) {
   return text.find(part) != std::string::npos;
 }
 
+class log_recorder : public observer {
+ public:
+  log_recorder() { hear_from(log_level::info); }
+
+  std::string logged() {
+    const std::lock_guard lock{mutex_};
+    return log_;
+  }
+  void on_log(const log_record& r) noexcept override { note(to_string(r) + ' ' + r.trace_id()); }
+  void on_readiness(const readiness& r) noexcept override {
+    note(r.path() + " unready: " + std::string{r.why});
+  }
+  void on_crash(const crash_report& r) noexcept override { note("crash: " + r.reason.text()); }
+
+ private:
+  void note(const std::string& line) {
+    const std::lock_guard lock{mutex_};
+    log_ += line + '\n';
+  }
+
+  std::mutex mutex_;
+  std::string log_;
+};
+
 /// A tree with real processes, or in virtual time.
-class stage : public observer {
+class stage {
  public:
   explicit stage(bool is_real) {
-    hear_from(log_level::info);
-    if (is_real) real_.emplace(system_options{.watch = this});
-    else simulated.emplace(1, system_options{.watch = this});
+    if (is_real) real_.emplace(system_options{.watch = &recorder_});
+    else simulated.emplace(1, system_options{.watch = &recorder_});
   }
   /// Runs the calling test twice.
   static bool either() {
@@ -92,24 +115,10 @@ class stage : public observer {
     return ask(parent, which_children{}).value().children;
   }
 
-  std::string logged() {
-    const std::lock_guard lock{mutex_};
-    return log_;
-  }
-  void on_log(const log_record& r) noexcept override { note(to_string(r) + ' ' + r.trace_id()); }
-  void on_readiness(const readiness& r) noexcept override {
-    note(r.path() + " unready: " + std::string{r.why});
-  }
-  void on_crash(const crash_report& r) noexcept override { note("crash: " + r.reason.text()); }
+  std::string logged() { return recorder_.logged(); }
 
  private:
-  void note(const std::string& line) {
-    const std::lock_guard lock{mutex_};
-    log_ += line + '\n';
-  }
-
-  std::mutex mutex_;
-  std::string log_;
+  log_recorder recorder_;  // outlives the threads that call it
   std::optional<coppice::system> real_;
 
  public:
