@@ -4,7 +4,6 @@
 #include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/process/external.hpp>
 
-#include <dlfcn.h>
 #include <fcntl.h>
 
 #include <csignal>
@@ -90,10 +89,11 @@ TEST_CASE("a group that ignores SIGTERM is killed") {
 
 TEST_CASE("a program that does not become ready fails its start with the reason") {
   supervised missing{{.id = "p"}, {.command = {"no-such-program"}, .ready_line = "x"}};
-  // ThreadSanitizer replaces `vfork` by `fork`, so the child cannot report its `errno`.
-  const bool has_tsan = ::dlsym(RTLD_DEFAULT, "__tsan_init") != nullptr;
-  CHECK(has(missing.start_error(),
-            has_tsan ? "exited with code 127" : "cannot run 'no-such-program': No such file"));
+#if defined(UNDER_THREAD_SANITIZER)  // its `vfork` is `fork`, so the child cannot report `errno`
+  CHECK(has(missing.start_error(), "exited with code 127"));
+#else
+  CHECK(has(missing.start_error(), "cannot run 'no-such-program': No such file"));
+#endif
   CHECK(has(supervised({.id = "p"}, script("true")).start_error(),
             "exited with code 0 before it printed"));
   CHECK(has(supervised({.id = "p"}, {}).start_error(), "`command` names no program"));
