@@ -3,6 +3,7 @@
 #include "topology/service.hpp"
 
 #include <coppice/runtime/queue/outbox.hpp>
+#include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/single/single.hpp>
 

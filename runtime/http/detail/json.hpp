@@ -99,7 +99,7 @@ void write_json(std::string& to, const T& x) {
     to += '}';
   } else if constexpr (map_of_texts<T>) {
     to += '{';
-    for (const auto& [name, value] : x) write_json(list.member(name), value);
+    for (const auto& [name, item] : x) write_json(list.member(name), item);
     to += '}';
   } else if constexpr (kind == tuple) {
     to += '[';

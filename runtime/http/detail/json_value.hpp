@@ -33,7 +33,7 @@ struct json_time {
 class json_value {
  public:
   /// `value` points to a `boost::json::value` in the document.
-  json_value(const json_document& in, const void* value) noexcept : document_(&in), value_(value) {}
+  json_value(const json_document& in, const void* at) noexcept : document_(&in), value_(at) {}
 
   bool is_null() const noexcept;
   bool is_text() const noexcept;

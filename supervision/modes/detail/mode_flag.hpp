@@ -45,7 +45,7 @@ struct mode_value {
 class mode_flag {
  public:
   mode_flag() noexcept = default;
-  explicit mode_flag(std::shared_ptr<const mode_value> value) noexcept : value_(std::move(value)) {}
+  explicit mode_flag(std::shared_ptr<const mode_value> state) noexcept : value_(std::move(state)) {}
 
   explicit operator bool() const noexcept {
     return value_ && value_->on.load(std::memory_order_relaxed);
