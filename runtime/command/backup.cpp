@@ -161,8 +161,9 @@ result<void> make_backup(const store_location& source, const std::string& path,
     members = run_stopped_members(*source.cluster, source.config_path);
   }
   if (!members) return members.error();
-  auto copied = source.file.empty() ? back_up_servers(*source.cluster, **target, progress)
-                                    : back_up_file(source.file, **target, progress);
+  auto copied = source.cluster && source.file.empty()
+                    ? back_up_servers(*source.cluster, **target, progress)
+                    : back_up_file(source.file, **target, progress);
   if (!copied) return copied;
   return (*target)->publish();
 }
