@@ -128,7 +128,8 @@ struct server_options {
   std::chrono::milliseconds answer_within{30'000};
   /// Called on the server's thread once for each response, including the server's own, with the
   /// status sent and the time since the request's first byte. Status 0: the client of a server
-  /// `for_anyone` disconnected while its request was being handled. It must not block.
+  /// `for_anyone` disconnected while its request was being handled. Status 1: the 503 of a disabled
+  /// route. It must not block.
   std::function<void(unsigned status, std::chrono::steady_clock::duration took)> on_response{};
   /// With a `token`: returns its current value, on the server's thread. While it fails, no token is
   /// accepted. Null: the token never changes.

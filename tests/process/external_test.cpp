@@ -88,10 +88,11 @@ TEST_CASE("a group that ignores SIGTERM is killed") {
 }
 
 TEST_CASE("a program that does not become ready fails its start with the reason") {
-  supervised missing{{.id = "p"}, {.command = {"no-such-program"}, .ready_line = "x"}};
 #if defined(UNDER_THREAD_SANITIZER)  // its `vfork` is `fork`, so the child cannot report `errno`
+  supervised missing{{.id = "p"}, {.command = {"no-such-program"}, .ready_line = "x"}};
   CHECK(has(missing.start_error(), "exited with code 127"));
 #else
+  supervised missing{{.id = "p"}, {.command = {"no-such-program"}}};
   CHECK(has(missing.start_error(), "cannot run 'no-such-program': No such file"));
 #endif
   CHECK(has(supervised({.id = "p"}, script("true")).start_error(),

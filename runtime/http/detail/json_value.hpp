@@ -32,7 +32,7 @@ struct json_time {
 /// throw `json_mistake`. Numbers and booleans may also be written as strings, as in a query.
 class json_value {
  public:
-  /// `value` points to a `boost::json::value` in the document.
+  /// `at` points to a `boost::json::value` in the document.
   json_value(const json_document& in, const void* at) noexcept : document_(&in), value_(at) {}
 
   bool is_null() const noexcept;
