@@ -62,9 +62,12 @@ bool outbox_buffer::has_reminder(std::string_view name) const {
                                           : ledger_.reminders.contains(name);
 }
 
-std::size_t outbox_buffer::reminders_before_turn(std::string_view prefix) const {
-  return static_cast<std::size_t>(std::ranges::count_if(
-      ledger_.reminders, [prefix](const auto& x) { return x.first.starts_with(prefix); }));
+std::size_t outbox_buffer::reminders_with_prefix(std::string_view prefix) const {
+  std::size_t count = 0;
+  for (const auto& x : ledger_.reminders)
+    count += x.first.starts_with(prefix) && !turn_reminders_.contains(x.first);
+  for (const auto& x : turn_reminders_) count += x.first.starts_with(prefix) && x.second;
+  return count;
 }
 
 std::optional<std::int64_t> outbox_buffer::due_of_same_reminder(const stored_message& x) const {

@@ -70,12 +70,12 @@ class outbox_buffer {
   /// the reminder, or sets a periodic one for its first period after `now`.
   void finish_reminder(const stored_message& fired, std::int64_t now);
   bool has_reminder(std::string_view name) const;
-  std::size_t reminders_before_turn(std::string_view prefix) const;
   /// When the reminder with this name, period and event is due. Empty: there is none.
   std::optional<std::int64_t> due_of_same_reminder(const stored_message& x) const;
   /// Whether the reminder with this name is known to be stored with the schema of `x`.
   bool has_same_schema(const stored_message& x) const;
   std::size_t reminder_count() const noexcept { return reminder_count_; }
+  std::size_t reminders_with_prefix(std::string_view prefix) const;
   bool has_turn_changes() const noexcept {
     return !turn_messages_.empty() || !turn_reminders_.empty();
   }

@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/queue/reminder.hpp>
 
+#include <coppice/actors/failure_kind.hpp>
 #include <coppice/actors/priority.hpp>
 #include <map>
 
@@ -46,12 +47,13 @@ struct presence_lease {
   template <class T, class E>
   task<result<done>> run(T& object, E event) const {
     constexpr bool is_opening = std::same_as<E, http::connected>;
-    constexpr const char* prefix = "coppice.socket.";
-    const std::string name = prefix + event.socket;
+    const std::string name = socket_lease_prefix + event.socket;
     result<done> outcome = done{};
     if (coppice::has_reminder(object, name) != is_opening) {
-      const std::size_t before =
-          count_stored_reminders(durable_turns::persister_of(object), prefix);
+      const std::size_t before = count_socket_leases(durable_turns::persister_of(object));
+      if (is_opening && before >= max_socket_leases)
+        co_return coppice::fail(failure_kind::conflict,
+                                "this key already has 1000 sockets: retry when one has closed");
       event.open = static_cast<std::uint32_t>(is_opening ? before + 1 : before - 1);
       if constexpr (is_task<decltype(object.on(event))>) {
         // The handler's changes and the lease must commit together.

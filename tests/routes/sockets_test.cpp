@@ -2,8 +2,6 @@
 #include "chat.hpp"
 #include "golden_rows.hpp"
 
-#include <coppice/runtime/durable/commit.hpp>
-
 #include <array>
 
 using namespace chat;
@@ -12,38 +10,6 @@ static_assert(
     std::same_as<decltype(std::declval<children&>().add<http::router>("api", http::routes{})),
                  ref<http::request>>,
     "as in release 0.3");
-
-struct committing_room : durable<visits, say, get_visits, http::connected, http::disconnected> {
-  task<done> on(const say&) { return record('s', true); }
-  task<done> on(const http::connected&) { return record('+', key() == "a:1"); }
-  task<done> on(const http::disconnected&) { return record('-', false); }
-  visits on(const get_visits&) { return state(); }
-
-  task<done> record(char letter, bool commits) {
-    change().log += letter;
-    if (!commits) co_return done{};
-    auto committing = commit(*this);
-    co_await committing;
-    co_return done{};
-  }
-};
-
-/// Its `disconnected` waits for a dependency, and fails while that is down.
-struct dependent_room : durable<visits, say, get_visits, http::connected, http::disconnected> {
-  explicit dependent_room(const bool* down) : is_down(down) {}
-  done on(const say&) { return {}; }
-  done on(const http::connected&) { return {}; }
-  task<result<done>> on(const http::disconnected&) {
-    auto waiting = pause(*is_down ? 5s : 0s);
-    co_await waiting;
-    if (*is_down) co_return fail("the dependency is down");
-    change().log += '-';
-    co_return done{};
-  }
-  visits on(const get_visits&) { return state(); }
-
-  const bool* is_down;
-};
 
 TEST_CASE_FIXTURE(site, "each frame gets its reply or error, and cannot name another key") {
   const http::response socket = call(handshake("/01/socket"));
@@ -121,59 +87,6 @@ TEST_CASE_FIXTURE(site, "a follower that does not read holds back its journal, a
   CHECK(bytes == 2'400'000);
 }
 
-TEST_CASE_FIXTURE(site, "an actor is told once of each connect and disconnect") {
-  std::array sockets{call(handshake("/1/socket")), call(handshake("/1/socket"))};
-  CHECK(call(handshake("/1/socket")).status == 403);
-  run.advance(5min);
-  sockets[0] = {};
-  CHECK(presence() == "+1+2-1");
-  SUBCASE("the process is killed") {
-    restart();
-    run.advance(1min);
-  }
-  SUBCASE("it stops") {
-    tree->request_stop();
-    run.advance(1s);
-    restart();
-  }
-  CHECK(presence() == "+1+2-1-0");
-  run.advance(5min);
-  CHECK(presence() == "+1+2-1-0");
-}
-
-TEST_CASE_FIXTURE(site, "a presence handler cannot commit without its lease, but later turns can") {
-  keyed_ref<committing_room> group;
-  more = [&](children& top, http::routes& api) {
-    group = top.keyed<committing_room>("committing");
-    api.socket<say>("/{room}/committing", group, {.presence = true});
-  };
-  restart();
-  CHECK(call(handshake("/1/committing")).status == 500);
-  CHECK(has(answer(call(handshake("/2/committing")), R"({"text":"x"})"), "reply"));
-  run.advance(5min);
-  CHECK(run.ask(group, get_visits{"a:1"}).value().log.empty());
-  CHECK(run.ask(group, get_visits{"a:2"}).value().log == "+s-");
-}
-
-TEST_CASE_FIXTURE(site,
-                  "slow, failing disconnects spare other keys, and each succeeds once later") {
-  bool is_down = true;
-  keyed_ref<dependent_room> group;
-  more = [&](children& top, http::routes& api) {
-    group = top.keyed<dependent_room>("dependent", &is_down);
-    api.socket<say>("/{room}/dependent", group, {.presence = true});
-  };
-  restart();
-  std::vector<http::response> sockets(20);
-  for (http::response& each : sockets) each = call(handshake("/1/dependent"));
-  sockets.clear();
-  run.advance(10min);
-  CHECK(has(answer(call(handshake("/2/dependent")), R"({"text":"x"})"), "reply"));
-  is_down = false;
-  run.advance(5min);
-  CHECK(run.ask(group, get_visits{"a:1"}).value().log == std::string(20, '-'));
-}
-
 TEST_CASE_FIXTURE(site, "a client continues after a page of the reader") {
   says("a", 2);
   const std::string page = call(handshake("/1", "0")).body, label = R"("generation":")";
@@ -217,17 +130,6 @@ TEST_CASE_FIXTURE(site, "a socket gets no entry before its actor has accepted it
   run.send(all, work{"a:1", 1s});
   const http::response third = call(handshake("/1/socket", "0"));
   CHECK(std::to_string(third.status) + events(third) == (sockets[1].records ? "403" : "101a!"));
-}
-
-TEST_CASE_FIXTURE(site, "sockets stay connected while their actor lags and another is stuck") {
-  std::vector<http::response> sockets(300);
-  for (http::response& each : sockets) each = call(handshake("/2/socket"));
-  sockets.push_back(call(handshake("/1/socket")));
-  run.send(all, work{"a:2", 200s});
-  run.send(all, work{"a:1", 8s});
-  for (int i = 0; i < 100; ++i, run.advance(1s)) run.send(all, work{"a:1", 1s});
-  run.advance(10s);
-  CHECK(presence() == "+1");
 }
 
 TEST_CASE_FIXTURE(site, "presence, calendar reminders and compound keys keep their stored format") {

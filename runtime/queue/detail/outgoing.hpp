@@ -74,7 +74,11 @@ std::int64_t reminder_due_in(const actor_base& here, std::chrono::milliseconds d
 void set_reminder(persister& of, const reminder_time& when, const encoded_event& event);
 bool cancel_stored_reminder(persister& of, std::string_view name);
 bool has_stored_reminder(persister& of, std::string_view name);
-/// Those with this prefix that were set when the turn began.
-std::size_t count_stored_reminders(persister& of, std::string_view prefix);
+
+/// The reminders of http/presence.hpp. They have their own limit, because clients could otherwise
+/// use up the reminders that the actor needs in order to start or to handle `disconnected`.
+inline constexpr const char* socket_lease_prefix = "coppice.socket.";
+inline constexpr std::size_t max_socket_leases = 1'000;
+std::size_t count_socket_leases(persister& of);
 
 }  // namespace coppice::detail

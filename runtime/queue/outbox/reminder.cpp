@@ -17,6 +17,14 @@ namespace {
 constexpr std::size_t longest_reminder_name = 100, max_reminders = 1'000;
 constexpr std::int64_t shortest_period = 10, longest_period = std::int64_t{3'650} * 86'400'000;
 
+bool has_room_for_reminder(const outbox_buffer& outbox, std::string_view name) {
+  const std::size_t all = outbox.reminder_count();
+  if (all < std::min(max_reminders, max_socket_leases) || outbox.has_reminder(name)) return true;
+  const std::size_t leases = outbox.reminders_with_prefix(socket_lease_prefix);
+  return name.starts_with(socket_lease_prefix) ? leases < max_socket_leases
+                                               : all - leases < max_reminders;
+}
+
 result<void> check_reminder(const outbox_buffer& outbox, const reminder_time& when,
                             const encoded_event& event) {
   const auto refuse = [](errc code, std::string why) {
@@ -32,7 +40,7 @@ result<void> check_reminder(const outbox_buffer& outbox, const reminder_time& wh
     return refuse(errc::invalid,
                   "a reminder's period must be from 10 ms to 10 years; this one is " +
                       std::to_string(when.period) + " ms");
-  if (outbox.reminder_count() >= max_reminders && !outbox.has_reminder(when.name))
+  if (!has_room_for_reminder(outbox, when.name))
     return refuse(errc::limit,
                   "an actor can have at most 1000 reminders: keep the times in its state, and set "
                   "one reminder for the earliest");
@@ -113,8 +121,8 @@ bool has_stored_reminder(persister& of, std::string_view name) {
   return of.outbox().has_reminder(name);
 }
 
-std::size_t count_stored_reminders(persister& of, std::string_view prefix) {
-  return of.outbox().reminders_before_turn(prefix);
+std::size_t count_socket_leases(persister& of) {
+  return of.outbox().reminders_with_prefix(socket_lease_prefix);
 }
 
 }  // namespace coppice::detail
