@@ -74,7 +74,7 @@ batch(outbox changed_build migration)
 
 batch(collections format index journal table)
 
-batch(routes json routes callers frames sockets)
+batch(routes json routes callers frames sockets presence)
 
 batch(process external faults isolated rules)
 

@@ -40,9 +40,13 @@ struct dependent_room : durable<visits, say, get_visits, http::connected, http::
   const bool* is_down;
 };
 
-struct slow_room : durable<visits, say, get_visits, http::connected, http::disconnected> {
+struct slow_room : durable<visits, say, get_visits, work, http::connected, http::disconnected> {
   explicit slow_room(const std::chrono::seconds* time) : delay(time) {}
   done on(const say&) { return {}; }
+  task<> on(const work& w) {
+    auto working = pause(w.time);
+    co_await working;
+  }
   task<done> on(const http::connected&) {
     auto waiting = pause(*delay);
     co_await waiting;
@@ -138,15 +142,15 @@ TEST_CASE_FIXTURE(site, "presence recovers after connects that outlast its timeo
   const auto count = [&](char event) {
     return std::ranges::count(run.ask(group, get_visits{"a:1"}).value().log, event);
   };
-  std::vector<http::response> sockets(2);
+  std::vector<http::response> sockets(3);
   for (http::response& each : sockets) each = call(handshake("/1/slow"));
   delay = 70s;
-  CHECK(call(handshake("/1/slow")).status == 504);
+  run.send(group, work{"a:1", 90s});
   run.advance(10min);
   delay = 0s;
   run.advance(5min);
-  CHECK(count('-') > 2);  // the leases of the open sockets expired
-  CHECK(count('+') == count('-') + 2);
+  CHECK(count('-') > 3);  // the leases of the open sockets expired repeatedly
+  CHECK(count('+') == count('-') + 3);
   CHECK(has(answer(sockets[0], R"({"text":"x"})"), "reply"));
   sockets.clear();
   run.advance(1s);
@@ -165,6 +169,7 @@ TEST_CASE_FIXTURE(site, "sockets stay connected while their actor lags and anoth
 }
 
 TEST_CASE_FIXTURE(site, "a key's sockets and its own reminders have separate limits") {
+  options.streams = 2'000;
   int starts = 0;
   keyed_ref<reminding_room> group;
   more = [&](children& top, http::routes& api) {
