@@ -183,7 +183,9 @@ class bench {
  public:
   bench(const options& chosen, fs::path folder) : options_(chosen), folder_(std::move(folder)) {
     find_our_programs();
-    for (const auto& each : targets) rows_.emplace_back(each.row);
+    // A 99th percentile is not run by itself: the row of its median reports it.
+    for (const auto& each : targets)
+      if (!each.row.ends_with("_p99")) rows_.emplace_back(each.row);
     for (const auto& mine : programs_[ours])
       for (const auto& row : mine.rows)
         if (std::find(rows_.begin(), rows_.end(), row) == rows_.end()) rows_.push_back(row);
