@@ -8,6 +8,21 @@
 
 namespace coppice::dashboard {
 
+namespace {
+
+/// A cause ends in ` (at PATH#INCARNATION)`, and the number changes with each restart.
+std::string without_incarnations(std::string text) {
+  for (std::size_t at = text.find('#', text.find(" (at ")); at != std::string::npos;) {
+    const std::size_t end = text.find_first_not_of("0123456789", at + 1);
+    const bool is_incarnation = end != std::string::npos && text[end] == ')';
+    if (is_incarnation) text.erase(at, end - at);
+    at = text.find('#', is_incarnation ? text.find(" (at ", at) : at + 1);
+  }
+  return text;
+}
+
+}  // namespace
+
 std::string_view name_of(event_kind kind) noexcept {
   constexpr std::array<std::string_view, event_kinds> names{
       "crash",    "restart", "parked", "gave_up",    "member",        "failover",
@@ -22,7 +37,8 @@ void timeline::add(timeline_event event) {
   std::deque<timeline_event>& events = by_kind_[static_cast<std::size_t>(event.kind)];
   const auto last = std::find_if(events.begin(), events.end(),
                                  [&](const auto& e) { return e.subject == event.subject; });
-  if (last != events.end() && last->text == event.text &&
+  if (last != events.end() &&
+      without_incarnations(last->text) == without_incarnations(event.text) &&
       event.at_ms - last->at_ms < repeat_within_ms) {
     event.count += last->count;
     if (event.trace.empty()) event.trace = std::move(last->trace);

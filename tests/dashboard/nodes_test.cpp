@@ -346,6 +346,7 @@ TEST_CASE("a flood of crashes is counted and leaves the other events, whatever t
       if (e.at("kind") == "crash") recorded += e.at("count").to_number<std::uint64_t>();
     return recorded + 1 == alpha.metrics().crashes;  // `strict` is listed as `gave_up`
   }));
+  CHECK(shop.event("crash", "/shop/flooding", "flood").at("count") != 1);
   CHECK(shop.event("crash", "", "only counted").is_object());
   CHECK(shop.event("crash", "/shop/rare", "<b>").is_object());
   CHECK(shop.event("parked", "/shop/parking", "again").is_object());

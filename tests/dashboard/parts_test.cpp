@@ -65,6 +65,21 @@ TEST_CASE("the timeline counts repetitions, and keeps a subject's changes in ord
   CHECK(events.newest_first().size() == 6);
 }
 
+TEST_CASE("a failure repeats in later incarnations, unless its own text differs") {
+  timeline events;
+  const auto crash = [&](const std::string& what, std::uint32_t incarnation) {
+    const auto root = coppice::make_cause(what, "/db/#1", incarnation + 1);
+    const auto chain = coppice::make_cause("a link failed", "/a", incarnation, root);
+    events.add({event_kind::crash, "/a", coppice::to_string(chain)});
+  };
+  for (std::uint32_t i = 1; i <= 100; ++i) crash("no stock (order #1)", i);
+  REQUIRE(events.newest_first().size() == 1);
+  CHECK(events.newest_first()[0].count == 100);
+  CHECK(events.newest_first()[0].text.ends_with("#101)"));
+  crash("no stock (order #2)", 101);
+  CHECK(events.newest_first().size() == 2);
+}
+
 TEST_CASE("a read is sent once while it is in flight or fresh") {
   reply_cache cache;
   const reply_cache::key summary{"beta", "summary"};
