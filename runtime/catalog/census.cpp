@@ -80,6 +80,13 @@ void schema_census::skip_range_of(std::string_view key) {
   if (root == 'q') skipped_.emplace(receiver_of_queue(id), data_role::dead_letter);
 }
 
+void schema_census::unskip_events_of(const std::string& id) {
+  std::erase_if(skipped_, [&id](const auto& range) {
+    return belongs_to(range.first, id) &&
+           (range.second == data_role::message || range.second == data_role::reminder);
+  });
+}
+
 void schema_census::note(const catalog_entry& entry) {
   const std::uint64_t identity = entry.identity();
   if (found_.size() < max_entries) found_.try_emplace(identity, entry);

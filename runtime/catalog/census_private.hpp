@@ -34,6 +34,8 @@ class schema_census {
   void add(const store::piece& row);
   /// Not all rows with the root and the id of this key are added, so the catalog counts for them.
   void skip_range_of(std::string_view key);
+  /// All messages and reminders of this group, queue or topic are added after all.
+  void unskip_events_of(const std::string& id);
 
   /// The schemas of the data.
   entry_map found() const;

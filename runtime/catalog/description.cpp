@@ -234,4 +234,9 @@ std::string why_unreadable(const catalog_entry& entry, const build_description& 
          ": the build does not accept that event; keep it until none is left";
 }
 
+bool is_dropped_event(const catalog_entry& entry, const build_description& build) {
+  return (entry.role == data_role::message || entry.role == data_role::reminder) &&
+         !reader_of(entry, build) && !why_unreadable(entry, build, {}).empty();
+}
+
 }  // namespace coppice::detail

@@ -58,6 +58,9 @@ const declared_type* reader_of(const catalog_entry& entry, const build_descripti
 /// does not have its group.
 std::string why_unreadable(const catalog_entry& entry, const build_description& build,
                            const stored_schemas& stored);
+/// Whether the entry is of messages or reminders in the store whose event the build no longer
+/// accepts. The catalog cannot tell whether any are left: it lists the event while nodes accept it.
+bool is_dropped_event(const catalog_entry& entry, const build_description& build);
 /// Such as "the state of 'twins'".
 std::string subject_of(const catalog_entry& entry, const std::string& event);
 

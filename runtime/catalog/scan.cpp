@@ -6,6 +6,7 @@
 #include <coppice/runtime/durable/store_keys_private.hpp>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 namespace coppice::detail {
@@ -18,6 +19,17 @@ constexpr std::size_t sampled_rows = 512, sampled_bytes = std::size_t{4} << 20;
 /// Messages move from `o/` and `w/` to `q/`, and the records of partitions list their schemas.
 std::vector<std::string> all_roots() { return {"i/", "m/", "o/", "w/", "q/", "s/", "u/", "k/"}; }
 
+std::string inbox_segment(const std::string& id) {
+  return key_segment(derived_id(id, ".inbox")) + '/';
+}
+
+/// Messages are read twice, because a retry can move one to a row that the scan has passed.
+void add_event_prefixes(const std::string& id, std::vector<std::string>& to) {
+  const std::string own = key_segment(id) + '/';
+  for (int pass = 0; pass < 2; ++pass)
+    to.insert(to.end(), {"o/" + own, "w/" + own, "q/" + inbox_segment(id), "q/" + own});
+}
+
 }  // namespace
 
 catalog_scan::catalog_scan(std::vector<std::string> prefixes, bool is_sample)
@@ -26,15 +38,12 @@ catalog_scan::catalog_scan(std::vector<std::string> prefixes, bool is_sample)
 catalog_scan catalog_scan::sample() { return {all_roots(), true}; }
 catalog_scan catalog_scan::everything() { return {all_roots(), false}; }
 
-/// The catalog comes first, so that what is registered meanwhile does not count as unused. Messages
-/// are read twice, because a retry can move one to a row that the scan has passed.
+/// The catalog comes first, so that what is registered meanwhile does not count as unused.
 catalog_scan catalog_scan::of(const std::string& id) {
-  const std::string own = key_segment(id) + '/',
-                    inbox = key_segment(derived_id(id, ".inbox")) + '/';
+  const std::string own = key_segment(id) + '/';
   std::vector<std::string> prefixes{"k/" + own, "i/" + own, "m/" + own};
-  for (int pass = 0; pass < 2; ++pass)
-    prefixes.insert(prefixes.end(), {"o/" + own, "w/" + own, "q/" + inbox, "q/" + own});
-  prefixes.insert(prefixes.end(), {"s/" + inbox, "s/" + own});
+  add_event_prefixes(id, prefixes);
+  prefixes.insert(prefixes.end(), {"s/" + inbox_segment(id), "s/" + own});
   return {std::move(prefixes), false};
 }
 
@@ -59,6 +68,19 @@ void catalog_scan::take(const store::record& answer) {
     census_.skip_range_of(row.key);
     cursor_ = end_of_prefix(range_);
   }
+}
+
+void catalog_scan::look_for_dropped_events(const build_description& build) {
+  if (!std::exchange(is_sample_, false)) return;
+  const schema_census::entry_map found = census_.found();
+  std::set<std::string> ids;
+  for (const catalog_entry& entry : census_.summary().entries)
+    if (is_dropped_event(entry, build) && !found.contains(entry.identity())) ids.insert(entry.id);
+  for (const std::string& id : ids) {
+    add_event_prefixes(id, prefixes_);
+    census_.unskip_events_of(id);
+  }
+  if (!ids.empty()) cursor_ = prefixes_[at_];
 }
 
 std::vector<store::piece> catalog_scan::missing_rows() const {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/catalog/census_private.hpp>
+#include <coppice/runtime/catalog/description_private.hpp>
 
 #include <cstddef>
 #include <optional>
@@ -22,6 +23,9 @@ class catalog_scan {
   /// Nothing: the scan is complete.
   std::optional<store::look> question() const;
   void take(const store::record& answer);
+  /// Continues a complete sample with all messages and reminders of each id for which only the
+  /// catalog lists an event that the build has dropped.
+  void look_for_dropped_events(const build_description& build);
   const schema_census& census() const noexcept { return census_; }
 
   /// The catalog's rows for schemas that were found, and that it lacks.

@@ -44,7 +44,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     if (!hosts_ || of_.options.accept_unreadable || catalog_.is_accepted_) gate_.open();
     if (has_compared_) decide();
     else if (gate_.is_open()) catalog_.set_verdict({});
-    const bool is_due = !unreadable_.empty() && cell_->now() > compared_at_ + compare_again_ms;
+    const bool is_due = !unreadable_.empty() && cell_->now() > compare_again_at_;
     if (!is_sampling_ && (catalog_.is_outdated_.exchange(false) || is_due)) begin_sample();
   }
 
@@ -114,6 +114,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   void begin_sample() {
     constexpr std::uint32_t max_nodes = 10'000;
     is_sampling_ = true;
+    sampling_since_ = cell_->now();
     sample_ = catalog_scan::sample();
     is_sample_final_ = catalog_.is_complete_ || has_surveyed_;
     build_ = describe_build(cell_->home());
@@ -133,6 +134,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   }
 
   void continue_sample() {
+    if (!sample_.question()) sample_.look_for_dropped_events(build_);
     if (auto question = sample_.question())
       return read_for_sample(std::move(*question),
                              [this](const store::record& page) { sample_.take(page); });
@@ -146,7 +148,9 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   void compare() {
     has_compared_ = true;
     has_noted_build_ = false;
-    compared_at_ = cell_->now();
+    // A search for dropped events can be long, and must leave the store to the service.
+    const tick now = cell_->now();
+    compare_again_at_ = now + std::max(compare_again_ms, 10 * (now - sampling_since_));
     unreadable_.clear();
     std::set<std::string> sentences;
     for (const catalog_entry& entry : stored_.entries) {
@@ -236,7 +240,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   catalog_scan sample_ = catalog_scan::sample();
   bool is_sampling_ = false, is_sample_final_ = false, has_compared_ = false,
        has_noted_build_ = false;
-  tick compared_at_ = 0;
+  tick sampling_since_ = 0, compare_again_at_ = 0;
   build_description build_;
   stored_schemas stored_;
   std::vector<unreadable_entry> unreadable_;

@@ -2,6 +2,7 @@
 """Deploys the builds of tests/command/lockers on three nodes under load."""
 import argparse
 import contextlib
+import http.client
 import itertools
 import json
 import re
@@ -55,6 +56,13 @@ class Lockers(Launched):
     def restart(self, *arguments: str, code: int = 0) -> str:
         return self.coppice("restart", "--watch", "0", *arguments, code=code)
 
+    def deploy(self, release: str) -> None:
+        """Restarts node-0 as a service manager does, without a check."""
+        self.install(release)
+        before = self.members(0)["incarnation"]
+        request(self.admin, "POST", "/api/restart", "{}")
+        eventually(lambda: require(self.members(0)["incarnation"] != before, "it is the old process"))
+
     def members(self, node: int) -> Any:
         status, text = request(self.admin + node, "GET", "/api/members")
         require(status == 200, text)
@@ -98,6 +106,12 @@ class Lockers(Launched):
         with contextlib.closing(sqlite3.connect(backup)) as db:
             rows = db.execute("SELECT value FROM records WHERE key BETWEEN ? AND ?", [b"k/", b"k0"])
             require(any(b"lockers\0\xa0\xa7{i,i,i}" in value for value, in rows), "the catalog lacks it")
+
+    def check_catalog_is_complete(self) -> None:
+        """The report is MessagePack, and ends with that flag and an empty failure."""
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.admin, timeout=30)) as admin:
+            admin.request("GET", "/api/catalog?store=true")
+            require(admin.getresponse().read().endswith(b"\xc3\xa0"), "the catalog is incomplete")
 
     def fresh_keys(self) -> contextlib.AbstractContextManager[None]:
         """Load that no crashed actor's backoff delays."""
@@ -171,20 +185,13 @@ def bad_builds() -> None:
 
 
 def held_back() -> None:
-    """Starts nodes as a service manager does, without a check."""
-    def deploy(release: str) -> None:
-        cluster.install(release)
-        before = cluster.members(0)["incarnation"]
-        request(cluster.admin, "POST", "/api/restart", "{}")
-        eventually(lambda: require(cluster.members(0)["incarnation"] != before, "it is the old process"))
-
     with running() as cluster:
         cluster.install("edited")
         cluster.restart(code=1)
         cluster.coppice("kill", "node-2")
         eventually(lambda: shows(cluster.log(), "starting with its kept build"))
         eventually(cluster.check_healthy)
-        deploy("edited")
+        cluster.deploy("edited")
         eventually(lambda: shows(str(cluster.members(0)["reasons"]), "held back.*`battery`"))
         for _ in range(20):
             cluster.succeed()
@@ -197,8 +204,28 @@ def held_back() -> None:
         request(cluster.admin + 1, "POST", "/api/restart", "{}")
         eventually(lambda: shows(cluster.log(), r"node-1 *\|.*this build cannot read"))
         eventually(cluster.check_healthy)
-        deploy("first")  # node-1 can read the new records, and this build cannot
+        cluster.deploy("first")  # node-1 can read the new records, and this build cannot
         eventually(cluster.check_healthy)
+
+
+def dropped_event() -> None:
+    """The catalog lists the event throughout, and its only reminder lies beyond the sample."""
+    with store_settings() as settings:
+        cluster = Lockers(settings, nodes=2)
+        cluster.install("repairs")
+        with cluster:
+            cluster.succeed("a", battery=0)
+            cluster.deploy("inspections")
+            eventually(lambda: shows(str(cluster.members(0)["reasons"]), "held back.*reminders 'lockers.repair'"))
+            shows(cluster.restart("--check", code=1), "new build cannot read the reminders 'lockers.repair'")
+            cluster.deploy("repairs")
+            eventually(cluster.check_healthy)
+            cluster.succeed("a")
+            cluster.install("inspections")
+            eventually(cluster.check_catalog_is_complete)
+            shows(cluster.restart("--check"), "can read all stored data")
+            cluster.deploy("inspections")
+            eventually(cluster.check_healthy)
 
 
 def moved_link() -> None:
@@ -272,5 +299,5 @@ def many_records() -> None:
         shows(cluster.restart("--check"), "state of 'lockers' can be deleted")
 
 
-sys.exit(run_scenarios({f.__name__: f for f in (there_and_back, bad_builds, held_back, moved_link, many_records)},
-                       OPTIONS.only))
+SCENARIOS = (there_and_back, bad_builds, held_back, dropped_event, moved_link, many_records)
+sys.exit(run_scenarios({f.__name__: f for f in SCENARIOS}, OPTIONS.only))

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <iterator>
 #include <ostream>
 
 namespace coppice::command {
@@ -49,7 +50,23 @@ build_check::build_check(const cluster_config& config, const up_client& up,
     else plan_.knows_all_nodes = false;
   }
   for (const queue_config& queue : config.queues) plan_.on_brokers.insert(queue.name);
+  if (store.failure.empty()) look_for_dropped_events(rows);
   found_ = check_deployment(plan_);
+}
+
+void build_check::look_for_dropped_events(const std::vector<node_row>& rows) {
+  const auto is_dropped = [this](const detail::catalog_entry& entry) {
+    return std::ranges::any_of(plan_.next,
+                               [&](const auto& x) { return is_dropped_event(entry, x); });
+  };
+  if (std::ranges::none_of(plan_.stored.entries, is_dropped)) return;
+  const auto user =
+      std::ranges::find_if(rows, [](const node_row& x) { return !x.store_location.empty(); });
+  const auto scanned = scan_store(config_, user == rows.end() ? "" : user->store_location);
+  if (!scanned) unchecked_[sentence(scanned.error())] = "whether any dropped events are left";
+  if (!scanned || !scanned->is_complete) return;
+  std::erase_if(plan_.stored.entries, is_dropped);
+  std::ranges::copy_if(scanned->entries, std::back_inserter(plan_.stored.entries), is_dropped);
 }
 
 void build_check::add_program(const up_context& context, const node_config& node,

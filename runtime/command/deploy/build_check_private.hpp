@@ -35,6 +35,8 @@ class build_check {
 
  private:
   void add_program(const up_context& context, const node_config& node, const node_row& row);
+  /// Replaces the catalog's entries for dropped events by those in a snapshot, if it can be read.
+  void look_for_dropped_events(const std::vector<node_row>& rows);
 
   const cluster_config& config_;
   const up_client& up_;

@@ -61,6 +61,8 @@ result<detail::stored_schemas> count_schemas(store::snapshot_reader& snapshot) {
   }
 }
 
+}  // namespace
+
 result<detail::stored_schemas> scan_store(const cluster_config& config, const std::string& file) {
   if (!config.store.url.empty()) {
     auto servers = local_store_servers(config);
@@ -76,8 +78,6 @@ result<detail::stored_schemas> scan_store(const cluster_config& config, const st
   const auto snapshot = store::sqlite_reader::open((*copy)->descriptor(), file);
   return snapshot ? count_schemas(**snapshot) : snapshot.error();
 }
-
-}  // namespace
 
 result<detail::build_description> describe_program(const up_context& context,
                                                    const node_config& node) {

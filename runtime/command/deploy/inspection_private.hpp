@@ -18,6 +18,9 @@ result<detail::build_description> describe_program(const up_context& context,
 result<detail::catalog_report> catalog_of(const cluster_config& config, const node_config& node,
                                           bool with_store);
 
+/// Reads a snapshot of the whole store, which is in `file` unless it is on servers.
+result<detail::stored_schemas> scan_store(const cluster_config& config, const std::string& file);
+
 /// From a node that knows the catalog to be complete, or else from a snapshot of the store. If both
 /// fail, it returns what is known, with a `failure`.
 detail::catalog_report read_stored_schemas(const cluster_config& config, const up_client& up,

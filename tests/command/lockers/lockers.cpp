@@ -4,6 +4,7 @@
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/node/node.hpp>
+#include <coppice/runtime/queue/reminder.hpp>
 
 #include <cstdlib>
 #include <stdexcept>
@@ -88,11 +89,38 @@ void add_lockers(coppice::children& to, const std::string& bug, coppice::http::r
   api.post<Report>("/lockers/{id}", to.keyed<locker<State, Report>>("lockers", bug));
 }
 
+struct inspection {
+  static constexpr std::string_view name = "lockers.inspection";
+  std::string id;
+  static constexpr auto key = &inspection::id;
+  using reply = coppice::done;
+};
+struct repair {
+  static constexpr std::string_view name = "lockers.repair";
+  std::string id;
+  static constexpr auto key = &repair::id;
+  using reply = coppice::done;
+};
+
+/// Has more inspections than a check samples and, after them, a repair while the battery is empty.
+template <class... Repair>
+struct serviced_locker : coppice::durable<status_v1, report_v1, inspection, Repair...> {
+  status_v1 on(const report_v1& r) {
+    for (int i = 0; i < 600; ++i)
+      remind_every(*this, std::to_string(i), std::chrono::hours{1}, inspection{r.id});
+    if (r.battery == 0) (remind_every(*this, "repair", std::chrono::hours{2}, Repair{r.id}), ...);
+    else cancel_reminder(*this, "repair");
+    return this->state();
+  }
+  coppice::done on(const inspection&) { return {}; }
+  coppice::done on(const repair&) { return {}; }
+};
+
 int main(int argc, char** argv) {
   coppice::program program{"lockers", "Keeps the status of parcel lockers."};
   std::string release = "first", bug;
   coppice::http::door_options listener{.address = "127.0.0.1:0"};
-  program.option("--release", release, "first, edited, migrating or one-way");
+  program.option("--release", release, "first, edited, migrating, one-way, repairs or inspections");
   program.option("--bug", bug, "none, or what the handler does: throws, exits or writes");
   program.option("--door", listener.address, "where the API listens");
   return program.run(argc, argv, [&](coppice::children& top) {
@@ -102,6 +130,10 @@ int main(int argc, char** argv) {
       if (release == "first") add_lockers<status_v1, report_v1>(service, bug, api);
       else if (release == "edited") add_lockers<edited_status, report>(service, bug, api);
       else if (release == "one-way") add_lockers<one_way_status, report>(service, bug, api);
+      else if (release == "repairs")
+        api.post<report_v1>("/lockers/{id}", service.keyed<serviced_locker<repair>>("lockers"));
+      else if (release == "inspections")
+        api.post<report_v1>("/lockers/{id}", service.keyed<serviced_locker<>>("lockers"));
       else add_lockers<status, report>(service, bug, api);
       service.add<coppice::http::door>({.id = "listener", .backoff = {}}, listener,
                                        service.add<coppice::http::router>("api", api));
