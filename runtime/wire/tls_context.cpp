@@ -274,6 +274,7 @@ std::shared_ptr<const tls_context> tls_files::current(std::vector<std::string>& 
   if (look == in_use_) return context_;
   std::vector<std::string> remarks;
   auto loaded = tls_context::load(options_, remarks);
+  if (look_of(options_.tls) != look) return context_;  // the next call reads and reports them
   if (loaded) {
     context_ = std::move(*loaded);
     in_use_ = std::move(look);

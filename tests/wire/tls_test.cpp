@@ -108,12 +108,18 @@ sides dialled(const socket_options& dialling, const socket_options& accepting) {
   return {from.ear.now().dials_failed[0], refused.substr(refused.find(": ") + 2)};
 }
 
+/// This and `put` are atomic, because a running node would also report a half-written file.
 void replace(const std::filesystem::path& from, const std::filesystem::path& to) {
-  std::filesystem::copy_file(from, to, std::filesystem::copy_options::overwrite_existing);
+  const std::string staged = to.string() + ".new";
+  std::filesystem::copy_file(from, staged);
+  std::filesystem::rename(staged, to);
 }
 
 void put(const std::filesystem::path& path, const std::string& text) {
-  std::ofstream{path, std::ios::binary | std::ios::trunc} << text;
+  const std::string staged = path.string() + ".new";
+  std::ofstream{staged, std::ios::binary} << text;
+  std::filesystem::permissions(staged, std::filesystem::perms{0600});
+  std::filesystem::rename(staged, path);
 }
 
 std::string start_failure(socket_options options) {
@@ -584,12 +590,10 @@ TEST_CASE("files that cannot be used leave the old ones in use and are reported 
   changed("stock.key is not the key of");
   put(key, std::string(2 << 20, 'x'));
   changed("stock.key is larger than 1 MiB");
-  std::filesystem::remove(key);
-  REQUIRE(::mkfifo(key.c_str(), 0600) == 0);
+  REQUIRE(::mkfifo((files.at.path / "pipe").c_str(), 0600) == 0);
+  std::filesystem::rename(files.at.path / "pipe", key);
   changed("stock.key is not a file");
-  std::filesystem::remove(key);
   replace(kept.path / "key", key);
-  std::filesystem::permissions(key, std::filesystem::perms{0600});
   changed("are in use");
 }
 
