@@ -199,10 +199,13 @@ void persister::on_store_reply() {
                 error{got.error().code(), "the actor's state could not be written", here_.path(),
                       got.error().why()});
   const commit_state::outcome outcome = commits_.on_reply(got->version);
-  if (outcome == commit_state::outcome::conflict)
+  if (outcome == commit_state::outcome::conflict) {
+    ++place_->conflicts;
     return fail(
         exit_reason::kind::renewed,
         error{errc::moved, "the actor's record has been written by another process", here_.path()});
+  }
+  place_->conflicts = 0;
   if (outcome == commit_state::outcome::written) {
     std::swap(committed_, in_flight_value_);
     dedup_.commits.confirm();

@@ -19,6 +19,9 @@ namespace {
 
 /// An unreadable record is read again after this time: another node may have replaced it.
 constexpr tick read_again_ms = 1'000;
+/// After this many consecutive conflicts, requests are routed again. If the key has moved, they
+/// could otherwise lose to its busy owner until their deadlines.
+constexpr std::uint8_t conflicts_before_rerouting = 3;
 
 }  // namespace
 
@@ -44,6 +47,8 @@ void persister::resolve_last_commit(const commit_log* log, std::uint64_t version
   if (verdict == written) place_->sent.release_all();
   if (verdict == unknown) place_->abandon_sent(here_);
   place_->replay(here_);
+  place_->returns_replay = place_->conflicts >= conflicts_before_rerouting;
+  if (place_->returns_replay) place_->conflicts = 0;
   place_->sent = {};
   place_->log = {};
 }

@@ -43,8 +43,14 @@ bool is_logged_delivery(const request& x, const call_mark& which) noexcept {
 bool persister::intercept(request* x) {
   replays_read_ = false;
   const call_mark* const which = x->mark();
-  if (which && which->is_sent_on() && !dedup_.is_in_sequence(*which))
-    return return_to_sender(x, "the actor has restarted, and an earlier reply is still in flight");
+  if (which && which->is_sent_on()) {
+    // This comes first, so that the sender's later requests are out of sequence and return too.
+    if (place_->returns_replay && here_.handled() <= place_->replayed_up_to)
+      return return_to_sender(x, "another process keeps writing the actor's record");
+    if (!dedup_.is_in_sequence(*which))
+      return return_to_sender(x,
+                              "the actor has restarted, and an earlier reply is still in flight");
+  }
   if (which && (intercept_delivery(x, *which) || intercept_request(x, *which))) return true;
   mark_ = which;
   return false;

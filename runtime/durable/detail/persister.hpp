@@ -54,6 +54,9 @@ struct durable_place {
   output_list unsent;
   /// A commit of several turns was refused, so each replayed event gets a commit of its own.
   bool isolates_turns = false;
+  std::uint8_t conflicts = 0;  ///< consecutive version conflicts
+  /// The replayed requests go back to their senders, which may know a newer owner of the key.
+  bool returns_replay = false;
   bool reported = false;  ///< the log says that the record is unreadable
   // In `cell::handled`:
   std::uint64_t replayed_up_to = 0;  ///< earlier events may be replays
