@@ -205,7 +205,6 @@ void persister::on_store_reply() {
         exit_reason::kind::renewed,
         error{errc::moved, "the actor's record has been written by another process", here_.path()});
   }
-  place_->conflicts = 0;
   if (outcome == commit_state::outcome::written) {
     std::swap(committed_, in_flight_value_);
     dedup_.commits.confirm();

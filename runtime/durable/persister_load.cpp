@@ -19,8 +19,9 @@ namespace {
 
 /// An unreadable record is read again after this time: another node may have replaced it.
 constexpr tick read_again_ms = 1'000;
-/// After this many consecutive conflicts, requests are routed again. If the key has moved, they
-/// could otherwise lose to its busy owner until their deadlines.
+/// After this many conflicts, requests are routed again. If the key has moved, they could otherwise
+/// lose to its busy owner until their deadlines. Successes do not reset the count, because a slow
+/// handler's first step may always succeed.
 constexpr std::uint8_t conflicts_before_rerouting = 3;
 
 }  // namespace

@@ -59,7 +59,10 @@ bool persister::intercept(request* x) {
 /// The sender retries the request once its earlier ones are answered or returned. Always true.
 bool persister::return_to_sender(request* x, std::string why) {
   const bool may_be_replay = here_.handled() <= place_->replayed_up_to;
-  x->stage = may_be_replay ? request_stage::replayed : request_stage::waiting;
+  // A delivery that has only lost a conflict must not use an attempt.
+  const bool is_rerouted_delivery = place_->returns_replay && !x->mark()->lane.empty();
+  x->stage =
+      may_be_replay && !is_rerouted_delivery ? request_stage::replayed : request_stage::waiting;
   answer_failed(here_.detach_in_hand(), errc::moved, make_cause(std::move(why), here_.path()));
   return true;
 }

@@ -70,9 +70,12 @@ class forwarded_request final : public answer_sink {
     // A refusal is never the final reply to a request that may have been executed. The exception is
     // a delivery, which returns to its queue. Sent again from here, one that a full backlog refuses
     // would block this node's later requests for the key, also those that work off that backlog.
+    // For the same reason, `limit` is final if all earlier attempts were rolled back.
+    const bool needs_outcome =
+        call_ && (code == errc::limit ? call_->is_in_doubt() : call_->is_uncertain());
     const bool open = may_go_elsewhere(code, call_ != nullptr) ||
-                      (call_ && call_->is_uncertain() && code != errc::later &&
-                       code != errc::quarantined && !is_refused_delivery(code));
+                      (needs_outcome && code != errc::later && code != errc::quarantined &&
+                       !is_refused_delivery(code));
     const bool unanswered =
         x->stage == request_stage::waiting || (twice_ && x->stage == request_stage::replayed);
     if (!lost && (!unanswered || !open)) return false;

@@ -58,6 +58,8 @@ void pending_ask::comes_back(request_stage stage, errc code) {
   lost_ = stage == request_stage::lost;
   refused_ = code;
   uncertain_ = uncertain_ || stage != request_stage::waiting;
+  const bool was_rolled_back = stage == request_stage::replayed && code == errc::moved;
+  in_doubt_ = in_doubt_ || (stage != request_stage::waiting && !was_rolled_back);
   mark_.repeated = uncertain_;
   at_->second.broken = true;
 }

@@ -61,6 +61,8 @@ class pending_ask {
   void tells_key() noexcept { mark_.key = key(); }
   /// Whether the request may have been executed.
   bool is_uncertain() const noexcept { return uncertain_; }
+  /// Whether an earlier attempt may have been committed. One that its actor rolled back was not.
+  bool is_in_doubt() const noexcept { return in_doubt_; }
   /// Whether the request last returned because its node was lost.
   bool was_lost() const noexcept { return lost_; }
   /// Whether the node of the last attempt was lost or unreachable.
@@ -79,7 +81,7 @@ class pending_ask {
   const std::uint64_t order_;
   const std::string lane_;
   call_mark mark_;
-  bool uncertain_ = false, lost_ = false, in_flight_ = false;
+  bool uncertain_ = false, in_doubt_ = false, lost_ = false, in_flight_ = false;
   errc refused_{};
 };
 

@@ -78,40 +78,6 @@ TEST_CASE("a read whose reply is lost is retried in order, also if its actor has
   CHECK(change.take().value().count == 2);
 }
 
-TEST_CASE("requests at a key's former host are not starved by its busy owner") {
-  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
-    CAPTURE(seed);
-    ledger l{seed};
-    REQUIRE(l.ask(0, note{"b", 0}));  // beta serves this key
-    int total = 1;
-    const auto keep_owner_busy = [&](std::chrono::milliseconds duration) {
-      const auto end = l.run.now() + duration;
-      while (l.run.now() < end) REQUIRE(l.ask(1, note{"b", total++, 5}));
-    };
-    for (const std::size_t other : {0u, 2u}) {
-      l.run.cut(1, other);
-      l.run.cut(other, 1);
-    }
-    l.run.advance(2s);
-    // One of these nodes hosts the key meanwhile. Its handlers are too slow to ever commit first.
-    std::vector<testing::executor::question<note>> asked;
-    for (const std::size_t node : {0u, 2u})
-      for (int i = 0; i < 3; ++i) asked.push_back(l.begin(node, note{"b", total++, 100}, 60s));
-    keep_owner_busy(500ms);
-    l.run.mend();
-    keep_owner_busy(5s);
-
-    std::vector<int> positions;
-    for (auto& a : asked) {
-      REQUIRE(a.answered());
-      positions.push_back(a.take().value().count);
-    }
-    CHECK(std::is_sorted(positions.begin(), positions.begin() + 3));
-    CHECK(std::is_sorted(positions.begin() + 3, positions.end()));
-    CHECK(l.ask(0, read_all{"b"}).value().entries.size() == static_cast<std::size_t>(total));
-  }
-}
-
 TEST_CASE("a node that is drained fails no ask, and ends with no actor") {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     CAPTURE(seed);

@@ -54,7 +54,7 @@ struct durable_place {
   output_list unsent;
   /// A commit of several turns was refused, so each replayed event gets a commit of its own.
   bool isolates_turns = false;
-  std::uint8_t conflicts = 0;  ///< consecutive version conflicts
+  std::uint8_t conflicts = 0;  ///< version conflicts since requests were last returned
   /// The replayed requests go back to their senders, which may know a newer owner of the key.
   bool returns_replay = false;
   bool reported = false;  ///< the log says that the record is unreadable
