@@ -4,6 +4,7 @@
 
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
+#include <coppice/runtime/durable/replaced_process_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
@@ -127,9 +128,7 @@ bool persister::intercept_request(request* x, const call_mark& which) {
                     "since; this one changed nothing, send it again");
     case dedup_table::known::over: break;
   }
-  return reject(errc::disconnected,
-                "the request is a late duplicate, or a newer process runs as node " +
-                    std::string{which.from} + " and this one must be stopped or restarted");
+  return reject(errc::disconnected, replaced_process_reason(which.from));
 }
 
 // ---- in the handler -----------------------------------------------------------------------------

@@ -6,8 +6,10 @@
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
+#include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
+#include <coppice/runtime/durable/replaced_process_private.hpp>
 #include <coppice/runtime/queue/broker/stream_ledger_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/partition_loader_private.hpp>
@@ -323,6 +325,10 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
   }
   code = policy_->classify_failure(code, begun);
   if (code == errc::later && !begun && is_gate_closed()) return give_back(p.number);
+  std::string text = why ? to_string(why) : std::string{};
+  if ((code == errc::disconnected || code == errc::crashed) &&
+      text.find(replaced_process_reason(context_of(here_).node)) != std::string::npos)
+    return p.leave_to_successor(text);
   const bool killed_nodes =
       p.answer && ((code == errc::crashed && p.answer->stage == request_stage::lost) ||
                    (code == errc::quarantined && p.answer->stage == request_stage::declined));
@@ -333,10 +339,28 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
                                             .killed_nodes = killed_nodes});
   using kind = retry_decision::kind;
   if (next.what == kind::retry || next.what == kind::dead_letter) limiter_->failures.add(1);
-  std::string text = why ? to_string(why) : std::string{};
   if (next.what == kind::dead_letter)
     return give_up(p, next.code, begun, std::move(text), killed_nodes);
   retry_later(p, next, begun && next.what == kind::retry, std::move(text));
+}
+
+/// A replaced process serves every partition, because its peers refuse it. If it committed its
+/// quick failures, they would win against the owner's slower successes, and use up the attempts.
+void partition::pending_delivery::leave_to_successor(const std::string& why) const {
+  constexpr tick retry_ms = 30'000;
+  const tick now = home.here_.now();
+  log(home.actor_, log_level::warning, "a message is left to another process",
+      {{"queue", home.limiter_->spec.id}, {"why", why}});
+  home.schedule_.suspend(number);
+  home.end_search(number, false);
+  home.limiter_->leave(now, delivery_limiter::outcome::answered, probe, home.random_());
+  auto* const retry = new pending_delivery{home, number, false};
+  retry->resume = [](waiting& w) {
+    const std::unique_ptr<pending_delivery> due{static_cast<pending_delivery*>(&w)};
+    due->home.schedule_.resume(due->number);
+    due->home.on_alarm();
+  };
+  home.here_.expect(*retry, now + retry_ms);
 }
 
 void partition::acknowledge(std::uint64_t number) {

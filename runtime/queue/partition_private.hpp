@@ -31,6 +31,9 @@ struct partition::pending_delivery : waiting {
   static void* operator new(std::size_t n) { return allocate(n); }
   static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
 
+  /// Ends the delivery without recording its failure, and retries it later.
+  void leave_to_successor(const std::string& why) const;
+
   partition& home;
   const std::uint64_t number;
   const bool probe;
