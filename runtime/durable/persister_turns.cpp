@@ -128,7 +128,7 @@ bool persister::intercept_request(request* x, const call_mark& which) {
                     "since; this one changed nothing, send it again");
     case dedup_table::known::over: break;
   }
-  return reject(errc::disconnected, replaced_process_reason(which.from));
+  return reject(delivery ? errc::later : errc::disconnected, replaced_process_reason(which.from));
 }
 
 // ---- in the handler -----------------------------------------------------------------------------

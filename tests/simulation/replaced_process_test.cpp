@@ -23,6 +23,7 @@ struct add_number {
   std::string to;
   int number = 0;
   std::string reads{};  ///< a key that the handler asks first
+  bool records_failure = false;
   static constexpr auto key = &add_number::to;
   using reply = done;
 };
@@ -39,6 +40,7 @@ struct slow_recorder : durable<history, add_number, get_history> {
     if (!request.reads.empty()) {
       auto asked = ask(*group, get_history{request.reads}, 5s);
       const auto reply = co_await asked;
+      if (!reply && request.records_failure) change().numbers.push_back(-1);
       if (!reply) co_return reply.error();
     }
     auto working = pause(200ms);
@@ -54,8 +56,9 @@ struct slow_recorder : durable<history, add_number, get_history> {
 struct overlap {
   static constexpr std::size_t peer = 0, older = 1, newer = 2;
 
-  explicit overlap(std::uint64_t seed)
-      : store{{.seed = seed, .max_latency = 2ms, .lose_one_reply_in = 50}},
+  explicit overlap(std::uint64_t seed, std::uint32_t attempts = 1)
+      : max_attempts(attempts),
+        store{{.seed = seed, .max_latency = 2ms, .lose_one_reply_in = 50}},
         run{{.seed = seed,
              .nodes = {"alpha", "beta"},
              .on_start = [this](testing::simulated_node& node) { boot(node); },
@@ -70,10 +73,10 @@ struct overlap {
   void boot(testing::simulated_node& node) {
     store.connect(node);
     process& own = *(processes[node.index()] = std::make_unique<process>());
-    supervised_tree& tree = own.tree.emplace(node.system(), "service", [&own](children& top) {
+    supervised_tree& tree = own.tree.emplace(node.system(), "service", [&](children& top) {
       own.recorders = top.keyed<slow_recorder>("recorders", &own.recorders);
       detail::queue_options options{.id = "jobs"};
-      options.retry.max_attempts = 1;
+      options.retry.max_attempts = max_attempts;
       own.jobs = top.queue<add_number>(options, ref<add_number>{own.recorders});
     });
     node.run().run_until_idle();
@@ -101,6 +104,7 @@ struct overlap {
     ref<add_number, get_history> recorders;
     ref<add_number> jobs;
   };
+  std::uint32_t max_attempts;
   testing::memory_store store;
   std::array<std::unique_ptr<process>, 3> processes;
   testing::simulation run;
@@ -127,7 +131,7 @@ TEST_CASE("queued messages take effect once and in order while a replaced proces
 }
 
 TEST_CASE("a handler's refused request in a replaced process uses no attempt") {
-  overlap test{1};
+  overlap test{1, 2};
   test.use_from_newer("asked");
   for (int number = 0; number <= 150; ++number)
     test.ask(overlap::peer, test.processes[overlap::peer]->jobs, add_number{"a", number, "asked"});
@@ -155,4 +159,17 @@ TEST_CASE("a replaced process that rejoins its cluster adds no attempts or backo
   test.run.advance(10s);
   CHECK_FALSE(test.run[overlap::older].running());
   for (int key = 0; key < keys; ++key) CHECK(test.numbers(std::to_string(key)) == up_to(1));
+}
+
+TEST_CASE("a replaced process does not repeat a handler that has only one attempt") {
+  constexpr int keys = 20;
+  overlap test{1};
+  test.use_from_newer("asked");
+  test.run.end(overlap::newer, testing::crash::killed);
+  test.run.advance(20s);
+  for (int key = 0; key < keys; ++key)
+    test.ask(overlap::peer, test.processes[overlap::peer]->jobs,
+             add_number{std::to_string(key), 1, "asked", true});
+  test.run.advance(100s);
+  for (int key = 0; key < keys; ++key) CHECK(test.numbers(std::to_string(key)).size() == 1);
 }
