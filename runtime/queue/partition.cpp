@@ -326,10 +326,11 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
   code = policy_->classify_failure(code, begun);
   if (code == errc::later && !begun && is_gate_closed()) return give_back(p.number);
   std::string text = why ? to_string(why) : std::string{};
-  // `later`: the delivery was refused. `disconnected`: the handler ran, and its request was
-  // refused.
+  // `later` refuses the delivery itself. `disconnected` comes from a handler and may be a stored
+  // reply, so it counts only while another process competes for the queue.
   const bool may_repeat =
-      code == errc::later || (code == errc::disconnected && limiter_->spec.retry.tries > 1);
+      code == errc::later || (code == errc::disconnected && limiter_->spec.retry.tries > 1 &&
+                              limiter_->outcomes.is_active(here_.now()));
   if (may_repeat && text.find(replaced_process_reason(context_of(here_).node)) != std::string::npos)
     return p.leave_to_successor(text);
   const bool killed_nodes =

@@ -161,15 +161,18 @@ TEST_CASE("a replaced process that rejoins its cluster adds no attempts or backo
   for (int key = 0; key < keys; ++key) CHECK(test.numbers(std::to_string(key)) == up_to(1));
 }
 
-TEST_CASE("a replaced process does not repeat a handler that has only one attempt") {
+TEST_CASE("max_attempts limits a handler's refused requests once no process competes") {
   constexpr int keys = 20;
-  overlap test{1};
+  overlap test{1, 2};
   test.use_from_newer("asked");
   test.run.end(overlap::newer, testing::crash::killed);
-  test.run.advance(20s);
+  test.run.advance(200s);
   for (int key = 0; key < keys; ++key)
     test.ask(overlap::peer, test.processes[overlap::peer]->jobs,
              add_number{std::to_string(key), 1, "asked", true});
   test.run.advance(100s);
-  for (int key = 0; key < keys; ++key) CHECK(test.numbers(std::to_string(key)).size() == 1);
+  for (int key = 0; key < keys; ++key) {
+    const std::vector<int> runs = test.numbers(std::to_string(key));
+    CHECK((runs == std::vector{1} || runs == std::vector{-1, -1}));
+  }
 }
