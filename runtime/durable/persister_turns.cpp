@@ -128,7 +128,8 @@ bool persister::intercept_request(request* x, const call_mark& which) {
                     "since; this one changed nothing, send it again");
     case dedup_table::known::over: break;
   }
-  return reject(delivery ? errc::later : errc::disconnected, replaced_process_reason(which.from));
+  return reject(delivery ? errc::later : errc::disconnected,
+                replaced_process_reason(which.from) + refusing_process(here_.home()));
 }
 
 // ---- in the handler -----------------------------------------------------------------------------

@@ -326,13 +326,7 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
   code = policy_->classify_failure(code, begun);
   if (code == errc::later && !begun && is_gate_closed()) return give_back(p.number);
   std::string text = why ? to_string(why) : std::string{};
-  // `later` refuses the delivery itself. `disconnected` comes from a handler and may be a stored
-  // reply, so it counts only while another process competes for the queue.
-  const bool may_repeat =
-      code == errc::later || (code == errc::disconnected && limiter_->spec.retry.tries > 1 &&
-                              limiter_->outcomes.is_active(here_.now()));
-  if (may_repeat && text.find(replaced_process_reason(context_of(here_).node)) != std::string::npos)
-    return p.leave_to_successor(text);
+  if (p.is_for_successor(code, text)) return p.leave_to_successor(text);
   const bool killed_nodes =
       p.answer && ((code == errc::crashed && p.answer->stage == request_stage::lost) ||
                    (code == errc::quarantined && p.answer->stage == request_stage::declined));
@@ -346,6 +340,16 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
   if (next.what == kind::dead_letter)
     return give_up(p, next.code, begun, std::move(text), killed_nodes);
   retry_later(p, next, begun && next.what == kind::retry, std::move(text));
+}
+
+bool partition::pending_delivery::is_for_successor(errc code, const std::string& why) const {
+  if (why.find(replaced_process_reason(context_of(home.here_).node)) == std::string::npos)
+    return false;
+  if (code == errc::later) return true;  // the delivery itself was refused
+  // The handler has run, so it repeats only while another process competes for the queue.
+  return home.limiter_->spec.retry.tries > 1 &&
+         home.limiter_->outcomes.is_active(home.here_.now()) &&
+         why.find(refusing_process(home.here_.home())) != std::string::npos;
 }
 
 /// A replaced process serves every partition, because its peers refuse it. If it committed its

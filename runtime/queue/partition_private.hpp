@@ -31,6 +31,8 @@ struct partition::pending_delivery : waiting {
   static void* operator new(std::size_t n) { return allocate(n); }
   static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
 
+  /// Whether it has failed only because a newer process runs as this node.
+  bool is_for_successor(errc code, const std::string& why) const;
   /// Ends the delivery without recording its failure, and retries it later.
   void leave_to_successor(const std::string& why) const;
 

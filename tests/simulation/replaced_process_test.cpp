@@ -24,6 +24,7 @@ struct add_number {
   int number = 0;
   std::string reads{};  ///< a key that the handler asks first
   bool records_failure = false;
+  std::string fails_with{};
   static constexpr auto key = &add_number::to;
   using reply = done;
 };
@@ -37,6 +38,7 @@ struct get_history {
 struct slow_recorder : durable<history, add_number, get_history> {
   explicit slow_recorder(const ref<add_number, get_history>* own_group) : group(own_group) {}
   task<result<done>> on(const add_number& request) {
+    if (!request.fails_with.empty()) co_return error{errc::disconnected, request.fails_with};
     if (!request.reads.empty()) {
       auto asked = ask(*group, get_history{request.reads}, 5s);
       const auto reply = co_await asked;
@@ -175,4 +177,22 @@ TEST_CASE("max_attempts limits a handler's refused requests once no process comp
     const std::vector<int> runs = test.numbers(std::to_string(key));
     CHECK((runs == std::vector{1} || runs == std::vector{-1, -1}));
   }
+}
+
+TEST_CASE("the newer process counts a stored refusal of the older one as a failure") {
+  constexpr int keys = 20;
+  overlap test{1, 2};
+  test.use_from_newer("asked");
+  auto asked = test.run[overlap::older].run().begin_ask(test.processes[overlap::older]->recorders,
+                                                        get_history{"asked"}, 5s);
+  REQUIRE(test.run.advance_until([&] { return asked.answered(); }, 5s));
+  const auto refusal = asked.take();
+  REQUIRE_FALSE(refusal);
+  for (int key = 0; key < keys; ++key) {
+    test.ask(overlap::peer, test.processes[overlap::peer]->jobs,
+             add_number{.to = std::to_string(key), .fails_with = refusal.error().message()});
+    test.enqueue(overlap::peer, std::to_string(key), 1);
+  }
+  test.run.advance(40s);
+  for (int key = 0; key < keys; ++key) CHECK(test.numbers(std::to_string(key)) == std::vector{1});
 }
