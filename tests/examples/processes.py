@@ -86,7 +86,8 @@ def example_with_replaced_files() -> None:
             shutil.copy("/bin/false", program)
             (cluster.folder / "cluster.toml").write_text("no longer valid")
             for poison in ["900000000a"] * 4 + ["a"]:
-                require(request(cluster.door, "GET", f"/decode/{poison}")[0] == 500, f"{poison} is no crash")
+                status, body = request(cluster.door, "GET", f"/decode/{poison}")
+                require(status == 500, f"{poison} gives {status} instead of 500: {body}")
                 require(cluster.get("/decode/3a2b") == {"text": "aaabb"}, "the reply is wrong")
             eventually(lambda: shows(cluster.log(), r"`handler_limit` of 2000 ms.*rle\.h:\d+"))
 
