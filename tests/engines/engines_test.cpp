@@ -140,15 +140,17 @@ TEST_CASE(
     const std::size_t before = numbers.count();
     servers::wait_until("further answers", [&] { return numbers.count() > before + 20; });
   };
+  one.sql("SELECT pg_switch_wal()");  // the server exits if its log runs out of space first
   goes_on();
   one.fill_disk();
-  coppice::errc refusal = coppice::errc::failed;
-  for (int i = 0; refusal != coppice::errc::limit && i < 200; ++i) {
+  coppice::error refusal{coppice::errc::failed, "no write was refused"};
+  // The server compresses each value to about 1 KB, and first fills the table's free pages.
+  for (int i = 0; refusal.code() != coppice::errc::limit && i < 2'000; ++i) {
     const change c{"large/" + std::to_string(i), 0, std::string(100'000, 'x')};
     const auto done = shop->write({&c, 1});
-    if (!done) refusal = done.error().code();
+    if (!done) refusal = done.error();
   }
-  CHECK(refusal == coppice::errc::limit);
+  CHECK_MESSAGE(refusal.code() == coppice::errc::limit, refusal.message());
   one.make_room();
   goes_on();
   CHECK(numbers.missing(to) == 0);
