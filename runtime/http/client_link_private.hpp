@@ -20,12 +20,19 @@ struct client_link {
     const std::lock_guard lock{x.guard_};
     return x.waiting_.size() + x.in_flight_ < x.capacity_ / 4;
   }
-  /// Unlike `stream::push`, it drops nothing. The caller bounds what waits.
+  /// Unlike `stream::push`, it drops nothing. The caller bounds what waits. An answer may follow
+  /// the end of the stream, which a topic can cause while a frame is in flight.
   static void push(http::stream& x, std::string_view record) {
     const std::lock_guard lock{x.guard_};
-    if (x.ended_ || x.detached_) return;
+    if (x.detached_ || x.disconnect_ || (x.ended_ && !is_answer(record))) return;
     x.append(record);
     if (x.wake_ && x.in_flight_ == 0) x.wake_();
+  }
+  /// Ends the stream of a client that the router no longer serves.
+  static void release(http::stream& x, std::uint16_t code) {
+    x.link_->close_code = code;
+    x.link_->is_released = true;
+    x.end();
   }
   /// What waits. The previous call's lines have been written.
   static std::string take(http::stream& x) {
@@ -47,6 +54,7 @@ struct client_link {
   std::chrono::milliseconds ping_interval;
   metric_series* timeouts;  ///< of sockets
   std::atomic<std::uint16_t> close_code{1001};  ///< for the end of the stream
+  std::atomic<bool> is_released{false};  ///< no frame will be answered any more
 };
 
 }  // namespace coppice::detail

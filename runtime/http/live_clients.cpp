@@ -27,7 +27,7 @@ live_clients::~live_clients() {
   for (const detail::route& route : all_)
     if (route.feed.hints) route.feed.hints->observe(&route, {});
   for (const auto& [id, c] : clients_) {
-    if (const auto output = c.output.lock()) output->end();
+    if (const auto output = c.output.lock()) detail::client_link::release(*output, 1001);
     if (is_socket(c)) sockets_->add(-1);
   }
 }
@@ -162,10 +162,7 @@ void live_clients::refuse(client& c, const error& why) {
 }
 
 void live_clients::close(client& c, std::uint16_t code) {
-  if (const auto output = c.output.lock()) {
-    detail::client_link::of(*output)->close_code = code;
-    output->end();
-  }
+  if (const auto output = c.output.lock()) detail::client_link::release(*output, code);
   accept(c);
   if (is_socket(c)) sockets_->add(-1);
   if (c.renew_at != 0) note_departure(c);

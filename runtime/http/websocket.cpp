@@ -42,9 +42,9 @@ class beast_session final : public websocket_session,
       detail::client_link::take(*lines_).swap(batch_);  // an assignment would keep its memory
       unwritten_ = batch_;
     }
-    if ((is_leaving_ && !is_awaiting_answer_) ||
-        (unwritten_.empty() && detail::client_link::is_at_end(*lines_)))
-      return close();
+    const bool is_released = link_.is_released;  // read first, because an answer may precede it
+    const bool is_at_end = unwritten_.empty() && detail::client_link::is_at_end(*lines_);
+    if (is_awaiting_answer_ ? is_released && is_at_end : is_leaving_ || is_at_end) return close();
     if (unwritten_.empty()) return;
     const std::string_view line = unwritten_.substr(0, unwritten_.find('\n'));
     unwritten_.remove_prefix(line.size() + 1);
