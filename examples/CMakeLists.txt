@@ -120,8 +120,8 @@ add_subdirectory(${PROJECT_SOURCE_DIR}/tests/command/lockers
 
 coppice_header_set(services PROGRAM <coppice/coppice.hpp> LINKS coppice_runtime)
 foreach(program auction auction_test bank catalog crashing_service decoder first fleet fleet_1
-                fleet_test hits hooks hooks_world lockers orders sensor starter stock supervision
-                tickets workers_service)
+                fleet_test hits hooks hooks_world https_service lockers orders sensor starter stock
+                supervision tickets workers_service)
   if(TARGET ${program})
     coppice_use_headers(services ${program})
   endif()

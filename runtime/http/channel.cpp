@@ -16,7 +16,8 @@ namespace wrong = boost::system::errc;
 
 namespace {
 
-constexpr std::size_t received_at_once = std::size_t{16} * 1024;
+/// Each idle connection keeps a buffer of this size.
+constexpr std::size_t received_at_once = std::size_t{4} * 1024;
 /// So much is encrypted at a time: a large answer must not lie in memory twice.
 constexpr std::size_t sealed_at_once = std::size_t{64} * 1024;
 constexpr std::byte handshake_record{22};
@@ -103,16 +104,13 @@ void channel::flush() {
       plain_ = {};
       return written(wrong::make_error_code(wrong::protocol_error));
     }
-  const auto output = tls_->output();
-  if (output.empty()) {
+  sealed_ = tls_->take_output();
+  if (sealed_.empty()) {
     written({});
     error_code ignored;
     if (finishing_) socket_.shutdown(tcp::socket::shutdown_send, ignored);
     return;
   }
-  // Out of the stream's reach: that may add to its output, and move it, while this is in flight.
-  sealed_.assign(output.begin(), output.end());
-  tls_->sent(output.size());
   sending_ = true;
   asio::async_write(socket_, asio::buffer(sealed_),
                     [me = shared_from_this()](error_code failed, std::size_t) {

@@ -43,6 +43,7 @@ class channel : public std::enable_shared_from_this<channel> {
   void finish();
   void close();
 
+  bool is_encrypted() const noexcept { return tls_ != nullptr; }
   /// The node in the peer's certificate; empty without TLS.
   std::string peer() const { return tls_ ? tls_->peer() : std::string{}; }
   /// Of a `protocol_error`, said of the peer: "it showed no certificate".

@@ -6,6 +6,7 @@
 #include <coppice/runtime/http/text_private.hpp>
 #include <coppice/runtime/wire/handshake.hpp>
 
+#include <poll.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -87,19 +88,21 @@ void connection::on_tick(clock::time_point now) {
     report_response(0);
     return close();
   }
-  if (now < deadline_ || timed_out_) return;
+  if (now < deadline_) return;
   if (phase_ == phase::draining) return close();
   if (phase_ == phase::handling) {
     home_.counted.timeouts.fetch_add(1, std::memory_order_relaxed);
     return respond(refusal(504, "there was no answer in time"), keep_, with_body_);
   }
-  timed_out_ = true;
-  home_.counted.timeouts.fetch_add(1, std::memory_order_relaxed);
+  if (!std::exchange(timed_out_, true))
+    home_.counted.timeouts.fetch_add(1, std::memory_order_relaxed);
   if (phase_ == phase::reading) {
     error_code ignored;
-    channel_->socket().cancel(ignored);  // `read` completes and sends 408
+    // `read` completes and sends 408. Each tick repeats this, because a TLS read continues if it
+    // has just received part of a record.
+    channel_->socket().cancel(ignored);
   } else {
-    if (home_.tls && certificate_.empty() && phase_ == phase::waiting)
+    if (home_.options.tls && certificate_.empty() && phase_ == phase::waiting)
       home_.tell(peer_ + " was refused: it did not complete its TLS handshake in time");
     close();
   }
@@ -133,11 +136,15 @@ void connection::secure() {
       me->certificate_ = me->channel_->peer();
       return me->read();
     }
-    me->home_.tell(me->peer_ + " was refused: " +
-                   (in_the_open ? "it does not speak TLS" : me->channel_->why()));
+    const bool is_mutual = me->home_.options.tls.has_value();
+    if (is_mutual)
+      me->home_.tell(me->peer_ + " was refused: " +
+                     (in_the_open ? "it does not speak TLS" : me->channel_->why()));
+    me->request_began_ = clock::now();
     if (in_the_open)
-      return me->refuse(400, "this port speaks TLS",
-                        "use https with a client certificate of the cluster");
+      return me->refuse(
+          400, "this port speaks TLS",
+          is_mutual ? "use https with a client certificate of the cluster" : "use https or wss");
     me->home_.counted.refused.fetch_add(1, std::memory_order_relaxed);
     me->drain();
   });
@@ -488,6 +495,10 @@ void connection::at_work(bool now) noexcept {
 
 /// Whether the client disconnected while its request was being handled.
 bool connection::has_left() {
+  if (channel_->is_encrypted()) {  // an unread closing alert hides the end from `recv`
+    pollfd watched{channel_->socket().native_handle(), POLLRDHUP, 0};
+    return ::poll(&watched, 1, 0) > 0;
+  }
   char one = 0;
   const auto got =
       ::recv(channel_->socket().native_handle(), &one, 1, MSG_PEEK | MSG_DONTWAIT | MSG_NOSIGNAL);
@@ -528,8 +539,6 @@ void connection::end_stream() {
 }
 
 void connection::upgrade(std::shared_ptr<stream> lines) {
-  if (home_.tls)
-    return refuse(501, "this server has no WebSocket over TLS", "use a listener behind a proxy");
   if (buffer_.size() > 0)  // RFC 6455, 4.1
     return refuse(400, "data has arrived before the end of the WebSocket handshake",
                   "wait for the response");

@@ -10,6 +10,7 @@
 #include <coppice/runtime/http/error_status_private.hpp>
 #include <coppice/runtime/http/http_spans_private.hpp>
 #include <coppice/runtime/http/slot_queue_private.hpp>
+#include <coppice/runtime/wire/tls_expiry_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
@@ -59,6 +60,8 @@ server_options for_anyone(const door_options& o) {
   s.limits.idle = kept_open;
   s.for_anyone = true;
   s.answer_within = o.deadline;
+  s.tls_certificate = o.tls_certificate;
+  s.tls_key = o.tls_key;
   return s;
 }
 
@@ -126,6 +129,11 @@ door::door(const door_options& options, ref<request> to)
     if (incoming->was_full.exchange(true)) return;
     auto* const bell = new detail::event_node<door_bell>({});
     if (here->push(bell) != detail::lane::outcome::put) detail::destroy(bell);
+  };
+  settings.report = [this](const std::string& what) { log(*this, log_level::warning, what); };
+  settings.on_certificate_expiry = [&to = cell_->home().metrics,
+                                    path = cell_->path()](std::int64_t at) {
+    wire::set_expiry(to, {{"certificate", "listener"}, {"door", path}}, at);
   };
   server_ = std::make_unique<server>(std::move(settings), server::later_handler{take});
   server_->start().value();

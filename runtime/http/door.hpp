@@ -36,8 +36,8 @@
 /// On stop, the listener accepts no new requests, and exits when those in flight are answered or
 /// its `shutdown` time expires. A rolling restart therefore loses no request.
 ///
-/// It serves unencrypted HTTP/1.1. Use a reverse proxy for TLS, static files and the other needs of
-/// a public site.
+/// It serves HTTP/1.1, optionally over TLS. Use a reverse proxy for static files and the other
+/// needs of a public site.
 namespace coppice::detail {
 class admission_control;
 class metric_series;
@@ -59,6 +59,9 @@ struct door_options {
   /// How long a request may wait because `in_hand` is reached. After that it gets 503. 1 ms to
   /// 24 h; 0: until its deadline.
   std::chrono::milliseconds max_wait{0};
+  /// PEM files: the certificate followed by its intermediates, and the key without a passphrase.
+  /// If set, the port serves only TLS 1.3. New connections use replaced files.
+  std::string tls_certificate{}, tls_key{};
 };
 
 struct door_state {

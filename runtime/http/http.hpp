@@ -139,6 +139,12 @@ struct server_options {
   std::function<void(const request&, const response&)> on_refused{};
   /// Likewise, when a client is refused because all connections are in use.
   std::function<void()> on_full{};
+  /// PEM files for TLS 1.3 without client certificates. They require `for_anyone`, exclude `tls`,
+  /// and are reloaded like its files. Failed handshakes are not passed to `report`.
+  std::string tls_certificate{}, tls_key{};
+  /// Called by `start`, and then on the server's thread whenever the files have been checked, with
+  /// the Unix time at which the certificate in use expires. It must not block.
+  std::function<void(std::int64_t)> on_certificate_expiry{};
 };
 
 /// Counted since the start.

@@ -33,6 +33,9 @@ struct listener_options {
   /// How long a request may wait because `max_in_flight` is reached. After that it gets 503. 1 ms
   /// to 24 h; 0: until its deadline.
   std::chrono::milliseconds max_wait = detail::spec_default(&door_options::max_wait);
+  /// PEM files: the certificate followed by its intermediates, and the key without a passphrase.
+  /// If set, the port serves only TLS 1.3. New connections use replaced files.
+  std::string tls_certificate{}, tls_key{};
 
   operator door_options() const {
     return {.address = address,
@@ -40,7 +43,9 @@ struct listener_options {
             .in_hand = max_in_flight,
             .body_bytes = body_bytes,
             .deadline = deadline,
-            .max_wait = max_wait};
+            .max_wait = max_wait,
+            .tls_certificate = tls_certificate,
+            .tls_key = tls_key};
   }
 };
 

@@ -52,6 +52,11 @@ result<tcp::endpoint> server::implementation::where_to_listen() {
   if (!at) return refuse_it("an address is host:port, e.g. 127.0.0.1:8080 or [::1]:8080");
   if (options.token && options.token->empty())
     return refuse_it("its token is empty; set a non-empty token or remove it");
+  if (options.tls_certificate.empty() != options.tls_key.empty())
+    return refuse_it("set both `tls_certificate` and `tls_key`, or neither");
+  if (!options.tls_key.empty() && (options.tls || !options.for_anyone))
+    return refuse_it(
+        "`tls_certificate` authenticates no client; use it with `for_anyone`, or use only `tls`");
   error_code failed;
   tcp::resolver resolver{context};
   const auto found = resolver.resolve(at->host, at->port, tcp::resolver::passive, failed);
@@ -69,6 +74,7 @@ std::shared_ptr<const wire::tls_context> server::implementation::tls_now() {
   std::vector<std::string> reports;
   auto now = tls->current(reports);
   for (const std::string& one : reports) tell(one);
+  if (options.on_certificate_expiry) options.on_certificate_expiry(now->certificate_expiry());
   return now;
 }
 
@@ -96,7 +102,7 @@ void server::implementation::accept() {
       response busy = refusal(503, "too many connections", "try again later");
       busy.headers.emplace_back("Retry-After", "1");
       const std::string all = format_head(busy, {}, std::time(nullptr)) + busy.body;
-      if (options.on_response && !tls) options.on_response(busy.status, {});
+      if (options.on_response && !options.tls) options.on_response(busy.status, {});
       if (options.on_full) options.on_full();
       socket.non_blocking(true, ignored);
       if (!tls) socket.write_some(asio::buffer(all), ignored);
@@ -177,6 +183,7 @@ result<void> server::start() {
     if (auto usable = me.tls->open(reports); !usable)
       return error{errc::invalid, "cannot set up TLS for HTTP", {}, usable.error().why()};
     for (const std::string& one : reports) me.tell(one);
+    me.tls_now();  // reports the expiry
   }
   error_code failed;
   const auto cannot = [&](const char* what) {

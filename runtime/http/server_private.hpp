@@ -45,11 +45,16 @@ struct server::implementation {
 
   implementation(server_options given, handler to_call)
       : options(std::move(given)), handle(std::move(to_call)) {
-    if (!options.tls) return;
-    files.cluster = options.tls->cluster;
-    files.tls = {options.tls->ca, options.tls->certificate, options.tls->key, false,
-                 options.tls->crl};
-    tls.emplace(files);
+    if (options.tls) {
+      files.cluster = options.tls->cluster;
+      files.tls = {options.tls->ca, options.tls->certificate, options.tls->key, false,
+                   options.tls->crl};
+      tls.emplace(files);
+    } else if (!options.tls_certificate.empty()) {
+      files.tls.certificate = options.tls_certificate;
+      files.tls.key = options.tls_key;
+      tls.emplace(files, wire::tls_authentication::server_only);
+    }
   }
 
   result<tcp::endpoint> where_to_listen();

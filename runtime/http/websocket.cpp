@@ -2,6 +2,7 @@
 #include <coppice/runtime/http/websocket_private.hpp>
 
 #include <coppice/actors/detail/metric_registry.hpp>
+#include <coppice/runtime/http/channel_stream_private.hpp>
 #include <coppice/runtime/http/client_link_private.hpp>
 
 #include <boost/beast/core/flat_buffer.hpp>
@@ -125,7 +126,7 @@ class beast_session final : public websocket_session,
   detail::client_link& link_ = *detail::client_link::of(*lines_);
   const std::chrono::milliseconds write_timeout_;
   const std::function<void()> on_end_;
-  boost::beast::websocket::stream<boost::asio::ip::tcp::socket&, false> socket_{channel_->socket()};
+  boost::beast::websocket::stream<channel_stream, false> socket_{*channel_};
   boost::beast::flat_buffer frame_;
   std::string batch_;
   std::string_view unwritten_;  ///< of the batch

@@ -183,8 +183,9 @@ tls_stream::tls_stream(std::shared_ptr<const tls_context> context, bool outgoing
   BIO_set_init(bio, 1);
   SSL_set_bio(ssl_.get(), bio, bio);
   SSL_set_app_data(ssl_.get(), this);
-  SSL_set_verify(ssl_.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
-                 tls_callbacks::verify);
+  if (context_->authentication() == tls_authentication::mutual)
+    SSL_set_verify(ssl_.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
+                   tls_callbacks::verify);
   if (outgoing_) SSL_set_connect_state(ssl_.get());
   else SSL_set_accept_state(ssl_.get());
 }

@@ -132,16 +132,19 @@ std::optional<std::time_t> check_issuer(SSL_CTX* context, const std::string& pat
 
 /// Returns the earliest expiry in the file.
 result<std::time_t> use_certificate(SSL_CTX* context, const socket_options& options,
+                                    tls_authentication authentication,
                                     std::vector<std::string>& remarks) {
   const std::string& path = options.tls.certificate;
   const auto chain = certificates_in(path);
   if (!chain) return chain.error();
   X509* const own = chain->front().get();
-  const auto node = node_named_by(own, options.cluster);
-  if (!node) return error{errc::failed, path + " cannot be used", {}, node.error().why()};
-  if (!options.node.empty() && !same_name(*node, options.node))
-    return unusable(path + " is the certificate of '" + *node + "', and this node is '" +
-                    options.node + "'");
+  if (authentication == tls_authentication::mutual) {
+    const auto node = node_named_by(own, options.cluster);
+    if (!node) return error{errc::failed, path + " cannot be used", {}, node.error().why()};
+    if (!options.node.empty() && !same_name(*node, options.node))
+      return unusable(path + " is the certificate of '" + *node + "', and this node is '" +
+                      options.node + "'");
+  }
   if (SSL_CTX_use_certificate(context, own) != 1)
     return unusable(path + " cannot be used: " + openssl_error());
   for (std::size_t i = 1; i < chain->size(); ++i)
@@ -216,14 +219,16 @@ result<std::string> node_named_by(const X509* certificate, std::string_view clus
 }
 
 result<std::shared_ptr<const tls_context>> tls_context::load(const socket_options& options,
-                                                             std::vector<std::string>& remarks) {
+                                                             std::vector<std::string>& remarks,
+                                                             tls_authentication authentication) {
   ERR_clear_error();
   auto made = std::make_shared<tls_context>();
   made->cluster_ = options.cluster;
+  made->authentication_ = authentication;
   made->context_.reset(SSL_CTX_new(TLS_method()));
   SSL_CTX* const context = made->context_.get();
-  // Ours on both sides, so there is nothing to be compatible with. AES-128 first: it is as good
-  // here and a third faster. No resumption: it would skip looking at the certificate.
+  // AES-128 first: it is as good here and a third faster. No resumption: it would skip looking at
+  // the certificate.
   if (!context || SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) != 1 ||
       SSL_CTX_set_max_proto_version(context, TLS1_3_VERSION) != 1 ||
       SSL_CTX_set_ciphersuites(context,
@@ -234,13 +239,16 @@ result<std::shared_ptr<const tls_context>> tls_context::load(const socket_option
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_max_cert_list(context, largest_chain_bytes);
 
-  const auto first_ca_expiry = trust(context, options.tls.ca);
+  const bool is_mutual = authentication == tls_authentication::mutual;
+  if (!is_mutual) SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);  // most clients are idle
+  const auto first_ca_expiry = is_mutual ? trust(context, options.tls.ca) : result<std::time_t>{0};
   if (!first_ca_expiry) return first_ca_expiry.error();
-  const auto own_expiry = use_certificate(context, options, remarks);
+  const auto own_expiry = use_certificate(context, options, authentication, remarks);
   if (!own_expiry) return own_expiry.error();
   made->certificate_expiry_ = *own_expiry;
-  made->ca_expiry_ =
-      check_issuer(context, options.tls.certificate, remarks).value_or(*first_ca_expiry);
+  if (is_mutual)
+    made->ca_expiry_ =
+        check_issuer(context, options.tls.certificate, remarks).value_or(*first_ca_expiry);
   if (auto done = use_key(context, options.tls, remarks); !done) return done.error();
   if (!options.tls.crl.empty()) {
     auto revoked = revocation_list::read(options.tls.crl);
@@ -255,7 +263,7 @@ result<std::shared_ptr<const tls_context>> tls_context::load(const socket_option
 
 result<void> tls_files::open(std::vector<std::string>& reports) {
   const std::string look = look_of(options_.tls);
-  auto loaded = tls_context::load(options_, reports);
+  auto loaded = tls_context::load(options_, reports, authentication_);
   if (!loaded) return loaded.error();
   context_ = std::move(*loaded);
   in_use_ = look;
@@ -273,7 +281,7 @@ std::shared_ptr<const tls_context> tls_files::current(std::vector<std::string>& 
   std::string look = look_of(options_.tls);
   if (look == in_use_) return context_;
   std::vector<std::string> remarks;
-  auto loaded = tls_context::load(options_, remarks);
+  auto loaded = tls_context::load(options_, remarks, authentication_);
   if (look_of(options_.tls) != look) return context_;  // the next call reads and reports them
   if (loaded) {
     context_ = std::move(*loaded);

@@ -7,6 +7,7 @@
 #include <coppice/runtime/wire/sockets.hpp>
 
 #include <chrono>
+#include <cstdint>
 #include <ctime>
 #include <memory>
 #include <string>
@@ -28,15 +29,22 @@ std::time_t expiry_of(const X509* certificate) noexcept;
 /// someone else: "its certificate ...". The chain to the authority is not looked at here.
 result<std::string> node_named_by(const X509* certificate, std::string_view cluster);
 
+enum class tls_authentication : std::uint8_t {
+  mutual,  ///< both sides are nodes of the cluster
+  server_only  ///< any client is accepted; only the certificate and key files are read
+};
+
 /// What a connection needs of the files, immutable and shared by the connections that use it.
 class tls_context {
  public:
   /// Reads the files. On failure the sentence says which file and why. `remarks` gets what an
   /// operator should know although the files can be used.
-  static result<std::shared_ptr<const tls_context>> load(const socket_options& options,
-                                                         std::vector<std::string>& remarks);
+  static result<std::shared_ptr<const tls_context>> load(
+      const socket_options& options, std::vector<std::string>& remarks,
+      tls_authentication authentication = tls_authentication::mutual);
 
   SSL_CTX* get() const noexcept { return context_.get(); }
+  tls_authentication authentication() const noexcept { return authentication_; }
   const std::string& cluster() const noexcept { return cluster_; }
   /// The earliest expiry in the certificate file, which may include intermediate authorities.
   std::time_t certificate_expiry() const noexcept { return certificate_expiry_; }
@@ -48,6 +56,7 @@ class tls_context {
 
  private:
   ssl_context_ptr context_;
+  tls_authentication authentication_ = tls_authentication::mutual;
   revocation_list revoked_;
   std::string cluster_;
   std::time_t certificate_expiry_ = 0, ca_expiry_ = 0;
@@ -56,7 +65,9 @@ class tls_context {
 /// The context that goes with the files as they are now. Not thread-safe.
 class tls_files {
  public:
-  explicit tls_files(const socket_options& options) : options_(options) {}
+  explicit tls_files(const socket_options& options,
+                     tls_authentication authentication = tls_authentication::mutual)
+      : options_(options), authentication_(authentication) {}
 
   /// To be called first. Fails if the files cannot be used.
   result<void> open(std::vector<std::string>& reports);
@@ -68,6 +79,7 @@ class tls_files {
   void update_metrics() const;
 
   const socket_options& options_;
+  const tls_authentication authentication_;
   std::shared_ptr<const tls_context> context_;
   std::string in_use_, reported_;  // how the files looked
 };

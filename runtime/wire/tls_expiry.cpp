@@ -9,15 +9,11 @@
 
 namespace coppice::wire {
 
-namespace {
-
 void set_expiry(detail::metric_registry& to, detail::metric_label_list labels, std::time_t at) {
   to.own(detail::metric_kind::gauge, "coppice_certificate_expiry_timestamp_seconds",
          "Unix time at which a certificate that this node uses expires.", labels)
       .value.store(static_cast<double>(at), std::memory_order_relaxed);
 }
-
-}  // namespace
 
 void publish_expiry(detail::metric_registry& to, const tls_context& context) {
   set_expiry(to, {{"certificate", "node"}}, context.certificate_expiry());

@@ -4,12 +4,15 @@
 #include <coppice/actors/detail/metric_registry.hpp>
 #include <coppice/runtime/wire/sockets.hpp>
 
+#include <ctime>
 #include <string>
 
 /// The gauge `coppice_certificate_expiry_timestamp_seconds`. The functions are thread-safe.
 namespace coppice::wire {
 
 class tls_context;
+
+void set_expiry(detail::metric_registry& to, detail::metric_label_list labels, std::time_t at);
 
 /// Publishes the expiry of the node's certificate and of its CA.
 void publish_expiry(detail::metric_registry& to, const tls_context& context);

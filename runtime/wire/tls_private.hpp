@@ -8,9 +8,10 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
-/// TLS 1.3 with certificates on both sides, as a transformation of bytes: no sockets in here.
+/// TLS 1.3 as a transformation of bytes: no sockets in here.
 namespace coppice::wire {
 
 /// One side of one connection. Ciphertext from the peer is fed, ciphertext for the peer is taken
@@ -56,6 +57,8 @@ class tls_stream {
     return std::span{output_}.subspan(output_sent_);
   }
   void sent(std::size_t bytes) noexcept;
+  /// Moves the output and its memory to the caller. Do not combine with `sent`.
+  std::vector<std::byte> take_output() noexcept { return std::exchange(output_, {}); }
 
   /// Node name in the peer's certificate, when the handshake is done.
   const std::string& peer() const noexcept { return peer_; }

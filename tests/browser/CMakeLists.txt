@@ -19,7 +19,7 @@ set_tests_properties(browser.dashboard PROPERTIES
                      SKIP_RETURN_CODE 77 RUN_SERIAL ON ENVIRONMENT "${sanitizer_options}")
 
 if(COPPICE_EXAMPLES)
-  add_dependencies(browser_service fleet)
+  add_dependencies(browser_service fleet https_service)
   add_test(NAME browser.fleet
            COMMAND python3 -B -u ${CMAKE_CURRENT_SOURCE_DIR}/fleet_test.py ${PROJECT_BINARY_DIR})
   set_tests_properties(browser.fleet PROPERTIES

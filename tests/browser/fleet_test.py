@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""Uses examples/fleet from a page of another origin in Chromium. Usage: fleet_test.py BUILD_DIRECTORY"""
+"""Uses examples/fleet from another origin, and a listener with TLS, in Chromium. Usage: fleet_test.py BUILD_DIRECTORY"""
 import sys
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "examples"))
 
 from cluster import eventually, request, require, run_scenarios
+from https_site import Site
 from launched import Launched
 from webdriver import Browser, is_installed
 
@@ -60,7 +61,23 @@ def use_fleet() -> None:
         page.see("pre", '"value": "later 199"')
 
 
+def use_tls() -> None:
+    with Site(Path(sys.argv[1]).resolve()) as site, Browser(site.folder) as page:
+        page.open(f"https://127.0.0.1:{site.door}/")
+        page.run("""
+          window.seen = {};
+          const stream = new EventSource('/news'), socket = new WebSocket(`wss://${location.host}/socket`);
+          stream.onmessage = e => seen.stream = JSON.parse(e.data).text;
+          socket.onmessage = e => { seen.socket = JSON.parse(e.data).event.text; socket.close(1000); };
+          socket.onclose = e => seen.clean = e.wasClean;
+          Promise.all([stream, socket].map(each => new Promise(opened => each.onopen = opened)))
+            .then(() => fetch('/news', {method: 'POST', body: '{"text":"rain"}'}));
+        """)
+        expected = {"stream": "rain", "socket": "rain", "clean": True}
+        eventually(lambda: require((got := page.run("return seen")) == expected, str(got)))
+
+
 if not is_installed():
     print("skipped: chromium and chromedriver are not on the PATH; run ./dev check browser")
     sys.exit(77)
-sys.exit(run_scenarios({"fleet": use_fleet}, None))
+sys.exit(run_scenarios({"fleet": use_fleet, "tls": use_tls}, None))

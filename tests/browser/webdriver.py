@@ -43,6 +43,7 @@ class Browser:
             eventually(lambda: self.command("GET", "/status"))
             session = self.command("POST", "/session", capabilities={"alwaysMatch": {
                 "goog:chromeOptions": {"binary": shutil.which("chromium"), "args": flags},
+                "acceptInsecureCerts": True,  # tests issue their own
                 "goog:loggingPrefs": {"browser": "ALL"}}})
         except BaseException:
             self.__exit__()

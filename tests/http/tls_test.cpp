@@ -345,3 +345,16 @@ TEST_CASE("a page of another site may not use a browser's certificate") {
   CHECK(curl("http://stock.shop").find("a page of another site may not do this") !=
         std::string::npos);
 }
+
+TEST_CASE("a certificate for anonymous clients cannot replace the authentication of a server") {
+  const shop cluster;
+  const http::certificates files = cluster.files("stock");
+  http::server_options options{.tls_certificate = files.certificate, .tls_key = files.key};
+  CHECK_FALSE(http::server{options, echo}.start());
+  options.for_anyone = true;
+  http::server open{options, echo};
+  REQUIRE(open.start());
+  CHECK(anonymous(open.address(), "GET / HTTP/1.0\r\n\r\n").starts_with("HTTP/1.1 200"));
+  options.tls = files;
+  CHECK_FALSE(http::server{options, echo}.start());
+}
