@@ -72,7 +72,7 @@ async def draining() -> None:
             await socket.send('{"text":"frame","delay_ms":1500}')
             client = start_post(site, "/echo", text="request", delay_ms=1500)
             eventually(lambda: shows(site.log(), "delaying frame", "delaying request"))
-            site.spawn("stop", "node-0")
+            site.spawn("restart", "node-0", "--watch", "0", "--yes")
             await expect(socket, reply="frame")
             await expect_close(socket, 1001)
             shows(read_all(client), " 200 ", '"request"')
@@ -94,6 +94,10 @@ async def renewal() -> None:
             eventually(lambda: shows(site.log(), "site.key is not the key of site.crt"))
             (site.folder / "next.key").replace(site.folder / "site.key")
             require(served_expiry() > first, "the old certificate is still served")
+            subprocess.run("openssl x509 -in site.crt -key site.key -days -1 -out expired.crt".split(),
+                           cwd=site.folder, check=True)
+            (site.folder / "expired.crt").replace(site.folder / "site.crt")
+            require(served_expiry() > first, "an expired certificate is served")
             await socket.send('{"text":"still open"}')
             await expect(socket, reply="still open")
 
