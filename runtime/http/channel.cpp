@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/channel_private.hpp>
 
+#include <sys/ioctl.h>
+
 #include <algorithm>
 #include <span>
 
@@ -16,8 +18,9 @@ namespace wrong = boost::system::errc;
 
 namespace {
 
-/// Each idle connection keeps a buffer of this size.
-constexpr std::size_t received_at_once = std::size_t{4} * 1024;
+constexpr std::size_t received_at_once = std::size_t{16} * 1024;
+/// An idle connection keeps a buffer of only this size.
+constexpr std::size_t received_at_first = 256;
 /// So much is encrypted at a time: a large answer must not lie in memory twice.
 constexpr std::size_t sealed_at_once = std::size_t{64} * 1024;
 constexpr std::byte handshake_record{22};
@@ -55,10 +58,12 @@ void channel::shake_hands(std::function<void(error_code)> then) {
 }
 
 void channel::receive(std::function<void(error_code)> then) {
-  received_.resize(received_at_once);
+  received_.resize(was_filled_ ? received_at_once : received_at_first);
+  received_.shrink_to_fit();
   socket_.async_read_some(
       asio::buffer(received_),
       [me = shared_from_this(), then = std::move(then)](error_code failed, std::size_t n) {
+        me->was_filled_ = n == me->received_.size();
         if (!failed) me->tls_->feed(std::span{me->received_}.first(n));
         then(failed);
       });
@@ -136,6 +141,11 @@ void channel::finish() {
   finishing_ = true;
   tls_->finish();
   flush();
+}
+
+int channel::unacknowledged_bytes() noexcept {
+  int bytes = 0;
+  return ::ioctl(socket_.native_handle(), TIOCOUTQ, &bytes) == 0 ? bytes : 0;
 }
 
 void channel::close() {

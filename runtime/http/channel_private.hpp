@@ -43,6 +43,8 @@ class channel : public std::enable_shared_from_this<channel> {
   void finish();
   void close();
 
+  /// Written bytes that the peer's kernel has not acknowledged. 0 if unknown.
+  int unacknowledged_bytes() noexcept;
   bool is_encrypted() const noexcept { return tls_ != nullptr; }
   /// The node in the peer's certificate; empty without TLS.
   std::string peer() const { return tls_ ? tls_->peer() : std::string{}; }
@@ -65,7 +67,7 @@ class channel : public std::enable_shared_from_this<channel> {
   std::unique_ptr<wire::tls_stream> tls_;
   std::vector<std::byte> received_;  ///< as it came; read by `tls_` until that asks for more
   std::vector<std::byte> sealed_;  ///< in flight to the peer if `sending_`
-  bool sending_ = false;
+  bool sending_ = false, was_filled_ = false;
   error_code broken_;  ///< what was in flight has not arrived
   pieces plain_{};  ///< of a write, not encrypted yet
   std::size_t plain_bytes_ = 0;

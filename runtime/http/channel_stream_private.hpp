@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/http/channel_private.hpp>
 
+#include <boost/asio/post.hpp>
 #include <boost/beast/core/buffers_range.hpp>
 #include <boost/beast/websocket/teardown.hpp>
 
@@ -21,6 +22,7 @@ class channel_stream {
 
   template <class Buffers, class Handler>
   void async_read_some(const Buffers& into, Handler then) {
+    has_read_ = true;
     if (channel_.is_encrypted())
       for (const boost::asio::mutable_buffer one : boost::beast::buffers_range_ref(into))
         if (one.size() > 0) return channel_.read(one, copyable(std::move(then)));
@@ -39,14 +41,16 @@ class channel_stream {
                                                               std::size_t n) { done(failed, n); });
   }
 
+  /// Leaves the connection to the stream's owner. Beast would close it with unread input, and the
+  /// resulting reset would discard the frames that have not been sent yet.
   template <class Handler>
   friend void async_teardown(boost::beast::role_type, channel_stream& stream, Handler then) {
-    // The channel shuts down its side once TLS has ended. In the client role, Beast only waits for
-    // the peer to do the same.
-    stream.channel_.finish();
-    boost::beast::websocket::async_teardown(boost::beast::role_type::client, stream.next_layer(),
-                                            std::move(then));
+    boost::asio::post(stream.get_executor(),
+                      [then = std::move(then)]() mutable { then(channel::error_code{}); });
   }
+
+  /// Whether a read has begun since the last call, as happens after each part of a frame.
+  bool take_activity() noexcept { return std::exchange(has_read_, false); }
 
  private:
   template <class Handler>
@@ -56,6 +60,7 @@ class channel_stream {
   }
 
   channel& channel_;
+  bool has_read_ = false;
 };
 
 }  // namespace coppice::http

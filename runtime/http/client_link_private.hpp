@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <utility>
 
 namespace coppice::detail {
 
@@ -26,6 +27,10 @@ struct client_link {
     const std::lock_guard lock{x.guard_};
     if (x.detached_ || x.disconnect_ || (x.ended_ && !is_answer(record))) return;
     x.append(record);
+    if (is_answer(record)) {
+      x.link_->waiting_answer_bytes += record.size();
+      x.capacity_ += record.size();
+    }
     if (x.wake_ && x.in_flight_ == 0) x.wake_();
   }
   /// Ends the stream of a client that the router no longer serves.
@@ -37,6 +42,11 @@ struct client_link {
   /// What waits. The previous call's lines have been written.
   static std::string take(http::stream& x) {
     x.written();
+    if (client_link* const link = x.link_.get()) {
+      const std::lock_guard lock{x.guard_};
+      x.capacity_ -=
+          std::exchange(link->taken_answer_bytes, std::exchange(link->waiting_answer_bytes, 0));
+    }
     return x.take();
   }
   static bool is_at_end(const http::stream& x) { return x.at_end(); }
@@ -55,6 +65,9 @@ struct client_link {
   metric_series* timeouts;  ///< of sockets
   std::atomic<std::uint16_t> close_code{1001};  ///< for the end of the stream
   std::atomic<bool> is_released{false};  ///< no frame will be answered any more
+  /// Added to the stream's capacity until written, because answers are not a topic's backlog. The
+  /// stream's mutex protects them.
+  std::size_t waiting_answer_bytes = 0, taken_answer_bytes = 0;
 };
 
 }  // namespace coppice::detail

@@ -56,14 +56,14 @@ class beast_session final : public websocket_session,
   }
 
   void leave() override {
-    is_leaving_ = true;
-    flush();
+    is_stopping_ = true;
+    close_after_answer();
   }
 
   void on_tick(clock::time_point now) override {
-    // A client that does not read must not delay a shutdown.
-    const auto patience = is_leaving_ ? std::chrono::milliseconds{1'000} : write_timeout_;
-    if (writing_since_ && now - *writing_since_ > patience) return time_out();
+    if (writing_since_ && is_overdue(*writing_since_, now))
+      return is_draining_ ? on_end_() : time_out();
+    if (socket_.next_layer().take_activity()) note_heard();
     // Nothing is read while the actor works, so silence then says nothing about the client.
     if (!is_reading_ || is_leaving_ || now - quiet_since_ < link_.ping_interval) return;
     if (std::exchange(is_awaiting_pong_, true)) return time_out();
@@ -73,6 +73,39 @@ class beast_session final : public websocket_session,
   }
 
  private:
+  bool is_overdue(clock::time_point since, clock::time_point now) {
+    if (now - since > write_timeout_) return true;
+    if (!is_stopping_ && !is_draining_) return false;
+    const int unsent = channel_->unacknowledged_bytes();
+    if (std::exchange(unsent_, unsent) != unsent) progress_at_ = now;
+    // A client that does not read must not delay a shutdown, nor keep a finished connection.
+    return (is_stopping_ || unsent == 0) &&
+           now - std::max(since, progress_at_) > std::chrono::seconds{1};
+  }
+
+  void close_after_answer() {
+    is_leaving_ = true;
+    flush();
+  }
+
+  /// Ends the output, and waits for the client to close the connection.
+  void drain() {
+    if (std::exchange(is_draining_, true)) return;
+    is_leaving_ = true;
+    writing_since_ = clock::now();
+    channel_->finish();
+    discarded_.resize(std::size_t{4} * 1024);
+    discard_input();
+  }
+
+  void discard_input() {
+    channel_->socket().async_read_some(boost::asio::buffer(discarded_),
+                                       [me = shared_from_this()](failure failed, std::size_t) {
+                                         if (failed) me->on_end_();
+                                         else me->discard_input();
+                                       });
+  }
+
   void time_out() {
     link_.timeouts->add(1);
     on_end_();
@@ -84,8 +117,9 @@ class beast_session final : public websocket_session,
   }
 
   void on_written(failure failed, bool may_read) {
+    if (is_draining_) return;
     // A pending read may be completing the client's closing handshake.
-    if (failed) return is_reading_ ? leave() : on_end_();
+    if (failed) return is_reading_ ? close_after_answer() : drain();
     writing_since_.reset();
     if (may_read) is_awaiting_answer_ = false;
     if (may_read && !is_leaving_) read();
@@ -101,11 +135,11 @@ class beast_session final : public websocket_session,
 
   void on_read(failure failed) {
     is_reading_ = false;
-    if (failed) return on_end_();
+    if (failed) return drain();
     if (is_leaving_) return;
     if (socket_.got_binary()) {
       link_.close_code = boost::beast::websocket::close_code::unknown_data;
-      return leave();
+      return close_after_answer();
     }
     is_awaiting_answer_ = true;
     link_.on_frame({static_cast<const char*>(frame_.data().data()), frame_.size()});
@@ -118,7 +152,7 @@ class beast_session final : public websocket_session,
     is_leaving_ = true;
     writing_since_ = clock::now();
     socket_.async_close({link_.close_code.load()},
-                        [me = shared_from_this()](failure) { me->on_end_(); });
+                        [me = shared_from_this()](failure) { me->drain(); });
   }
 
   const std::shared_ptr<channel> channel_;
@@ -128,10 +162,12 @@ class beast_session final : public websocket_session,
   const std::function<void()> on_end_;
   boost::beast::websocket::stream<channel_stream, false> socket_{*channel_};
   boost::beast::flat_buffer frame_;
-  std::string batch_;
+  std::string batch_, discarded_;
   std::string_view unwritten_;  ///< of the batch
   std::optional<clock::time_point> writing_since_;
-  clock::time_point quiet_since_{};
+  clock::time_point quiet_since_{}, progress_at_{};
+  int unsent_ = 0;
+  bool is_stopping_ = false, is_draining_ = false;
   bool is_reading_ = false, is_awaiting_answer_ = false, is_leaving_ = false;
   bool is_pinging_ = false, is_awaiting_pong_ = false;
 };

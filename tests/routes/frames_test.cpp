@@ -18,6 +18,8 @@
 using namespace coppice;
 using namespace std::chrono_literals;
 
+constexpr std::size_t large_reply_bytes = 500'000;
+
 struct echo {
   std::string t;
   using reply = std::string;
@@ -30,6 +32,7 @@ class echoer : public actor<echo> {
       auto waiting = pause(1ms);
       co_await waiting;
     }
+    if (e.t == "large") co_return std::string(large_reply_bytes, 'x');
     co_return e.t;
   }
 
@@ -130,6 +133,39 @@ TEST_CASE("a frame that breaks a rule closes the socket with that rule's code") 
     client.write(each.first);
     CHECK(client.next() == each.second);
   }
+}
+
+TEST_CASE("a client that reads late gets its answer, although its next frame closes the socket") {
+  for (const char opcode : {'\x81', '\x82'}) {
+    const peer client;
+    std::string more;
+    for (int i = 0; i < 300; ++i) more += peer::frame('\x81', std::string(100, ' '));
+    client.write(peer::frame('\x81', R"({"t":"large"})") + peer::frame(opcode, "\xff") + more);
+    std::this_thread::sleep_for(1'500ms);
+    client.write(more);
+    constexpr std::size_t header_and_json_bytes = 22;
+    CHECK(client.read(large_reply_bytes + header_and_json_bytes).ends_with("x\"}"));
+    CHECK(client.next() == (opcode == '\x81' ? "1007" : "1003"));
+  }
+}
+
+TEST_CASE_FIXTURE(peer, "a closed socket is released although its client keeps the connection") {
+  write(frame('\x88', "\x03\xe8"));
+  CHECK(next() == "1000");
+  for (int i = 0; i < 2'000 && metrics::value(home, "coppice_http_sockets") != 0; ++i)
+    std::this_thread::sleep_for(10ms);
+  CHECK(metrics::value(home, "coppice_http_sockets") == 0);
+}
+
+TEST_CASE("a client that is still sending a frame need not answer a ping") {
+  const peer client{1s};
+  for (const char byte : peer::frame('\x81', R"({"t":"x"})" + std::string(45, ' '))) {
+    client.write({byte});
+    std::this_thread::sleep_for(50ms);
+  }
+  std::string answer = client.next();
+  while (answer == "9 ") answer = client.next();
+  CHECK(answer == R"(1 {"reply":"x"})");
 }
 
 TEST_CASE("a client that does not answer a ping is disconnected") {

@@ -30,6 +30,30 @@ TEST_CASE_FIXTURE(site, "a socket gets a topic's messages for the bound fields o
   CHECK(output(other).empty());
 }
 
+struct get_report {
+  std::string tenant;
+  using reply = std::string;
+};
+struct report_writer : actor<get_report> {
+  std::string on(const get_report&) { return report; }
+  std::string report = std::string(2'000'000, 'x');
+};
+
+TEST_CASE_FIXTURE(site, "a large answer does not count as a topic's backlog") {
+  more = [this](children& top, http::routes& api) {
+    api.socket<get_report>("/report", top.add<report_writer>("report"), news);
+  };
+  REQUIRE(restart().empty());
+  const http::response socket = call(handshake("/report"));
+  testing::send_frame(socket, "{}");
+  run.advance(200ms);
+  REQUIRE(run.ask(news, say{"a", 1, "later"}));
+  CHECK(has(output(socket), "later"));
+  for (int i = 0; i < 15; ++i) REQUIRE(run.ask(news, say{"a", 1, std::string(100'000, 'x')}));
+  run.advance(200ms);
+  CHECK(socket.records->closed());
+}
+
 TEST_CASE_FIXTURE(site, "a client resumes after its last id, or is told that it cannot") {
   CHECK(resume().empty());
   says("a", 2);
