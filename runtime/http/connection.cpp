@@ -109,6 +109,8 @@ void connection::on_tick(clock::time_point now) {
 }
 
 bool connection::is_replaceable(clock::time_point recently) const noexcept {
+  // Clients that replace each other between requests would spend all their time on handshakes.
+  if (home_.options.for_anyone && home_.tls) return waiting() && since_ < recently;
   if (waiting() || home_.options.for_anyone) return waiting();
   return phase_ == phase::reading || phase_ == phase::draining ||
          (phase_ == phase::responding && (!is_privileged_ || since_ < recently));

@@ -6,6 +6,7 @@ import json
 import ssl
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import websockets
@@ -136,6 +137,11 @@ async def connection_limit() -> None:
             require(handshake_error(site), "a second connection was accepted")
             require(site.metric("coppice_http_responses_total", '"503"') == 1, "the refusal was not counted")
         eventually(lambda: require(not handshake_error(site), "the connection is still in use"))
+    with Site(BUILD, "--connections", "1") as site:
+        begin = time.monotonic()
+        with site.connect():
+            eventually(lambda: require(not handshake_error(site), "an idle connection is kept"))
+            require(time.monotonic() - begin >= 1, "a connection was replaced before it was idle for a second")
 
 
 async def unusable_files() -> None:
