@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/channel_private.hpp>
 
+#include <poll.h>
 #include <sys/ioctl.h>
 
 #include <algorithm>
@@ -63,6 +64,7 @@ void channel::receive(std::function<void(error_code)> then) {
   socket_.async_read_some(
       asio::buffer(received_),
       [me = shared_from_this(), then = std::move(then)](error_code failed, std::size_t n) {
+        me->last_received_ = std::chrono::steady_clock::now();
         me->was_filled_ = n == me->received_.size();
         if (!failed) me->tls_->feed(std::span{me->received_}.first(n));
         then(failed);
@@ -146,6 +148,11 @@ void channel::finish() {
 int channel::unacknowledged_bytes() noexcept {
   int bytes = 0;
   return ::ioctl(socket_.native_handle(), TIOCOUTQ, &bytes) == 0 ? bytes : 0;
+}
+
+bool channel::has_peer_closed() noexcept {
+  pollfd watched{socket_.native_handle(), POLLRDHUP, 0};
+  return ::poll(&watched, 1, 0) > 0;
 }
 
 void channel::close() {

@@ -4,6 +4,7 @@
 #include <coppice/runtime/wire/tls_private.hpp>
 
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -45,6 +46,10 @@ class channel : public std::enable_shared_from_this<channel> {
 
   /// Written bytes that the peer's kernel has not acknowledged. 0 if unknown.
   int unacknowledged_bytes() noexcept;
+  /// Whether the peer has ended its output or reset the connection, even if input is unread.
+  bool has_peer_closed() noexcept;
+  /// When encrypted bytes last arrived, even if they completed no record.
+  std::chrono::steady_clock::time_point last_received() const noexcept { return last_received_; }
   bool is_encrypted() const noexcept { return tls_ != nullptr; }
   /// The node in the peer's certificate; empty without TLS.
   std::string peer() const { return tls_ ? tls_->peer() : std::string{}; }
@@ -68,6 +73,7 @@ class channel : public std::enable_shared_from_this<channel> {
   std::vector<std::byte> received_;  ///< as it came; read by `tls_` until that asks for more
   std::vector<std::byte> sealed_;  ///< in flight to the peer if `sending_`
   bool sending_ = false, was_filled_ = false;
+  std::chrono::steady_clock::time_point last_received_{};
   error_code broken_;  ///< what was in flight has not arrived
   pieces plain_{};  ///< of a write, not encrypted yet
   std::size_t plain_bytes_ = 0;

@@ -6,7 +6,6 @@
 #include <coppice/runtime/http/text_private.hpp>
 #include <coppice/runtime/wire/handshake.hpp>
 
-#include <poll.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -110,7 +109,8 @@ void connection::on_tick(clock::time_point now) {
 
 bool connection::is_replaceable(clock::time_point recently) const noexcept {
   // Clients that replace each other between requests would spend all their time on handshakes.
-  if (home_.options.for_anyone && home_.tls) return waiting() && since_ < recently;
+  if (home_.options.for_anyone && home_.tls)
+    return waiting() && std::max(since_, channel_->last_received()) < recently;
   if (waiting() || home_.options.for_anyone) return waiting();
   return phase_ == phase::reading || phase_ == phase::draining ||
          (phase_ == phase::responding && (!is_privileged_ || since_ < recently));
@@ -497,10 +497,8 @@ void connection::at_work(bool now) noexcept {
 
 /// Whether the client disconnected while its request was being handled.
 bool connection::has_left() {
-  if (channel_->is_encrypted()) {  // an unread closing alert hides the end from `recv`
-    pollfd watched{channel_->socket().native_handle(), POLLRDHUP, 0};
-    return ::poll(&watched, 1, 0) > 0;
-  }
+  // An unread closing alert hides the end from `recv`.
+  if (channel_->is_encrypted()) return channel_->has_peer_closed();
   char one = 0;
   const auto got =
       ::recv(channel_->socket().native_handle(), &one, 1, MSG_PEEK | MSG_DONTWAIT | MSG_NOSIGNAL);

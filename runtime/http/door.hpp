@@ -34,7 +34,8 @@
 /// 1`; a timeout to 504; all others to 500 with a number that is logged with the cause.
 ///
 /// On stop, the listener accepts no new requests, and exits when those in flight are answered or
-/// its `shutdown` time expires. A rolling restart therefore loses no request.
+/// its `shutdown` time expires. A rolling restart therefore loses no request that has fully
+/// arrived.
 ///
 /// It serves HTTP/1.1, optionally over TLS. Use a reverse proxy for static files and the other
 /// needs of a public site.

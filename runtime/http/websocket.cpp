@@ -61,9 +61,14 @@ class beast_session final : public websocket_session,
   }
 
   void on_tick(clock::time_point now) override {
+    // A read that begins after the end of the input has been reported may never complete. Closing
+    // with unread input would reset the connection.
+    if (failure ignored;
+        is_draining_ && channel_->has_peer_closed() && channel_->socket().available(ignored) == 0)
+      return on_end_();
+    if (socket_.next_layer().take_activity()) note_heard();
     if (writing_since_ && is_overdue(*writing_since_, now))
       return is_draining_ ? on_end_() : time_out();
-    if (socket_.next_layer().take_activity()) note_heard();
     // Nothing is read while the actor works, so silence then says nothing about the client.
     if (!is_reading_ || is_leaving_ || now - quiet_since_ < link_.ping_interval) return;
     if (std::exchange(is_awaiting_pong_, true)) return time_out();
@@ -75,10 +80,12 @@ class beast_session final : public websocket_session,
  private:
   bool is_overdue(clock::time_point since, clock::time_point now) {
     if (now - since > write_timeout_) return true;
-    if (!is_stopping_ && !is_draining_) return false;
+    if (!is_stopping_ && !is_closing_) return false;
     const int unsent = channel_->unacknowledged_bytes();
     if (std::exchange(unsent_, unsent) != unsent) progress_at_ = now;
-    // A client that does not read must not delay a shutdown, nor keep a finished connection.
+    // A slow reader acknowledges in large steps, and its input would reset a closed connection.
+    if (unsent > 0 || !is_stopping_) progress_at_ = std::max(progress_at_, quiet_since_);
+    // A stalled client must not delay a shutdown, nor keep a finished connection.
     return (is_stopping_ || unsent == 0) &&
            now - std::max(since, progress_at_) > std::chrono::seconds{1};
   }
@@ -91,7 +98,7 @@ class beast_session final : public websocket_session,
   /// Ends the output, and waits for the client to close the connection.
   void drain() {
     if (std::exchange(is_draining_, true)) return;
-    is_leaving_ = true;
+    is_leaving_ = is_closing_ = true;
     writing_since_ = clock::now();
     channel_->finish();
     discarded_.resize(std::size_t{4} * 1024);
@@ -99,6 +106,7 @@ class beast_session final : public websocket_session,
   }
 
   void discard_input() {
+    note_heard();
     channel_->socket().async_read_some(boost::asio::buffer(discarded_),
                                        [me = shared_from_this()](failure failed, std::size_t) {
                                          if (failed) me->on_end_();
@@ -149,7 +157,7 @@ class beast_session final : public websocket_session,
   }
 
   void close() {
-    is_leaving_ = true;
+    is_leaving_ = is_closing_ = true;
     writing_since_ = clock::now();
     socket_.async_close({link_.close_code.load()},
                         [me = shared_from_this()](failure) { me->drain(); });
@@ -167,7 +175,7 @@ class beast_session final : public websocket_session,
   std::optional<clock::time_point> writing_since_;
   clock::time_point quiet_since_{}, progress_at_{};
   int unsent_ = 0;
-  bool is_stopping_ = false, is_draining_ = false;
+  bool is_stopping_ = false, is_closing_ = false, is_draining_ = false;
   bool is_reading_ = false, is_awaiting_answer_ = false, is_leaving_ = false;
   bool is_pinging_ = false, is_awaiting_pong_ = false;
 };

@@ -157,7 +157,7 @@ result<std::time_t> use_certificate(SSL_CTX* context, const socket_options& opti
 bool is_valid_now(const tls_context& context) {
   const X509* const own = SSL_CTX_get0_certificate(context.get());
   return X509_cmp_current_time(X509_get0_notBefore(own)) < 0 &&
-         X509_cmp_current_time(X509_get0_notAfter(own)) > 0;
+         context.certificate_expiry() > std::time(nullptr);
 }
 
 void look_at(const std::string& path, std::string& look) {
@@ -290,7 +290,8 @@ std::shared_ptr<const tls_context> tls_files::current(std::vector<std::string>& 
   auto loaded = tls_context::load(options_, remarks, authentication_);
   if (look_of(options_.tls) != look) return context_;  // the next call reads and reports them
   if (loaded && authentication_ == tls_authentication::server_only && !is_valid_now(**loaded))
-    loaded = unusable(options_.tls.certificate + " has expired or is not yet valid");
+    loaded = unusable(options_.tls.certificate +
+                      " holds a certificate that has expired or is not yet valid");
   if (loaded) {
     context_ = std::move(*loaded);
     in_use_ = std::move(look);

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import json
+import os
 import ssl
 import subprocess
 import sys
@@ -95,10 +96,10 @@ async def renewal() -> None:
             eventually(lambda: shows(site.log(), "site.key is not the key of site.crt"))
             (site.folder / "next.key").replace(site.folder / "site.key")
             require(served_expiry() > first, "the old certificate is still served")
-            subprocess.run("openssl x509 -in site.crt -key site.key -days -1 -out expired.crt".split(),
-                           cwd=site.folder, check=True)
+            subprocess.run("(openssl x509 -in site.crt && openssl x509 -in intermediate.crt -key intermediate.key "
+                           "-days -1) >expired.crt", shell=True, cwd=site.folder, check=True)
             (site.folder / "expired.crt").replace(site.folder / "site.crt")
-            require(served_expiry() > first, "an expired certificate is served")
+            require(served_expiry() > first, "an expired intermediate is served")
             await socket.send('{"text":"still open"}')
             await expect(socket, reply="still open")
 
@@ -116,6 +117,14 @@ async def faulty_clients() -> None:
             with contextlib.suppress(ssl.SSLWantReadError):
                 leaving.unwrap()  # sends the closing alert
         eventually(lambda: require(site.metric("coppice_http_abandoned_total") == 1, "it is still awaited"))
+        async with open_socket(site) as socket:
+            await socket.send('{"text":"departed","delay_ms":500}')
+            eventually(lambda: shows(site.log(), "delaying departed"))
+            socket.transport.abort()
+            await socket.wait_closed()
+        write_timeout = time.monotonic() + 29
+        eventually(lambda: require(site.metric("coppice_http_sockets") == 0, "the socket is still open"))
+        require(time.monotonic() < write_timeout, "only the write timeout has closed the socket")
         site.tls.maximum_version = ssl.TLSVersion.TLSv1_2
         shows(handshake_error(site), "PROTOCOL_VERSION")
         shows(read_all(slow), " 408 ")
@@ -138,8 +147,10 @@ async def connection_limit() -> None:
             require(site.metric("coppice_http_responses_total", '"503"') == 1, "the refusal was not counted")
         eventually(lambda: require(not handshake_error(site), "the connection is still in use"))
     with Site(BUILD, "--connections", "1") as site:
-        begin = time.monotonic()
-        with site.connect():
+        with site.connect() as idle:
+            time.sleep(0.8)
+            begin = time.monotonic()
+            os.write(idle.fileno(), b"\x17\x03")  # part of a record
             eventually(lambda: require(not handshake_error(site), "an idle connection is kept"))
             require(time.monotonic() - begin >= 1, "a connection was replaced before it was idle for a second")
 

@@ -150,8 +150,14 @@ TEST_CASE("a client that reads late gets its answer, although its next frame clo
 }
 
 TEST_CASE_FIXTURE(peer, "a closed socket is released although its client keeps the connection") {
-  write(frame('\x88', "\x03\xe8"));
-  CHECK(next() == "1000");
+  SUBCASE("closed by the client") {
+    write(frame('\x88', "\x03\xe8"));
+    CHECK(next() == "1000");
+  }
+  SUBCASE("closed by the listener") {
+    write(frame('\x82', ""));
+    CHECK(next() == "1003");
+  }
   for (int i = 0; i < 2'000 && metrics::value(home, "coppice_http_sockets") != 0; ++i)
     std::this_thread::sleep_for(10ms);
   CHECK(metrics::value(home, "coppice_http_sockets") == 0);
