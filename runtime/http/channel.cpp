@@ -145,9 +145,19 @@ void channel::finish() {
   flush();
 }
 
-int channel::unacknowledged_bytes() noexcept {
+std::uint64_t channel::acknowledged_bytes() noexcept {
+  // Linux's `tcp_info` up to `tcpi_bytes_acked`. glibc's declaration lacks that field, and
+  // <linux/tcp.h> conflicts with Asio's includes.
+  std::array<std::uint64_t, 16> info{};
+  socklen_t size = sizeof info;
+  ::getsockopt(socket_.native_handle(), IPPROTO_TCP, TCP_INFO, info.data(), &size);
+  return info.back();
+}
+
+std::uint64_t channel::unacknowledged_bytes() noexcept {
   int bytes = 0;
-  return ::ioctl(socket_.native_handle(), TIOCOUTQ, &bytes) == 0 ? bytes : 0;
+  return ::ioctl(socket_.native_handle(), TIOCOUTQ, &bytes) == 0 ? static_cast<std::uint64_t>(bytes)
+                                                                 : 0;
 }
 
 bool channel::has_peer_closed() noexcept {

@@ -6,6 +6,7 @@
 #include <array>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -45,7 +46,9 @@ class channel : public std::enable_shared_from_this<channel> {
   void close();
 
   /// Written bytes that the peer's kernel has not acknowledged. 0 if unknown.
-  int unacknowledged_bytes() noexcept;
+  std::uint64_t unacknowledged_bytes() noexcept;
+  /// All bytes that it has acknowledged so far. 0 if unknown.
+  std::uint64_t acknowledged_bytes() noexcept;
   /// Whether the peer has ended its output or reset the connection, even if input is unread.
   bool has_peer_closed() noexcept;
   /// When encrypted bytes last arrived, even if they completed no record.

@@ -71,18 +71,29 @@ class beast_session final : public websocket_session,
       return is_draining_ ? on_end_() : time_out();
     // Nothing is read while the actor works, so silence then says nothing about the client.
     if (!is_reading_ || is_leaving_ || now - quiet_since_ < link_.ping_interval) return;
-    if (std::exchange(is_awaiting_pong_, true)) return time_out();
     quiet_since_ = now;
+    const bool was_ping_queued = acknowledged_ < ping_position_, has_progress = take_progress();
+    if (std::exchange(is_awaiting_pong_, true)) {
+      if (!was_ping_queued || !has_progress) time_out();
+      return;
+    }
+    ping_position_ = acknowledged_ + channel_->unacknowledged_bytes();
     if (!std::exchange(is_pinging_, true))
       socket_.async_ping({}, [me = shared_from_this()](failure) { me->is_pinging_ = false; });
   }
 
  private:
+  /// Whether the client has acknowledged bytes since the last call.
+  bool take_progress() {
+    const std::uint64_t total = channel_->acknowledged_bytes();
+    return std::exchange(acknowledged_, total) != total;
+  }
+
   bool is_overdue(clock::time_point since, clock::time_point now) {
     if (now - since > write_timeout_) return true;
     if (!is_stopping_ && !is_closing_) return false;
-    const int unsent = channel_->unacknowledged_bytes();
-    if (std::exchange(unsent_, unsent) != unsent) progress_at_ = now;
+    const std::uint64_t unsent = channel_->unacknowledged_bytes();
+    if (take_progress()) progress_at_ = now;
     // A slow reader acknowledges in large steps, and its input would reset a closed connection.
     if (unsent > 0 || !is_stopping_) progress_at_ = std::max(progress_at_, quiet_since_);
     // A stalled client must not delay a shutdown, nor keep a finished connection.
@@ -174,7 +185,7 @@ class beast_session final : public websocket_session,
   std::string_view unwritten_;  ///< of the batch
   std::optional<clock::time_point> writing_since_;
   clock::time_point quiet_since_{}, progress_at_{};
-  int unsent_ = 0;
+  std::uint64_t acknowledged_ = 0, ping_position_ = 0;  ///< in the connection's output
   bool is_stopping_ = false, is_closing_ = false, is_draining_ = false;
   bool is_reading_ = false, is_awaiting_answer_ = false, is_leaving_ = false;
   bool is_pinging_ = false, is_awaiting_pong_ = false;

@@ -174,6 +174,18 @@ TEST_CASE("a client that is still sending a frame need not answer a ping") {
   CHECK(answer == R"(1 {"reply":"x"})");
 }
 
+TEST_CASE("a client need not answer a ping that is queued behind the answers that it is reading") {
+  peer client{1s};
+  const int buffer_bytes = 65'536;  // or the kernel grows it until it holds the ping
+  ::setsockopt(client.socket.get(), SOL_SOCKET, SO_RCVBUF, &buffer_bytes, sizeof buffer_bytes);
+  for (int i = 0; i < 4; ++i) client.write(peer::frame('\x81', R"({"t":"large"})"));
+  for (int i = 0; i < 30; ++i) {
+    REQUIRE_FALSE(client.read(large_reply_bytes / 10).empty());
+    std::this_thread::sleep_for(100ms);
+  }
+  CHECK(metrics::value(client.home, "coppice_http_socket_timeouts_total") == 0);
+}
+
 TEST_CASE("a client that does not answer a ping is disconnected") {
   peer client{100ms};
   CHECK(client.next() == "9 ");
