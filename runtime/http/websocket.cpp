@@ -67,38 +67,39 @@ class beast_session final : public websocket_session,
         is_draining_ && channel_->has_peer_closed() && channel_->socket().available(ignored) == 0)
       return on_end_();
     if (socket_.next_layer().take_activity()) note_heard();
+    if (writing_since_ || is_awaiting_pong_) note_progress(now);
     if (writing_since_ && is_overdue(*writing_since_, now))
       return is_draining_ ? on_end_() : time_out();
     // Nothing is read while the actor works, so silence then says nothing about the client.
     if (!is_reading_ || is_leaving_ || now - quiet_since_ < link_.ping_interval) return;
+    if (std::exchange(is_awaiting_pong_, true)) return time_out();
     quiet_since_ = now;
-    const bool was_ping_queued = acknowledged_ < ping_position_, has_progress = take_progress();
-    if (std::exchange(is_awaiting_pong_, true)) {
-      if (!was_ping_queued || !has_progress) time_out();
-      return;
-    }
-    ping_position_ = acknowledged_ + channel_->unacknowledged_bytes();
     if (!std::exchange(is_pinging_, true))
-      socket_.async_ping({}, [me = shared_from_this()](failure) { me->is_pinging_ = false; });
+      socket_.async_ping({}, [me = shared_from_this()](failure) {
+        me->is_pinging_ = false;
+        me->ping_position_ = me->channel_->unacknowledged_bytes();
+        me->ping_position_ += me->channel_->acknowledged_bytes();
+      });
   }
 
  private:
-  /// Whether the client has acknowledged bytes since the last call.
-  bool take_progress() {
-    const std::uint64_t total = channel_->acknowledged_bytes();
-    return std::exchange(acknowledged_, total) != total;
+  /// A write or a ping can wait for long behind earlier output, although the client keeps reading.
+  void note_progress(clock::time_point now) {
+    const std::uint64_t before = std::exchange(acknowledged_, channel_->acknowledged_bytes());
+    if (before == acknowledged_) return;
+    progress_at_ = now;
+    if (is_awaiting_pong_ && (is_pinging_ || before < ping_position_)) quiet_since_ = now;
   }
 
-  bool is_overdue(clock::time_point since, clock::time_point now) {
+  bool is_overdue(clock::time_point since, clock::time_point now) const {
+    since = std::max(since, progress_at_);
     if (now - since > write_timeout_) return true;
     if (!is_stopping_ && !is_closing_) return false;
-    const std::uint64_t unsent = channel_->unacknowledged_bytes();
-    if (take_progress()) progress_at_ = now;
+    const bool is_delivered = channel_->unacknowledged_bytes() == 0;
     // A slow reader acknowledges in large steps, and its input would reset a closed connection.
-    if (unsent > 0 || !is_stopping_) progress_at_ = std::max(progress_at_, quiet_since_);
+    if (!is_delivered || !is_stopping_) since = std::max(since, quiet_since_);
     // A stalled client must not delay a shutdown, nor keep a finished connection.
-    return (is_stopping_ || unsent == 0) &&
-           now - std::max(since, progress_at_) > std::chrono::seconds{1};
+    return (is_stopping_ || is_delivered) && now - since > std::chrono::seconds{1};
   }
 
   void close_after_answer() {

@@ -41,17 +41,28 @@ class echoer : public actor<echo> {
 };
 
 struct peer {
-  explicit peer(std::chrono::milliseconds ping_interval = 1min, const std::string& version = "13") {
+  /// With a `write_deadline`, the client connects to an `http::server`, which has that option.
+  explicit peer(std::chrono::milliseconds ping_interval = 1min, const std::string& version = "13",
+                std::chrono::milliseconds write_deadline = 0s) {
+    ref<http::request> router;
     ref<http::get_listener_state> listener;
     tree.emplace(home, "echo", [&](children& top) {
       http::routes api{{.body_bytes = 120, .ping_interval = ping_interval}};
       api.socket<echo>("/", top.add<echoer>("echo", &is_held));
-      listener = top.add<http::listener>("listener", http::listener_options{"127.0.0.1:0"},
-                                         top.add<http::router>("api", api));
+      router = top.add<http::router>("api", api);
+      listener = top.add<http::listener>("listener", http::listener_options{"127.0.0.1:0"}, router);
     });
     tree->wait_until_up(30s).value();
-    const std::string at =
-        outside{home}.ask(listener, http::get_listener_state{}, 30s).value().address;
+    std::string at = outside{home}.ask(listener, http::get_listener_state{}, 30s).value().address;
+    if (write_deadline > 0s) {
+      server = std::make_unique<http::server>(
+          http::server_options{.limits = {.write_deadline = write_deadline}, .for_anyone = true},
+          [this, router](const http::request& r) {
+            return outside{home}.ask(router, r, 30s).value();
+          });
+      server->start().value();
+      at = server->address();
+    }
     const auto port = static_cast<std::uint16_t>(std::stoi(at.substr(at.find(':') + 1)));
     address = {AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
     const timeval patience{30, 0};
@@ -98,6 +109,7 @@ struct peer {
   std::atomic<bool> is_held{false};
   coppice::system home;
   std::optional<supervised_tree> tree;
+  std::unique_ptr<http::server> server;
   unique_fd socket{::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
   sockaddr_in address{};
   std::string head;
@@ -174,16 +186,22 @@ TEST_CASE("a client that is still sending a frame need not answer a ping") {
   CHECK(answer == R"(1 {"reply":"x"})");
 }
 
-TEST_CASE("a client need not answer a ping that is queued behind the answers that it is reading") {
-  peer client{1s};
+TEST_CASE("neither a ping nor a write times out behind answers that the client is reading") {
+  int frames = 4;
+  SUBCASE("the answers fit into the send buffer") {}
+  SUBCASE("they do not") { frames = 20; }
+  peer client{1s, "13", 1'500ms};
   const int buffer_bytes = 65'536;  // or the kernel grows it until it holds the ping
   ::setsockopt(client.socket.get(), SOL_SOCKET, SO_RCVBUF, &buffer_bytes, sizeof buffer_bytes);
-  for (int i = 0; i < 4; ++i) client.write(peer::frame('\x81', R"({"t":"large"})"));
+  for (int i = 0; i < frames; ++i) client.write(peer::frame('\x81', R"({"t":"large"})"));
   for (int i = 0; i < 30; ++i) {
     REQUIRE_FALSE(client.read(large_reply_bytes / 10).empty());
     std::this_thread::sleep_for(100ms);
   }
   CHECK(metrics::value(client.home, "coppice_http_socket_timeouts_total") == 0);
+  for (int i = 0; i < 3'000 && metrics::value(client.home, "coppice_http_sockets") != 0; ++i)
+    std::this_thread::sleep_for(10ms);
+  CHECK(metrics::value(client.home, "coppice_http_socket_timeouts_total") == 1);
 }
 
 TEST_CASE("a client that does not answer a ping is disconnected") {
