@@ -57,6 +57,8 @@ class beast_session final : public websocket_session,
 
   void leave() override {
     is_stopping_ = true;
+    progress_at_ = clock::now();
+    lines_->end();  // or a backlog of further events could disconnect the client before its answer
     close_after_answer();
   }
 

@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 
 #include <atomic>
+#include <future>
 #include <thread>
 
 using namespace coppice;
@@ -58,7 +59,9 @@ struct peer {
       server = std::make_unique<http::server>(
           http::server_options{.limits = {.write_deadline = write_deadline}, .for_anyone = true},
           [this, router](const http::request& r) {
-            return outside{home}.ask(router, r, 30s).value();
+            http::response answer = outside{home}.ask(router, r, 30s).value();
+            output.set_value(answer.records);
+            return answer;
           });
       server->start().value();
       at = server->address();
@@ -109,6 +112,7 @@ struct peer {
   std::atomic<bool> is_held{false};
   coppice::system home;
   std::optional<supervised_tree> tree;
+  std::promise<std::weak_ptr<http::stream>> output;  ///< of the socket on `server`
   std::unique_ptr<http::server> server;
   unique_fd socket{::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
   sockaddr_in address{};
@@ -231,4 +235,16 @@ TEST_CASE_FIXTURE(peer, "a listener that stops answers the frame in flight, and 
   is_held = false;
   CHECK(next() == R"(1 {"reply":"hold"})");
   CHECK(next() == "1001");
+}
+
+TEST_CASE("a stopping socket accepts no more events, whose backlog could displace its answer") {
+  peer client{1min, "13", 30s};
+  const auto output = client.output.get_future().get().lock();
+  client.hold();
+  client.server->refuse_more();
+  for (int i = 0; i < 3'000 && !output->closed(); ++i) std::this_thread::sleep_for(10ms);
+  CHECK_FALSE(output->push(R"({"event":1})"));
+  client.is_held = false;
+  CHECK(client.next() == R"(1 {"reply":"hold"})");
+  CHECK(client.next() == "1001");
 }
