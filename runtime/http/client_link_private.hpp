@@ -25,9 +25,11 @@ struct client_link {
   /// the end of the stream, which a topic can cause while a frame is in flight.
   static void push(http::stream& x, std::string_view record) {
     const std::lock_guard lock{x.guard_};
-    if (x.detached_ || x.disconnect_ || (x.ended_ && !is_answer(record))) return;
+    // An event stream's records are the user's JSON, which can begin like an answer.
+    const bool answers_frame = x.format() == http::stream_format::json_lines && is_answer(record);
+    if (x.detached_ || x.disconnect_ || (x.ended_ && !answers_frame)) return;
     x.append(record);
-    if (is_answer(record)) {
+    if (answers_frame) {
       x.link_->waiting_answer_bytes += record.size();
       x.capacity_ += record.size();
     }

@@ -2,6 +2,8 @@
 #include "chat.hpp"
 #include "golden_rows.hpp"
 
+#include <coppice/runtime/http/client_link_private.hpp>
+
 #include <array>
 
 using namespace chat;
@@ -28,6 +30,14 @@ TEST_CASE_FIXTURE(site, "a socket gets a topic's messages for the bound fields o
   CHECK(has(answer(own, R"({"room":7,"text":"x","mood":1})"),
             R"({"event":{"tenant":"a","room":7,"text":"x"}})"));
   CHECK(output(other).empty());
+}
+
+TEST_CASE_FIXTURE(site, "an entry that begins like an answer does not pass an event stream's end") {
+  const http::response feed = call({.method = "GET", .path = "/1/feed", .query = {{"token", "a"}}});
+  REQUIRE(has(output(feed), "position"));
+  feed.records->end();
+  coppice::detail::client_link::push(*feed.records, R"({"error":"door jammed"})");
+  CHECK(output(feed).empty());
 }
 
 struct get_report {
