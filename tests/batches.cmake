@@ -72,7 +72,7 @@ batch(single killed lease single)
 batch(outbox backlog calendar deferral deliver fairness idempotency record reminder runs topic)
 batch(outbox changed_build migration)
 
-batch(collections format index journal table)
+batch(collections format index journal sweep table)
 
 batch(routes json routes callers frames sockets presence)
 

@@ -4,6 +4,7 @@
 #include <coppice/runtime/store/detail/store.hpp>
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <string>
 
@@ -16,6 +17,7 @@ class table {
     const auto before = records_.find(c.key);
     if ((before == records_.end() ? 0 : before->second.version) != c.seen) return {};
     if (c.confirms) return {1};
+    if (before_write) before_write(c);
     ++last_;
     if (!c.value.empty()) records_[c.key] = {last_, c.value};
     else if (before != records_.end()) records_.erase(before);
@@ -40,6 +42,9 @@ class table {
   const std::map<std::string, record>& all() const noexcept { return records_; }
   /// Simulates opening a file: no version that `other` has issued is issued again.
   void opened_after(const table& other) noexcept { last_ = std::max(last_, other.last_ + 1'000); }
+
+  /// Sees each change that is about to be applied. May be null.
+  std::function<void(const change&)> before_write;
 
  private:
   std::map<std::string, record> records_;

@@ -94,21 +94,4 @@ result<std::string> encode_row(const state_codec& value, std::int64_t time,
   return row;
 }
 
-std::size_t count_expired(std::span<const store::piece> rows, std::uint64_t generation,
-                          const collection_head& head, const collection_spec* limits,
-                          std::int64_t now) {
-  if (head.generation != generation) return rows.size();
-  if (head.kind != collection_kind::journal) return 0;
-  std::uint64_t first = head.first;
-  if (limits && limits->max_entries > 0 && head.last > limits->max_entries)
-    first = std::max(first, head.last - limits->max_entries + 1);
-  const auto is_expired = [&](const store::piece& row) {
-    if (ordered_bits(row.key) < first) return true;
-    dedup_table header;
-    return limits && limits->max_age.count() > 0 && now > 0 && parse_record(row.value, header) &&
-           header.appended_at < now - limits->max_age.count();
-  };
-  return static_cast<std::size_t>(std::ranges::find_if_not(rows, is_expired) - rows.begin());
-}
-
 }  // namespace coppice::detail

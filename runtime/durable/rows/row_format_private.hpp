@@ -45,11 +45,4 @@ result<void> check_row_size(std::string_view value);
 result<std::string> encode_row(const state_codec& value, std::int64_t time,
                                const unknown_fields* preserved);
 
-/// How many of the leading rows, all of one generation, are erased or beyond the journal's limits.
-/// `head` must have been read after one of that generation's rows. `limits` may be null. `now` is
-/// in milliseconds since 1970; 0: nothing expires by age.
-std::size_t count_expired(std::span<const store::piece> rows, std::uint64_t generation,
-                          const collection_head& head, const collection_spec* limits,
-                          std::int64_t now);
-
 }  // namespace coppice::detail

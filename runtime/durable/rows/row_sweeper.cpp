@@ -7,25 +7,43 @@
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/rows/index_rules_private.hpp>
-#include <coppice/runtime/durable/rows/row_format_private.hpp>
+#include <coppice/runtime/durable/rows/row_sweep_private.hpp>
 #include <coppice/runtime/durable/rows/store_session_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
 #include <deque>
+#include <map>
 
 namespace coppice::detail {
 
+struct rows_declared {};
 struct row_pass_due {};
+struct age_pass_due {
+  std::string journal;  ///< its id
+};
 struct erased_rows_due {};
 
-class row_sweeper final : public actor<interleaved<erased_rows>, interleaved<erased_rows_due>,
-                                       interleaved<row_pass_due>> {
+class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<erased_rows>,
+                                       interleaved<erased_rows_due>, interleaved<row_pass_due>,
+                                       interleaved<age_pass_due>> {
  public:
   static constexpr const char* id = "coppice.rows";
 
-  void started() { send_after(shortest_interval, row_pass_due{}); }
+  void started() { send_after(capped(shortest_interval), row_pass_due{}); }
+
+  void on(const rows_declared&) {
+    for (const std::string& group : registry_.inspectable_groups())
+      if (const auto rows = registry_.rows_of(group))
+        for (const declared_collection& x : rows->collections) {
+          if (x.max_age.count() == 0) continue;
+          const auto [journal, is_new] = aging_.try_emplace(x.id);
+          journal->second.max_age = x.max_age;
+          if (is_new) send_after(capped(shortest_interval), age_pass_due{x.id});
+        }
+  }
 
   void on(const erased_rows& x) {
     for (const collection_head& head : x.heads) {
@@ -41,10 +59,12 @@ class row_sweeper final : public actor<interleaved<erased_rows>, interleaved<era
   task<> on(const erased_rows_due&) {
     try {
       while (!erased_.empty()) {
-        const std::string prefix = std::move(erased_.front());
+        row_sweep sweep = sweep_of(erased_.front(), {}, false);
         erased_.pop_front();
-        auto sweeping = sweep_first_generation(prefix, end_of_prefix(prefix));
-        co_await sweeping;
+        while (sweep.question()) {
+          auto stepping = step(sweep);
+          co_await stepping;
+        }
       }
     } catch (const bad_result&) {
       erased_.clear();  // the store reports its own failures, and the next pass makes up for them
@@ -52,26 +72,57 @@ class row_sweeper final : public actor<interleaved<erased_rows>, interleaved<era
     --workers_;
   }
 
+  /// Finds what the hints and the appends have missed, so it is rarely needed.
   task<> on(const row_pass_due&) {
-    milliseconds delay = pass_interval();
+    milliseconds delay = longest_interval;
     try {
       auto dropping = drop_unused_indexes();
       co_await dropping;
-      auto passing = continue_pass();
+      auto passing = continue_pass(std::string{collection_root}, all_rows_key(), all_rows_, false);
       co_await passing;
     } catch (const bad_result&) {
       delay = shortest_interval;
     }
-    send_after(delay, row_pass_due{});
+    send_after(capped(delay), row_pass_due{});
+  }
+
+  task<> on(const age_pass_due& due) {
+    aging_journal& journal = aging_.at(due.journal);
+    milliseconds delay = std::clamp(journal.max_age / 4, shortest_interval, longest_interval);
+    try {
+      if (const std::int64_t now = trusted_time(); journal.may_have_expired(now)) {
+        auto passing =
+            continue_pass(collection_prefix(due.journal), "m:" + due.journal, journal.cursor, true);
+        const std::int64_t oldest = co_await passing;
+        journal.swept_at = now;
+        journal.oldest = std::min(oldest, now);
+      }
+    } catch (const bad_result&) {
+      delay = shortest_interval;
+    }
+    send_after(capped(delay), age_pass_due{due.journal});
   }
 
  private:
   static constexpr milliseconds shortest_interval{10'000}, longest_interval{3'600'000};
   static constexpr std::size_t max_hints = 100'000, max_workers = 16;
 
-  /// Holds the cursor of the pass, so that restarts continue it. Only nodes that know the same
-  /// journals share it.
-  std::string progress_key() const {
+  /// A pass stores its position, so that restarts continue it and nodes do not repeat it.
+  struct stored_cursor {
+    std::uint64_t version = 0;  ///< as last seen
+  };
+  /// Times are in milliseconds since 1970.
+  struct aging_journal {
+    bool may_have_expired(std::int64_t now) const {
+      return now != 0 && (now < swept_at || oldest < now - max_age.count());
+    }
+    milliseconds max_age{0};
+    stored_cursor cursor{};
+    std::int64_t swept_at = 0, oldest = 0;  ///< the last pass has left no older entry
+  };
+
+  /// Only nodes that know the same journals share this cursor.
+  std::string all_rows_key() const {
     std::uint64_t digest = 0;
     for (const auto& [name, types] : registry_.all_types())
       if (types.rows_of == collection_kind::journal) digest += route_hash(name);
@@ -79,84 +130,79 @@ class row_sweeper final : public actor<interleaved<erased_rows>, interleaved<era
   }
 
   store_session connect() const { return {*cell_, longest_wait}; }
-
-  milliseconds pass_interval() const {
-    milliseconds interval = longest_interval;
-    for (const std::string& group : registry_.inspectable_groups())
-      if (const auto rows = registry_.rows_of(group))
-        for (const declared_collection& x : rows->collections)
-          if (x.max_age.count() > 0) interval = std::min(interval, x.max_age / 4);
-    return std::max(interval, shortest_interval);
+  milliseconds capped(milliseconds interval) const {
+    return std::min(interval, milliseconds{context_.limits.background_interval_ms});
   }
 
   /// 0 while the clock is not trusted, which it must be before and after it is read.
   std::int64_t trusted_time() const {
     const bool was_trusted = may_expire(cell_->home());
     const std::int64_t now = wall_time(*this).time_since_epoch() / milliseconds{1};
-    return was_trusted && may_expire(cell_->home()) ? now : 0;
+    const bool is_trusted = was_trusted && may_expire(cell_->home());
+    return is_trusted || !context_.rules.check_clock_for_entries ? now : 0;
   }
 
-  /// Returns where to continue; empty: the range has no rows.
-  task<std::string> sweep_first_generation(std::string from, std::string to) {
-    const store_session session = connect();
-    auto finding = session.read({{}, 1, from, to});
-    auto page = co_await finding;
-    if (page.rows.empty()) co_return std::string{};
-    const auto place = row_place::of(page.rows.front().key);
-    if (!place) co_return page.rows.front().key + '\0';
-    to = end_of_prefix(place->prefix);
-
-    auto opening = session.read({actor_record_key(place->group, place->actor)});
-    const auto record = co_await opening;
-    const auto head = head_in_record(record.value, place->name);
-    if (!head) co_return to;
-    const auto declared = registry_.rows_of(place->group);
-    const collection_spec* const limits = declared ? declared->collection(place->name) : nullptr;
-    const std::function expired = [&] {
-      return count_expired(page.rows, place->generation, *head, limits, trusted_time());
+  /// Covers the rows that begin with `prefix`, from the key `from` on.
+  row_sweep sweep_of(const std::string& prefix, const std::string& from, bool reads_ages) const {
+    const auto limits_of = [this](const row_place& place) {
+      const auto declared = registry_.rows_of(place.group);
+      const collection_spec* const x = declared ? declared->collection(place.name) : nullptr;
+      return x ? row_sweep::limits{x->max_entries, x->max_age.count()} : row_sweep::limits{};
     };
-    for (bool has_more = expired() > 0; has_more;) {
-      auto reading = session.read(
-          {{}, rows_per_background_write, from, to, head->generation != place->generation});
-      page = co_await reading;
-      const std::size_t count = expired();
-      if (count == 0) break;
-      has_more = count == page.rows.size();
-      page.rows.resize(count);
-      from = page.rows.back().key;
-      for (store::piece& row : page.rows) row.value.clear();
-      auto deleting = session.write({place->prefix, 0, {}, false, std::move(page.rows)});
+    return row_sweep{{std::max(prefix, from), end_of_prefix(prefix), limits_of, reads_ages,
+                      context_.limits.background_rows, context_.rules.sweep_one_generation}};
+  }
+
+  /// Returns the duration of its read.
+  task<milliseconds> step(row_sweep& sweep) const {
+    const store_session session = connect();
+    const tick since = cell_->now();
+    auto reading = session.read(*sweep.question());
+    auto page = co_await reading;
+    const milliseconds duration{cell_->now() - since};
+    sweep.take(std::move(page.rows), trusted_time());
+    std::vector<store::change> deletions = sweep.take_deletions();
+    for (store::change& deletion : deletions) {
+      auto deleting = session.write(std::move(deletion));
       co_await deleting;
     }
-    co_return to;
+    co_return duration;
   }
 
-  /// Leaves the pass to another node if that has moved the cursor since the last call.
-  task<> continue_pass() {
-    constexpr int steps_per_write = 256;
+  /// Leaves the pass to another node if that has moved the cursor since the last call. Returns
+  /// `row_sweep::oldest_kept` if it has covered the whole prefix, and otherwise 0.
+  task<std::int64_t> continue_pass(std::string prefix, std::string key, stored_cursor& cursor,
+                                   bool reads_ages) {
+    constexpr milliseconds shortest_rest{20}, longest_rest{500};
     const store_session session = connect();
-    auto opening = session.read({progress_key()});
-    const auto progress = co_await opening;
-    if (const auto seen = std::exchange(version_, progress.version);
-        seen != 0 && seen != progress.version)
-      co_return;
-    const std::string root{collection_root};
-    for (std::string cursor = std::max(progress.value, root); !cursor.empty();) {
-      const tick since = cell_->now();
-      int steps = 0;
-      for (; steps < steps_per_write && !cursor.empty(); ++steps) {
-        auto sweeping = sweep_first_generation(cursor, end_of_prefix(root));
-        cursor = co_await sweeping;
+    auto opening = session.read({key});
+    const auto stored = co_await opening;
+    if (const auto seen = std::exchange(cursor.version, stored.version);
+        seen != 0 && seen != stored.version)
+      co_return 0;
+    row_sweep sweep = sweep_of(prefix, stored.value, reads_ages);
+    milliseconds rest{0};
+    for (bool is_done = false; !is_done;) {
+      if (sweep.question()) {
+        const bool is_searching = !sweep.is_deleting();
+        auto stepping = step(sweep);
+        const milliseconds duration = co_await stepping;
+        if (is_searching) rest += 4 * duration;  // a search takes a fifth of the store's time
       }
-      if (steps < steps_per_write && version_ == 0) co_return;  // too short to be worth sharing
-      auto saving = session.write({progress_key(), version_, std::max(cursor, root)});
-      const std::uint64_t written = co_await saving;
-      if (written == 0) co_return;
-      version_ = written;
-      // The pass takes about a fifth of the store's time. A node that stops waits for this.
-      auto resting = pause(std::min(milliseconds{4 * (cell_->now() - since)}, milliseconds{500}));
+      is_done = !sweep.question();
+      // A pass of one batch is too short to be worth sharing.
+      if (const auto next = sweep.resume_point(); next && (!is_done || cursor.version != 0)) {
+        store::change position{key, cursor.version, is_done ? prefix : *next};
+        auto saving = session.write(std::move(position));
+        const std::uint64_t written = co_await saving;
+        if (written == 0) co_return 0;
+        cursor.version = written;
+      }
+      if (is_done || rest < shortest_rest) continue;
+      auto resting = pause(std::min(std::exchange(rest, {}), longest_rest));  // a stop waits for it
       co_await resting;
     }
+    co_return stored.value <= prefix ? sweep.oldest_kept() : 0;
   }
 
   task<> drop_unused_indexes() {
@@ -183,25 +229,32 @@ class row_sweeper final : public actor<interleaved<erased_rows>, interleaved<era
     auto opening = session.read(index_view::question(group, identity));
     const auto record = co_await opening;
     const index_view view{record, group, identity};
-    if (view.status.marks == view.marks) co_return;
+    const bool is_guarded = context_.rules.drop_only_stale_indexes;
+    if (is_guarded && view.status.marks == view.marks) co_return;
     std::string from = index_prefix(group, identity);
     const std::string to = end_of_prefix(from);
+    const std::uint32_t page_rows =
+        std::min(rows_per_background_write, context_.limits.background_rows);
     for (std::uint64_t version = record.version;;) {
-      auto reading = session.read({{}, rows_per_background_write, from, to, true});
+      auto reading = session.read({{}, page_rows, from, to, true});
       auto page = co_await reading;
       if (page.rows.empty()) co_return;
       from = page.rows.back().key;
-      auto deleting = session.write({index_status_key(group, identity), version,
-                                     row_value(index_status{}), false, std::move(page.rows)});
+      store::change deletion{index_status_key(group, identity), version, row_value(index_status{}),
+                             false, std::move(page.rows)};
+      if (!is_guarded) deletion = catalog_change(std::move(deletion.pieces));
+      auto deleting = session.write(std::move(deletion));
       version = co_await deleting;
       if (version == 0) co_return;
     }
   }
 
+  const node_context& context_ = context_of(*cell_);
   const durable_registry& registry_ = durable_registry::of(cell_->home());
   std::deque<std::string> erased_;  ///< the prefixes of generations
   std::size_t workers_ = 0;
-  std::uint64_t version_ = 0;  ///< of the cursor, as last seen
+  stored_cursor all_rows_;
+  std::map<std::string, aging_journal> aging_;  ///< by id
 };
 
 void start_row_sweeper(core& home) {
@@ -211,6 +264,8 @@ void start_row_sweeper(core& home) {
     registry.relay_home->spawn<row_sweeper>(
         {.id = row_sweeper::id, .capacity = lane::max_capacity});
   });
+  if (const cell_ptr sweeper = spawned(home, row_sweeper::id))
+    sweeper->send(new event_node<rows_declared>({}));
 }
 
 void sweep_soon(core& home, erased_rows which) noexcept {

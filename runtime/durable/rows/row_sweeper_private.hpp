@@ -8,7 +8,7 @@
 /// rows of indexes that the program no longer has. It never writes an actor's record.
 namespace coppice::detail {
 
-/// Further calls do nothing. Thread-safe.
+/// Call it again after declaring further journals. Thread-safe.
 void start_row_sweeper(core& home);
 
 struct erased_rows {

@@ -32,6 +32,21 @@ struct fault_switches {
   bool check_reminder_time = true;  ///< the actor's own clock decides that a reminder is due
   bool see_uncommitted_keys = true;  ///< an idempotency key counts before it is committed
   bool separate_deferred_events = true;  ///< an event that a handler defers is not a repeat
+  // Jobs that delete or rewrite stored data:
+  bool sweep_one_generation = true;  ///< a head decides only about the rows of its generation
+  bool trim_only_excess = true;  ///< an append deletes no entry within `max_entries`
+  bool check_clock_for_entries = true;  ///< only a trusted clock expires a journal's entries
+  bool check_clock_for_keys = true;  ///< only a trusted clock expires idempotency keys
+  bool check_clock_for_letters = true;  ///< only a trusted clock expires dead letters
+  bool evict_only_when_full = true;  ///< dead letters are evicted only beyond the capacity
+  bool keep_waiting_in_block = true;  ///< a rewritten block keeps its waiting messages
+  bool adopt_swept_reminders = true;  ///< a reminder that is too far ahead moves to its inbox
+  bool recheck_filled_rows = true;  ///< a fill reads a record again after it has written its row
+  bool drop_only_stale_indexes = true;  ///< an index's rows are deleted only while it is incomplete
+  bool check_converted_version = true;  ///< `state migrate` overwrites only what it has read
+  bool scan_before_unlisting = true;  ///< the catalog drops only schemas that a scan has not found
+  bool keep_shared_rows = true;  ///< removing a subscription keeps a queue that has other senders
+  bool age_tombstones = true;  ///< a tombstone is deleted only after a day of use
   // Crashes:
   bool quarantine_suspects = true;  ///< a message that has crashed a process is refused
   // Singletons:

@@ -120,7 +120,9 @@ inline auto options_of(const detail::internal_limits&) {
                     choose("message_rows_per_scan", &s::message_rows_per_scan, {1, 3}),
                     choose("reminder_rows_per_scan", &s::reminder_rows_per_scan, {1, 3}),
                     choose("rows_added_to_scan", &s::rows_added_to_scan, {1, 4}),
-                    choose("early_deliveries", &s::early_deliveries, {1, 3})};
+                    choose("early_deliveries", &s::early_deliveries, {1, 3}),
+                    choose("background_rows", &s::background_rows),  // see cleanup/plan.hpp
+                    choose("background_interval_ms", &s::background_interval_ms)};
 }
 
 inline auto options_of(const testing::store_batching&) {

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// The row sweeper's cost and its races. simulation/cleanup_test.cpp runs it under faults.
+#include "lockers.hpp"
+
+#include <coppice/runtime/durable/detail/ordered_bytes.hpp>
+#include <coppice/runtime/durable/rows/row_sweep_private.hpp>
+#include <coppice/runtime/durable/store_keys_private.hpp>
+
+using namespace lockers;
+
+namespace {
+
+/// A store with the journal `log` of the group `g`, and the sweep's I/O.
+struct swept_store {
+  static std::string prefix(const std::string& actor, std::uint64_t generation) {
+    return detail::generation_prefix(detail::collection_prefix("g/log"), actor, generation);
+  }
+  /// Commits an actor with the entries from 1 to `last`.
+  void add(const std::string& actor, std::uint64_t generation, std::uint64_t last) {
+    detail::dedup_table table;
+    table.collections.push_back({"log", detail::collection_kind::journal, generation, 1, last});
+    int state = 0;
+    std::vector<std::byte> buffer;
+    const std::string key = detail::actor_record_key("g", actor);
+    store::change commit{
+        key, records.read({key}).version,
+        detail::encode_record(table, detail::row_codec(state), {}, buffer).value()};
+    for (std::uint64_t number = 1; number <= last; ++number)
+      commit.pieces.push_back({prefix(actor, generation) + detail::ordered_integer(number), "x"});
+    records.write(commit);
+  }
+  std::size_t rows(const std::string& actor, std::uint64_t generation) const {
+    const std::string from = prefix(actor, generation);
+    return records.read({{}, UINT32_MAX, from, detail::end_of_prefix(from)}).rows.size();
+  }
+
+  /// Calls `between` after each request.
+  void sweep(
+      std::uint64_t max_entries, const std::function<void()>& between = [] {}) {
+    detail::row_sweep pass{{"m/", "m0", [=](const detail::row_place&) {
+                              return detail::row_sweep::limits{max_entries};
+                            }}};
+    while (const auto question = pass.question()) {
+      std::vector<store::piece> page = records.read(*question).rows;
+      rows_read += page.size();
+      ++requests;
+      between();
+      pass.take(std::move(page), 0);
+      for (const store::change& deletion : pass.take_deletions()) {
+        records.write(deletion);
+        ++requests;
+        between();
+      }
+    }
+  }
+
+  store::table records;
+  std::size_t requests = 0, rows_read = 0;
+};
+
+}  // namespace
+
+TEST_CASE("a sweep keeps the rows that are committed beside a generation which it deletes") {
+  swept_store s;
+  s.add("m", 5, 250);
+  s.add("m", 9, 130);
+  std::uint64_t added = 0;
+  s.sweep(100, [&] {
+    s.add("a" + std::to_string(++added), 1, 2);
+    s.add("z" + std::to_string(added), 1, 2);
+  });
+  CHECK(s.rows("m", 5) == 0);
+  CHECK(s.rows("m", 9) == 100);
+  REQUIRE(added > 4);
+  for (; added > 0; --added)
+    CHECK(s.rows("a" + std::to_string(added), 1) + s.rows("z" + std::to_string(added), 1) == 4);
+}
+
+TEST_CASE("a sweep keeps a generation that begins while it deletes the previous one") {
+  for (const std::uint64_t next : {4U, 6U})
+    for (std::size_t at = 1; at < 8; ++at) {
+      swept_store s;
+      s.add("m", 5, 250);
+      s.records.write({"s/g/m", s.records.read({"s/g/m"}).version, {}});
+      s.sweep(0, [&] {
+        if (s.requests == at) s.add("m", next, 3);
+      });
+      CHECK(s.rows("m", 5) == 0);
+      CHECK(s.rows("m", next) == 3);
+    }
+}
+
+TEST_CASE("a sweep takes neither a short page of records nor a damaged record for an erasure") {
+  swept_store s;
+  for (const char* const actor : {"a", "a-", "a/b", "a0", "b", "c"}) s.add(actor, 1, 1);
+  for (const char* const actor : {"a!", "a-1", "a1"})
+    s.records.write({detail::actor_record_key("g", actor), 0, std::string(900'000, 'x')});
+  s.records.write({"s/g/b", s.records.read({"s/g/b"}).version, "damaged"});
+  s.records.write({"s/g/c", s.records.read({"s/g/c"}).version, {}});
+  s.records.write({"m/malformed", 0, "x"});
+  s.sweep(0);
+  for (const char* const actor : {"a", "a-", "a/b", "a0", "b"}) CHECK(s.rows(actor, 1) == 1);
+  CHECK(s.rows("c", 1) == 0);
+  CHECK(s.records.all().contains("m/malformed"));
+}
+
+TEST_CASE("a sweep with nothing to delete needs at most 20 requests for 1,000 keys") {
+  for (const std::uint64_t entries : {1U, 10U, 100U}) {
+    swept_store s;
+    for (int key = 0; key < 1'000; ++key) s.add(std::to_string(key), 1, entries);
+    s.sweep(100);
+    CAPTURE(entries);
+    CHECK(s.records.all().size() == 1'000 * (entries + 1));
+    CHECK(s.requests <= 20 - 3);  // a pass also reads and writes its cursor, and looks for indexes
+  }
+}
+
+TEST_CASE("a sweep does not read long journals to their ends") {
+  swept_store s;
+  for (int key = 0; key < 100; ++key) s.add(std::to_string(key), 1, 1'500);
+  s.sweep(0);
+  CHECK(s.requests <= 100);
+  CHECK(s.rows_read < 100 * 1'500 / 3);
+}
+
+TEST_CASE("a journal is not read again before its oldest entry can have expired") {
+  site s;
+  s.turn("a", {appends("x", 1, recent)});
+  s.overwrite("m:lockers/recent", "m/");
+  std::size_t passes = 0;
+  s.store.records().before_write = [&](const store::change& c) {
+    passes += c.key == "m:lockers/recent" ? 1 : 0;
+  };
+  s.run.advance(59min);
+  CHECK(passes == 1);
+  s.run.advance(17min);
+  CHECK(passes == 2);
+  CHECK(s.rows("m/") == 0);
+  s.store.records().before_write = nullptr;
+}
