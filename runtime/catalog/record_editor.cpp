@@ -8,7 +8,9 @@
 #include <coppice/runtime/durable/rows/index_rules_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <optional>
@@ -69,7 +71,8 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
     const auto work = std::make_shared<page>(
         page{request.group, prefix, *type, std::move(slot), registry_.unique_id()});
     ask(store_,
-        store::look{removed_fields_key(request.group), records_per_page,
+        store::look{removed_fields_key(request.group),
+                    std::min(records_per_page, context_of(*cell_).limits.background_rows),
                     prefix + request.after + '\0', end_of_prefix(prefix)},
         edit_timeout)
         .then([this, work, key_at = prefix.size()](const result<store::record>& found) {
@@ -97,7 +100,7 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
       const auto found = co_await asked;
       if (!found) co_return found.error();
       scan.take(*found);
-      co_return refresh_progress{};
+      if (context_of(*cell_).rules.scan_before_unlisting) co_return refresh_progress{};
     }
     auto asked = ask(store_, catalog_change(corrections(scan, request)), edit_timeout);
     scans_.erase(request.id);
@@ -188,6 +191,10 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
         !registry_.registered.contains(use.identity(work->group))) {
       row = use.entry_for(work->group).as_row();
       change.pieces.push_back(row);
+    }
+    if (!context_of(*cell_).rules.check_converted_version) {
+      change.pieces.push_back({std::move(change.key), std::move(change.value)});
+      change = catalog_change(std::move(change.pieces));
     }
     ask(store_, std::move(change), edit_timeout)
         .then([this, work, key, attempts, row](const result<store::written>& written) {

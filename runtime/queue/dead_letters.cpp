@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 namespace coppice::detail {
 
@@ -16,7 +17,8 @@ void partition::make_dead_letter(pending_delivery& p, errc code, bool begun, std
 
 /// A partition that is within its share keeps its letters, however many the others have.
 void partition::limit_letters() {
-  if (limiter_->dead_letters > limiter_->spec.most &&
+  const bool is_full = limiter_->dead_letters > limiter_->spec.most;
+  if ((is_full || !context_of(here_).rules.evict_only_when_full) &&
       letters_.size() > limiter_->spec.most / queue_lanes)
     delete_letter(letters_.first(),
                   "there are more dead letters than the queue's `capacity` (`most`)");
@@ -101,7 +103,8 @@ bool partition::drop_some(const queue_call& c, queue_report& to) {
 void partition::expire_letters() {
   if (here_.now() < letters_.next_expiry()) return;
   const std::int64_t oldest = wall_now() - limiter_->spec.life.count();
-  if (!may_expire(here_.home())) return letters_.postpone_expiry(here_.now());
+  if (!may_expire(here_.home()) && context_of(here_).rules.check_clock_for_letters)
+    return letters_.postpone_expiry(here_.now());
   for (const std::uint64_t number : letters_.select_expired(oldest, here_.now()))
     delete_letter(number, "the dead letter is older than the queue's time to live");
 }

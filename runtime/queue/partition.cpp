@@ -66,6 +66,7 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
       policy_(limiter_->source.make_policy(*limiter_, here_, names_.index())),
       schedule_(context_of(here_).rules.share_permits),
       engine_(names_.prefix(), state.gone, context_of(here_).limits),
+      letters_(context_of(here_).limits.background_interval_ms),
       loader_(std::make_unique<partition_loader>(names_.prefix(), limiter_->spec, *policy_, engine_,
                                                  context_of(here_).limits.rows_per_load)),
       adoption_(policy_->rows_to_adopt()),

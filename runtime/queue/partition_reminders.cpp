@@ -4,6 +4,7 @@
 
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/queue/outbox/reminder_sweep_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <utility>
 
@@ -44,7 +45,14 @@ void partition::adopt_swept(const store::record& page) {
   reminder_sweep* const sweep = policy_->sweep();
   if (record_.may_suspend() || closed_) return sweep->discard();  // as in `adopt`
   const std::vector<store::piece> ahead = sweep->take(page, here_.now(), wall_now());
-  for (const store::piece& row : ahead) adopt_row(row);
+  for (const store::piece& row : ahead) {
+    if (context_of(here_).rules.adopt_swept_reminders) {
+      adopt_row(row);
+    } else {
+      touch();
+      erase(row.key);
+    }
+  }
   if (!ahead.empty())
     log(actor_, log_level::warning,
         "periodic reminders were scheduled by a wall clock that was ahead, and are resumed",

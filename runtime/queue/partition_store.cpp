@@ -198,6 +198,8 @@ void partition::have_read(const store::record& found) {
   if (retried == 0) {
     block_log::pieces rewritten;
     engine_.has_read(found.value, rewritten);
+    if (!context_of(here_).rules.keep_waiting_in_block)
+      for (store::piece& row : rewritten) row.value.clear();
     add(std::move(rewritten));
     for (auto at = reads_.after(0); at && !is_commit_full(); at = reads_.after(*at)) {
       block_log::taken what;

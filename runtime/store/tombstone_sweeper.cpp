@@ -52,6 +52,7 @@ void tombstone_sweeper::sweep(database& store, time_point now) {
       unchanged_since_ = now;
     }
   }
+  if (!rules_.age_tombstones) expired_below = ageing_below;
   if (expired_below > 0) store.sweep(expired_below);
 }
 

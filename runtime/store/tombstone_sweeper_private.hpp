@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/store/database_private.hpp>
+#include <coppice/supervision/groups/detail/fault_switches.hpp>
 
 #include <chrono>
 #include <cstdint>
@@ -20,12 +21,16 @@ class tombstone_sweeper {
   using time_point = std::chrono::steady_clock::time_point;
   static constexpr const char* key = "store/tombstones";
 
+  tombstone_sweeper() = default;
+  explicit tombstone_sweeper(detail::fault_switches rules) noexcept : rules_(rules) {}
+
   /// Sweeps if that is due, and returns whether it was. The next sweep makes up for a failure.
   bool run(database& store, time_point now);
 
  private:
   void sweep(database& store, time_point now);
 
+  detail::fault_switches rules_;
   time_point next_sweep_{};
   std::uint64_t version_ = 0;  ///< of the record
   std::optional<time_point> unchanged_since_;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include "deletion_checker.hpp"
 #include "planted_fault.hpp"
 
 #include <coppice/actors/detail/core.hpp>
@@ -132,6 +133,7 @@ struct ledger {
   }
 
   testing::memory_store store;
+  deletion_checker deletions{store.records(), [this] { return run.now(); }};
   std::optional<supervised_tree> trees[8];
   ref<note, read_all> accounts[8];
   testing::simulation run;

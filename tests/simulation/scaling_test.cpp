@@ -94,6 +94,7 @@ struct elastic {
   member view(std::size_t of) { return run[0].cluster().members()[of]; }
 
   testing::memory_store store;
+  deletion_checker deletions{store.records(), [this] { return run.now(); }};
   std::array<node_refs, range_size> nodes;
   int dials = 0;
   testing::simulation run;

@@ -20,6 +20,14 @@ class planted_fault {
   planted_fault(const planted_fault&) = delete;
   planted_fault& operator=(const planted_fault&) = delete;
 
+  /// The rules, for a part that runs outside a system.
+  static coppice::detail::fault_switches rules() {
+    coppice::detail::fault_switches all;
+    if (current_) all.*current_ = false;
+    return all;
+  }
+  static bool is_planted() { return current_ != nullptr; }
+
   /// To be called for each process before it builds its tree.
   static void apply_to(coppice::system& home) {
     if (current_)

@@ -8,6 +8,7 @@
 #include <coppice/runtime/durable/rows/journal_feed_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/durable/rows/store_session_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 
@@ -105,7 +106,8 @@ std::uint64_t collection_access::append(const state_codec& entry) {
   const std::uint64_t kept = declared_.max_entries, held = of.last + 1 - of.first;
   const std::uint64_t batch = std::clamp<std::uint64_t>(kept / 8, 1, 64);
   if (kept == 0 || held <= kept || held - kept < batch) return of.last;
-  for (std::uint64_t number = of.first; number < of.first + batch; ++number)
+  const bool is_exact = context_of(actor_.here()).rules.trim_only_excess;
+  for (std::uint64_t number = of.first; number < of.first + batch + (is_exact ? 0 : 1); ++number)
     actor_.add_row({prefix_of(of) + ordered_integer(number), {}});
   of.first = of.last + 1 - kept;
   return of.last;

@@ -199,7 +199,9 @@ class index_actor final
     const auto catalog = co_await opening;
     removed_fields removed;
     read_value(catalog.value, removed);
-    index_fill work{index_, std::move(removed)};
+    const node_context& node = context_of(*cell_);
+    index_fill work{index_, std::move(removed), node.limits.background_rows,
+                    node.rules.recheck_filled_rows};
     try {
       while (!work.is_done()) {
         auto advancing = advance(session, work, marks);

@@ -9,10 +9,13 @@
 
 namespace coppice::detail {
 
-index_fill::index_fill(const declared_index& of, removed_fields removed)
+index_fill::index_fill(const declared_index& of, removed_fields removed, std::uint32_t page_rows,
+                       bool rechecks)
     : index_(of),
       removed_(std::move(removed)),
       records_(actor_record_key(of.group, {})),
+      page_rows_(page_rows),
+      rechecks_(rechecks),
       cursor_(records_) {}
 
 const std::string& index_fill::scanned_prefix() const noexcept {
@@ -29,12 +32,12 @@ std::string index_fill::row_for(std::string actor, const std::string& record) {
 }
 
 std::optional<store::look> index_fill::question() const {
-  constexpr std::uint32_t rows_per_sum = 1'000;
   if (step_ == step::done || !doubts_.empty()) return std::nullopt;
-  return store::look{{},
-                     step_ <= step::sum_rows ? rows_per_sum : rows_per_background_write,
-                     cursor_,
-                     end_of_prefix(scanned_prefix())};
+  return store::look{
+      {},
+      step_ <= step::sum_rows ? page_rows_ : std::min(page_rows_, rows_per_background_write),
+      cursor_,
+      end_of_prefix(scanned_prefix())};
 }
 
 void index_fill::take(const std::vector<store::piece>& rows) {
@@ -58,7 +61,8 @@ void index_fill::take(const std::vector<store::piece>& rows) {
     if (row.empty()) continue;
     if (step_ == step::add_rows) writes_.push_back({row, actor});
     if (step_ <= step::sum_rows) sum ^= std::hash<std::string>{}(row);
-    else doubts_.push_back({std::move(row), std::move(actor)});
+    else if (rechecks_ || step_ != step::add_rows)
+      doubts_.push_back({std::move(row), std::move(actor)});
   }
 }
 
@@ -75,7 +79,7 @@ void index_fill::check(std::size_t position, const std::string& record) {
   if ((row_for(x.actor, record) == x.row) == x.exists) return;
   x.exists = !x.exists;
   writes_.push_back({x.row, x.exists ? x.actor : ""});
-  doubts_.push_back(std::move(x));
+  if (rechecks_) doubts_.push_back(std::move(x));
 }
 
 }  // namespace coppice::detail

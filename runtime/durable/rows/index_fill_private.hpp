@@ -17,7 +17,9 @@ namespace coppice::detail {
 /// record in between has also changed the row.
 class index_fill {
  public:
-  index_fill(const declared_index& of, removed_fields removed);
+  /// `rechecks`: see `fault_switches::recheck_filled_rows`.
+  index_fill(const declared_index& of, removed_fields removed, std::uint32_t page_rows = 1'000,
+             bool rechecks = true);
 
   // Repeat these steps in this order.
   /// The next scan. Nothing: there are rows to check first, or the fill is done.
@@ -44,6 +46,8 @@ class index_fill {
   const declared_index& index_;
   const removed_fields removed_;
   const std::string records_;  ///< their prefix
+  const std::uint32_t page_rows_;
+  const bool rechecks_;
   step step_ = step::sum_records;
   std::string cursor_, last_actor_;
   std::vector<std::uint64_t> sums_;  ///< empty until there is a row

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/wheel.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -16,6 +17,11 @@ namespace coppice::detail {
 class dead_letter_index {
  public:
   static constexpr std::size_t deletions_per_commit = 10'000;
+
+  /// Searches for expired letters at least once in `longest_interval`.
+  explicit dead_letter_index(tick longest_interval) noexcept
+      : interval_(std::min(longest_interval, expiry_interval_ms)),
+        retry_(std::min(longest_interval, expiry_retry_ms)) {}
 
   /// `stored`: the times of dead-lettering, by number.
   void load(std::map<std::uint64_t, std::uint32_t> stored) noexcept { died_ = std::move(stored); }
@@ -31,21 +37,21 @@ class dead_letter_index {
 
   /// When to look for expired letters.
   tick next_expiry() const noexcept { return next_expiry_; }
-  void postpone_expiry(tick now) noexcept { next_expiry_ = now + expiry_retry_ms; }
+  void postpone_expiry(tick now) noexcept { next_expiry_ = now + retry_; }
   /// Returns one commit's worth of the letters from before `oldest_kept`, which is in milliseconds
   /// since 1970, and schedules the next search. The caller removes them.
   std::vector<std::uint64_t> select_expired(std::int64_t oldest_kept, tick now) {
     std::vector<std::uint64_t> expired;
     for (auto at = died_.begin(); at != died_.end() && expired.size() < deletions_per_commit; ++at)
       if (std::int64_t{at->second} * 1'000 < oldest_kept) expired.push_back(at->first);
-    next_expiry_ =
-        now + (expired.size() < deletions_per_commit ? expiry_interval_ms : expiry_retry_ms);
+    next_expiry_ = now + (expired.size() < deletions_per_commit ? interval_ : retry_);
     return expired;
   }
 
  private:
   static constexpr tick expiry_interval_ms = 600'000, expiry_retry_ms = 10'000;
 
+  tick interval_, retry_;
   std::map<std::uint64_t, std::uint32_t> died_;
   tick next_expiry_ = 0;
 };

@@ -87,7 +87,7 @@ class reminder_policy final : public inbox_policy {
  public:
   reminder_policy(delivery_limiter& inbox, const node_context& context)
       : inbox_policy(inbox, context, reminder_partition),
-        sweep_(reminder_prefix(inbox.source.receiver)) {}
+        sweep_(reminder_prefix(inbox.source.receiver), context.limits) {}
 
   /// A small capacity must not let a few failing reminders keep all others out.
   std::optional<std::uint64_t> own_capacity() const noexcept override {

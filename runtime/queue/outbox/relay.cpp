@@ -42,7 +42,7 @@ class outbox_relay final
     r.adopter = r.declared->has_inbox() ? cell_ptr{} : r.declared->address;
     r.is_unchecked = true;
     if (!std::exchange(store_, r.declared->at))
-      send_after("sweep", sweep_interval, key_sweep_due{});
+      send_after("sweep", sweep_interval(), key_sweep_due{});
     poll_soon(milliseconds{0});
     watch_clock();
   }
@@ -82,9 +82,12 @@ class outbox_relay final
   void on(const key_sweep_due&) {
     // The clock is checked after it was read, and by then it may have been corrected.
     const std::int64_t now = wall_now();
-    read(expired_keys_question(now), [this, now](const result<store::record>& found) {
-      if (!found || found->rows.empty() || wall_now() < now || !may_expire(cell_->home()))
-        return void(send_after("sweep", sweep_interval, key_sweep_due{}));
+    store::look question = expired_keys_question(now);
+    question.most = std::min(question.most, context_of(*cell_).limits.background_rows);
+    read(std::move(question), [this, now](const result<store::record>& found) {
+      if (!found || found->rows.empty() || wall_now() < now ||
+          (!may_expire(cell_->home()) && context_of(*cell_).rules.check_clock_for_keys))
+        return void(send_after("sweep", sweep_interval(), key_sweep_due{}));
       std::vector<store::change> all = expired_keys_deletions(*found);
       const auto left = std::make_shared<std::size_t>(all.size());
       for (store::change& deletion : all)
@@ -92,7 +95,7 @@ class outbox_relay final
             .then([this, left](const result<store::written>& outcome) {
               const bool is_done = outcome && outcome->version != 0;
               if (--*left == 0)
-                send_after("sweep", is_done ? milliseconds{1} : sweep_interval, key_sweep_due{});
+                send_after("sweep", is_done ? milliseconds{1} : sweep_interval(), key_sweep_due{});
             });
     });
   }
@@ -133,13 +136,16 @@ class outbox_relay final
   };
 
   static constexpr milliseconds notification_timeout{2'000}, refresh_interval{500},
-      retry_delay{1'000}, sweep_interval{300'000}, first_clock_check{1'000},
-      longest_clock_check{60'000};
+      retry_delay{1'000}, first_clock_check{1'000}, longest_clock_check{60'000};
 
   /// A second process of a one-node service writes rows without notifying this one, as a peer may.
   std::size_t nodes() const {
     const bool is_shared = durable_registry::has_other_writers(cell_->home());
     return std::max<std::size_t>(context_of(*cell_).nodes, is_shared ? 2 : 1);
+  }
+  milliseconds sweep_interval() const {
+    constexpr tick longest = 300'000;
+    return milliseconds{std::min(longest, context_of(*cell_).limits.background_interval_ms)};
   }
   std::int64_t wall_now() const { return wall_time(*this).time_since_epoch() / milliseconds{1}; }
   route& route_of(const std::shared_ptr<receiver_backlog>& backlog) {

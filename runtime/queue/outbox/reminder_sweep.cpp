@@ -16,7 +16,6 @@ constexpr std::int64_t tolerated_lead_ms = 1'000;
 }  // namespace
 
 std::optional<store::look> reminder_sweep::question(tick now, std::int64_t wall) {
-  constexpr std::uint32_t rows_per_page = 1'000;
   if (is_reading_) return std::nullopt;
   if (std::exchange(clock_offset_, wall - now) > wall - now + tolerated_lead_ms) {
     cursor_.clear();  // the clock was set back
@@ -25,7 +24,7 @@ std::optional<store::look> reminder_sweep::question(tick now, std::int64_t wall)
   if (now < next_read_) return std::nullopt;
   if (cursor_.empty()) cursor_ = key_at_time(prefix_, wall + tolerated_lead_ms);
   is_reading_ = true;
-  return store::look{{}, rows_per_page, cursor_, end_of_prefix(prefix_), !reads_values_};
+  return store::look{{}, page_rows_, cursor_, end_of_prefix(prefix_), !reads_values_};
 }
 
 std::vector<store::piece> reminder_sweep::take(const store::record& page, tick now,
@@ -35,7 +34,7 @@ std::vector<store::piece> reminder_sweep::take(const store::record& page, tick n
   if (page.rows.empty()) {
     // The clock that has written what this pass found may still be ahead.
     pause_ =
-        std::exchange(has_found_, false) ? shortest_pause : std::min(2 * pause_, longest_pause);
+        std::exchange(has_found_, false) ? shortest_pause : std::min(2 * pause_, longest_pause_);
     next_read_ = now + pause_;
     cursor_.clear();
     reads_values_ = false;

@@ -3,7 +3,9 @@
 
 #include <coppice/actors/detail/wheel.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
+#include <coppice/supervision/groups/detail/internal_limits.hpp>
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -21,7 +23,10 @@ namespace coppice::detail {
 class reminder_sweep {
  public:
   /// `prefix` begins the keys of the group's reminders.
-  explicit reminder_sweep(std::string prefix) : prefix_(std::move(prefix)) {}
+  explicit reminder_sweep(std::string prefix, const internal_limits& limits = {})
+      : prefix_(std::move(prefix)),
+        page_rows_(limits.background_rows),
+        longest_pause_(std::min(tick{600'000}, limits.background_interval_ms)) {}
 
   /// The read that is due. Its reply must be passed to `take` or `discard`.
   std::optional<store::look> question(tick now, std::int64_t wall);
@@ -33,12 +38,14 @@ class reminder_sweep {
   tick next_read() const noexcept { return is_reading_ ? 0 : next_read_; }
 
  private:
-  static constexpr tick shortest_pause = 1'000, longest_pause = 600'000;
+  static constexpr tick shortest_pause = 1'000;
 
   const std::string prefix_;
+  const std::uint32_t page_rows_;
+  const tick longest_pause_;
   std::string cursor_;  ///< empty: the next read begins a pass
   bool is_reading_ = false, reads_values_ = false, has_found_ = false;
-  tick next_read_ = 0, pause_ = longest_pause;  ///< between two passes
+  tick next_read_ = 0, pause_ = longest_pause_;  ///< between two passes
   std::int64_t clock_offset_ = 0;  ///< of the wall clock from the monotonic one
 };
 

@@ -109,11 +109,12 @@ result<topic_admin::progress> topic_admin::remove(const subscription_name& name,
     return progress{.wait = left};
 
   // Rows do not name their topic, so they are deleted only if no other sender can have added any.
-  const bool is_shared =
+  const bool has_other_senders =
       queue_is_used || std::any_of(all->begin(), all->end(), [&name](const auto& other) {
         return other.first.queue == name.queue && !other.second.is_being_removed &&
                other.first.topic != name.topic;
       });
+  const bool is_shared = has_other_senders && rules_.keep_shared_rows;
   auto step = is_shared ? result<progress>{progress{.is_done = true, .keeps_rows = true}}
                         : discard_rows(name, outbox_prefix(name.queue));
   // The partitions' records stay, so that numbers keep rising if the queue is added again.

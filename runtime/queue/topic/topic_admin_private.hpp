@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/queue/topic/subscription_private.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
+#include <coppice/supervision/groups/detail/fault_switches.hpp>
 
 #include <chrono>
 #include <cstdint>
@@ -62,7 +63,7 @@ class topic_admin {
   static constexpr std::chrono::milliseconds settle_time{subscription_cache_ms + 2'000};
   static constexpr std::uint32_t max_counted_rows = 10'000;  ///< of one subscription
 
-  explicit topic_admin(access to) : to_(std::move(to)) {}
+  explicit topic_admin(access to, fault_switches rules = {}) : to_(std::move(to)), rules_(rules) {}
 
   /// Sorted by name.
   result<std::vector<listed>> list() const;
@@ -86,6 +87,7 @@ class topic_admin {
   result<progress> discard_rows(const subscription_name& name, const std::string& prefix) const;
 
   access to_;
+  fault_switches rules_;
   /// When this object first saw each unfinished removal, and the removed record's value.
   std::map<subscription_name, std::pair<std::chrono::milliseconds, std::string>> seen_;
 };

@@ -29,8 +29,17 @@ class deployment {
               verbose} {
     shared.run = &run;
     shared.records = &nodes.store.records();
-    for (const stage& s : p.stages)
+    deletion_model& model = nodes.deletions.model;
+    for (const stage& s : p.stages) {
       if (s.broker_partitions > 0) nodes.add_broker(s.id, s.broker_partitions);
+      model.journals[s.id + "/log"] = {.max_entries = kept_rows};
+      model.queues[s.queue.id] = {s.queue.most, s.queue.life};
+      model.queues[s.id + ".inbox"] = s.broker_partitions > 0
+                                          ? model.queues[s.queue.id]
+                                          : deletion_model::queue{s.group.inbox.most};
+    }
+    for (const subscription_plan& s : p.subscriptions)
+      model.queues[s.queue.id] = {s.queue.most, s.queue.life};
   }
 
   /// Sends a message with a random key, unless the process is down or paused.

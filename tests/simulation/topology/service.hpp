@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include "deletion_checker.hpp"
 #include "environment.hpp"
 #include "memory_topic.hpp"
 #include "planted_fault.hpp"
@@ -116,6 +117,8 @@ class service {
   const application app;
   testing::memory_store store{
       {.seed = planned.seed, .max_latency = 2ms, .batching = planned.batching}};
+  /// Tell it the application's limits before the first start.
+  deletion_checker deletions{store.records(), [this] { return run.now() + trusted_lead_; }};
   std::map<std::string, memory_topic> topics;  ///< by queue
   std::size_t deleted_dead_letters = 0;  ///< according to the log
 
@@ -151,6 +154,9 @@ class service {
   void set_clock(testing::simulated_node& n, milliseconds wrong_by) {
     run.note("the clock of " + n.name() + " is wrong by " + std::to_string(wrong_by.count()) +
              " ms");
+    constexpr milliseconds unnoticed_lead = 5'100ms;
+    if (!planned.is_one_clock_ahead || common_error_ || wrong_by < unnoticed_lead)
+      trusted_lead_ = std::max(trusted_lead_, wrong_by);
     n.run().wall_time(n.run().wall_time() + wrong_by -
                       std::exchange(processes_[n.index()].clock_error, wrong_by));
   }
@@ -188,6 +194,7 @@ class service {
   std::deque<report_logger> loggers_;  ///< by machine
   std::vector<process> processes_{2 * planned.nodes};
   std::optional<milliseconds> common_error_;
+  milliseconds trusted_lead_{0};  ///< the largest of a clock that may have been trusted
 
  public:
   testing::simulation run;  ///< last, because its nodes use the other members

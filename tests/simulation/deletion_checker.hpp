@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/store/table_private.hpp>
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+/// What the application has declared and done, as far as that allows deletions.
+struct deletion_model {
+  struct journal {
+    std::uint64_t max_entries = 0;
+    std::chrono::milliseconds max_age{0};
+  };
+  struct queue {
+    std::uint64_t capacity = 1'000'000;
+    std::chrono::milliseconds time_to_live = std::chrono::days{7};
+  };
+  std::map<std::string, journal> journals{};  ///< by `<group>/<name>`; the others have no limit
+  std::map<std::string, queue> queues{};  ///< the others have the default limits
+
+  /// Whether the consumer has succeeded with these encoded fields. Null: the simulation checks that
+  /// end to end, so any removal of a message that is not a reminder counts as an acknowledgement.
+  std::function<bool(std::string_view queue, std::string_view fields)> was_handled{};
+  /// An upper bound of the queue's dead letters, also of uncommitted ones. Null: there is none.
+  std::function<std::uint64_t(std::string_view queue)> max_dead_letters{};
+
+  // What an operator has asked for:
+  std::set<std::string> dropped_letters{};  ///< prefixes of their keys
+  std::set<std::string> removed_subscriptions{};  ///< `<topic>/<queue>`
+  std::set<std::string> discarded_queues{};  ///< of such subscriptions, without other senders
+};
+
+/// Judges each row and record of a simulated store at the moment of its deletion. It must have been
+/// trimmed, erased, expired, acknowledged or replaced; anything else fails the test, unless a fault
+/// is planted. The checker knows the formats from docs/internals/, and calls no library code that
+/// parses, encodes or deletes.
+class deletion_checker {
+ public:
+  /// The latest time that a trusted wall clock has shown, since the start of the simulation.
+  using clock = std::function<std::chrono::microseconds()>;
+
+  deletion_checker(coppice::store::table& records, clock latest_time);
+  ~deletion_checker() { records_.before_write = nullptr; }
+  deletion_checker(const deletion_checker&) = delete;
+  deletion_checker& operator=(const deletion_checker&) = delete;
+
+  /// Fails the test as a wrong deletion does.
+  void report(const std::string& finding);
+
+  deletion_model model;
+  /// Also sees each change before it is applied. May be null.
+  std::function<void(const coppice::store::change&)> on_change;
+  std::vector<std::string> findings;
+  /// The number of justified deletions, by a phrase such as "trimmed entry".
+  std::map<std::string, std::size_t> reasons;
+
+ private:
+  class review;
+
+  coppice::store::table& records_;
+  const clock latest_time_;
+  /// `<queue>/<partition>/<number>` of the messages that have had a retry record or a dead letter.
+  std::set<std::string> moved_;
+  std::map<std::string, std::int64_t> tombstone_times_;  ///< by key
+};
