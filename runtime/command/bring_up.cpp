@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/base/pinned_path_private.hpp>
 #include <coppice/runtime/command/bring_up.hpp>
 #include <coppice/runtime/command/pids.hpp>
 #include <coppice/runtime/command/replicas/replicas.hpp>
@@ -25,6 +26,15 @@ namespace {
 /// From the working folder; a name without a slash is looked for in PATH and stays.
 std::string absolute(const std::string& path) {
   return std::filesystem::absolute(path).lexically_normal().string();
+}
+
+/// Members whose data lies below the cluster file's directory must find it there at each start.
+/// Others follow a moved link, because the directory of an old release may be deleted.
+std::string path_for_members(const cluster_config& config, const std::string& config_path) {
+  const std::string pinned = pinned_path(config_path);
+  const bool holds_data =
+      (resolve_links(config.store.directory) + '/').starts_with(directory_of(pinned) + '/');
+  return holds_data ? pinned : absolute(config_path);
 }
 
 /// Nodes die with their `up`, but for programs that have rights of their own: those outlive one
@@ -140,7 +150,7 @@ int bring_up(const cluster_config& config, const up_request& request, const term
   } else {
     to.err << sentence(folder.error()) << ": `coppice kill` will not find the processes\n";
   }
-  const auto members = member_processes(config, absolute(request.config_path));
+  const auto members = member_processes(config, path_for_members(config, request.config_path));
   if (!members) return wrong(members.error());
   processes->insert(processes->begin(), members->begin(), members->end());
   if (auto store = store_process(config, request.config_path))

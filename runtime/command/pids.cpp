@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/pids.hpp>
 
+#include <coppice/runtime/command/up_state.hpp>
+
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
@@ -147,8 +149,34 @@ pid_file::pid_file(const std::string& folder, const std::string& cluster,
   char digits[20];
   std::snprintf(digits, sizeof digits, "%016llx",
                 static_cast<unsigned long long>(hash(failed ? config_path : whole.string())));
-  path_ = folder + '/' + cluster + '-' + digits + ".pids";
+  own_path_ = folder + '/' + cluster + '-' + digits + ".pids";
+  use(own_path_);
+  if (!failed && !running_context()) follow_moved_link(folder, cluster, whole);
+}
+
+void pid_file::use(const std::string& path) {
+  path_ = path;
   wishes_path_ = path_ + ".stop";
+}
+
+std::optional<up_context> pid_file::running_context() const {
+  const auto published = read_up_state(state());
+  if (!published || identify(published->up.number) != published->up) return std::nullopt;
+  return published->context;
+}
+
+void pid_file::follow_moved_link(const std::string& folder, const std::string& cluster,
+                                 const std::string& config_file) {
+  namespace fs = std::filesystem;
+  std::error_code failed, unresolved;
+  for (fs::directory_iterator each{folder, failed}, end; each != end; each.increment(failed)) {
+    const std::string name = each->path().filename();
+    if (!name.starts_with(cluster + '-') || !name.ends_with(".pids")) continue;
+    use(each->path());
+    const auto context = running_context();
+    if (context && fs::weakly_canonical(context->config_path, unresolved) == config_file) return;
+  }
+  use(own_path_);
 }
 
 pid_file::~pid_file() {
@@ -161,6 +189,7 @@ pid_file::~pid_file() {
 }
 
 result<void> pid_file::take() {
+  use(own_path_);
   const std::string name = path_ + ".lock";
   lock_ = ::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (lock_ < 0) return error{errc::failed, name + ": " + reason()};

@@ -40,7 +40,10 @@ result<std::string> runtime_folder();
 /// Replaces a file atomically with one that only its owner can read.
 result<void> replace_private_file(const std::string& path, const std::string& text);
 
-/// The file of one cluster: named after it and its config file.
+struct up_context;
+
+/// The file of one cluster: named after it and its config file. Until it is taken, it may instead
+/// be that of a running `up` whose path leads to this config file since a symbolic link has moved.
 class pid_file {
  public:
   pid_file(const std::string& folder, const std::string& cluster, const std::string& config_path);
@@ -88,7 +91,13 @@ class pid_file {
 
  private:
   bool tell(const std::string& line) const;
+  void use(const std::string& path);
+  /// Nothing: no running `up` has published its state here.
+  std::optional<up_context> running_context() const;
+  void follow_moved_link(const std::string& folder, const std::string& cluster,
+                         const std::string& config_file);
 
+  std::string own_path_;
   std::string path_;
   std::string wishes_path_;  ///< a FIFO: only a living `up` reads it, and nothing outlives that
   int lock_ = -1;

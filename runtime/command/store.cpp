@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/base/pinned_path_private.hpp>
 #include <coppice/runtime/base/staged_file_private.hpp>
 #include <coppice/runtime/command/pulse_private.hpp>
 #include <coppice/runtime/command/store.hpp>
@@ -104,7 +105,7 @@ int serve_store(const std::string& file, int listening, const terminal& to) {
     return refused(opened.error(), to,
                    opened.error().code() == errc::invalid ? exit_usage : exit_failed);
   if (!warning.empty()) to.err << "warning: " << warning << '\n';
-  const std::string socket = store::socket_of(file);
+  const std::string socket = store::socket_of(pinned_path(file));
   const bool own = listening < 0;
   if (own) {
     const auto made = store::listen_at(socket);
@@ -154,8 +155,10 @@ std::optional<up_process> store_process(const cluster_config& config,
       err << "error: the store cannot be started: " << sentence(why) << '\n';
     return std::nullopt;
   };
-  const std::string file = store_file(config, config_path);
-  if (auto made = make_directories(directory_of(file)); !made) return unavailable(made.error());
+  const std::string configured = store_file(config, config_path);
+  if (auto made = make_directories(directory_of(configured)); !made)
+    return unavailable(made.error());
+  const std::string file = pinned_path(configured);  // the process may be started again
   if (config.nodes.size() < 2) return std::nullopt;
   const auto listening = store::listen_at(store::socket_of(file));
   if (!listening) return unavailable(listening.error());

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/pinned_path_private.hpp>
 #include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/command/bring_up.hpp>
 #include <coppice/runtime/command/restart_plan.hpp>
 #include <coppice/runtime/command/up_config.hpp>
+#include <coppice/runtime/node/node_store_private.hpp>
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -39,6 +41,12 @@ bool can_enter_or_create(const fs::path& directory) {
     existing = existing.parent_path();
   return fs::is_directory(existing, ignored) &&
          ::access(existing.c_str(), existing == directory ? X_OK : W_OK | X_OK) == 0;
+}
+
+/// The store file of a node that starts with this text, without symbolic links. Empty: it has none.
+std::string resolved_store_file(const std::string& config_path, const std::string& text) {
+  const auto file = parse_in({.config_path = config_path}, text);
+  return file && file->store.url.empty() ? resolve_links(store_file(*file, config_path)) : "";
 }
 
 }  // namespace
@@ -107,8 +115,23 @@ void up_config::keep_build(const up_process& process) {
   node_builds& builds = builds_[process.name];
   if (builds.is_pinned) return;
   unique_fd binary{::open(program_file(context_, process).c_str(), O_PATH | O_CLOEXEC)};
-  if (binary)
-    builds.current = {std::make_shared<const unique_fd>(std::move(binary)), text_of(process.name)};
+  if (!binary) return;
+  // The arguments end with `--config FILE --node NAME`. FILE may be a copy beside the cluster file.
+  const std::string config_path =
+      fs::path{pinned_path(process.arguments.end()[-3])}.replace_filename(
+          fs::path{context_.config_path}.filename());
+  const std::string& text = text_of(process.name);
+  builds.current = {std::make_shared<const unique_fd>(std::move(binary)), text, config_path,
+                    resolved_store_file(config_path, text)};
+}
+
+/// Whether the node has a store, and only the directory of its last start still leads to it.
+bool up_config::has_store_moved(const kept_build& kept) const {
+  std::error_code ignored;
+  return fs::exists(kept.store_file, ignored) &&
+         !fs::equivalent(resolved_store_file(context_.config_path, kept.config_text),
+                         kept.store_file, ignored) &&
+         resolved_store_file(kept.config_path, kept.config_text) == kept.store_file;
 }
 
 bool up_config::can_revert(const std::string& node) const {
@@ -123,30 +146,32 @@ bool up_config::pin_build(const std::string& node, bool reverts) {
   return true;
 }
 
-result<up_config::launch> up_config::from_kept_build(const std::string& node) {
+result<up_config::launch> up_config::from_kept_build(const up_context& context,
+                                                     const std::string& node,
+                                                     const std::string& why) {
   const kept_build& kept = builds_[node].current;
   texts_[node] = kept.config_text;
-  const auto file = parse_in(context_, kept.config_text);
+  const auto file = parse_in(context, kept.config_text);
   const auto entry = file ? node_named(*file, node) : file.error();
   if (!entry) return entry.error();
-  result<std::string> path = context_.config_path;
-  if (config_text_at(*path) != kept.config_text) path = copy_previous_file(node);
-  auto processes = processes_of({*entry}, {.config_path = path ? *path : context_.config_path});
+  result<std::string> path = context.config_path;
+  if (config_text_at(*path) != kept.config_text) path = copy_previous_file(context, node);
+  auto processes = processes_of({*entry}, {.config_path = path ? *path : context.config_path});
   if (!processes) return processes.error();
   up_process& process = processes->front();
   const std::string binary =
       "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(kept.binary->get());
   std::error_code differs;
-  if (!fs::equivalent(binary, program_file(context_, process), differs))
-    process.executable = binary;
+  if (!fs::equivalent(binary, program_file(context, process), differs)) process.executable = binary;
   return launch{std::move(process),
-                "starting with its kept build, because the new one has failed" +
+                "starting with its kept build, because " + why +
                     (path ? "" : ", but with the current cluster file: " + sentence(path.error()))};
 }
 
 /// Relative paths and the default store file depend on the directory, so the copy goes there.
-result<std::string> up_config::copy_previous_file(const std::string& node) {
-  const fs::path original = context_.config_path;
+result<std::string> up_config::copy_previous_file(const up_context& context,
+                                                  const std::string& node) {
+  const fs::path original = context.config_path;
   const std::string copy =
       original.parent_path() / ('.' + original.filename().string() + '.' + node);
   if (const auto written = replace_private_file(copy, text_of(node)); !written)
@@ -157,7 +182,15 @@ result<std::string> up_config::copy_previous_file(const std::string& node) {
 
 result<up_config::launch> up_config::prepare(const std::string& node, bool requested) {
   node_builds& builds = builds_[node];
-  if (builds.is_pinned && !requested) return from_kept_build(node);
+  if (!requested && has_store_moved(builds.current)) {
+    up_context earlier = context_;
+    earlier.config_path = builds.current.config_path;
+    return from_kept_build(
+        earlier, node,
+        context_.config_path + " no longer leads to its store " + builds.current.store_file);
+  }
+  if (builds.is_pinned && !requested)
+    return from_kept_build(context_, node, "the new one has failed");
   builds.is_pinned = false;
   if (requested) builds.previous = builds.current;
   auto current = from_current_file(node, requested);
@@ -202,7 +235,7 @@ result<up_process> up_config::from_previous_file(const std::string& node) {
   const auto entry = node_named(*file, node);
   if (!entry) return entry.error();
   if (auto process = checked_process(context_, *entry); !process) return process;
-  const auto copy = copy_previous_file(node);
+  const auto copy = copy_previous_file(context_, node);
   if (!copy) return copy.error();
   up_context with_copy = context_;
   with_copy.config_path = *copy;

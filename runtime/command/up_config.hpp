@@ -64,14 +64,19 @@ class up_config {
   struct kept_build {
     std::shared_ptr<const unique_fd> binary{};  ///< null: there is none
     std::string config_text{};
+    /// The cluster file and the store file, with the symbolic links of that start resolved.
+    std::string config_path{}, store_file{};
   };
   struct node_builds {
     kept_build current{}, previous{};
     bool is_pinned = false;
   };
 
-  result<launch> from_kept_build(const std::string& node);
-  result<std::string> copy_previous_file(const std::string& node);
+  bool has_store_moved(const kept_build& kept) const;
+  /// `why` completes the warning.
+  result<launch> from_kept_build(const up_context& context, const std::string& node,
+                                 const std::string& why);
+  result<std::string> copy_previous_file(const up_context& context, const std::string& node);
   result<up_process> from_current_file(const std::string& node, bool requested);
   result<up_process> from_previous_file(const std::string& node);
   result<up_process> with_previous_command(const std::string& node) const;

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/base/last_words_private.hpp>
+#include <coppice/runtime/base/pinned_path_private.hpp>
 #include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/config/formats.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
@@ -154,8 +155,8 @@ store::address node_store::open() {
   }
   if (detail::context_of(detail::core_of(home_)).nodes > 1)
     return home_.spawn<store::store_client>(
-        {.id = "coppice.store", .capacity = detail::lane::max_capacity}, store::socket_of(file_),
-        health_, watch);
+        {.id = "coppice.store", .capacity = detail::lane::max_capacity},
+        store::socket_of(pinned_path(file_)), health_, watch);
   const std::string warning = store::lost_wal_warning(file_);
   auto opened = store::sqlite_file::open(file_, lock_wait, {}, {log_, keep_alive});
   if (!opened) throw bad_result{opened.error()};

@@ -5,6 +5,7 @@ import contextlib
 import http.client
 import itertools
 import json
+import os
 import re
 import shutil
 import signal
@@ -16,6 +17,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 from cluster import eventually, load, request, require, run_scenarios, shows
 from launched import Launched
@@ -25,7 +27,7 @@ parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("build", type=Path)
 parser.add_argument("--only", metavar="SCENARIO")
 parser.add_argument("--server", choices=["etcd", "postgresql"], help="instead of a store file")
-parser.add_argument("--old", type=Path, help="the program built with 0.3, for the first build")
+parser.add_argument("--old", type=Path, help="the program built with an earlier release, for the first build")
 parser.add_argument("--records", type=int, default=1_500, help="for the scenario many_records")
 OPTIONS = parser.parse_args()
 BUILD: Path = OPTIONS.build.resolve()
@@ -236,12 +238,60 @@ def moved_link() -> None:
     link.symlink_to("1")
     with cluster:
         cluster.restart("--check")
+        cluster.succeed("a")
         link.unlink()
         link.symlink_to("2")
         shows(cluster.restart(code=1), "now leads to .*/2/test.db", "No node was touched")
-        require(not list((cluster.folder / "2").iterdir()), "the check has created a file")
-        link.unlink()
-        link.symlink_to("1")
+        cluster.succeed("a")
+        state = json.loads(next((cluster.folder / "run").glob("*.pids.state")).read_text())
+        os.kill(state["store"]["pid"], signal.SIGKILL)
+        cluster.succeed("a")
+        cluster.check_counts()
+        require(not list((cluster.folder / "2").glob("test.db*")), "a second store was created")
+
+
+@contextlib.contextmanager
+def moved_to_second_release(cluster: Lockers) -> Iterator[Lockers]:
+    """Runs `up current/cluster.toml` in the release r1, and then links `current` to r2."""
+    for release in ("r1", "r2"):
+        (cluster.folder / release).mkdir()
+        for name in ("cluster.toml", "lockers"):
+            os.link(cluster.folder / name, cluster.folder / release / name)
+    link = cluster.folder / "current"
+    link.symlink_to("r1")
+    config = {"COPPICE_CONFIG": "current/cluster.toml"}
+    cluster.environment |= config
+    with mock.patch.dict(os.environ, config), cluster:
+        cluster.succeed("a")
+        link.with_name("next").symlink_to("r2")
+        link.with_name("next").replace(link)
+        cluster.succeed("a")
+        yield cluster
+        cluster.succeed("a")
+        cluster.check_counts()
+
+
+def moved_release() -> None:
+    """The store lies in the first release's directory, also for nodes that crash later."""
+    for nodes in (1, 2):
+        with moved_to_second_release(Lockers(nodes=nodes)) as cluster:
+            shows(cluster.restart("--yes", code=1), "now leads to .*/r2/test.db", "No node was touched")
+            for _ in range(2):
+                shows(cluster.coppice("kill", "node-0"), "process [0-9]+ has been killed")
+                eventually(cluster.check_healthy)
+            shows(cluster.log(), "no longer leads to its store .*/r1/test.db")
+            require(not list((cluster.folder / "r2").glob("test.db*")), "a second store was created")
+
+
+def release_by_link() -> None:
+    """With the store elsewhere, moving the link and `restart` deploy the second release."""
+    cluster = Lockers('[store]\nfile = "STORE"', nodes=2)
+    cluster.edit("STORE", str(cluster.folder / "test.db"))
+    with moved_to_second_release(cluster):
+        cluster.restart()
+        for node in cluster.nodes:
+            shows(os.readlink(f"/proc/{cluster.pid_of(f'node-{node}')}/exe"), "/r2/lockers")
+        shutil.rmtree(cluster.folder / "r1")
 
 
 def copy_record(backup: Path) -> None:
@@ -299,5 +349,6 @@ def many_records() -> None:
         shows(cluster.restart("--check"), "state of 'lockers' can be deleted")
 
 
-SCENARIOS = (there_and_back, bad_builds, held_back, dropped_event, moved_link, many_records)
+SCENARIOS = (there_and_back, bad_builds, held_back, dropped_event, moved_link, moved_release,
+             release_by_link, many_records)
 sys.exit(run_scenarios({f.__name__: f for f in SCENARIOS}, OPTIONS.only))

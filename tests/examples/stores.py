@@ -183,9 +183,10 @@ def two_stores() -> None:
             other.close()
 
         # The same store by another path, which then fails for gamma alone.
-        link = cluster.folder / "link"
-        link.symlink_to(".")
-        set_store(cluster, "link/test.db")
+        link = cluster.folder / "link.db-socket"
+        link.symlink_to("test.db-socket")
+        (cluster.folder / "link.db").symlink_to("test.db")
+        set_store(cluster, "link.db")
         restart(gamma)
         await_store(gamma, "available", ready=True)
         ship(gamma, range(10, 20))
@@ -195,7 +196,7 @@ def two_stores() -> None:
         cluster.store.start()
         await_store(gamma, "unreachable", ready=True)
         ship(alpha, range(20, 30))
-        link.symlink_to(".")
+        link.symlink_to("test.db-socket")
         await_store(gamma, "available", ready=True)
         ship(gamma, range(30, 40))
         left = gamma.call("GET", "/stock?article=tea")

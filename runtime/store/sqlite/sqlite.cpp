@@ -175,6 +175,8 @@ result<void> sqlite_file::prepare(std::chrono::milliseconds wait, bool may_make,
         return SQLITE_OK;
       },
       &wal_frames_);
+  // From now on, a moved symbolic link must not lead the watch, backups or a reopening elsewhere.
+  path_ = sqlite3_db_filename(db_, "main");
   auto watch = std::make_unique<sqlite_watch>(db_, path_);
   if (id_.empty() || !watch->is_ready())
     return wrong(errc::failed, "could not be read; check the disk for I/O errors");
