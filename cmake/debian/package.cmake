@@ -18,6 +18,8 @@ set(CPACK_DEBIAN_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "libcaf-dev (>= 0.17), libcaf-dev (<< 0.18), \
 libboost1.81-dev | libboost-dev (>= 1.81), libspdlog-dev, libcurl4-openssl-dev, libpq-dev, librabbitmq-dev, librdkafka-dev (>= 2.0), libsqlite3-dev, libcctz-dev, tzdata, libssl-dev, prometheus-cpp-dev")
+# Debian 13 has moved zone names such as US/Eastern, which stored reminders may use, out of tzdata.
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS tzdata-legacy)
 set(CPACK_PACKAGE_DESCRIPTION "Coppice is a C++20 actor runtime for services that must stay up.
 Events are messages between actors; supervisors restart what fails, as in
 Erlang/OTP; one file spreads the tree of actors over nodes.

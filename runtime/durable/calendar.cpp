@@ -75,7 +75,26 @@ bool is_zone_name(std::string_view name) {
       std::filesystem::path{folder && *folder ? folder : "/usr/share/zoneinfo"} / name, failed);
 }
 
+constexpr const char* install_zones_advice =
+    "install tzdata, and tzdata-legacy for old names such as US/Eastern";
+
 }  // namespace
+
+bool is_zone_installed(std::string_view name) {
+  cctz::time_zone loaded;
+  return is_zone_name(name) && cctz::load_time_zone(std::string{name}, &loaded);
+}
+
+std::string_view missing_zone_of(const stored_message& x) {
+  const std::string_view suffix = calendar_suffix_in(x);
+  const std::string_view zone = suffix.substr(suffix.rfind(' ') + 1);
+  return suffix.empty() || is_zone_installed(zone) ? std::string_view{} : zone;
+}
+
+std::string missing_zone_text(std::string_view zone) {
+  return "calendar reminders are postponed, because their time zone '" + std::string{zone} +
+         "' is missing; " + install_zones_advice;
+}
 
 result<cron_schedule> cron_schedule::parse(std::string_view cron, std::string_view zone) {
   constexpr std::size_t longest = 500, shown = 64;
@@ -101,7 +120,8 @@ result<cron_schedule> cron_schedule::parse(std::string_view cron, std::string_vi
   if (made.next_after(0) == never_due) return wrong("names a date that does not exist");
   if (is_zone_name(zone) && cctz::load_time_zone(std::string{zone}, &made.zone_)) return made;
   return invalid_request("the time zone '" + clipped(zone, shown) +
-                         "' is unknown; use a name such as Europe/Berlin, and install tzdata");
+                         "' is unknown; use a name such as Europe/Berlin, or " +
+                         install_zones_advice);
 }
 
 std::optional<cron_schedule> cron_schedule::of(const stored_message& reminder) {

@@ -42,6 +42,13 @@ std::string calendar_suffix(std::string_view cron, std::string_view zone);
 /// Empty for any other message.
 std::string_view calendar_suffix_in(const stored_message& x) noexcept;
 
+/// Whether this machine has the zone's file now.
+bool is_zone_installed(std::string_view name);
+/// The zone of a calendar reminder, if this machine lacks it; otherwise empty.
+std::string_view missing_zone_of(const stored_message& x);
+/// Names the zone, and says how to install it.
+std::string missing_zone_text(std::string_view zone);
+
 /// When a periodic reminder that was `due` is due again. Updates the period of a calendar reminder.
 std::int64_t advance_reminder(stored_message& x, std::int64_t due, std::int64_t now);
 /// Whether it is periodic, and only a clock that was ahead can have scheduled it for `due`.

@@ -10,6 +10,7 @@
 #include <coppice/runtime/durable/calendar_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/early_reminder_private.hpp>
+#include <coppice/runtime/durable/missing_zones_private.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -49,6 +50,17 @@ result<done> readdress(persister& from, const request_node<stored_message>& x,
   from.will_add_rows();
   from.outbox().add(message_for_inbox(from.own_group()->backlog, moved, moved.from + '/' + now));
   return done{};
+}
+
+/// Without its zone, a calendar reminder's next time cannot be computed. So it stays due, and the
+/// inbox retries it without using an attempt.
+result<done> check_reminder_zone(cell& here, const stored_message& x) {
+  const std::string_view zone = missing_zone_of(x);
+  if (zone.empty()) return done{};
+  const std::string text = missing_zone_text(zone);
+  if (missing_zones::of(here.home()).note(zone, here.now()) && listens(here, log_level::error))
+    log(here, log_level::error, text, {});
+  return coppice::retry_later("on node " + context_of(here).node + ", " + text);
 }
 
 }  // namespace
@@ -141,6 +153,10 @@ bool persister::intercept_stored(request_node<stored_message>* x) {
   if (found == dedup_.outbox.reminders.end() || found->second.nonce != message.nonce) {
     if (!context_.rules.check_reminder_nonce) return false;
     answer_stored(x, done{});
+    return true;
+  }
+  if (result<done> known = check_reminder_zone(here_, message); !known) {
+    answer_stored(x, std::move(known));
     return true;
   }
   const std::int64_t now = wall_now(), early_by = found->second.due - now;
@@ -242,6 +258,8 @@ void persister::fail_stored(const event_type& event) {
 void persister::end_stored(request_node<stored_message>* x, result<done> outcome) {
   stored_ = nullptr;
   if (x && outcome && !x->value.reminder.empty()) {
+    // The zone may have been removed while the handler ran.
+    if (const auto known = check_reminder_zone(here_, x->value); !known) refuse_turn(known.error());
     outbox().finish_reminder(x->value, wall_now());
     turn_.adds_rows = true;
   }

@@ -6,7 +6,9 @@
 #include <coppice/runtime/catalog/description_private.hpp>
 #include <coppice/runtime/catalog/record_editor_private.hpp>
 #include <coppice/runtime/catalog/scan_private.hpp>
+#include <coppice/runtime/durable/calendar_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/missing_zones_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -54,6 +56,10 @@ void api_view::add_build(problem_list& to) const {
         found && found->path == path)
       to.push_back({"index", id, (here + path).append(" ").append(found->what) + "; see its log"});
   }
+  for (const std::string& zone : detail::missing_zones::of(core).list(core.clock.read()))
+    to.push_back(
+        {"time_zone", zone,
+         detail::escaped(here + detail::missing_zone_text(zone), detail::escape_style::line)});
   detail::node_context& context = detail::context_of(core);
   if (const auto percentage = context.get_or_create(context.responses)
                                   .high_failure_percentage(std::chrono::steady_clock::now()))

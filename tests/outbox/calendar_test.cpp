@@ -2,12 +2,45 @@
 #include "bank.hpp"
 
 #include <coppice/runtime/durable/calendar_private.hpp>
+#include <coppice/runtime/durable/missing_zones_private.hpp>
 
+#include <unistd.h>
+
+#include <cstdlib>
+#include <filesystem>
 #include <fstream>
 #include <sstream>
 
 using namespace bank;
 using coppice::detail::cron_schedule;
+
+namespace {
+
+/// Replaces the machine's zones with one, Old/Name, which a test can remove.
+class own_zones {
+ public:
+  // NOLINTBEGIN(concurrency-mt-unsafe): these tests have one thread
+  own_zones() {
+    if (const char* const given = std::getenv("TZDIR")) original_ = given;
+    std::filesystem::create_directories(folder_ / "Old");
+    install();
+    ::setenv("TZDIR", folder_.c_str(), 1);
+  }
+  ~own_zones() {
+    ::setenv("TZDIR", original_.c_str(), 1);
+    std::filesystem::remove_all(folder_);
+  }
+  // NOLINTEND(concurrency-mt-unsafe)
+  void install() const { std::filesystem::copy_file(original_ / "UTC", folder_ / "Old/Name"); }
+  void remove() const { std::filesystem::remove(folder_ / "Old/Name"); }
+
+ private:
+  std::filesystem::path original_ = "/usr/share/zoneinfo";
+  const std::filesystem::path folder_ =
+      std::filesystem::temp_directory_path() / ("coppice-zones-" + std::to_string(::getpid()));
+};
+
+}  // namespace
 
 TEST_CASE("cron times agree with cronsim, also when clocks change") {
   std::ifstream file{COPPICE_SOURCE_DIR "/tests/outbox/cron_times.txt"};
@@ -68,6 +101,45 @@ TEST_CASE("a calendar reminder fires once a day through clock changes and restar
     s.run.advance(1min);
     CHECK(minutes_utc.size() == 4);
   }
+}
+
+TEST_CASE("a reminder whose zone is missing is reported, and waits until the zone is back") {
+  using namespace std::chrono;
+  const own_zones zones;
+  const sys_days friday{2027y / 1 / 8};
+  site s;
+  s.run.wall_time(friday);
+  std::vector<std::int64_t> fired_after_hours;
+  bool removes_in_handler = false;
+  s.how.before = [&](account&, const std::string&) {
+    if (std::exchange(removes_in_handler, false)) zones.remove();
+    else fired_after_hours.push_back((s.run.wall_time() - friday) / 1h);
+    return done{};
+  };
+  const auto listed = [&s] {
+    auto& home = coppice::detail::core_of(s.run.system());
+    return coppice::detail::missing_zones::of(home).list(home.clock.read());
+  };
+  s.start();
+  REQUIRE(s.in_turn("a", [](account& self) {
+    remind_on(self, "r", {"0 9 * * mon-fri", "Old/Name"}, ring{});
+  }));
+  SUBCASE("before it is due") { zones.remove(); }
+  SUBCASE("while its handler runs") { removes_in_handler = true; }
+
+  s.run.advance(72h);
+  CHECK(s.seen_by("a").empty());
+  CHECK(listed() == texts{"Old/Name"});
+  CHECK(s.logged("time zone 'Old/Name' is missing; install tzdata, and tzdata-legacy") == 1);
+  CHECK(s.queue("accounts.inbox").dead == 0);
+
+  zones.install();
+  CHECK(listed().empty());
+  s.run.advance(35h);
+  REQUIRE(fired_after_hours.size() == 3);
+  CHECK(fired_after_hours[0] <= 73);  // once for the time that it has missed
+  CHECK(fired_after_hours[1] == 72 + 9);
+  CHECK(fired_after_hours[2] == 96 + 9);
 }
 
 TEST_CASE("a stored calendar reminder is too far ahead only beyond its next two times") {

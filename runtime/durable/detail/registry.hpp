@@ -28,6 +28,8 @@ namespace coppice::detail {
 
 struct group_rows;
 
+class missing_zones;
+
 /// What a group, queue or topic of this build stores.
 struct stored_types {
   state_type state{};  ///< empty: it has no state of the program's
@@ -75,6 +77,7 @@ class durable_registry {
   std::atomic<std::uint64_t> last_unique_id{writer_id};
   std::uint64_t unique_id() noexcept { return ++last_unique_id; }
   registered_entries registered;
+  std::shared_ptr<missing_zones> zones;  ///< see `missing_zones::of`
   /// For a store in a test, which has no node to keep its catalog. Called by `add`; may be null.
   std::function<void(const std::string& id, const schema& state)> on_group_added;
 
