@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/cluster/mode_overrides_private.hpp>
 
+#include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/runtime/base/quoting_private.hpp>
 
 #include <algorithm>
@@ -28,14 +29,16 @@ result<mode_override> mode_overrides::prepare(const std::string& name, mode_sett
                                     "or '.'"};
   if (entries_.size() == max_names && !entries_.contains(name) &&
       oldest().setting != mode_setting::automatic)
-    return error{errc::limit, "the node keeps overrides for at most " + std::to_string(max_names) +
-                                  " modes, and the oldest one is still in force: repeat or end "
-                                  "the override of mode " +
-                                  oldest().name};
+    return detail::exceeded(detail::lasting_limit::request,
+                            "the node keeps overrides for at most " + std::to_string(max_names) +
+                                " modes, and the oldest one is still in force: repeat or end "
+                                "the override of mode " +
+                                oldest().name);
   if (highest_stamp_ == max_stamp)
-    return error{errc::limit,
-                 "an override has the highest possible stamp: stop all nodes and delete their "
-                 "*.modes files"};
+    return detail::exceeded(
+        detail::lasting_limit::request,
+        "an override has the highest possible stamp: stop all nodes and delete their "
+        "*.modes files");
   return mode_override{name, setting, std::clamp(now, highest_stamp_ + 1, max_stamp)};
 }
 

@@ -2,6 +2,7 @@
 // The turns of a durable actor: deduplicating requests, and collecting what a handler does.
 #include <coppice/runtime/durable/detail/persister.hpp>
 
+#include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/runtime/durable/replaced_process_private.hpp>
@@ -330,11 +331,11 @@ void persister::stage_turn(deferred_output* x) {
 
 /// Fails the event that has caused the commit. If there are several, the next incarnation finds it.
 void persister::refuse_commit(const error& why) {
-  const error refusal = error_access::declined(
-      error{errc::limit,
-            "the change cannot be committed to the actor's record: " +
-                (why.why() ? why.why()->what : std::string{"the store refuses it"}),
-            here_.path()});
+  const error refusal =
+      exceeded(lasting_limit::service,
+               "the change cannot be committed to the actor's record: " +
+                   (why.why() ? why.why()->what : std::string{"the store refuses it"}),
+               here_.path());
   const turn_batch& batch = sent_turns_;
   if (batch.count > 1 && !std::exchange(place_->isolates_turns, true))
     return fail(exit_reason::kind::renewed, refusal);

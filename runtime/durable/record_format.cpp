@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/detail/record_format.hpp>
 
+#include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/actors/detail/shape_versions_private.hpp>
 #include <coppice/runtime/durable/unknown_fields_private.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
@@ -168,7 +169,8 @@ result<std::string> encode_record(const dedup_table& table, const state_codec& s
   const std::vector<std::byte>* given = content.encoded_state;
   std::vector<std::byte> known;
   if (preserved && !given) {
-    if (const char* const why = encode_state(state, known)) return error{errc::limit, why};
+    if (const char* const why = encode_state(state, known))
+      return exceeded(lasting_limit::service, why);
     given = &known;
   }
   const stored_schema as =
@@ -179,17 +181,19 @@ result<std::string> encode_record(const dedup_table& table, const state_codec& s
   const std::size_t state_at = buffer.size();
   if (preserved) preserved->merge(*given, to);
   else if (given) to.raw(*given);
-  else if (const char* const why = encode_state(state, buffer)) return error{errc::limit, why};
+  else if (const char* const why = encode_state(state, buffer))
+    return exceeded(lasting_limit::service, why);
   const std::span<const std::byte> fields = std::span{buffer}.subspan(state_at);
   std::size_t size = buffer.size() - header_bytes;
   const bool is_large = size > most_record_bytes;
   if (is_large && has_versions(as.shape)) size = largest_form_size(fields);
   if (size > most_record_bytes)
-    return error{errc::limit, "it is too large: " + std::to_string(size) +
-                                  " bytes, and a record holds at most 1 MiB"};
+    return exceeded(lasting_limit::service, "it is too large: " + std::to_string(size) +
+                                                " bytes, and a record holds at most 1 MiB");
   // Only the reader finds duplicate keys and hash collisions, so its limits are not repeated here.
   if (reader from{fields, max_written_state_bytes}; !state.try_decode(from))
-    return error{errc::limit, std::string{"it could not be read again: "} + from.failure()};
+    return exceeded(lasting_limit::service,
+                    std::string{"it could not be read again: "} + from.failure());
   if (is_large)
     if (std::string split = encode_split(table, as, fields); !split.empty()) return split;
   return text_of(buffer);

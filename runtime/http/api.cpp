@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/http/api_authorisation_private.hpp>
 #include <coppice/runtime/http/followers_private.hpp>
@@ -52,7 +53,10 @@ unsigned status_of(errc code) {
 }
 
 response refusal_of(const error& e) {
-  return refusal(status_of(e.code()), e.why() ? to_string(e.why()) : std::string{name(e.code())});
+  const bool is_lasting = find_exceeded(detail::lasting_limit::request, e) ||
+                          find_exceeded(detail::lasting_limit::service, e);
+  return refusal(is_lasting ? 400 : status_of(e.code()),
+                 e.why() ? to_string(e.why()) : std::string{name(e.code())});
 }
 
 std::string value_of(const std::map<std::string, std::string>& query, const std::string& key) {

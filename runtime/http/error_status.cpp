@@ -2,6 +2,7 @@
 #include <coppice/runtime/http/error_status_private.hpp>
 
 #include <coppice/actors/detail/hex_private.hpp>
+#include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/actors/log.hpp>
 
@@ -75,6 +76,10 @@ error_status status_for(const actor_base& reporter, const error& why) {
             why.why() ? why.why()->what : "the request was refused"};
   if (detail::is_invalid_request(why))
     return {why.why()->what.ends_with(detail::reused_key_text) ? 422U : 400U, why.why()->what};
+  if (const cause* const limit = find_exceeded(detail::lasting_limit::request, why)) {
+    log(reporter, log_level::warning, "a request exceeds a limit", {{"why", why}});
+    return {400, limit->what};
+  }
   if (code == errc::timeout || code == errc::expired) return {504, "there was no answer in time"};
   if (code == errc::quarantined && why.why()) {
     log(reporter, log_level::warning, "a request is quarantined", {{"why", why}});
@@ -84,7 +89,7 @@ error_status status_for(const actor_base& reporter, const error& why) {
   }
   // These codes indicate a bug in the service, so a retry would not help.
   const bool is_wrong = code == errc::unknown_event || code == errc::gone || code == errc::denied ||
-                        code == errc::cycle;
+                        code == errc::cycle || find_exceeded(detail::lasting_limit::service, why);
   // Only the code is used, so an error that a handler forwards keeps its status.
   if (error{code}.not_executed() && !is_wrong)
     return {503, "the service is busy", "try again in a moment"};

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
+#include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/actors/detail/trace_span.hpp>
 
 #include <span>
@@ -17,10 +18,10 @@ result<void> check_size(std::size_t bytes, const char* encoding_failure) {
     return error_access::declined(
         error{errc::invalid, std::string{"the event cannot be encoded: "} + encoding_failure});
   if (bytes <= max_event_bytes) return {};
-  return error_access::declined(error{
-      errc::limit, "the event has " + std::to_string(bytes) +
-                       " bytes, but the limit for a queue is " + std::to_string(max_event_bytes) +
-                       ": store large data elsewhere and send a reference to it"});
+  return exceeded(lasting_limit::request,
+                  "the event has " + std::to_string(bytes) +
+                      " bytes, but the limit for a queue is " + std::to_string(max_event_bytes) +
+                      ": store large data elsewhere and send a reference to it");
 }
 
 std::size_t counted_size(std::string_view fields) {
@@ -39,11 +40,11 @@ result<void> check_storable(const event_type& event, const schema& own, std::str
     destroy(copy);
     return {};
   }
-  return error_access::declined(
-      error{errc::limit, "the event '" + std::string{event.wire_name} +
-                             "' could not be read again after it is stored: " +
-                             (from.failure() ? from.failure() : "it is damaged") +
-                             "; if it has a mostly empty container, use a map instead"});
+  return exceeded(lasting_limit::service,
+                  "the event '" + std::string{event.wire_name} +
+                      "' could not be read again after it is stored: " +
+                      (from.failure() ? from.failure() : "it is damaged") +
+                      "; if it has a mostly empty container, use a map instead");
 }
 
 std::string_view names_of(const original_message& message) noexcept {

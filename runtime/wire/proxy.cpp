@@ -327,7 +327,8 @@ bool proxy::forward_event(node* x) {
   refuse(x, {errc::limit, dead_letter_reason::overflow,
              to.ok() ? "the event takes " + std::to_string(to.bytes().size()) +
                            " bytes on the wire, more than limits.message_bytes"
-                     : std::string{"the event cannot be written: "} + to.failure()});
+                     : std::string{"the event cannot be written: "} + to.failure(),
+             to.ok() ? detail::lasting_limit::request : detail::lasting_limit::service});
   return true;
 }
 

@@ -50,7 +50,9 @@ void proxy_base::refuse(detail::node* x, const refusal& why) noexcept {
   switch (x->type->kind) {
     case node_kind::request:
     case node_kind::credit:
-      detail::answer_failed(static_cast<request*>(x), why.code, make_cause(why.why, path()));
+      detail::answer_failed(
+          static_cast<request*>(x), why.code,
+          detail::cause_of_kind(static_cast<std::uint8_t>(why.limit), why.why, path()));
       return;
     case node_kind::event: cell_->home().dead(why.letter, *x, cell_); break;
     default: break;

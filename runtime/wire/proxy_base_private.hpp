@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/runtime/wire/exchange_private.hpp>
 
 #include <memory>
@@ -23,6 +24,7 @@ class proxy_base : public actor_base {
     errc code{};
     dead_letter_reason letter{};
     std::string why;
+    detail::lasting_limit limit = detail::lasting_limit::none;
   };
   /// What is known about the target.
   enum class state : std::uint8_t { unknown, asked, ready, absent };

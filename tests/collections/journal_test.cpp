@@ -138,6 +138,20 @@ TEST_CASE("a turn beyond a limit is refused whole") {
   CHECK(s.rows("m/") == 0);
 }
 
+TEST_CASE("appends hold no further rows once their turn is refused") {
+  site s;
+  std::vector<std::size_t> held;
+  const step counts = [&held](locker& self) {
+    held.push_back(
+        detail::durable_turns::persister_of(self).uncommitted_rows("m/", "m0", true).size());
+  };
+  const step floods = appends("x", 10'001, recent);
+  CHECK(has(s.turn("a", {floods, counts, floods, counts}), "10000 rows"));
+  REQUIRE(held.size() == 2);
+  CHECK(held[0] >= 10'000);
+  CHECK(held[1] == held[0]);
+}
+
 TEST_CASE("a stale read sees the committed state while rows wait, and cannot write them") {
   site s;
   s.turn("a", {becomes({"north", 1})});

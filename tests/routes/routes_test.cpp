@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/metrics.hpp>
+#include <coppice/runtime/durable/journal.hpp>
 #include <coppice/runtime/http/routes.hpp>
+#include <coppice/runtime/queue/outbox.hpp>
+#include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/queue/topic.hpp>
 #include <coppice/runtime/testing/memory_store.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <optional>
 #include <stdexcept>
 
@@ -42,8 +46,31 @@ struct added {
   using reply = done;
 };
 
-class baskets : public durable<basket, add_items, get_basket> {
+struct overfill {
+  static constexpr std::string_view name = "test.overfill";
+  std::string id, what;
+  static constexpr auto key = &overfill::id;
+  using reply = done;
+};
+
+class baskets : public durable<basket, add_items, get_basket, overfill> {
  public:
+  static constexpr journal<int> lines{.name = "lines"};
+  static constexpr auto collections = std::tuple{lines};
+
+  done on(const overfill& o) {
+    const auto deliver_bytes = [this](std::size_t bytes) {
+      deliver(*this, find_group<overfill>(*this, "baskets"),
+              overfill{"other", std::string(bytes, 'x')});
+    };
+    for (int i = 0; o.what == "rows" && i <= 10'000; ++i) lines.append(*this, i);
+    for (int i = 0; o.what == "reminders" && i <= 1'000; ++i)
+      remind_after(*this, std::to_string(i), 1h, overfill{});
+    for (int i = 0; o.what == "outbox" && i < 17; ++i) deliver_bytes(500'000);
+    if (o.what == "message") deliver_bytes(600'000);
+    if (o.what == "state") change().owner.assign(1'100'000, 'x');
+    return {};
+  }
   result<basket> on(const add_items& a) {
     if (a.items < 0) return fail(failure_kind::conflict, "too few");
     change() = {a.owner + '@' + key(), state().items + a.items};
@@ -171,7 +198,7 @@ struct site {
 
   testing::executor run;
   testing::memory_store store;
-  ref<add_items, get_basket> all;
+  ref<add_items, get_basket, overfill> all;
   ref<added> news;
   ref<http::request> router, front;
   std::optional<supervised_tree> tree;
@@ -311,6 +338,30 @@ TEST_CASE("errors become statuses, and internal causes stay in the log") {
   }
   CHECK(get("slow", "DELETE").status == 200);
   CHECK(get("slow").status == 504);
+}
+
+TEST_CASE("a request beyond a limit gets a status that does not invite a retry") {
+  site s{[](site& of, http::routes& api) { api.post<overfill>("/overfill/{id}/{what}", of.all); }};
+  struct expectation {
+    std::string what;
+    unsigned status;
+    std::string limit;
+  };
+  for (const expectation& e : {expectation{"rows", 400, "10000 rows"},
+                               {"reminders", 400, "1000 reminders"},
+                               {"outbox", 400, "8 MiB of messages"},
+                               {"message", 400, "the limit for a queue"},
+                               {"state", 500, "at most 1 MiB"}}) {
+    CAPTURE(e.what);
+    const http::response got = s.call({.method = "POST", .path = "/overfill/b/" + e.what});
+    CHECK(got.status == e.status);
+    CHECK(got.headers.empty());
+    CHECK((got.body.find(e.limit) != std::string::npos) == (e.status == 400));
+    CHECK(std::ranges::any_of(s.run.logged(), [&e](const std::string& line) {
+      return line.find("a request ") != std::string::npos &&
+             line.find(e.limit) != std::string::npos;
+    }));
+  }
 }
 
 TEST_CASE("a literal segment wins over a parameter; other paths get 404 and other methods 405") {

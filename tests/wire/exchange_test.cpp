@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "wire_shop.hpp"
 
+#include <coppice/actors/detail/lasting_limit_private.hpp>
+
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -346,6 +348,19 @@ TEST_CASE("an event larger than a message may be is refused with the limit's nam
   s.settle();
   CHECK(s.notes.empty());
   CHECK(s.alpha.dead(dead_letter_reason::overflow) == 1);
+}
+
+TEST_CASE("a request larger than a message may be is told apart from overload") {
+  struct reader : actor<list> {
+    left on(const list&) { return {}; }
+  };
+  stage s;
+  s.beta.run.system().spawn<reader>({.id = "reader"});
+  s.connect();
+  const error why =
+      s.ask(s.alpha.at<list>("beta:/reader"), list{{std::string(200'000, 'x')}}).error();
+  CHECK(why.not_executed());
+  CHECK(find_exceeded(detail::lasting_limit::request, why));
 }
 
 TEST_CASE("two nodes' actors that ask each other are told of the cycle, with its places") {

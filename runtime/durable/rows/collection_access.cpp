@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/detail/collection_access.hpp>
 
+#include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
@@ -44,8 +45,8 @@ std::uint64_t collection_access::last() const { return head() ? head()->last : 0
 
 void collection_access::refuse(const error& why) {
   const std::string text = '\'' + declared_.id + "': " + why.why()->what;
-  actor_.refuse_turn(error_access::declined(is_invalid_request(why) ? invalid_request(text)
-                                                                    : error{why.code(), text}));
+  actor_.refuse_turn(
+      error_access::declined(error{why.code(), cause_of_kind(why.why()->kind, text)}));
 }
 
 bool collection_access::accepts_key(const std::string& key) {
@@ -85,9 +86,10 @@ void collection_access::write(std::string key, const state_codec* value, std::in
   }
   own.written_bytes += row.key.size() + row.value.size();
   if (++own.written_rows > max_turn_rows || own.written_bytes > max_turn_row_bytes)
-    return refuse({errc::limit,
-                   "a turn may write 10000 rows and 8 MiB; use several turns, or await `commit` in "
-                   "between"});
+    return refuse(
+        exceeded(lasting_limit::request,
+                 "a turn may write 10000 rows and 8 MiB; use several turns, or await `commit` in "
+                 "between"));
   if (declared_.kind != collection_kind::journal) own.cache.put(row);
   if (row.key < own.read_to && row.key >= own.read_from) own.is_read_outdated = true;
   actor_.add_row(std::move(row));
@@ -97,8 +99,9 @@ std::uint64_t collection_access::append(const state_codec& entry) {
   collection_head& of = head_for_write();
   const std::int64_t lag = declared_.max_age.count() > 0 ? clock_lag_ms(actor_.here().home()) : 0;
   write(prefix_of(of) + ordered_integer(of.last + 1), &entry, actor_.wall_now() + lag);
-  declared_.feed->announce(actor_);
   ++of.last;  // only now, because the caller may catch a refusal
+  if (actor_.is_turn_refused()) return of.last;
+  declared_.feed->announce(actor_);
 
   // Appends also trim, so that no rate of them outruns the sweeper. Neighbouring rows share a page
   // of the store. Of a larger excess, after the limit was lowered, the sweeper deletes the rest.

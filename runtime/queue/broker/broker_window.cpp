@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/queue/detail/broker_window.hpp>
 
+#include <coppice/actors/detail/lasting_limit_private.hpp>
+
 #include <algorithm>
 
 namespace coppice::detail {
@@ -18,7 +20,7 @@ constexpr std::chrono::milliseconds first_reconnect_delay = 100ms, max_reconnect
 
 error as_publish_error(const error& why) {
   // A message that is too large gets the same code as with the store.
-  if (why.code() == errc::invalid) return error_access::declined(error{errc::limit, why.why()});
+  if (why.code() == errc::invalid) return exceeded(lasting_limit::service, to_string(why.why()));
   return why.code() == errc::unreachable ? error_access::refusal(why) : why;
 }
 

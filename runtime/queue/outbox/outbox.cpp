@@ -2,6 +2,7 @@
 #include <coppice/runtime/queue/outbox/outgoing_private.hpp>
 
 #include <coppice/actors/detail/bounded_reader.hpp>
+#include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/actors/testing/probe.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/admission_private.hpp>
@@ -71,10 +72,9 @@ void send_to_probe(persister& from, cell& probe, const encoded_event& event) {
 
 result<void> check_turn_size(const outbox_buffer& outbox, std::size_t bytes) {
   if (outbox.turn_bytes() + bytes <= max_turn_outbox_bytes) return {};
-  return error_access::declined(
-      error{errc::limit,
-            "one turn can store at most 8 MiB of messages and reminders: "
-            "call `commit` (`save_so_far`) in between, or send references to large data"});
+  return exceeded(lasting_limit::request,
+                  "one turn can store at most 8 MiB of messages and reminders: "
+                  "call `commit` (`save_so_far`) in between, or send references to large data");
 }
 
 error backlog_is_full(receiver_backlog& of, std::uint64_t most) {

@@ -2,6 +2,7 @@
 #include <coppice/runtime/queue/outbox/outgoing_private.hpp>
 
 #include <coppice/actors/detail/deferral_scope.hpp>
+#include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/durable/calendar_private.hpp>
@@ -27,23 +28,23 @@ bool has_room_for_reminder(const outbox_buffer& outbox, std::string_view name) {
 
 result<void> check_reminder(const outbox_buffer& outbox, const reminder_time& when,
                             const encoded_event& event) {
-  const auto refuse = [](errc code, std::string why) {
-    return error_access::declined(error{code, std::move(why)});
+  const auto refuse = [](std::string why) {
+    return error_access::declined(error{errc::invalid, std::move(why)});
   };
   if (when.name.empty() || when.name.size() > longest_reminder_name)
-    return refuse(errc::invalid, "a reminder's name must have 1 to 100 bytes; this one has " +
-                                     std::to_string(when.name.size()));
+    return refuse("a reminder's name must have 1 to 100 bytes; this one has " +
+                  std::to_string(when.name.size()));
   if (when.name.starts_with(collection_head_prefix))
-    return refuse(errc::invalid, "a reminder's name must not begin with a zero byte and 'rows'");
+    return refuse("a reminder's name must not begin with a zero byte and 'rows'");
   if (when.is_periodic && !when.calendar &&
       (when.period < shortest_period || when.period > longest_period))
-    return refuse(errc::invalid,
-                  "a reminder's period must be from 10 ms to 10 years; this one is " +
-                      std::to_string(when.period) + " ms");
+    return refuse("a reminder's period must be from 10 ms to 10 years; this one is " +
+                  std::to_string(when.period) + " ms");
   if (!has_room_for_reminder(outbox, when.name))
-    return refuse(errc::limit,
-                  "an actor can have at most 1000 reminders: keep the times in its state, and set "
-                  "one reminder for the earliest");
+    return exceeded(
+        lasting_limit::request,
+        "an actor can have at most 1000 reminders: keep the times in its state, and set "
+        "one reminder for the earliest");
   if (auto fits = check_storable(event.type, event.own, event.text(), event.failure); !fits)
     return fits;
   return check_turn_size(outbox, event.fields.size());
