@@ -31,6 +31,7 @@ constexpr auto period = 1s;
 constexpr auto proposal_timeout = 3s;
 
 struct poll_due {};
+struct updates_due {};
 struct store_reached {
   std::string id;
 };
@@ -89,7 +90,7 @@ struct group_hosts::others {
 class group_hosts::teller final
     : public actor<detail::group_opened, detail::group_emptied, member_changed, hosting, ended,
                    poll_due, leave_all, look_at_all, store_reached, detail::singleton_start,
-                   detail::group_resized> {
+                   detail::group_resized, updates_due> {
  public:
   explicit teller(std::shared_ptr<others> all)
       : others_(std::move(all)), agreement_(others_->nodes.size()), has_store_(!others_->store) {
@@ -158,35 +159,30 @@ class group_hosts::teller final
       apply_agreement();
       publish_served();
     }
-    tell_groups();
+    for (auto& [path, g] : groups_) g.is_outdated = true;
+    schedule_updates();
     answer_if_left();
   }
   /// Replies once the local groups are updated, so that a leaving node knows when it gets no more
   /// requests.
   void on(hosting h, reply_slot<hosting_heard> slot) {
-    struct last_one {
-      explicit last_one(reply_slot<hosting_heard> s) : to(std::move(s)) {}
-      last_one(const last_one&) = delete;
-      last_one& operator=(const last_one&) = delete;
-      ~last_one() { to.answer(std::move(heard)); }
-      reply_slot<hosting_heard> to;
-      hosting_heard heard;
-    };
-    const auto last = std::make_shared<last_one>(std::move(slot));
     peer* const p = find(h.node);
-    if (!p) return;
+    if (!p) return slot.answer(hosting_heard{});
     agreement_.hear(index_of(*p), std::exchange(h.store, {}));
-    last->heard.store = agreement_.announcement();
-    last->heard.was_unknown = p->said.what.node.empty();
+    hosting_heard heard{agreement_.announcement(), p->said.what.node.empty()};
     note_release(h);
-    const bool news = p->said.what != h;
-    p->said = {std::move(h)};
+    const told before = std::exchange(p->said, {std::move(h)});
     apply_agreement();
-    if (!news) return;
-    publish_served();
-    for (auto& [path, g] : groups_) tell(g, [last] {});
+    if (before.what != p->said.what) {
+      for (auto& [path, g] : groups_) g.is_outdated |= p->said.differs_for(path, before);
+      schedule_updates();
+    }
+    if (updates_) updates_->add(std::move(slot), std::move(heard));
+    else slot.answer(std::move(heard));
   }
+  void on(const updates_due&) { update_groups(); }
   void on(const poll_due&) {
+    update_groups();  // in case the mailbox had no room for `updates_due`
     const bool ready = is_ready();
     agreement_.observe(others_->reaches_store(), cell_->home().time());
     apply_agreement();
@@ -238,6 +234,7 @@ class group_hosts::teller final
     start_failures failures{};
     bool answers = false;  ///< it has started
     bool empty = false;  ///< while this node leaves: no other node waits for it
+    bool is_outdated = false;  ///< its peers have changed since the last `update_groups`
   };
   struct told {
     hosting what{};
@@ -247,6 +244,27 @@ class group_hosts::teller final
                                       [&](const hosted_group& g) { return g.path == path; });
       return found == what.groups.end() ? hosted_group{} : *found;
     }
+    bool differs_for(const std::string& path, const told& other) const {
+      return what.leaving != other.what.leaving || what.ready != other.what.ready ||
+             group(path) != other.group(path);
+    }
+  };
+  /// The replies to the announcements of one update. They leave when the last group that the update
+  /// concerns has released this object.
+  class held_replies {
+   public:
+    held_replies() = default;
+    held_replies(const held_replies&) = delete;
+    held_replies& operator=(const held_replies&) = delete;
+    ~held_replies() {
+      for (auto& [slot, heard] : all_) slot.answer(std::move(heard));
+    }
+    void add(reply_slot<hosting_heard> slot, hosting_heard heard) {
+      all_.emplace_back(std::move(slot), std::move(heard));
+    }
+
+   private:
+    std::vector<std::pair<reply_slot<hosting_heard>, hosting_heard>> all_;
   };
   /// While this stays the same, a peer has sent to this node's groups without interruption.
   struct confirmation {
@@ -457,6 +475,20 @@ class group_hosts::teller final
     for (const auto& [path, g] : groups_) tell(g);
   }
 
+  /// An update lists all peers, so the changes that are already in the mailbox share one.
+  void schedule_updates() {
+    if (updates_) return;
+    updates_ = std::make_shared<held_replies>();
+    send(self(), updates_due{});
+  }
+  void update_groups() {
+    const std::shared_ptr<held_replies> replies = std::exchange(updates_, nullptr);
+    if (!replies) return;
+    publish_served();
+    for (auto& [path, g] : groups_)
+      if (std::exchange(g.is_outdated, false)) tell(g, [replies] {});
+  }
+
   void answer_if_left() {
     if (!others_->leaving) return;
     for (const auto& [path, g] : groups_)
@@ -475,6 +507,7 @@ class group_hosts::teller final
   bool has_store_;  ///< groups that need the store can work on this node
   std::vector<peer> peers_;  ///< as `others::nodes`
   std::map<std::string, hosted> groups_;  ///< of this node, by path
+  std::shared_ptr<held_replies> updates_;  ///< null unless `updates_due` is in the mailbox
   bool ready_ = false;  ///< at the last check
   std::uint32_t polls_ = 0;
   /// Rises when peers have to learn again of a group that tracks missed messages.
