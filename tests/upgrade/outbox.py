@@ -79,12 +79,11 @@ class Bank:
         (self.cluster.folder / "outage").touch()
 
 
-def roll(versions: list[tuple[Path, Path]]) -> None:
+def roll(versions: list[tuple[Path, Path]], tags: str) -> None:
     """Replaces the nodes and the store process one at a time, for each further version."""
     with Cluster("") as cluster:
         cluster.start(*versions[0])
-        # Release 0.3 compares a map's entries in their order, which changes between nodes.
-        bank = Bank(cluster, tags="a")
+        bank = Bank(cluster, tags)
         for coppice, service in versions[1:]:
             for node in cluster.nodes:
                 bank.work()
@@ -117,14 +116,16 @@ def replace_single_process(versions: list[tuple[Path, Path]]) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    for name in ("old_coppice", "old_service", "current_coppice", "current_service"):
-        parser.add_argument(name, type=Path)
+    parser.add_argument("work", type=Path, help="has the installations and the services")
+    parser.add_argument("release", help="the commit of the earlier release")
     parser.add_argument("scenario", nargs="?")
     options = parser.parse_args()
-    old = (options.old_coppice, options.old_service)
-    current = (options.current_coppice, options.current_service)
+    old, current = ((options.work / name / "bin/coppice", options.work / f"outbox-{name}")
+                    for name in (options.release, "current"))
+    # Release 0.3 compares a map's entries in their order, which changes between nodes.
+    tags = "a" if options.release == "9174f75" else "cadbe"
     return run_scenarios({
-        "outbox-rolling": lambda: roll([old, current, old]),
+        "outbox-rolling": lambda: roll([old, current, old], tags),
         "outbox-standalone": lambda: replace_single_process([old, current, old, current]),
     }, options.scenario)
 

@@ -25,20 +25,30 @@ struct log_in {
   static constexpr auto key = &log_in::id;
   using reply = coppice::done;
 };
+struct reset {
+  static constexpr std::string_view name = "upgrade.reset";
+  std::string id;
+  static constexpr auto key = &reset::id;
+  using reply = coppice::done;
+};
 struct minute_ended {
   static constexpr std::string_view name = "upgrade.minute_ended";
 };
 
-struct meter : coppice::durable<meter_state, increment, log_in, minute_ended> {
+struct meter : coppice::durable<meter_state, increment, log_in, reset, minute_ended> {
+  coppice::done on(const reset&) { return erase(), coppice::done{}; }
   void on(const minute_ended&) { ++change().minutes; }
 #ifdef HAS_ROWS
   static constexpr coppice::journal<int> counts{.name = "counts"};
   static constexpr coppice::table<int, int> squares{.name = "squares"};
-  static constexpr auto collections = std::tuple{counts, squares};
+  static constexpr coppice::journal<int> recent{.name = "recent", .max_entries = 3};
+  static constexpr auto collections = std::tuple{counts, squares, recent};
   meter_state on(const increment&) {
     const int count = ++change().count;
     counts.append(*this, count);
+    recent.append(*this, count);
     squares.put(*this, count, count * count);
+    squares.erase(*this, count - 2);
     remind_on(*this, "minute", {"* * * * *", "UTC"}, minute_ended{});
     return state();
   }
@@ -59,6 +69,7 @@ int main(int argc, char** argv) {
     const auto meters = top.keyed<meter>("meters");
     http::routes api;
     api.post<increment>("/meters/{id}", meters);
+    api.remove<reset>("/meters/{id}", meters);
     api.get<log_in>("/logins/{id}", meters);
 #ifdef HAS_ROWS
     api.get("/meters", top.index<meter, &meter_state::count>("by-count", meters));

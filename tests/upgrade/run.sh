@@ -8,7 +8,8 @@
 # A release is built and installed in build/upgrade/COMMIT, unless that folder exists.
 # Exits with 77 (skipped) if a release has to be built and is not in this clone.
 set -euo pipefail
-releases=(6398330 9174f75)
+releases=(6398330 9174f75 2876c72)
+recent_releases=("${releases[@]:1}")  # since 0.3, which has the outbox and JSON routes
 build=$(realpath -e "${1:?usage: run.sh BUILD_DIRECTORY [SCENARIO]}")
 scenario=${2:-}
 root=$(realpath "$(dirname "$0")/../..")
@@ -54,7 +55,6 @@ quietly cmake --build "$build" --parallel "$jobs" \
   --target coppice_{command,runtime_testing,etcd,postgresql,rabbitmq,kafka}
 quietly cmake --install "$build" --prefix "$work/current"
 export PYTHONPATH=$root/tests/examples
-current=$work/current/bin/coppice
 failed=0
 
 if [ -z "$scenario" ]; then
@@ -62,7 +62,7 @@ if [ -z "$scenario" ]; then
   "$root/tests/examples/reconfigure.sh" "$build" --old-coppice "$work/6398330/bin/coppice" \
     --only old_up || failed=1
 fi
-if [[ $scenario != outbox-* && $scenario != rows ]]; then
+if [[ $scenario != outbox-* && $scenario != rows-* ]]; then
   compile service-current "$work/current" service.cpp
   compile service-appended "$work/current" service.cpp -DAPPENDED_FIELD
   for release in "${releases[@]}"; do
@@ -74,21 +74,29 @@ if [[ $scenario != outbox-* && $scenario != rows ]]; then
 fi
 if [[ -z $scenario || $scenario == outbox-* ]]; then
   compile outbox-current "$work/current" outbox_service.cpp
-  compile outbox-9174f75 "$work/9174f75" outbox_service.cpp
-  python3 -B -u "$root/tests/upgrade/outbox.py" "$work/9174f75/bin/coppice" "$work/outbox-9174f75" \
-    "$current" "$work/outbox-current" ${scenario:+"$scenario"} || failed=1
+  for release in "${recent_releases[@]}"; do
+    echo "-- $release"
+    compile "outbox-$release" "$work/$release" outbox_service.cpp
+    python3 -B -u "$root/tests/upgrade/outbox.py" "$work" "$release" ${scenario:+"$scenario"} ||
+      failed=1
+  done
 fi
-if [[ -z $scenario || $scenario == rows ]]; then
+if [[ -z $scenario || $scenario == rows-* ]]; then
   compile rows-current "$work/current" rows_service.cpp
-  compile rows-9174f75 "$work/9174f75" rows_service.cpp
-  python3 -B -u "$root/tests/upgrade/rows.py" "$current" "$work"/rows-{9174f75,current} || failed=1
+  for release in "${recent_releases[@]}"; do
+    compile "rows-$release" "$work/$release" rows_service.cpp
+  done
+  python3 -B -u "$root/tests/upgrade/rows.py" "$work" ${scenario:+"$scenario"} || failed=1
 fi
 if [ -z "$scenario" ]; then
-  compile lockers-9174f75 "$work/9174f75" ../command/lockers/lockers.cpp
   quietly cmake --build "$build" --parallel "$jobs" --target lockers
-  for name in there_and_back bad_builds; do
-    "$root/tests/examples/deployments_test.sh" "$build" --old "$work/lockers-9174f75" \
-      --only $name || failed=1
+  for release in "${recent_releases[@]}"; do
+    echo "-- $release"
+    compile "lockers-$release" "$work/$release" ../command/lockers/lockers.cpp
+    for name in there_and_back bad_builds; do
+      "$root/tests/examples/deployments_test.sh" "$build" --old "$work/lockers-$release" \
+        --only $name || failed=1
+    done
   done
 fi
 exit $failed

@@ -49,6 +49,7 @@ class Version:
     service: Path
     is_old: bool = False
     has_bonus: bool = False
+    has_store_log: bool = True  # it writes and reads store files of format 2
 
 
 @dataclass(frozen=True)
@@ -341,8 +342,8 @@ def backlog_for(consumer: Version) -> int:
 
 
 def downgrade_store(deployment: Deployment, writer: Version, reader: Version) -> None:
-    """A release refuses a store that the current version has created, until it is downgraded."""
-    if writer.name != "current":
+    """Releases up to 0.3 refuse a store that a later one has created, until it is downgraded."""
+    if reader.has_store_log or not writer.has_store_log:
         return
     for version, verb, code, text in ((reader, "serve", 2, "has format 2"), (writer, "downgrade", 0, "format 1")):
         done = subprocess.run([version.coppice, "store", verb], cwd=deployment.cluster.folder,
@@ -432,7 +433,7 @@ def main() -> int:
     options = parser.parse_args()
     work, release = options.work, options.release
     old = Version(release, work / release / "bin/coppice", work / f"service-{release}",
-                  is_old=release == "6398330")
+                  is_old=release == "6398330", has_store_log=release not in ("6398330", "9174f75"))
     current = Version("current", work / "current/bin/coppice", work / "service-current")
     appended = Version("appended field", current.coppice, work / "service-appended", has_bonus=True)
     # Release 6398330 rejects a state with unknown fields.
