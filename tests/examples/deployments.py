@@ -10,6 +10,7 @@ import re
 import shutil
 import signal
 import sqlite3
+import subprocess
 import sys
 import tempfile
 import time
@@ -20,7 +21,7 @@ from typing import Any
 from unittest import mock
 
 from cluster import eventually, load, request, require, run_scenarios, shows
-from launched import Launched
+from launched import Launched, consecutive_ports
 from servers import Servers
 
 parser = argparse.ArgumentParser(description=__doc__)
@@ -283,6 +284,25 @@ def moved_release() -> None:
             require(not list((cluster.folder / "r2").glob("test.db*")), "a second store was created")
 
 
+def moved_members() -> None:
+    """A replicated store stays in the first release's directory, also for a member that crashes."""
+    script = Path(__file__).resolve().parents[2] / "cmake/unpacked.sh"
+    etcd = subprocess.run([script, BUILD / "servers", "/usr/bin/etcd", "etcd-server"],
+                          stdout=subprocess.PIPE, text=True)
+    if etcd.returncode != 0:
+        sys.exit(etcd.returncode)
+    with mock.patch.dict(os.environ, PATH=f"{etcd.stdout.strip()}/usr/bin:{os.environ['PATH']}"):
+        cluster = Lockers(f"[store]\nreplicas = 3\nport = {consecutive_ports(6)}")
+        with moved_to_second_release(cluster):
+            serves = "serves at .*, with its data in .*/r1/test.store/member-1"
+            eventually(lambda: shows(cluster.log(), serves))
+            member = (cluster.folder / "r1/test.store/member-1.lock").read_text().split()[0]
+            parent = Path(f"/proc/{member}/stat").read_text().rpartition(")")[2].split()[1]
+            os.kill(int(parent), signal.SIGKILL)
+            eventually(lambda: shows(cluster.log(), f"(?s){serves}.*{serves}"))
+            require(not (cluster.folder / "r2/test.store").exists(), "a second store was created")
+
+
 def release_by_link() -> None:
     """With the store elsewhere, moving the link and `restart` deploy the second release."""
     cluster = Lockers('[store]\nfile = "STORE"', nodes=2)
@@ -350,5 +370,5 @@ def many_records() -> None:
 
 
 SCENARIOS = (there_and_back, bad_builds, held_back, dropped_event, moved_link, moved_release,
-             release_by_link, many_records)
+             release_by_link, many_records, moved_members)
 sys.exit(run_scenarios({f.__name__: f for f in SCENARIOS}, OPTIONS.only))

@@ -4,6 +4,7 @@
 #include <coppice/runtime/command/replicas/replicas.hpp>
 
 #include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/base/pinned_path_private.hpp>
 #include <coppice/runtime/command/replicas/child_program_private.hpp>
 #include <coppice/runtime/command/replicas/join_rules_private.hpp>
 #include <coppice/runtime/command/replicas/member_ports_private.hpp>
@@ -256,7 +257,10 @@ void member_supervisor::watch_etcd(bool is_recovering) {
 
 int serve_member(const cluster_config& config, const std::string& config_path, std::size_t number,
                  const terminal& to) try {
-  member_supervisor{config, member_numbered(config, number).value(), to}.run(config_path);
+  // After a symbolic link has moved, the data must not seem deleted.
+  cluster_config pinned = config;
+  pinned.store.directory = pinned_path(config.store.directory);
+  member_supervisor{pinned, member_numbered(pinned, number).value(), to}.run(config_path);
 } catch (const bad_result& ended) {
   if (ended.error().code() == errc::stopped) return 0;
   to.err << "store member: " << sentence(ended.error()) << std::endl;
