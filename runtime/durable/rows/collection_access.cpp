@@ -97,11 +97,11 @@ void collection_access::write(std::string key, const state_codec* value, std::in
 
 std::uint64_t collection_access::append(const state_codec& entry) {
   collection_head& of = head_for_write();
+  if (actor_.is_turn_refused()) return ++of.last;  // trims and hints would use unbounded memory
   const std::int64_t lag = declared_.max_age.count() > 0 ? clock_lag_ms(actor_.here().home()) : 0;
   write(prefix_of(of) + ordered_integer(of.last + 1), &entry, actor_.wall_now() + lag);
-  ++of.last;  // only now, because the caller may catch a refusal
-  if (actor_.is_turn_refused()) return of.last;
   declared_.feed->announce(actor_);
+  ++of.last;  // only now, because the caller may catch a refusal
 
   // Appends also trim, so that no rate of them outruns the sweeper. Neighbouring rows share a page
   // of the store. Of a larger excess, after the limit was lowered, the sweeper deletes the rest.
