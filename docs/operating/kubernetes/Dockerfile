@@ -1,6 +1,6 @@
 FROM debian:12-slim AS base
 COPY coppice-dev_*.deb /tmp/
-RUN apt-get update && apt-get install -y --no-install-recommends /tmp/coppice-dev_*.deb ca-certificates
+RUN apt-get update && apt-get install -y --no-install-recommends /tmp/coppice-dev_*.deb ca-certificates tini
 
 FROM base AS build
 RUN apt-get install -y --no-install-recommends g++ cmake ninja-build

@@ -42,7 +42,7 @@ spec:  # the autoscaler sets `replicas`
       containers:
         - name: shop
           image: shop:1
-          command: [coppice, run, $(NODE)]
+          command: [tini, --, coppice, run, $(NODE)]  # tini reaps orphaned processes
           env:
             - {name: NODE, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: COPPICE_CONFIG, value: /var/lib/coppice/cluster.toml}
