@@ -136,6 +136,9 @@ void on_fatal_signal(int number, siginfo_t* info, void* context) {
     s->record(which.name, is_external ? "sent by another process" : "", is_external, nullptr);
   if (which.before.sa_handler == SIG_DFL) {
     if (s) s->announce();
+    // The kernel discards a signal with the default action for the first process of a container. It
+    // ends that process only for a fault, which happens again when this handler returns.
+    if (::getpid() == 1 && (info->si_code <= 0 || number == SIGTRAP)) ::_exit(128 + number);
     std::signal(number, SIG_DFL);
     std::raise(number);  // delivered in the interrupted code, which a core dump then shows
     return;

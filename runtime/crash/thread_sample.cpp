@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/crash/thread_sample_private.hpp>
 
+#include <sys/socket.h>
+#include <sys/syscall.h>
 #include <ucontext.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
 #include <csignal>
 #include <fstream>
@@ -16,6 +19,7 @@ namespace {
 
 struct system_call {
   std::int64_t number = -1;  ///< negative: the thread is in none
+  std::array<std::uint64_t, 6> arguments{};
   std::uint64_t next_instruction = 0;
 };
 
@@ -33,7 +37,58 @@ system_call system_call_of(int thread) {
   std::ifstream file{"/proc/self/task/" + std::to_string(thread) + "/syscall"};
   system_call call;
   if (!(file >> call.number >> std::hex)) return {};
+  for (std::uint64_t& each : call.arguments) file >> each;
   for (std::uint64_t last = 0; file >> last;) call.next_instruction = last;
+  return call;
+}
+
+/// Other reads return as soon as they have any data, so a blocked one has transferred none.
+bool waits_for_several_bytes(std::uint64_t argument) {
+  const auto descriptor = static_cast<int>(argument);
+  int low_water_mark = 1;
+  socklen_t size = sizeof low_water_mark;
+  ::getsockopt(descriptor, SOL_SOCKET, SO_RCVLOWAT, &low_water_mark, &size);
+  return low_water_mark > 1 || ::isatty(descriptor) != 0;
+}
+
+/// A call that has transferred a part of its data returns a short count after a signal, even with
+/// `SA_RESTART`, and cannot be repeated. See signal(7).
+bool may_be_cut_short(const system_call& call) {
+  const auto& given = call.arguments;
+  switch (call.number) {
+    case SYS_write:
+    case SYS_writev:
+    case SYS_pwrite64:
+    case SYS_pwritev:
+    case SYS_pwritev2:
+    case SYS_sendto:
+    case SYS_sendmsg:
+    case SYS_sendmmsg:
+    case SYS_recvmmsg:
+    case SYS_sendfile:
+    case SYS_splice:
+    case SYS_vmsplice:
+    case SYS_copy_file_range:
+    case SYS_io_getevents:
+    case SYS_io_uring_enter: return true;
+    case SYS_recvfrom: return (given[3] & MSG_WAITALL) != 0 || waits_for_several_bytes(given[0]);
+    case SYS_recvmsg: return (given[2] & MSG_WAITALL) != 0 || waits_for_several_bytes(given[0]);
+    case SYS_read:
+    case SYS_readv:
+    case SYS_preadv2: return waits_for_several_bytes(given[0]);
+    default: return false;
+  }
+}
+
+/// The kernel shows no call for a thread that is on a processor, as it is at times during a long
+/// transfer. So a thread counts as computing only after several attempts.
+system_call blocking_call_of(int thread) {
+  constexpr int attempts = 20;
+  system_call call = system_call_of(thread);
+  for (int i = 1; i < attempts && call.number < 0; ++i) {
+    std::this_thread::sleep_for(std::chrono::milliseconds{1});
+    call = system_call_of(thread);
+  }
   return call;
 }
 
@@ -70,6 +125,8 @@ std::optional<thread_sample> sample_thread(const stalled_handler& of) {
   constexpr int longest_wait_ms = 100;
   static std::mutex mutex;
   const std::lock_guard lock{mutex};
+  const system_call call = blocking_call_of(of.thread);
+  if (may_be_cut_short(call)) return std::nullopt;
   struct sigaction before {
   }, ours{};
   ::sigaction(SIGURG, nullptr, &before);
@@ -80,7 +137,7 @@ std::optional<thread_sample> sample_thread(const stalled_handler& of) {
   sampling.actor = of.actor;
   sampling.message = of.message;
   sampling.result.reset();
-  sampling.interrupted = system_call_of(of.thread);
+  sampling.interrupted = call;
   sampling.thread = of.thread;
   ::tgkill(::getpid(), of.thread, SIGURG);
   for (int ms = 0; ms < longest_wait_ms && sampling.thread != sample_exchange::idle; ++ms)

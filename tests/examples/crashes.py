@@ -96,6 +96,26 @@ def blocked_replica() -> None:
                 "taking the stack trace has ended the handler's sleep")
 
 
+def blocked_transfer() -> None:
+    for side in ("send", "receive"):
+        with Launched(BUILD, SERVICE, (1, 1)) as cluster:
+            shows(post(cluster, f"/pool/ann/{side}"), "^504")
+            eventually(lambda: shows(cluster.coppice("status"), "is overdue"))
+            (cluster.folder / "unblocked").touch()
+            eventually(lambda: require("overdue" not in cluster.coppice("status"), "it is still shown"))
+            shows((cluster.folder / "transferred").read_text(), "^4194304 4194304$")
+
+
+def timer_loop() -> None:
+    with Launched(BUILD, SERVICE, (2, 2)) as cluster:
+        (cluster.folder / "crash-poll").touch()
+        require(reports(cluster, 1)[0]["event"].endswith("poll_due"), "the timer is not blamed")
+        eventually(lambda: shows(cluster.log(), "a timer waits for the end of a quarantine"))
+        before = [cluster.get("/polls", node)["polls"] for node in (0, 1)]
+        eventually(lambda: require(all(cluster.get("/polls", node)["polls"] > before[node] + 2 for node in (0, 1)),
+                                   "a node does not poll any more"))
+
+
 def killed_during_stall() -> None:
     with Launched(BUILD, SERVICE, (1, 1)) as cluster:
         post(cluster, "/queue/ann/block")
@@ -111,5 +131,6 @@ def killed_during_stall() -> None:
 
 
 sys.exit(run_scenarios({each.__name__: each for each in (
-    kinds_of_crash, own_handlers, poison_message, blocked_replica, killed_during_stall)},
+    kinds_of_crash, own_handlers, poison_message, blocked_replica, blocked_transfer, timer_loop,
+    killed_during_stall)},
     sys.argv[2] if len(sys.argv) > 2 else None))

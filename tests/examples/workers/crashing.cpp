@@ -3,12 +3,16 @@
 #include <coppice/coppice.hpp>
 
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
+#include <array>
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <thread>
+#include <vector>
 
 namespace crashing {
 
@@ -19,12 +23,40 @@ void (*callback)() = nullptr;
 
 int descend(int depth) { return depth < 0 ? 0 : descend(depth + 1) + 1; }
 
+/// Sends 4 MiB with one call, and receives them with one call. The side that is not `blocked`
+/// begins when the file `unblocked` exists. The file `transferred` gets both counts.
+void transfer(std::string_view blocked) {
+  std::array<int, 2> ends{};
+  if (::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()) != 0) return;
+  std::vector<char> out(std::size_t{4} << 20), in(out.size());
+  ssize_t sent = blocked == "receive" ? ::write(ends[0], out.data(), 1) : 0, received = 0;
+  const auto send = [&] {
+    sent += ::write(ends[0], out.data(), out.size() - static_cast<std::size_t>(sent));
+    ::close(ends[0]);
+  };
+  const auto receive = [&] {
+    received = ::recv(ends[1], in.data(), in.size(), MSG_WAITALL);
+    ::close(ends[1]);
+  };
+  std::thread other{[&] {
+    while (!std::filesystem::exists("unblocked"))
+      std::this_thread::sleep_for(std::chrono::milliseconds{10});
+    blocked == "send" ? receive() : send();
+  }};
+  blocked == "send" ? send() : receive();
+  other.join();
+  std::ofstream{"transferred"} << sent << ' ' << received;
+}
+
 void misbehave(const std::string& fault) {
   if (fault == "segv") *static_cast<volatile char*>(closed_page) = 1;
   if (fault == "call") callback();
   if (fault == "fork" && ::fork() == 0)
     for (::setsid();;) ::pause();
   if (fault == "abort") std::abort();
+  if (fault == "raise") std::raise(SIGABRT);
+  if (fault == "trap") std::raise(SIGTRAP);
+  if (fault == "send" || fault == "receive") transfer(fault);
   if (fault == "overflow") descend(0);
   if (fault == "terminate") std::terminate();
   if (fault == "thread") std::thread{misbehave, "segv"}.join();
@@ -59,6 +91,29 @@ class delegate : public actor<job> {
   ref<job> workers_;
 };
 
+struct poll_due {};
+struct poll_count {
+  int polls = 0;
+};
+struct count_polls {
+  using reply = poll_count;
+};
+
+/// Crashes in one poll for each file `crash-poll`.
+class poller : public actor<poll_due, count_polls> {
+ public:
+  void started() { send_after(std::chrono::milliseconds{100}, poll_due{}); }
+  void on(const poll_due&) {
+    if (std::filesystem::remove("crash-poll")) misbehave("segv");
+    ++polls_;
+    started();
+  }
+  poll_count on(const count_polls&) const { return {polls_}; }
+
+ private:
+  int polls_ = 0;
+};
+
 /// As a program with its own crash logger or garbage collector does.
 void install_own_handler(std::string_view kind) {
   if (kind == "exits") std::signal(SIGSEGV, [](int) { std::_Exit(42); });
@@ -85,6 +140,7 @@ int main(int argc, char** argv) {
     api.post<job>("/keyed/{id}/{fault}", workers);
     api.post<job>("/pool/{id}/{fault}", top.replicas<worker>({.id = "pool"}));
     api.post<job>("/queue/{id}/{fault}", top.queue<job>("jobs", workers));
+    api.get<count_polls>("/polls", top.add<poller>("poller"));
     if (has_processes) {
       const auto isolated =
           top.isolated<delegate>({.id = "isolated", .max_in_flight = 1}, {}, workers);
