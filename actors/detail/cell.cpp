@@ -134,8 +134,29 @@ void cell::refused(node* x, lane::outcome why) noexcept {
     refused(static_cast<request*>(x), why);
     return;
   }
+  if (admits_own_message(x, why)) return;
   home().dead(as_dead_letter(why), *x, this);
   destroy(x);
+}
+
+/// An actor's loop ends if it loses a message to itself. Such a message therefore has a reserve
+/// beyond the mailbox's limits, and is accepted while the actor starts.
+bool cell::admits_own_message(node* x, lane::outcome why) noexcept {
+  constexpr std::uint32_t reserve = 1'000;
+  using enum lane::outcome;
+  if (this_worker.running != this || (why != full && why != heavy && why != restarting) ||
+      x->type->kind != node_kind::event || type_->forwards || type_->proxy ||
+      (state() != cell_state::starting && state() != cell_state::running))
+    return false;
+  const std::uint32_t weight = weight_of(*x);
+  if (depth() >= limit() + reserve ||
+      (weight > 0 && weight_.load(std::memory_order_relaxed) > std::uint64_t{2} * weight_limit_))
+    return false;
+  lane_.returned(1);
+  weight_.fetch_add(weight, std::memory_order_relaxed);
+  x->next = nullptr;
+  handle_later(x);
+  return true;
 }
 
 void cell::refused(request* x, lane::outcome why) noexcept {
@@ -467,17 +488,21 @@ void cell::dispatch(node* x) {
     if (x->type->kind == node_kind::arrival) x = event_behind(x);
     if (!x) return;
     if (x->type->kind == node_kind::timer) {
-      node* event = extras_->timers.deliver(static_cast<timer_node*>(x)->key);
+      const timer_key key = static_cast<timer_node*>(x)->key;
       destroy(x);
-      if (!event) return;
-      x = event;
+      if (key.generation == held_work::turn_key.generation) return handle_held();
+      if (home().is_screening.load(std::memory_order_acquire)) return screen_timer(key);
+      x = extras_->timers.deliver(key);
+      if (!x) return;
     } else {
+      if (!x->type->counted()) return dispatch_uncounted(x);
       if (not_for_us(x)) return;
-      if (!x->type->counted()) return call_uncounted_handler(x);
       leaves_mailbox(*x);
+      if (is_holding() && x->type->kind == node_kind::event) return screen_one_way(x);
     }
     if (screening_.load(std::memory_order_relaxed) & (times_turn | stalls)) [[unlikely]]
-      if (screening_.fetch_and(evicts_oldest | sheds, std::memory_order_relaxed) & times_turn)
+      if (screening_.fetch_and(evicts_oldest | sheds | holds, std::memory_order_relaxed) &
+          times_turn)
         time_turn(*static_cast<traced_node*>(x));
   } else {
     leaves_mailbox(*x);

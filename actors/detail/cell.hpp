@@ -30,6 +30,7 @@ namespace detail {
 struct arrival_node;
 struct core;
 struct extras;
+struct held_work;
 struct mailbox_shedding;
 struct timer_key;
 struct turn;
@@ -485,6 +486,7 @@ class cell {
   void raise_stop_token() noexcept;
   void refused(node* x, lane::outcome why) noexcept;
   void refused(request* x, lane::outcome why) noexcept;
+  bool admits_own_message(node* x, lane::outcome why) noexcept;
   void drop(node* x, dead_letter_reason why) noexcept;
   void drop_mailbox(dead_letter_reason why) noexcept;
   void gather() noexcept;
@@ -511,6 +513,20 @@ class cell {
   void note_idle() noexcept;
   void note_down() noexcept;
 
+  // Work that waits for the end of a quarantine: cell_holding.cpp.
+  static constexpr std::uint8_t holds = 32;  // of `screening_`
+  bool is_holding() const noexcept { return screening_.load(std::memory_order_relaxed) & holds; }
+  held_work& held();
+  void screen_timer(timer_key key);
+  void dispatch_uncounted(node* x);
+  void screen_one_way(node* x);
+  void drop_refused(node* x, const error& why);
+  void note_held();
+  void recheck_held();
+  void handle_held();
+  void return_held() noexcept;
+  void handle_first(node* x) noexcept;
+
   void handle_system();
   void on_control(control_node& c);
   void on_reply(request* r);
@@ -524,6 +540,7 @@ class cell {
   void time_turn(traced_node& x);
   void call_traced_handler(traced_node* x);
   void call_screened_handler(traced_node* x);
+  void call_admitted_handler(node* x, running_message message);
   bool is_start_refused();
   void call_uncounted_handler(node* x);
   [[gnu::always_inline]] inline void call_handler(node* x);

@@ -37,6 +37,7 @@ void cell::make_incarnation(bool fresh_mailbox) {
   traps_.store(false, std::memory_order_relaxed);
   incarnation_.store(incarnation() + 1, std::memory_order_relaxed);
   state_.store(cell_state::starting, std::memory_order_relaxed);
+  if (extras_) extras_->was_start_refused = false;
   if (home().is_screening && is_start_refused()) return;
   try {
     {
@@ -171,6 +172,7 @@ void cell::finish_incarnation(exit_reason why) noexcept {
     source.request_stop();
   }
   if (extras_) std::destroy_at(&extras_->timers), std::construct_at(&extras_->timers);
+  if (extras_ && extras_->held) return_held();
   if (object_) type_->destroy(std::exchange(object_, nullptr));
   if (in_hand_) settle(std::exchange(in_hand_, nullptr), why);
   state_.store(cell_state::down, std::memory_order_relaxed);

@@ -13,11 +13,13 @@
 #include <coppice/actors/detail/cell.hpp>
 #include <coppice/actors/detail/cell_waits.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/held_messages_private.hpp>
 #include <coppice/actors/detail/timer_queue.hpp>
 
 /// What the parts of the cell share: cell.cpp (mailbox and run loop), cell_turns.cpp (turns and
 /// waits), cell_life.cpp (start to end of incarnation and address), cell_signals.cpp (control
-/// events, timers, watches, links), cell_shedding.cpp (load shedding).
+/// events, timers, watches, links), cell_shedding.cpp (load shedding), cell_screening.cpp and
+/// cell_holding.cpp (the quarantine).
 namespace coppice::detail {
 
 inline constexpr std::uint32_t max_turns = 1'000;  // of an actor with interleaved events, at a time
@@ -75,6 +77,21 @@ struct mailbox_shedding {
   tick next_sweep = 0;  ///< for requests beyond `max_wait`; zero: none is scheduled
 };
 
+/// The work of one incarnation that waits for the end of a quarantine.
+struct held_work {
+  /// A `timer_node` with this key, which names no timer, gives `messages` a turn.
+  static constexpr timer_key turn_key{};
+
+  held_work(std::size_t capacity, std::uint64_t kib) noexcept : messages(capacity, kib) {}
+
+  held_messages messages;
+  waiting keeps_busy;  ///< pending while there are messages, so that no group removes the actor
+  std::vector<timer_key> timers;  ///< they count as fired, so they can still be cancelled
+  tick recheck_at = 0;  ///< zero: no check is scheduled
+  tick last_count = 0;  ///< of the timers and messages at the last check
+  tick next_delay_warning = 0, next_drop_warning = 0;
+};
+
 /// What few cells need; made on first use.
 struct extras {
   struct watcher {
@@ -93,6 +110,8 @@ struct extras {
   node_queue interleaved;  ///< held events that may be handled while a turn waits
   bool partitioned = false;  ///< the held events have been looked through for such
   std::unique_ptr<mailbox_shedding> shedding;  ///< set before the first `cell::sheds`, and kept
+  std::unique_ptr<held_work> held;
+  bool was_start_refused = false;  ///< the last start, by the quarantine
 };
 
 /// Offers each waiting request to `take`, which returns whether it owns the request from now on.

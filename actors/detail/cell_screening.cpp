@@ -39,17 +39,27 @@ running_message cell::current_message() const noexcept {
 }
 
 void cell::call_screened_handler(traced_node* x) {
+  if (x->type->kind != node_kind::request) return screen_one_way(x);
   running_message message{x->type->event, x};
   if (const std::optional<error> why = refusal_on_arrival(*this, message))
     return refuse_screened(*this, x, *why);
+  call_admitted_handler(x, message);
+}
+
+/// The screen is not asked again, because it may have admitted `x` as its only trial.
+void cell::call_admitted_handler(node* x, running_message message) {
+  if (!x->type->counted() && not_for_us(x)) return;
+  screening_.fetch_and(static_cast<std::uint8_t>(~(stalls | overruns)), std::memory_order_relaxed);
+  message.envelope = x;  // a periodic timer delivers a copy
   const message_scope scope{message};
-  if (x->trace) call_traced_handler(x);
+  if (span_of(*x)) call_traced_handler(static_cast<traced_node*>(x));
   else call_uncounted_handler(x);
 }
 
 bool cell::is_start_refused() {
   const std::optional<error> why = home().screen->refusal_of_start(*this, true);
   if (!why) return false;
+  more().was_start_refused = true;
   remove_requests([this, &refusal = *why](request* r, const arrival_node*, std::uint32_t) {
     refuse_screened(*this, r, refusal);
     return true;

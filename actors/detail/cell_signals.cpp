@@ -88,7 +88,8 @@ void cell::on_control(control_node& c) {
       drop_mailbox(dead_letter_reason::stopped);
       break;
     case control::park:
-      if (s != cell_state::down) break;
+      // One-way messages wait for the end of a quarantine, during which the group refuses requests.
+      if (s != cell_state::down || (extras_ && extras_->was_start_refused)) break;
       lane_.refuse_parked();
       drop_mailbox(dead_letter_reason::parked);
       break;

@@ -402,6 +402,7 @@ void cell::on_wake(tick at) {
                            : e.stop_reason);
       return;
     }
+    if (e.held && e.held->recheck_at && e.held->recheck_at <= at) recheck_held();
     while (const auto key = e.timers.pop(at)) {
       if (type_->redirect_timer) type_->redirect_timer(*this, *key, e.timers.event_of(*key));
       else handle_later(new timer_node{*key});
@@ -429,6 +430,7 @@ void cell::next_wake() {
   if (extras_) {
     if (const auto t = extras_->timers.next()) consider(*t);
     if (extras_->stop_until) consider(extras_->stop_until);
+    if (extras_->held && extras_->held->recheck_at) consider(extras_->held->recheck_at);
     if (const tick due = extras_->waits.next()) consider(due);
   }
   if (first) want_wake(first);

@@ -85,6 +85,11 @@ const event_type* timer_queue::event_of(timer_key key) noexcept {
   return s && s->event ? s->event->type->event : nullptr;
 }
 
+const node* timer_queue::peek(timer_key key) noexcept {
+  const slot* s = find(key);
+  return s && s->fired ? s->event : nullptr;
+}
+
 node* timer_queue::deliver(timer_key key) {
   slot* s = find(key);
   if (!s || !s->fired) return nullptr;

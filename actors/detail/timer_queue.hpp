@@ -38,6 +38,9 @@ class timer_queue {
   /// The event of a fired timer, or null if it was cancelled meanwhile.
   node* deliver(timer_key key);
 
+  /// The event that `deliver` would return or copy.
+  const node* peek(timer_key key) noexcept;
+
   /// What a timer delivers; null if it was cancelled meanwhile.
   const event_type* event_of(timer_key key) noexcept;
 

@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 /// The other nodes, as an actor or a program sees them.
@@ -49,6 +50,9 @@ struct member_changed {
   coppice::opinion from = coppice::opinion::unknown;
   coppice::opinion to = coppice::opinion::unknown;
   std::string reason;
+
+  /// For the quarantine. A follower that starts again is told the same with other details.
+  friend auto identifying_fields(const member_changed& c) { return std::tie(c.node, c.to); }
 };
 
 /// Counted since the start, over all peers.

@@ -24,7 +24,19 @@ bool can_be_refused(const death_report& r) {
   return r.has_suspect() && (r.blamed.event.empty() || r.blamed.payload != 0);
 }
 
+tick age_by_wall_clock(const death_report& r, std::int64_t wall_ms) {
+  return r.at_ms >= 0 && r.at_ms < wall_ms ? wall_ms - r.at_ms : 0;
+}
+
 }  // namespace
+
+tick age_of_report(const crash_gossip& news, std::int64_t wall_ms) {
+  constexpr tick clock_tolerance_ms = 60'000, oldest_ms = tick{1} << 48;
+  if (news.report_age_ms) return std::clamp<tick>(*news.report_age_ms, 0, oldest_ms);
+  // The clock of the crashed node may be behind, which must not cancel a new refusal.
+  const tick age = news.report ? age_by_wall_clock(*news.report, wall_ms) : 0;
+  return age > clock_tolerance_ms ? age : 0;
+}
 
 crash_registry::crash_registry(core& home, identity own)
     : home_(home),
@@ -35,8 +47,15 @@ crash_registry::crash_registry(core& home, identity own)
 // ---- changes ------------------------------------------------------------------------------------
 
 void crash_registry::add(death_report report, bool is_saved) {
-  const std::int64_t wall = home_.wall_time().time_since_epoch() / std::chrono::milliseconds{1};
-  const tick age = is_saved ? std::max<tick>(wall - report.at_ms, 0) : 0;
+  const tick age = is_saved ? age_by_wall_clock(report, wall_ms()) : 0;
+  add_with_age(std::move(report), age);
+}
+
+std::int64_t crash_registry::wall_ms() const {
+  return home_.wall_time().time_since_epoch() / std::chrono::milliseconds{1};
+}
+
+void crash_registry::add_with_age(death_report report, tick age) {
   const std::lock_guard lock{mutex_};
   if (rules_.merge(std::move(report), home_.clock.now() - age)) on_change();
 }
@@ -128,12 +147,15 @@ std::optional<crash_gossip> crash_registry::gossip_for(std::size_t peer) {
     return theirs == p.known.end() || (r.progress & ~theirs->second) != 0;
   });
   p.is_current = newest == all.rend();
-  if (!p.is_current) news.report = *newest;
+  if (p.is_current) return news;
+  news.report = *newest;
+  news.report_age_ms = now - rules_.time_of(newest->id);
   return news;
 }
 
 std::optional<crash_gossip> crash_registry::on_gossip(std::size_t peer, crash_gossip news) {
-  if (news.report) add(std::move(*news.report), false);
+  if (const tick age = age_of_report(news, wall_ms()); news.report)
+    add_with_age(std::move(*news.report), age);
   const std::lock_guard lock{mutex_};
   peer_state& p = peers_[peer];
   if (news.known != p.known) p.next_gossip = 0;
@@ -163,7 +185,8 @@ bool crash_registry::may_refuse(std::string_view event) const noexcept {
 }
 
 std::optional<error> crash_registry::refusal_of(const cell& receiver, running_message& x) {
-  if (!may_refuse(suspect_name(*x.event)) || !x.envelope->type->hash) return std::nullopt;
+  if (!may_refuse(suspect_name(*x.event)) || (!x.envelope->type->hash && x.known_hash == 0))
+    return std::nullopt;
   culprit who;
   who.identify(receiver, x.event, false);
   if (who.group.view().empty()) return std::nullopt;

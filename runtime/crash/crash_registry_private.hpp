@@ -20,7 +20,11 @@ struct crash_gossip {
   std::optional<death_report> report{};  ///< one that the peer lacks
   std::vector<suspect> blocking{};  ///< the messages that block its replicas
   bool is_reply = false;
+  std::optional<std::int64_t> report_age_ms{};  ///< releases before 0.5 do not send it
 };
+
+/// How long ago the death in `news.report` happened. `wall_ms`: the receiver's time since 1970.
+tick age_of_report(const crash_gossip& news, std::int64_t wall_ms);
 
 /// The shell around `quarantine`: it screens the node's messages, and exchanges the reports with
 /// the peers. Thread-safe.
@@ -83,6 +87,8 @@ class crash_registry final : public message_screen {
     tick blocking_until = 0;
   };
 
+  std::int64_t wall_ms() const;
+  void add_with_age(death_report report, tick age);
   bool may_refuse(std::string_view event) const noexcept;
   std::optional<error> refusal_of(const suspect& x, bool begins);
   // These require the mutex.

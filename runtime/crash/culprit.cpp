@@ -29,6 +29,10 @@ void culprit::identify(const cell& running, const event_type* message, bool is_s
   // Without any other actor, the tree could not start at all.
   const bool may_refuse_start = is_starting && has_key && !is_library_type(running.type().name);
   if (running.type().forwards || (!message && !may_refuse_start)) return;
+  // The runtime's own actors must not miss an exit notice or a change of membership.
+  if (message && !message->request && is_library_type(message->type_name) &&
+      is_library_type(running.type().name))
+    return;
   append_path(group, parent && (has_key || is_numbered(running)) ? *parent : running);
   if (has_key && parent->type().keyed) key << running.id();
   is_replica = parent && parent->type().forwards && !has_key;

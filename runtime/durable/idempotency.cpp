@@ -273,11 +273,10 @@ std::optional<error> idempotent_turn::late_refusal() const {
       asked && !attempt_of(*asked) && asked->until < here.now())
     return error{errc::timeout, "the request has expired while it waited for the store",
                  here.path()};
-  if (!here.home().is_screening) return std::nullopt;
+  // A one-way message was screened on arrival, where it could wait.
+  if (!here.home().is_screening || (!is_asked && !persister_.stored_in_turn())) return std::nullopt;
   std::optional<error> why = here.home().screen->refusal_of(here, message);
   if (!why) return why;
-  if (!is_asked && !persister_.stored_in_turn())
-    here.home().dead(dead_letter_reason::parked, *message.envelope, &here);
   return error_access::of(*why) == execution::declined ? *why : error_access::refusal(*why);
 }
 

@@ -6,6 +6,7 @@
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/actors/priority.hpp>
 #include <map>
+#include <tuple>
 
 /// Tells a durable actor about the sockets of its key. It lists both events, and the route says
 /// `{.presence = true}`. See docs/concepts/sockets.md.
@@ -25,6 +26,9 @@ struct connected {
   std::chrono::milliseconds timeout{60'000};  ///< the routes' `presence_timeout`
   static constexpr auto key = &connected::id;
   using reply = done;
+
+  /// For the quarantine. A client that reconnects has another `socket`.
+  friend auto identifying_fields(const connected& c) { return std::tie(c.id, c.fields); }
 };
 
 /// Follows each accepted `connected` once, also if the socket's node was killed.
@@ -35,6 +39,8 @@ struct disconnected {
   std::uint32_t open = 0;  ///< the key's other sockets
   static constexpr auto key = &disconnected::id;
   using reply = done;
+
+  friend auto identifying_fields(const disconnected& d) { return std::tie(d.id, d.fields); }
 };
 
 }  // namespace coppice::http

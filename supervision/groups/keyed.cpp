@@ -137,10 +137,10 @@ bool keyed_group::arrives_in_order(entry& e, const call_mark& which) {
 }
 
 void keyed_group::give(entry& to, node* x) const {
+  if (x->type->kind != node_kind::request) return to.actor->send(x);
   if (core& home = cell_->home(); home.is_screening && to.actor->state() == cell_state::down)
     if (const std::optional<error> why = home.screen->refusal_of_start(*to.actor, false))
       return refuse_screened(*to.actor, x, *why);
-  if (x->type->kind != node_kind::request) return to.actor->send(x);
   auto* const r = static_cast<request*>(x);
   const call_mark* const which = r->mark();
   if (which && which->is_sent_on() && context_of(*cell_).rules.one_place_at_a_time &&
@@ -192,11 +192,13 @@ void keyed_group::start_keyed(const std::string& key, const actor_type& type, fa
 
 // ---- passivation --------------------------------------------------------------------------------
 
-/// A parked actor is idle too. One that waits for its restart may have events to replay.
+/// A parked actor is idle too, unless messages wait for the end of its quarantine. One that waits
+/// for its restart may have events to replay.
 bool keyed_group::is_idle(const entry& e) const {
   if (e.leaving) return false;
   const cell& child = *e.actor;
-  if (child.state() == cell_state::down) return supervises(e) && is_parked(e.index);
+  if (child.state() == cell_state::down)
+    return supervises(e) && is_parked(e.index) && child.depth() == 0;
   return child.state() == cell_state::running && child.is_idle() && child.waits() == 0;
 }
 

@@ -48,6 +48,22 @@ class belt : public actor<item, total, hold> {
   int items_ = 0;
 };
 
+/// Sends itself `count` items when it starts.
+class self_feeding_belt : public actor<item> {
+ public:
+  self_feeding_belt(record to, int count, std::size_t bytes)
+      : seen_(std::move(to)), count_(count), bytes_(bytes) {}
+  void started() {
+    for (int i = 1; i <= count_; ++i) send(self(), item{i, std::string(bytes_, 'x')});
+  }
+  void on(const item& i) { seen_.add(std::to_string(i.number)); }
+
+ private:
+  record seen_;
+  const int count_;
+  const std::size_t bytes_;
+};
+
 /// A belt that is busy, with a full mailbox behind it.
 struct full_belt {
   full_belt(std::uint64_t seed, overflow policy)
@@ -80,6 +96,20 @@ struct heavy_belt {
 };
 
 }  // namespace
+
+TEST_CASE("an actor's messages to itself have a bounded reserve in a full mailbox") {
+  testing::executor run{1};
+  record light, heavy;
+  run.system().spawn<self_feeding_belt>({.id = "light", .capacity = 3}, light, 1'010, 1u);
+  run.run_until_idle();
+  CHECK(light.text().starts_with("1, 2, 3, 4, 5, 6, "));
+  CHECK(light.size() == 1'003);
+  CHECK(dead(run.system(), dead_letter_reason::overflow) == 7);
+  run.system().spawn<self_feeding_belt>({.id = "heavy", .mailbox_bytes = 1 << 20}, heavy, 30,
+                                        100'000u);
+  run.run_until_idle();
+  CHECK(heavy.size() == 22);  // the last one exceeds 2 MiB
+}
 
 TEST_CASE("a mailbox is bounded in bytes, and what is refused says by what") {
   heavy_belt x{overflow::reject};

@@ -107,7 +107,7 @@ TEST_CASE("an end notice finds room in a full mailbox") {
   // From inside a handler of the watcher itself, so that it takes nothing meanwhile.
   auto* run_ptr = &run;
   tell(run, watcher, [run_ptr, worker, to = watcher.at](actor&) {
-    for (int i = 0; i < 4; ++i) run_ptr->send(to, scripted::note{0, 0, i});
+    for (int i = 0; i < 2; ++i) CHECK(run_ptr->offer(to, scripted::note{0, 0, i}));
     tell(*run_ptr, worker, [](actor& a) { a.stop(); });
     while (run_ptr->step()) {
     }
@@ -117,8 +117,6 @@ TEST_CASE("an end notice finds room in a full mailbox") {
   CHECK(watcher.seen->notes() == std::vector<int>{0, 1});
   REQUIRE(watcher.seen->ends().size() == 1);
   CHECK(watcher.seen->lines.back().what == scripted::line::an_end);
-  const auto overflow = static_cast<std::size_t>(coppice::dead_letter_reason::overflow);
-  CHECK(run.system().dead_letters()[overflow] == 2);
 }
 
 TEST_CASE("watching an address that has ended gives noproc and gone at once") {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The pure parts of crash handling: the quarantine's rules, payload hashes and the file format.
+#include <coppice/runtime/crash/crash_registry_private.hpp>
 #include <coppice/runtime/crash/quarantine_private.hpp>
 #include <coppice/runtime/crash/raw_report_private.hpp>
 
@@ -49,6 +50,24 @@ struct order {
 struct opaque {
   std::shared_ptr<int> data;
 };
+
+struct gossip_of_release_0_4 {
+  std::map<std::uint32_t, std::uint8_t> known{};
+  std::optional<death_report> report{};
+  std::vector<suspect> blocking{};
+  bool is_reply = false;
+};
+
+template <class To, class From>
+To as_received(const From& sent) {
+  std::vector<std::byte> bytes;
+  writer to{bytes};
+  encode(to, sent);
+  reader from = bounded_reader({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
+  To received;
+  REQUIRE(decode(from, received));
+  return received;
+}
 
 }  // namespace
 
@@ -134,6 +153,23 @@ TEST_CASE("reports are bounded, and those without a suspect end no quarantine") 
   for (int i = 0; i < 150; ++i) n.crash(bid_with(3), 1, own_build + 1);
   CHECK(n.rules.reports().size() == 120);
   CHECK_FALSE(n.rules.merge({.id = 999, .actor = std::string(257, 'a')}, 0));
+}
+
+TEST_CASE("a peer's report has the age that the peer says, whatever the wall clocks show") {
+  crash_gossip news{.report = death_report{.id = 1, .at_ms = hour}, .report_age_ms = 3 * second};
+  for (const tick wall : {tick{0}, hour, 5 * hour})
+    CHECK(age_of_report(as_received<crash_gossip>(news), wall) == 3 * second);
+  CHECK(as_received<gossip_of_release_0_4>(news).report.value_or(death_report{}).id == 1);
+  news.report_age_ms = -hour;
+  CHECK(age_of_report(news, hour) == 0);
+}
+
+TEST_CASE("a report from release 0.4 counts as new unless it is over a minute old") {
+  const auto news =
+      as_received<crash_gossip>(gossip_of_release_0_4{.report = death_report{.at_ms = hour}});
+  CHECK(age_of_report(news, 0) == 0);
+  CHECK(age_of_report(news, hour + 60 * second) == 0);
+  CHECK(age_of_report(news, 2 * hour) == hour);
 }
 
 TEST_CASE("a payload's hash ignores its idempotency key and the order of its maps") {

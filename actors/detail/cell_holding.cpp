@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// Timers, one-way messages and exit notices under the quarantine. Nobody would send them again, so
+// a refusal that ends only delays them.
+#include <coppice/actors/detail/cell_private.hpp>
+
+#include <coppice/actors/log.hpp>
+#include <coppice/actors/ref.hpp>
+
+#include <array>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+/// A timer waits even for a release. Without a limit, new ones would use up the actor's timers.
+constexpr std::size_t max_timers_until_release = 1'000;
+
+bool is_final_refusal(const error& why) noexcept {
+  return error_access::of(why) == execution::declined;
+}
+
+template <class Notice>
+std::uint64_t exit_notice_hash(const node& x) noexcept {
+  if (x.type != &notice_node<Notice>::type_record) return 0;
+  const Notice& exit = static_cast<const notice_node<Notice>&>(x).value;
+  payload_hasher to;
+  to.add(exit.path.data(), exit.path.size());
+  to.add(static_cast<std::uint64_t>(exit.reason.what()));
+  return to.result();
+}
+
+/// Exit notices are equal if the same path has ended with the same kind of reason.
+running_message identity_of(const node& x) noexcept {
+  return {x.type->event, &x, exit_notice_hash<ended>(x) | exit_notice_hash<exit_signal>(x)};
+}
+
+std::optional<error> refusal_by_screen(const cell& receiver, running_message& x) {
+  if (!x.event || !receiver.home().is_screening.load(std::memory_order_acquire))
+    return std::nullopt;
+  return receiver.home().screen->refusal_of(receiver, x);
+}
+
+void warn_once_a_minute(const cell& here, tick& next, std::string_view text,
+                        const event_type& event, const error& why) {
+  constexpr tick minute_ms = 60'000;
+  if (here.now() < next || !listens(here, log_level::warning)) return;
+  next = here.now() + minute_ms;
+  const std::array fields{log_field{"event", event.type_name}, log_field{"reason", why}};
+  log(here, log_level::warning, text, fields);
+}
+
+}  // namespace
+
+held_work& cell::held() {
+  extras& e = more();
+  if (!e.held) e.held = std::make_unique<held_work>(capacity_, weight_limit_);
+  return *e.held;
+}
+
+// ---- arrivals -----------------------------------------------------------------------------------
+
+void cell::screen_timer(timer_key key) {
+  const node* const event = extras_->timers.peek(key);
+  if (!event) return;
+  running_message message = identity_of(*event);
+  const std::optional<error> why = refusal_by_screen(*this, message);
+  if (!why) return call_admitted_handler(extras_->timers.deliver(key), message);
+  held_work& work = held();
+  if (is_final_refusal(*why) && work.timers.size() >= max_timers_until_release)
+    return drop_refused(extras_->timers.deliver(key), *why);
+  work.timers.push_back(key);
+  warn_once_a_minute(*this, work.next_delay_warning, "a timer waits for the end of a quarantine",
+                     *message.event, *why);
+  note_held();
+}
+
+void cell::dispatch_uncounted(node* x) {
+  const bool is_exit_notice = x->type == &notice_node<ended>::type_record ||
+                              x->type == &notice_node<exit_signal>::type_record;
+  if (is_exit_notice || (is_holding() && x->type->kind == node_kind::credit)) screen_one_way(x);
+  else if (!not_for_us(x)) call_uncounted_handler(x);
+}
+
+void cell::screen_one_way(node* x) {
+  // A suspended handler may be waiting for an interleaved message.
+  const event_type* const event = x->type->event;
+  if (is_holding() && !(event && type_->is_interleaved && type_->is_interleaved(event))) {
+    held().messages.add(x, now());
+    if (!held().messages.keeps_order(now())) handle_held();
+    return;
+  }
+  running_message message = identity_of(*x);
+  const std::optional<error> why = refusal_by_screen(*this, message);
+  if (!why) return call_admitted_handler(x, message);
+  if (is_final_refusal(*why)) return drop_refused(x, *why);
+  held_work& work = held();
+  if (work.messages.is_over_limit()) return drop(x, dead_letter_reason::overflow);
+  work.messages.add(x, now());
+  warn_once_a_minute(*this, work.next_delay_warning,
+                     "one-way messages wait for the end of a quarantine", *message.event, *why);
+  note_held();
+}
+
+void cell::drop_refused(node* x, const error& why) {
+  if (!x->type->counted() && not_for_us(x)) return;
+  warn_once_a_minute(*this, held().next_drop_warning,
+                     "a quarantined one-way message is dropped, and a release does not restore it",
+                     *x->type->event, why);
+  refuse_screened(*this, x, why);
+}
+
+// ---- what waits ---------------------------------------------------------------------------------
+
+/// Makes the cell's flag, its count of waits and its next wake agree with what is held.
+void cell::note_held() {
+  constexpr tick shortest_interval_ms = 250, checks_per_ms = 10;
+  held_work& work = held();
+  if (work.messages.empty()) {
+    screening_.fetch_and(static_cast<std::uint8_t>(~holds), std::memory_order_relaxed);
+    work.keeps_busy.forget();
+  } else if (!is_holding()) {
+    screening_.fetch_or(holds, std::memory_order_relaxed);
+    expect(work.keeps_busy, 0);
+  }
+  const auto count = static_cast<tick>(work.messages.size() + work.timers.size());
+  if (count == 0 || work.recheck_at != 0) return;
+  work.recheck_at = now() + shortest_interval_ms + std::max(count, work.last_count) / checks_per_ms;
+  want_wake(work.recheck_at);
+}
+
+void cell::recheck_held() {
+  held_work& work = held();
+  work.recheck_at = 0;
+  work.last_count = static_cast<tick>(work.messages.size() + work.timers.size());
+  for (const timer_key key : std::exchange(work.timers, {})) handle_later(new timer_node{key});
+  if (work.messages.empty()) return;
+  work.messages.recheck();
+  handle_later(new timer_node{held_work::turn_key});
+}
+
+/// Handles at most one message, so that slices and signals work as usual.
+void cell::handle_held() {
+  using verdict = held_messages::verdict;
+  if (!is_holding()) return;
+  held_messages& messages = held().messages;
+  running_message message;
+  std::optional<error> why;
+  const held_messages::taken next = messages.take_next(now(), [&](const node& x) {
+    message = identity_of(x);
+    why = refusal_by_screen(*this, message);
+    return !why ? verdict::runs : is_final_refusal(*why) ? verdict::is_dropped : verdict::waits;
+  });
+  while (!next.message && messages.is_over_limit())
+    if (policy_ == overflow::drop_oldest) drop(messages.take_oldest(), dead_letter_reason::evicted);
+    else drop(messages.take_newest(), dead_letter_reason::overflow);
+  note_held();
+  if (!next.message) return;
+  if (messages.has_unchecked()) handle_first(new timer_node{held_work::turn_key});
+  if (why) drop_refused(next.message, *why);
+  else call_admitted_handler(next.message, message);
+}
+
+/// From now on, the rules of the mailbox decide whether the next incarnation gets the messages.
+void cell::return_held() noexcept {
+  screening_.fetch_and(static_cast<std::uint8_t>(~holds), std::memory_order_relaxed);
+  for (const std::unique_ptr<held_work> work = std::move(extras_->held); !work->messages.empty();)
+    handle_first(work->messages.take_newest());
+}
+
+void cell::handle_first(node* x) noexcept {
+  x->next = nullptr;
+  if (x->type->counted()) return handle_again(x);
+  if (!held_first_) held_last_ = x;
+  x->next = std::exchange(held_first_, x);
+}
+
+}  // namespace coppice::detail
