@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The row sweeper's cost and its races. simulation/cleanup_test.cpp runs it under faults.
+#include "golden_rows.hpp"
 #include "lockers.hpp"
 
 #include <coppice/runtime/durable/detail/ordered_bytes.hpp>
@@ -137,4 +138,20 @@ TEST_CASE("a journal is not read again before its oldest entry can have expired"
   CHECK(passes == 2);
   CHECK(s.rows("m/") == 0);
   s.store.records().before_write = nullptr;
+}
+
+TEST_CASE("a pass for old entries continues at its stored cursor, and the next begins again") {
+  site first;
+  for (const char* const key : {"a", "c"}) first.turn(key, {appends("x", 1, recent)});
+  golden_rows::load(first.store.records(), "sweep-cursor-row.txt");
+  testing::executor later;
+  later.wall_time(first.run.wall_time() + 2h);
+  first.store.connect(later);
+  const supervised_tree tree{later.system(), "fleet",
+                             [&](children& top) { top.keyed<locker>("lockers", &first.turns); }};
+  later.advance(15s);
+  CHECK(first.rows("m/lockers%2Frecent/a/") == 1);
+  CHECK(first.rows("m/lockers%2Frecent/c/") == 0);
+  later.advance(15min);
+  CHECK(first.rows("m/") == 0);
 }
