@@ -2,6 +2,7 @@
 #include <coppice/runtime/command/store_access_private.hpp>
 
 #include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/store/member_directory_private.hpp>
 #include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
 #include <coppice/runtime/store/sqlite/snapshot_private.hpp>
 
@@ -20,9 +21,15 @@ result<store::server_options> local_store_servers(const cluster_config& config) 
   };
   for (const node_config& node : config.nodes) {
     auto servers = store_servers(config, node.name);
-    if (servers && readable(servers->ca) && readable(servers->certificate) &&
-        readable(servers->key))
-      return std::move(*servers);
+    if (!servers || !readable(servers->ca) || !readable(servers->certificate) ||
+        !readable(servers->key))
+      continue;
+    if (const auto engine = store_engine(servers->url); engine && servers->has_replicas)
+      if (const auto own =
+              store::check_store_directory(config.store, *(*engine)->members, *servers);
+          !own)
+        return own.error();
+    return std::move(*servers);
   }
   if (!first_problem) return error{errc::invalid, "the cluster file has no `url` in [store]"};
   return error{

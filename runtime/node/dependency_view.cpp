@@ -87,7 +87,7 @@ result<void> api_view::check_store_answers() const {
 
 void api_view::add_dependencies(http::node_status& to) const {
   if (of_.store->is_open()) {
-    constexpr std::array roles{"unreachable", "leaderless", "follower", "leader"};
+    constexpr std::array roles{"unreachable", "leaderless", "follower", "leader", "learner"};
     to.store = store_row(*of_.store);
     for (const store::member_status& each : of_.store->members())
       to.store->members.push_back({each.address, roles[static_cast<std::size_t>(each.is)],

@@ -95,6 +95,7 @@ node::implementation::implementation(node_options given, children::builder to_bu
     auto links = std::make_unique<wire::socket_carrier>(std::move(sockets));
     store->watch = links->beside();
     store->objection = store_objection(*options.config);
+    if (options.config->store.replicas > 1) store->replicated = options.config->store;
     auto& queues = detail::queue_registry::of(detail::core_of(*home));
     queues.open_broker = [this, remark = remark_about("broker")](const std::string& queue) {
       return brokers.open(options, queue, remark);

@@ -43,6 +43,7 @@ class node_store final : public local_store {
   bool is_open() const noexcept { return open_; }
   const store::health& health() const noexcept { return *health_; }
   std::vector<store::member_status> members() const { return monitor_.members(); }
+  std::string member_difference() const { return monitor_.difference(); }
   /// The file's path, or the servers' URL without a password.
   std::string location() const;
   /// Empty if the node needs no store, or has reached the cluster's.
@@ -59,6 +60,8 @@ class node_store final : public local_store {
   std::shared_ptr<wire::socket_watch> watch{};
   /// Why the nodes cannot share a store with this configuration; empty if they can.
   std::string objection{};
+  /// The table [store], if it has `replicas`.
+  std::optional<store_config> replicated{};
   /// How long a singleton's lease lasts without renewal.
   std::chrono::milliseconds lease_duration{5'000};
   /// Called once a second, on another thread, while `engine` opens a large file.

@@ -43,6 +43,8 @@ void api_view::add_problems(http::node_status& to) const {
   const std::vector<store::member_status> replicas = of_.store->members();
   if (const std::string loss = store::lost_redundancy(replicas); !loss.empty())
     warn("store_redundancy", loss);
+  if (const std::string difference = of_.store->member_difference(); !difference.empty())
+    warn("store_divergence", difference);
   if (std::ranges::any_of(replicas, [this](const store::member_status& each) {
         return each.bytes > of_.options.config->store.quota_bytes / 5 * 4;
       }))

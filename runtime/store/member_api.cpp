@@ -15,6 +15,20 @@ std::vector<member_status> survey_members(const member_api& api, const server_op
   return all;
 }
 
+std::vector<std::optional<member_hash>> hash_members(const member_api& api,
+                                                     const server_options& with,
+                                                     const std::vector<member_status>& all,
+                                                     std::uint64_t revision) {
+  std::vector<std::optional<member_hash>> hashes(all.size());
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (!all[i].serves()) continue;
+    // etcd does not promise that its releases hash alike.
+    if (const auto got = api.hash(with, all[i].address, revision))
+      hashes[i] = member_hash{got->hash, got->basis + ' ' + all[i].release};
+  }
+  return hashes;
+}
+
 std::string lost_redundancy(const std::vector<member_status>& all) {
   std::string missing;
   std::size_t serving = 0;

@@ -122,22 +122,32 @@ error etcd_connection::stream(const char* path, std::string_view body, receiver 
   return failure(errc::unreachable, "the stream ended, HTTP status " + std::to_string(*status));
 }
 
-result<std::pair<boost::json::value, std::string>> etcd_connection::get_members(
-    std::chrono::milliseconds timeout) {
+result<boost::json::value> etcd_connection::get_from_peer(const char* path, std::string_view body,
+                                                          std::chrono::milliseconds timeout) {
   std::string text;
   // The peer port takes all of HTTP/2 for gRPC.
   curl_easy_setopt(curl_.get(), CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
-  const auto status = transfer("/members", {}, timeout, [&](std::string_view more) {
+  const auto status = transfer(path, body, timeout, [&](std::string_view more) {
     return (text += more).size() <= max_response_bytes;
   });
   if (!status) return status.error();
   boost::system::error_code malformed;
-  boost::json::value list = boost::json::parse(text, malformed);
+  boost::json::value response = boost::json::parse(text, malformed);
+  if (*status != 200 || malformed)
+    return failure(errc::unreachable, "unexpected response from the peer port, HTTP status " +
+                                          std::to_string(*status));
+  return response;
+}
+
+result<std::pair<boost::json::value, std::string>> etcd_connection::get_members(
+    std::chrono::milliseconds timeout) {
+  auto list = get_from_peer("/members", "", timeout);
+  if (!list) return list.error();
   curl_header* id = nullptr;
-  if (!list.is_array() ||
+  if (!list->is_array() ||
       curl_easy_header(curl_.get(), "X-Etcd-Cluster-ID", 0, CURLH_HEADER, -1, &id) != CURLHE_OK)
     return failure(errc::unreachable, "this is not etcd's peer port");
-  return std::pair<boost::json::value, std::string>(std::move(list), id->value);
+  return std::pair<boost::json::value, std::string>(std::move(*list), id->value);
 }
 
 result<void> etcd_connection::log_in(std::chrono::milliseconds timeout) {
@@ -196,7 +206,7 @@ result<long> etcd_connection::transfer(const char* path, std::string_view body,
   curl_easy_setopt(curl_.get(), CURLOPT_HTTPHEADER, headers_.get());
   curl_easy_setopt(curl_.get(), CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(body.size()));
   curl_easy_setopt(curl_.get(), CURLOPT_POSTFIELDS, body.data());
-  if (*path == '/') curl_easy_setopt(curl_.get(), CURLOPT_HTTPGET, 1L);
+  curl_easy_setopt(curl_.get(), CURLOPT_CUSTOMREQUEST, *path == '/' ? "GET" : nullptr);
   curl_easy_setopt(curl_.get(), CURLOPT_TIMEOUT_MS, long{timeout.count()});
   curl_easy_setopt(curl_.get(), CURLOPT_WRITEDATA, &to);
   if (const CURLcode code = curl_easy_perform(curl_.get()); code != CURLE_OK)

@@ -36,6 +36,9 @@ class etcd_connection {
   /// Sends a request whose response has no end. Blocks until `stop` is requested, the receiver
   /// aborts or the connection breaks, and returns the reason.
   error stream(const char* path, std::string_view body, receiver to);
+  /// On a connection to the peer port: gets an absolute path, whose response must be JSON.
+  result<boost::json::value> get_from_peer(const char* path, std::string_view body,
+                                           std::chrono::milliseconds timeout);
   /// On a connection to the peer port: the list of members, and the id of their cluster.
   result<std::pair<boost::json::value, std::string>> get_members(std::chrono::milliseconds timeout);
 

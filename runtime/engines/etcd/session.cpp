@@ -27,7 +27,9 @@ result<void> etcd_session::open() {
     if (options_.has_replicas) {  // the founding member alone would keep the only copy
       const auto joined = post("cluster/member/list", "{}", true);
       if (!joined) return joined.error();
-      const auto has_started = [](const auto& member) { return !text_of(member, "name").empty(); };
+      const auto has_started = [](const auto& member) {
+        return !text_of(member, "name").empty() && !is_true(member, "isLearner");
+      };
       if (std::ranges::count_if(list_of(*joined, "members"), has_started) <
           std::ssize(servers_in(options_.url).all))
         return error{errc::unreachable, "the new store waits until all its members have joined"};
