@@ -82,4 +82,25 @@ result<std::string> revocation_list::revoke(const std::vector<certificate_ptr>& 
   return std::string{data, length};
 }
 
+result<std::string> revocation_list::merged_der() const {
+  const list_ptr all{X509_CRL_dup(lists_.front().get())};
+  bool good = all && X509_CRL_set_version(all.get(), X509_CRL_VERSION_2) == 1;
+  for (std::size_t i = 1; i < lists_.size(); ++i) {
+    const auto* const entries = X509_CRL_get_REVOKED(lists_[i].get());
+    for (int n = 0; good && n < sk_X509_REVOKED_num(entries); ++n) {
+      X509_REVOKED* const entry = X509_REVOKED_dup(sk_X509_REVOKED_value(entries, n));
+      good = entry && X509_CRL_add0_revoked(all.get(), entry) == 1;
+      if (!good) X509_REVOKED_free(entry);
+    }
+  }
+  const bio_ptr bytes{BIO_new(BIO_s_mem())};
+  // Sorting also makes OpenSSL encode the list again.
+  if (!good || !bytes || X509_CRL_sort(all.get()) != 1 ||
+      i2d_X509_CRL_bio(bytes.get(), all.get()) != 1)
+    return error{errc::failed, "cannot convert the revocation list: " + openssl_error()};
+  char* data = nullptr;
+  const auto length = static_cast<std::size_t>(BIO_get_mem_data(bytes.get(), &data));
+  return std::string{data, length};
+}
+
 }  // namespace coppice::wire

@@ -22,6 +22,9 @@ class revocation_list {
   /// Adds the certificates to the list of their authority, and returns the text of all lists.
   result<std::string> revoke(const std::vector<certificate_ptr>& certificates, X509* authority,
                              EVP_PKEY* key);
+  /// All revoked serial numbers as one list in DER form, for a reader that checks no signature.
+  /// The object must have been `read`.
+  result<std::string> merged_der() const;
 
  private:
   using list_ptr = std::unique_ptr<X509_CRL, freed_by<X509_CRL_free>>;

@@ -20,12 +20,15 @@ join_step next_join_step(const join_facts& facts) {
 
   const std::string name = etcd_name_of(facts.cluster, facts.number);
   bool is_foreign = !facts.recorded_id.empty() && facts.recorded_id != facts.list->servers_id;
-  const store::member_list::entry* own = nullptr;
+  const store::member_list::entry *own = nullptr, *learner = nullptr;
+  std::size_t voters = 0;
   bool has_moved = false;
   for (const store::member_list::entry& each : facts.list->all) {
     const bool has_address = each.peer_address == facts.peer_address;
     is_foreign = is_foreign || !(each.name.empty() || each.name.starts_with(facts.cluster + '/'));
     if (each.name == name || has_address) own = &each;
+    if (each.is_learner) learner = &each;
+    else ++voters;
     if (each.name == name ? !has_address && !facts.may_move : has_address && !each.name.empty())
       has_moved = true;
   }
@@ -45,9 +48,14 @@ join_step next_join_step(const join_facts& facts) {
     return {kind::refuse,
             "the store has this member at another address, or another member at this "
             "one; list the addresses from `coppice status` in `members` of [store]"};
-  if (!own) return {kind::add, "asks to join the store"};
+  if (!own) {
+    if (!learner) return {kind::add, "asks to join the store"};
+    if (facts.learner_silence < std::chrono::seconds{10})
+      return {kind::wait, "waits for another member that is joining"};
+    return {kind::remove, "removes a joining member that does not answer", learner->id};
+  }
   // After a move, the member that is replaced may be part of the leader's majority.
-  if (2 * facts.others_serving <= facts.list->all.size() - 1) return {kind::wait, no_majority};
+  if (!own->is_learner && 2 * facts.others_serving <= voters - 1) return {kind::wait, no_majority};
   return {kind::remove, "has lost its data, and is replaced by a new member", own->id};
 }
 

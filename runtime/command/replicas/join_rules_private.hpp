@@ -14,7 +14,8 @@
 ///
 /// Member 1 founds the store alone, once every other member has said that it is new too. In all
 /// other cases a member enters through the leader, under a new id: with its old id and an empty
-/// log, its vote could elect a leader that lacks acknowledged commits.
+/// log, its vote could elect a leader that lacks acknowledged commits. It enters as a learner,
+/// so the majority does not depend on it until it has caught up.
 namespace coppice::command {
 
 /// The name by which etcd knows a member. `number` counts from 1.
@@ -34,6 +35,8 @@ struct join_facts {
   bool is_from_leader = false;
   std::size_t others_serving = 0;
   bool are_others_new = false;
+  /// For how long another member that is a learner has not answered.
+  std::chrono::steady_clock::duration learner_silence{};
 };
 
 struct join_step {

@@ -5,6 +5,9 @@
 #include <coppice/runtime/command/replicas/child_program_private.hpp>
 #include <coppice/runtime/command/replicas/store_member_private.hpp>
 #include <coppice/runtime/command/store_access_private.hpp>
+#include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/store/member_directory_private.hpp>
+#include <coppice/runtime/store/membership_private.hpp>
 
 #include <algorithm>
 #include <filesystem>
@@ -40,6 +43,11 @@ std::string objection_to_recovery(const cluster_config& config, const store_memb
   if (!survivor.is_running() || !survivor.has_data())
     return "the member must be running on this machine, with its data";
   const store::member_api& api = member_api_of(config);
+  if (const auto list = api.list(survivor.credentials(), survivor.address()))
+    for (const store::member_list::entry& each : list->all)
+      if (each.is_learner && each.peer_address == store::peer_address_of(survivor.address()))
+        return "the member has not finished joining, so its data may be incomplete; recover "
+               "another member, or restore a backup";
   // A member believes in its leader for up to two election timeouts after the majority is lost.
   if (!holds_within(std::chrono::seconds{3}, [&] {
         return !api.status(survivor.credentials(), survivor.address()).serves();
@@ -127,6 +135,15 @@ result<std::shared_ptr<void>> run_stopped_members(const cluster_config& config,
   return std::shared_ptr<void>{running};
 } catch (const bad_result& failure) {
   return failure.error();
+}
+
+result<std::string> check_replicated_store(const cluster_config& config) {
+  if (config.store.replicas <= 1 || !store_engine(config.store.url)) return std::string{};
+  const auto readable = local_store_servers(config);
+  // Without certificates, the record can still be compared with the file.
+  return store::check_store_directory(
+      config.store, member_api_of(config),
+      readable ? *readable : store_member::all_of(config).front().credentials());
 }
 
 std::string missing_members(const cluster_config& config) {

@@ -29,6 +29,9 @@ result<std::vector<up_process>> member_processes(const cluster_config& config,
 result<std::shared_ptr<void>> run_stopped_members(const cluster_config& config,
                                                   const std::string& config_path);
 
+/// For `coppice config check`: see `store::check_store_directory`. Empty for any other store.
+result<std::string> check_replicated_store(const cluster_config& config);
+
 /// Asks the members now. Empty if all serve, or if the store has no `replicas`.
 std::string missing_members(const cluster_config& config);
 

@@ -7,9 +7,14 @@
 #include <coppice/runtime/command/replicas/join_rules_private.hpp>
 #include <coppice/runtime/command/replicas/member_ports_private.hpp>
 #include <coppice/runtime/command/up_config.hpp>
+#include <coppice/runtime/config/formats.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/store/member_directory_private.hpp>
 #include <coppice/runtime/store/membership_private.hpp>
+#include <coppice/runtime/wire/files_private.hpp>
+#include <coppice/runtime/wire/revocation_list_private.hpp>
 
+#include <array>
 #include <cerrno>
 #include <cstdlib>
 #include <filesystem>
@@ -47,7 +52,20 @@ result<std::string> etcd_program() {
                "with `sudo systemctl mask etcd; sudo apt-get install etcd-server`"};
 }
 
+/// By default, etcd lets every web page read its responses, under any host name.
+std::vector<std::string> flags_against_web_pages(const std::string& address,
+                                                 const std::string& numeric_address) {
+  std::vector<std::string> flags{"--cors=http://" + address};
+  // On a network, clients may know the machine by names that the cluster file lacks.
+  if (const auto bound = detail::endpoint_of(numeric_address), named = detail::endpoint_of(address);
+      bound && named && bound->loopback())
+    flags.push_back("--host-whitelist=localhost," + bound->host + ',' + named->host);
+  return flags;
+}
+
 }  // namespace
+
+etcd_release installed_etcd() { return etcd_release::of_program(etcd_program().value()); }
 
 std::vector<store_member> store_member::all_of(const cluster_config& config) {
   std::vector<store_member> all;
@@ -76,7 +94,7 @@ store::server_options store_member::credentials() const { return *store_servers(
 // ---- files --------------------------------------------------------------------------------------
 
 std::string store_member::data_directory() const {
-  return config_->store.directory + "/member-" + std::to_string(number_);
+  return store::member_data_directory(config_->store, number_);
 }
 
 bool store_member::has_data() const {
@@ -88,7 +106,8 @@ bool store_member::has_data() const {
 }
 
 std::string store_member::path_of(marker which) const {
-  return data_directory() + (which == marker::joining ? ".joining" : ".recover");
+  constexpr std::array extensions{".joining", ".learner", ".recover"};
+  return data_directory() + extensions[static_cast<std::size_t>(which)];
 }
 
 bool store_member::has(marker which) const { return ::access(path_of(which).c_str(), F_OK) == 0; }
@@ -105,7 +124,7 @@ void store_member::clear(marker which) const {
 
 result<unique_fd> store_member::lock() const {
   if (auto made = make_directories(config_->store.directory); !made) return made.error();
-  const std::string path = data_directory() + ".lock";
+  const std::string path = store::member_lock_file(config_->store, number_);
   unique_fd file{::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644)};
   if (!file) return file_error(path, "open the file");
   struct flock whole {};
@@ -115,12 +134,7 @@ result<unique_fd> store_member::lock() const {
   return file;
 }
 
-bool store_member::is_running() const {
-  const unique_fd file{::open((data_directory() + ".lock").c_str(), O_RDONLY | O_CLOEXEC)};
-  struct flock whole {};
-  whole.l_type = F_RDLCK;
-  return ::fcntl(file.get(), F_OFD_GETLK, &whole) == 0 && whole.l_type != F_UNLCK;
-}
+bool store_member::is_running() const { return store::is_member_running(config_->store, number_); }
 
 void store_member::publish_process(const unique_fd& lock, const process_id& etcd) {
   const std::string text = std::to_string(etcd.number) + ' ' + std::to_string(etcd.started) + '\n';
@@ -130,7 +144,7 @@ void store_member::publish_process(const unique_fd& lock, const process_id& etcd
 
 std::optional<process_id> store_member::process() const {
   process_id found;
-  std::ifstream{data_directory() + ".lock"} >> found.number >> found.started;
+  std::ifstream{store::member_lock_file(config_->store, number_)} >> found.number >> found.started;
   return is_running() && identify(found.number) == found ? std::optional{found} : std::nullopt;
 }
 
@@ -176,11 +190,43 @@ result<void> store_member::check_files(const std::string& config_path) const {
 result<void> store_member::check_can_start(const std::string& config_path) const {
   if (auto checked = check_certificates(); !checked) return checked;
   if (auto checked = check_files(config_path); !checked) return checked;
-  if (const auto command = etcd_command({}); !command) return command.error();
+  if (const auto own =
+          store::check_store_directory(config_->store, member_api_of(*config_), credentials());
+      !own)
+    return own.error();
+  if (const auto command = etcd_command(etcd_release{""}, {}); !command) return command.error();
   return {};
 }
 
+std::vector<std::string> store_member::warnings() const {
+  const store::server_options own = credentials();
+  std::vector<std::string> all{
+      store::check_store_directory(config_->store, member_api_of(*config_), own).value()};
+  if (own.ca.empty())
+    all.push_back("the store has no TLS, so any program or web page that can send a request to " +
+                  address_ + " can change its records; see docs/operating/replicas.md");
+  std::erase(all, "");
+  return all;
+}
+
+result<void> store_member::copy_revocation_list() const {
+  const std::string authority = for_node(config_->store.ca, name()),
+                    source = directory_of(authority) + "/ca.crl";
+  if (authority.empty() || !may_exist(source)) return {};
+  auto bytes = wire::read_whole(source);
+  if (constexpr char der_start = 0x30; bytes && !bytes->starts_with(der_start)) {
+    const auto lists = wire::revocation_list::read(source);
+    if (!lists) return lists.error();
+    bytes = lists->merged_der();
+  }
+  if (!bytes) return bytes.error();
+  if (const auto copied = wire::read_whole(revocation_list_copy()); copied && *copied == *bytes)
+    return {};
+  return wire::write_whole(revocation_list_copy(), *bytes, true);
+}
+
 result<std::vector<std::string>> store_member::etcd_command(
+    const etcd_release& release,
     const std::vector<std::pair<std::string, std::string>>& initial_cluster) const {
   const std::string peer = store::peer_address_of(address_);
   const auto program = etcd_program();
@@ -207,15 +253,20 @@ result<std::vector<std::string>> store_member::etcd_command(
       "--log-level=" + variable_or("ETCD_LOG_LEVEL", "error"), "--pre-vote",
       // It would refuse a replacement while any other member is down. See `next_join_step`.
       "--strict-reconfig-check=false", "--logger=zap"};
-  if (own.ca.empty()) return words;
+  if (own.ca.empty()) {
+    for (std::string& flag : flags_against_web_pages(address_, for_clients->numeric_address))
+      words.push_back(std::move(flag));
+    return words;
+  }
   words.insert(
       words.end(),
       {"--client-cert-auth", "--trusted-ca-file=" + own.ca, "--cert-file=" + own.certificate,
        "--key-file=" + own.key, "--peer-client-cert-auth", "--peer-trusted-ca-file=" + own.ca,
        "--peer-cert-file=" + own.certificate, "--peer-key-file=" + own.key,
        // A machine may connect from another address than the one it listens at.
-       "--experimental-peer-skip-client-san-verification"});
-  if (const std::string revoked = directory_of(own.ca) + "/ca.crl"; may_exist(revoked))
+       release.skip_peer_address_flag()});
+  if (const std::string revoked = revocation_list_copy();
+      may_exist(directory_of(own.ca) + "/ca.crl"))
     words.insert(words.end(), {"--client-crl-file=" + revoked, "--peer-crl-file=" + revoked});
   return words;
 }

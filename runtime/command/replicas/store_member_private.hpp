@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/command/pids.hpp>
+#include <coppice/runtime/command/replicas/etcd_release_private.hpp>
 #include <coppice/runtime/store/member_api_private.hpp>
 
 #include <cstddef>
@@ -32,6 +33,7 @@ class store_member {
   /// Files beside the data directory, whose existence is their meaning.
   enum class marker : std::uint8_t {
     joining,  ///< see `join_facts::has_asked_to_join`
+    learner,  ///< it has asked to join, and has not served since
     recover  ///< an operator wants it to continue as the only member
   };
   bool has(marker which) const;
@@ -47,14 +49,21 @@ class store_member {
 
   /// Checks etcd, the certificates, the ports and the files. `invalid`: a retry would not help.
   result<void> check_can_start(const std::string& config_path) const;
+  /// What the operator should know about a member that can start.
+  std::vector<std::string> warnings() const;
+  /// etcd reads a revocation list at each connection, and from 3.6 on only in DER form. This writes
+  /// etcd's copy of `ca.crl`, if that exists and the copy differs.
+  result<void> copy_revocation_list() const;
   /// `initial_cluster`: pairs of a name and a peer address, which matter only without data.
   result<std::vector<std::string>> etcd_command(
+      const etcd_release& release,
       const std::vector<std::pair<std::string, std::string>>& initial_cluster) const;
 
  private:
   store_member(const cluster_config& config, std::size_t number, std::string address)
       : config_(&config), number_(number), address_(std::move(address)) {}
   std::string path_of(marker which) const;
+  std::string revocation_list_copy() const { return data_directory() + ".crl"; }
   result<void> check_certificates() const;
   result<void> check_files(const std::string& config_path) const;
 
@@ -67,6 +76,8 @@ class store_member {
 result<store_member> member_numbered(const cluster_config& config, std::size_t number);
 /// Throws `bad_result` if this build lacks the etcd engine.
 const store::member_api& member_api_of(const cluster_config& config);
+/// Asks the etcd in PATH. Throws `bad_result` if there is none.
+etcd_release installed_etcd();
 /// This process's environment, without the variables that would configure etcd.
 std::vector<std::string> etcd_environment();
 
