@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""Kills, pauses and empties the members of a replicated store under load."""
+"""Kills, pauses and empties the members of a replicated store under load, and recovers it."""
 import argparse
+import base64
 import contextlib
 import itertools
 import json
@@ -16,8 +17,9 @@ import time
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
+from typing import Any, Self
 
-from cluster import Process, eventually, load, request, require, run_scenarios, shows
+from cluster import DEADLINE, Process, eventually, load, request, require, run_scenarios, shows
 from launched import Launched, consecutive_ports
 
 parser = argparse.ArgumentParser(description=__doc__)
@@ -94,9 +96,77 @@ class Counters(Launched):
              "--key", f"{certificate}.key", "-d", '{"key":"YQ=="}', f"https://127.0.0.1:{self.port}/v3/kv/range"],
             cwd=self.folder, stdout=subprocess.DEVNULL).returncode == 0
 
+    def ask(self, member: int, path: str, **body: object) -> Any:
+        """Sends a request to a member's gateway. The store must have no TLS."""
+        status, text = request(self.port + 2 * (member - 1), "POST", f"/v3/{path}", json.dumps(body))
+        require(status == 200, f"member {member}, {path}: {status} {text}")
+        return json.loads(text)
+
+    def put(self, member: int, key: str, value: bytes = b"1") -> None:
+        self.ask(member, "kv/put", key=base64.b64encode(key.encode()).decode(),
+                 value=base64.b64encode(value).decode())
+
+    def check_members_agree(self) -> None:
+        """Compares revisions and hashes, which needs a moment without writes."""
+        found = set()
+        for member in range(OPTIONS.replicas):
+            status, text = request(self.port + 2 * member + 1, "GET", "/members/hashkv", '{"revision":0}')
+            require(status == 200, f"member {member + 1}: {status} {text}")
+            found.add((json.loads(text)["header"]["revision"], json.loads(text)["hash"]))
+        require(len(found) == 1, f"the members' revisions and hashes are {found}")
+
+    def check_no_difference_reported(self) -> None:
+        status = self.spawn("status").communicate(timeout=DEADLINE)[0]
+        require("different data" not in status, status)
+
     def format_of(self, name: str) -> int:
         with contextlib.closing(sqlite3.connect(self.folder / name)) as db:
             return int(db.execute("PRAGMA user_version").fetchone()[0])
+
+
+class Machines:
+    """Members without nodes. Each has a directory of its own, as on separate machines."""
+
+    def __init__(self, tls: bool = False) -> None:
+        self.cluster = Counters(tls)
+        self.cluster.replicate()
+        self.members = [Process("member", self.cluster.folder / str(n + 1)) for n in range(OPTIONS.replicas)]
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, failed: object, *_: object) -> None:
+        for member in self.members:
+            member.close()
+        if failed:
+            print(f"The logs are in {self.cluster.folder}")
+        else:
+            shutil.rmtree(self.cluster.folder, ignore_errors=True)
+
+    def install(self, *members: Process, expected: str, etcd: str = "") -> None:
+        """Starts the members on empty machines, with a stand-in for that version of etcd if given."""
+        for member in members:
+            shutil.rmtree(member.folder, ignore_errors=True)
+            (member.folder / "bin").mkdir(parents=True)
+            shutil.copy(self.cluster.folder / "cluster.toml", member.folder)
+            (member.folder / "tls").symlink_to("../tls")
+            if etcd:
+                (member.folder / "bin/version").write_text(etcd)
+                (member.folder / "bin/real").symlink_to(str(shutil.which("etcd")))
+                (member.folder / "bin/etcd").symlink_to(Path(__file__).resolve().with_name("etcd_stand_in.py"))
+            member.start("env", f"PATH={member.folder}/bin:{os.environ['PATH']}", self.cluster.command,
+                         "store", "serve", "--member", member.folder.name)
+        eventually(lambda: [shows(log_of(member), expected) for member in members])
+
+    def recover(self, member: Process) -> None:
+        name = member.folder.name
+        eventually(lambda: require(request(self.cluster.port + 2 * int(name) - 1, "GET", "/members")[0] == 200,
+                                   f"member {name} does not answer"))
+        self.cluster.coppice("store", "recover", "--member", name, "--yes", "--config", f"{name}/cluster.toml")
+
+
+def log_of(member: Process) -> str:
+    return (member.folder / "member.log").read_text()
 
 
 def faults() -> None:
@@ -108,7 +178,7 @@ def faults() -> None:
         cluster.leader()
         require(cluster.opens_store("tls/store/node-0"), "a node cannot open the store")
         require(not cluster.opens_store("tls/node-0"), "the cluster's authority opens the store")
-        with cluster.loaded():
+        with cluster.loaded(), load([cluster.check_no_difference_reported], 1):
             for number, fault in zip(range(OPTIONS.faults), itertools.cycle(["lose", "kill", "pause"])):
                 leader = cluster.leader()
                 cluster.harm(chance.randint(1, OPTIONS.replicas) if number % 2 else leader, fault)
@@ -157,37 +227,161 @@ def from_a_file() -> None:
 
 
 def lost_machines() -> None:
-    """Each member has a directory of its own, as on three machines."""
-    cluster = Counters()
-    cluster.replicate()
-    members = [Process("member", cluster.folder / str(n + 1)) for n in range(OPTIONS.replicas)]
-
-    def log_of(member: Process) -> str:
-        return (member.folder / "member.log").read_text()
-
-    def install(*machines: Process, expected: str) -> None:
-        for member in machines:
-            shutil.rmtree(member.folder, ignore_errors=True)
-            member.folder.mkdir()
-            shutil.copy(cluster.folder / "cluster.toml", member.folder)
-            member.start(cluster.command, "store", "serve", "--member", member.folder.name)
-        eventually(lambda: [shows(log_of(member), expected) for member in machines])
-
-    try:
-        install(*members, expected="serves")
+    with Machines() as machines:
+        cluster, members = machines.cluster, machines.members
+        machines.install(*members, expected="serves")
         for member in members:
             member.stop()
-        install(*members[:-1], expected="waits for the other members")
+        machines.install(*members[:-1], expected="waits for the other members")
         members[-1].start()
         eventually(lambda: shows(log_of(members[0]), "waits for a majority"))
-        cluster.coppice("store", "recover", "--member", str(len(members)), "--yes",
-                        "--config", f"{len(members)}/cluster.toml")
+        machines.recover(members[-1])
         eventually(lambda: [shows(log_of(member), "serves") for member in members])
         require("creates the store" not in log_of(members[0]), "a second store was created")
-    finally:
+        eventually(cluster.check_members_agree)
+
+        # A learner that gave way to another one returns with data whose id has been removed.
+        removed = cluster.ask(2, "maintenance/status")["header"]["member_id"]
+        members[1].stop()
+        (members[1].folder / "test.store/member-2.learner").touch()
+        eventually(lambda: cluster.ask(1, "cluster/member/remove", ID=removed))
+        members[1].start()
+        eventually(lambda: cluster.put(2, "again"))
+        eventually(cluster.check_members_agree)
+
+        shows(log_of(members[0]), "warning: the store has no TLS")
+        for header, expected in (("Origin: http://other.example", "^HTTP/1.1 200"),
+                                 ("Host: other.example", "^HTTP/1.1 421"), ("Host: localhost", "^HTTP/1.1 200")):
+            response = subprocess.check_output(
+                ["curl", "-si", "--noproxy", "*", "-H", header, "-d", '{"key":"YQ=="}',
+                 f"http://127.0.0.1:{cluster.port}/v3/kv/range"], text=True)
+            shows(response, expected)
+            require("Access-Control-Allow-Origin" not in response, f"a web page may read {response}")
+
+
+def killed_survivor() -> None:
+    """After SIGKILL, etcd's database is ahead of the commit index in its log."""
+    with Machines() as machines:
+        cluster, (survivor, broken, *others) = machines.cluster, machines.members
+        machines.install(*machines.members, expected="serves")
+        for number in range(10):
+            cluster.put(1, f"before-{number}")
+        database = survivor.folder / "test.store/member-1/member/snap/db"
+        eventually(lambda: require(b"before-9" in database.read_bytes(), "the database lacks the last write"))
+        time.sleep(0.3)  # for the rest of that transaction
+        for member in machines.members:
+            member.stop(signal.SIGKILL)  # its etcd gets SIGKILL too
+        survivor.start()
+        machines.recover(survivor)
+
+        # A member that cannot start neither stops the store nor keeps the others from joining.
+        machines.install(broken, expected="has exited with code 2", etcd="broken")
+        require("delete" not in log_of(broken), log_of(broken))
+        cluster.put(1, "alone")
+        machines.install(*others, expected="serves")
+        (broken.folder / "bin/etcd").unlink()
+        eventually(lambda: shows(log_of(broken), "serves"))
+        eventually(cluster.check_members_agree)
+
+        survivor.stop(signal.SIGKILL)
+        keys = {"key": "AA==", "range_end": "AA==", "count_only": True}
+        eventually(lambda: require(cluster.ask(2, "kv/range", **keys)["count"] == "11", "a write is lost"))
+
+
+def later_etcd_releases() -> None:
+    with Machines(tls=True) as machines:
+        cluster, members = machines.cluster, machines.members
+        cluster.coppice("cert", "store")
+        machines.install(*members, expected="(?s)warning: etcd 3.6.4 is untested.*serves", etcd="3.6.4")
+        for member in members:  # an upgrade under a running supervisor
+            (member.folder / "bin/version").write_text("3.7.0")
+            lock = member.folder / f"test.store/member-{member.folder.name}.lock"
+            os.kill(int(lock.read_text().split()[0]), signal.SIGTERM)
+            eventually(lambda: shows(log_of(member), "(?s)warning: etcd 3.7.0 is untested.*serves"))
+
+        require(cluster.opens_store("tls/store/node-1"), "a node cannot open the store")
+        revoked = cluster.folder / "tls/store/ca.crl"
+        cluster.coppice("cert", "revoke", "tls")
+        revoked.write_text((cluster.folder / "tls/ca.crl").read_text())  # the first of two lists
+        cluster.coppice("cert", "revoke", "tls/store", "node-1")
+        eventually(lambda: require(not cluster.opens_store("tls/store/node-1"), "a revoked node has access"))
+        revoked.write_text("damaged")
+        eventually(lambda: shows(log_of(members[0]), "keeps its previous revocation list"))
+        require(cluster.opens_store("tls/store/node-0") and not cluster.opens_store("tls/store/node-1"),
+                "a damaged list has changed who has access")
+
+
+def differing_members() -> None:
+    """Follows "Members differ" in docs/operating/replicas.md."""
+    cluster = Counters()
+    cluster.replicate()
+    numbers = range(1, OPTIONS.replicas + 1)
+    with cluster:
+        cluster.count(0)
+        cluster.put(1, "other", b"the right value")
+        cluster.up.stop()
+        database = cluster.folder / "test.store/member-2/member/snap/db"
+        database.write_bytes(database.read_bytes().replace(b"the right value", b"the wrong value"))
+        cluster.__enter__()
+        with cluster.loaded():
+            eventually(lambda: shows(cluster.coppice("status", "--strict", code=1),
+                                     "different data: member 2 has another hash than members 1, 3"))
+        eventually(lambda: shows(request(cluster.admin, "GET", "/metrics")[1], 'kind="store_divergence"'))
+        cluster.up.stop()
+
+        shutil.copytree(cluster.folder / "test.store", cluster.folder / "test.store.saved")
+        for number in numbers[1:]:
+            shutil.rmtree(cluster.folder / f"test.store/member-{number}")
+        members = [cluster.spawn("store", "serve", "--member", str(number)) for number in numbers]
+        eventually(lambda: cluster.coppice("store", "recover", "--member", "1", "--yes"))
+        eventually(lambda: [cluster.ask(number, "kv/range", key="YQ==") for number in numbers])
+        eventually(cluster.check_members_agree)
+        cluster.__enter__()
+        cluster.count(0)
+        cluster.leader()
         for member in members:
-            member.close()
-    shutil.rmtree(cluster.folder, ignore_errors=True)
+            member.terminate()
 
 
-sys.exit(run_scenarios({f.__name__: f for f in (faults, from_a_file, lost_machines)}, OPTIONS.only))
+def copied_cluster() -> None:
+    original, copy = Counters(), Counters()
+    original.replicate()
+    copy.replicate()
+    with original:
+        original.count(0)
+        original.coppice("store", "backup", str(copy.folder / "all.db"))
+        original.up.stop()
+        shutil.copytree(original.folder / "test.store", copy.folder / "test.store")
+        early = copy.spawn("run", "node-1")
+        try:
+            eventually(lambda: shows(request(copy.admin + 1, "GET", "/health/ready")[1], "not been reached"))
+            # In the original, a changed `port` has no effect.
+            file = original.folder / "cluster.toml"
+            file.write_text(file.read_text().replace(f"port = {original.port}", f"port = {copy.port}"))
+            original.__enter__()
+            original.count(0)
+            shows(original.log(), f"the members stay at 127.0.0.1:{original.port}")
+            shows(original.coppice("config", "check"), "warning: the members stay at")
+            eventually(lambda: shows(request(copy.admin + 1, "GET", "/health/ready")[1], "is a copy"))
+        finally:
+            early.kill()
+        for command, code in ((["config", "check"], 2), (["up"], 2), (["run", "node-0"], 1),
+                              (["store", "restore", "all.db"], 2), (["store", "serve", "--member", "1"], 2)):
+            shows(copy.coppice(*command, code=code), "is a copy", str(original.port), str(copy.port))
+
+        file = copy.folder / "cluster.toml"
+        file.write_text(file.read_text().replace(f"port = {copy.port}", f"port = {original.port}"))
+        shows(copy.coppice("config", "check"), "warning: .* is a copy.* shares their data")
+        file.write_text(file.read_text().replace(f"port = {original.port}", f"port = {copy.port}"))
+        shutil.rmtree(copy.folder / "test.store")
+        copy.coppice("store", "restore", "all.db")
+        with copy:
+            copy.counts[0] = 1
+            copy.count(0)
+            copy.count(0)
+        original.count(0)
+
+
+SCENARIOS = (faults, from_a_file, lost_machines, killed_survivor, later_etcd_releases, differing_members,
+             copied_cluster)
+sys.exit(run_scenarios({f.__name__: f for f in SCENARIOS}, OPTIONS.only))
