@@ -61,7 +61,11 @@ result<void> make_directories(const std::string& directory) {
     prefix /= part;
     std::error_code failed;
     if (fs::is_directory(prefix, failed)) continue;
-    if (::mkdir(prefix.c_str(), 0777) != 0) return file_error(prefix, "create the directory");
+    if (::mkdir(prefix.c_str(), 0777) != 0) {
+      const error refused = file_error(prefix, "create the directory");
+      // Another process may have created it just now, and not have synced it yet.
+      if (!fs::is_directory(prefix, failed)) return refused;
+    }
     if (auto synced = sync_path(directory_of(prefix)); !synced) return synced;
   }
   return {};

@@ -733,6 +733,9 @@ int command_line::with_present(const std::function<int(const cluster_config&)>& 
 
 int command_line::check() {
   return with_cluster([this](const cluster_config& config) {
+    const auto store_warning = check_replicated_store(config);
+    if (!store_warning) return wrong(store_warning.error());
+    if (!store_warning->empty()) to_.err << "warning: " << *store_warning << '\n';
     std::string names;
     for (const node_config& node : config.nodes)
       if (node.index == 0) names += (names.empty() ? "" : ", ") + node.name;

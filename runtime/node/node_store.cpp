@@ -10,6 +10,7 @@
 #include <coppice/runtime/node/node_log_private.hpp>
 #include <coppice/runtime/single/detail/lease_manager.hpp>
 #include <coppice/runtime/store/batcher_private.hpp>
+#include <coppice/runtime/store/member_directory_private.hpp>
 #include <coppice/runtime/store/membership_private.hpp>
 #include <coppice/runtime/store/sqlite/client_private.hpp>
 #include <coppice/runtime/store/sqlite/migration_private.hpp>
@@ -135,8 +136,14 @@ store::address node_store::open() {
       .id = "coppice.store", .capacity = detail::lane::max_capacity, .own_thread = true};
   if (servers_) {
     const detail::engine& chosen = *store_engine(servers_->url, engines_).value();
-    const auto open_store = chosen.open_store;
-    if (servers_->has_replicas && chosen.members) monitor_.start(*chosen.members, *servers_);
+    std::function open_store = chosen.open_store;
+    if (replicated && chosen.members) {
+      const std::string warning =
+          store::check_store_directory(*replicated, *chosen.members, *servers_).value();
+      if (!warning.empty()) log_(true, warning);
+      open_store = store::checking_directory(*replicated, chosen, warning);
+      monitor_.start(*chosen.members, *servers_);
+    }
     log_(false, "durable actors keep their state at " + location());
     const auto to = std::make_shared<store::server_options>(*servers_);
     to->warn = [log = log_](const std::string& text) { log(true, text); };
