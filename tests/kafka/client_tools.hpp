@@ -92,6 +92,15 @@ class cluster {
     command("fail " + std::to_string(request) + ' ' + std::to_string(code) + ' ' +
             std::to_string(count));
   }
+  /// See `answer` in mock_cluster.cpp.
+  void answer(int broker, rd_kafka_resp_err_t code, std::chrono::milliseconds delay, int count) {
+    command("answer " + std::to_string(broker) + ' ' + std::to_string(code) + ' ' +
+            std::to_string(delay.count()) + ' ' + std::to_string(count));
+  }
+  /// Of the mock's broker 1.
+  std::uint16_t first_port() const {
+    return static_cast<std::uint16_t>(std::stoi(url.substr(url.rfind(':', url.find(',')) + 1)));
+  }
   void clear(api_key request) { command("clear " + std::to_string(request)); }
   void set_topic_error(rd_kafka_resp_err_t code) {
     command("topic-error " + topic + ' ' + std::to_string(code));
@@ -161,9 +170,11 @@ class client {
     REQUIRE(steps_until([&] { return records.size() >= count; }));
   }
 
-  void publish(const std::string& body, const partitioned_broker::headers& with = {}) {
+  /// Returns the number of the publish.
+  std::uint64_t publish(const std::string& body, const partitioned_broker::headers& with = {}) {
     const auto sent = broker->publish(++published_, body, with);
     REQUIRE_MESSAGE(sent.has_value(), sent.error().message());
+    return published_;
   }
   /// Waits for the outcome of all publishes, and returns their failures.
   std::vector<partitioned_broker::failure> flush() {
@@ -171,6 +182,7 @@ class client {
     REQUIRE(eventually([&] {
       const auto got = broker->poll().value();
       ended_ += got.kept.size() + got.failed.size();
+      warnings += got.warning;
       failed.insert(failed.end(), got.failed.begin(), got.failed.end());
       return ended_ == published_;
     }));
@@ -204,7 +216,7 @@ class client {
   std::vector<partitioned_broker::record> records;
   std::vector<partitioned_broker::loss> losses;
   std::vector<partitioned_broker::position> log_starts;
-  std::string trouble;
+  std::string trouble, warnings;
   bool holds_revocations = false, lost = false;
 
  private:

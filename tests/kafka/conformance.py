@@ -185,6 +185,7 @@ def stalled(build: Path) -> None:
         site.put("lines", ["second"], beta)
         eventually(lambda: check(["queue_stalled"]))
         require("degraded" in site.coppice("status", "--node", beta.name), "the status hides it")
+        require("partition 0 has" in str(beta.admin("/api/members")), "no partition is named")
         alpha.process.start()
         eventually(lambda: check([]))
 

@@ -42,6 +42,18 @@ TEST_CASE("a member continues at the committed offset, unless the generation has
   }
 }
 
+TEST_CASE("an operator's offset holds for one generation, even if no record arrives") {
+  if (lacks_mock()) return;
+  cluster kafka{1};
+  client{kafka}.fill(10);
+  kafka.command("offset " + kafka.topic + " 0 10");
+  for (const auto& [generation, offset] : {std::pair{1U, 10}, {2U, 0}}) {
+    client next{kafka, {.generation = generation}};
+    next.join(1);
+    CHECK(next.owned[0] == offset);
+  }
+}
+
 TEST_CASE("a seek goes back before the committed offset, even if a pause follows it") {
   cluster kafka{1};
   {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// Consumers that make no progress, although the brokers answer.
+// Producers and consumers that make no progress, although the brokers answer.
 #include "client_tools.hpp"
 
 #include <coppice/runtime/engines/kafka/errors_private.hpp>
@@ -29,8 +29,24 @@ TEST_CASE("a partition without a leader is reported, and the lag of the others i
   CHECK(eventually([&] { return c.broker->lag() > 0 && c.broker->lag() < 100; }));
   CHECK(c.broker->stalled_for(true) >= 2s);
   CHECK(c.broker->stalled_for(false) == 0s);
+  CHECK(contains(c.broker->stall_cause(true), "has records that no consumer has finished"));
   kafka.command("leader " + kafka.topic + " 0 1");
   CHECK(c.reports(""));
+}
+
+TEST_CASE("a partition with too few replicas is reported before its records expire") {
+  if (lacks_mock()) return;
+  cluster kafka{1};
+  client c{kafka, {.properties = {"delivery.timeout.ms=600000"}}};
+  c.fill(1);
+  kafka.fail(produce, RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS, 10'000);
+  c.publish("x");
+  CHECK(eventually(
+      [&] { return c.broker->poll() && contains(c.health().back(), "fewer in-sync replicas"); }));
+  CHECK(c.reports("partition 0 of the Kafka topic"));
+  kafka.clear(produce);
+  CHECK(c.flush().empty());
+  CHECK(c.health().back() == "");
 }
 
 TEST_CASE("a member that commits all the time keeps its partitions in a cooperative rebalance") {

@@ -14,12 +14,16 @@
 //     delay BROKER MILLISECONDS       delays the broker's responses
 //     fail API_KEY CODE COUNT         answers the next requests with a Kafka error code
 //     clear API_KEY                   forgets those errors
+//     answer BROKER CODE MS COUNT     answers its next produce requests with a code, and late; with
+//                                     code 0 it appends at once, and only the response is late
+//     offset GROUP PARTITION OFFSET   commits without metadata in the group's topic, as Kafka's
+//                                     tools do; the group must be empty
 //     topic-error TOPIC CODE          sets the topic's error in metadata; 0 removes it
 //
 // The mock keeps only the last 5 MiB of each partition, creates unknown topics on first use, has
 // no TLS or SASL, and takes a second less than the session timeout for a rebalance. It
-// checks no sequence numbers, so it accepts a batch after refusing its predecessor. librdkafka then
-// reports both as stored. Tests that make produce requests fail therefore set max.in.flight=1.
+// checks no sequence numbers, so it accepts a batch after refusing its predecessor, whose records
+// then fail. Tests that make produce requests fail therefore set max.in.flight=1.
 //
 // With --real, `topic` creates the topic on that cluster, and the process deletes it at its exit.
 // The other commands are answered with "unsupported".
@@ -58,6 +62,9 @@ class cluster {
     if (verb == "rotate") return elect(true);
     if (verb == "coordinator" && in >> name >> a && exists(a)) return set_coordinator(name, a);
     if (verb == "delay" && in >> a >> b) return rd_kafka_mock_broker_set_rtt(mock_, a, b);
+    if (int ms = 0; verb == "answer" && in >> a >> b >> ms >> count && exists(a))
+      return answer_produce_requests(a, b, ms, count);
+    if (verb == "offset" && in >> name >> a >> b) return commit(name, a, b);
     if (verb == "fail" && in >> a >> b >> count && count > 0) {
       const std::vector<status> errors(static_cast<std::size_t>(count), static_cast<status>(b));
       rd_kafka_mock_push_request_errors_array(mock_, static_cast<std::int16_t>(a), errors.size(),
@@ -88,6 +95,30 @@ class cluster {
     for (int p = 0; p < partitions && outcome == ok; ++p)
       outcome = set_leader(name, p, successor(p % brokers_ + 1));
     return outcome == ok ? set_coordinator(name, successor(brokers_)) : outcome;
+  }
+
+  status answer_produce_requests(int broker, int code, int delay_ms, int count) {
+    constexpr std::int16_t produce = 0;
+    status outcome = ok;
+    for (int i = 0; i < count && outcome == ok; ++i)
+      outcome =
+          rd_kafka_mock_broker_push_request_error_rtts(mock_, broker, produce, 1, code, delay_ms);
+    return outcome;
+  }
+
+  status commit(const std::string& group, int partition, int offset) {
+    rd_kafka_conf_t* const conf = rd_kafka_conf_new();
+    rd_kafka_conf_set(conf, "group.id", group.c_str(), nullptr, 0);
+    rd_kafka_conf_set(conf, "bootstrap.servers", rd_kafka_mock_cluster_bootstraps(mock_), nullptr,
+                      0);
+    rd_kafka_t* const tool = rd_kafka_new(RD_KAFKA_CONSUMER, conf, nullptr, 0);
+    if (!tool) return bad_command;
+    rd_kafka_topic_partition_list_t* const list = rd_kafka_topic_partition_list_new(1);
+    rd_kafka_topic_partition_list_add(list, group.c_str(), partition)->offset = offset;
+    const status outcome = rd_kafka_commit(tool, list, 0);
+    rd_kafka_topic_partition_list_destroy(list);
+    rd_kafka_destroy(tool);
+    return outcome;
   }
 
   status set_leader(const std::string& topic, int partition, int broker) {

@@ -2,6 +2,7 @@
 #include <coppice/runtime/engines/kafka/health_private.hpp>
 #include <coppice/runtime/engines/kafka/offsets_private.hpp>
 #include <coppice/runtime/engines/kafka/properties_private.hpp>
+#include <coppice/runtime/queue/detail/queue_progress.hpp>
 
 #include <doctest/doctest.h>
 
@@ -42,6 +43,8 @@ TEST_CASE("tuning properties are accepted, and override the defaults") {
   auto all = effective(tuning_properties({.properties = {"linger.ms=20"}}, RD_KAFKA_PRODUCER));
   CHECK(all["linger.ms"] == "20");
   CHECK(all["acks"] == "all");
+  CHECK(delivery_timeout({}) == 30s);
+  CHECK(delivery_timeout({.properties = {"topic.message.timeout.ms=5000"}}) == 5s);
   CHECK(all["enable.idempotence"] == "true");
   CHECK(all["allow.auto.create.topics"] == "false");
 }
@@ -118,6 +121,9 @@ TEST_CASE("an offset counts unless another generation has committed it") {
   CHECK(usable_offset(5, "another program", 1) == 5);
   CHECK(!usable_offset(5, commit_metadata(10), 1));
   CHECK(!usable_offset(RD_KAFKA_OFFSET_INVALID, "", 1));
+  CHECK(read_group_offset(5, "", 1).is_foreign);
+  CHECK(!read_group_offset(5, commit_metadata(1), 1).is_foreign);
+  CHECK(!read_group_offset(RD_KAFKA_OFFSET_INVALID, "", 1).is_foreign);
 }
 
 TEST_CASE("lag counts only records that the log still has") {
@@ -188,4 +194,44 @@ TEST_CASE("failed publishes, denied consumers and stalls are problems that stop 
   h.stalled("recreated");
   CHECK(h.problem(now) == "recreated");
   CHECK(h.outage() == "");
+}
+
+TEST_CASE("a lack of replicas is a problem for as long as the in-sync set stays small") {
+  health h;
+  health::time_point now{};
+  h.answered({});
+  h.replicas_lacking(now, 4, "too few");
+  CHECK(h.problem(now + 5s) == "");  // one refusal can be followed by a successful retry
+  h.replicas_lacking(now + 1s, 4, "too few");
+  h.replicas_probed(now + 1s, 4, 3, 3);  // the metadata is late
+  for (; now < health::time_point{} + 10min; now += 2s) {
+    h.replicas_probed(now, 4, 1, 3);
+    h.replicas_sufficient(5);
+    h.publish_confirmed();
+    REQUIRE(h.problem(now) == "too few");
+  }
+  CHECK(h.outage() == "");
+  SUBCASE("a replica returns") { h.replicas_probed(now, 4, 2, 3); }
+  SUBCASE("the operator lowers the minimum") { h.replicas_sufficient(4); }
+  SUBCASE("no replica is missing") { h.replicas_probed(now, 4, 1, 1); }
+  CHECK(h.problem(now) == "");
+}
+
+TEST_CASE("a stall names its partition, and an open transaction if the consumer has reached it") {
+  stall_tracker stalls;
+  const auto reported = [&stalls](std::int64_t committed, std::int64_t stable_end) {
+    const auto lag = static_cast<std::uint64_t>(100 - committed);
+    for (const auto time : {0s, 60s}) {
+      stalls.on_measured(2, {committed, lag, 100, stable_end}, stall_tracker::time_point{time});
+      stalls.on_measured(1, {time.count(), 5, 100, 100}, stall_tracker::time_point{time});
+    }
+    coppice::detail::queue_progress progress{0};
+    progress.on_broker_stall(stalls.longest(false).count(), stalls.cause(false));
+    return progress.why_stalled(0);
+  };
+  check_contains(reported(85, 85),
+                 "30 s: partition 2 waits for another producer's open transaction, "
+                 "which begins at offset 85");
+  check_contains(reported(70, 85), "partition 2 has records that no consumer has finished");
+  check_contains(reported(90, 100), "partition 2 has records that no consumer has finished");
 }

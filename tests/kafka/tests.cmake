@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # The Kafka suite. Only kafka.rules_test, which needs no server, is part of `./dev test`.
-add_executable(test_kafka_rules kafka/rules_test.cpp)
+add_executable(test_kafka_rules kafka/rules_test.cpp kafka/backlog_test.cpp)
 add_executable(test_kafka_client EXCLUDE_FROM_ALL kafka/producer_test.cpp kafka/consumer_test.cpp
-                                                  kafka/health_test.cpp)
+                                                  kafka/health_test.cpp kafka/resend_test.cpp)
 foreach(program test_kafka_rules test_kafka_client)
   target_link_libraries(${program} PRIVATE doctest_main coppice_runtime RdKafka::rdkafka)
   coppice_instrument(${program})
@@ -19,7 +19,7 @@ foreach(program kafka_service test_kafka_client)
                        TIMEOUT 1800 LABELS servers FIXTURES_SETUP ${program} RUN_SERIAL ON)
 endforeach()
 
-foreach(name producer_test consumer_test health_test)
+foreach(name producer_test consumer_test health_test resend_test)
   add_test_or_skip(kafka.${name} test_kafka_client --source-file=*/${name}.cpp)
   set_tests_properties(kafka.${name} PROPERTIES TIMEOUT 900 LABELS servers
                        FIXTURES_REQUIRED test_kafka_client ENVIRONMENT "${sanitizer_options}")

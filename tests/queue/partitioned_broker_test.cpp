@@ -3,6 +3,7 @@
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/single/single.hpp>
 
+#include <algorithm>
 #include <cstdlib>
 #include <fstream>
 #include <map>
@@ -265,6 +266,31 @@ TEST_CASE("a recreated topic stops its partition until the generation is raised"
   s.start_durable({}, true);
   CHECK(s.topic.stalled.empty());
   CHECK(s.plan.handled == texts{"a1", "a2", "a3", "a4", "a5", "a6", "a7"});
+}
+
+TEST_CASE("the broker is not logged as back while a partition is stopped") {
+  topic_stage s;
+  s.start();
+  s.produce({"a1", "a2"});
+  s.run.advance(1s);
+  s.topic.is_down = true;
+  s.run.advance(1s);
+  bool is_recreated = false;
+  SUBCASE("an outage") {}
+  SUBCASE("a recreated topic") {
+    is_recreated = true;
+    s.topic.partitions[0] = {};
+    s.produce({"a3", "a4", "a5"});
+    s.topic.rebalance();
+  }
+  s.topic.is_down = false;
+  s.run.advance(3s);
+  REQUIRE(s.topic.stalled.empty() != is_recreated);
+  REQUIRE(s.run.ask(s.entries, entry{"b1", "b"}, 2s));
+  const texts lines = s.run.logged();
+  CHECK(std::count_if(lines.begin(), lines.end(), [](const std::string& line) {
+          return line.find("the broker is back") != std::string::npos;
+        }) == (is_recreated ? 0 : 1));
 }
 
 TEST_CASE("records that are read again are skipped and counted, as are those lost to retention") {

@@ -9,12 +9,14 @@
 
 namespace coppice::detail::kafka {
 
-result<handle> make_handle(rd_kafka_type_t type, const property_list& properties) {
+result<handle> make_handle(rd_kafka_type_t type, const property_list& properties,
+                           const handle_setup& setup) {
   rd_kafka_conf_t* const conf = rd_kafka_conf_new();
   rd_kafka_conf_set_log_cb(conf, [](const rd_kafka_t*, int, const char*, const char*) {});
   rd_kafka_conf_set_events(
       conf, RD_KAFKA_EVENT_ERROR |
                 (type == RD_KAFKA_PRODUCER ? RD_KAFKA_EVENT_DR : RD_KAFKA_EVENT_REBALANCE));
+  if (setup) setup(conf);
   std::array<char, 512> why{};
   bool valid = true;
   for (const auto& [name, value] : properties)
@@ -25,18 +27,19 @@ result<handle> make_handle(rd_kafka_type_t type, const property_list& properties
     rd_kafka_conf_destroy(conf);  // only a new handle takes it over
     return error{errc::invalid, why.data()};
   }
-  return handle{made, [](rd_kafka_t* client) {
+  return handle{made, [setup](rd_kafka_t* client) {
+                  static_cast<void>(setup);  // it must outlive the callbacks
                   rd_kafka_destroy_flags(client, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
                 }};
 }
 
-result<handle> connect(const queue_config& to, rd_kafka_type_t type) {
+result<handle> connect(const queue_config& to, rd_kafka_type_t type, const handle_setup& setup) {
   const auto connection = connection_properties(to);
   if (!connection) return connection.error();
   property_list all = tuning_properties(to, type);
   all.insert(all.end(), connection->begin(), connection->end());
   if (type == RD_KAFKA_CONSUMER) all.emplace_back("group.id", to.group);
-  auto made = make_handle(type, all);
+  auto made = make_handle(type, all, setup);
   if (made || !made.error().why()->what.starts_with("ssl.")) return made;
   return error{errc::invalid,
                "cannot load the TLS files; check that queue.ca, queue.certificate and queue.key "

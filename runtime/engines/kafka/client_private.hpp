@@ -39,10 +39,16 @@ using owned = std::unique_ptr<T, deleter>;
 /// for a name server. All objects that were made from the handle must be destroyed before that.
 using handle = std::shared_ptr<rd_kafka_t>;
 
+/// Adds callbacks to a handle's configuration. The function lives as long as the handle, so the
+/// callbacks may use what it has captured.
+using handle_setup = std::function<void(rd_kafka_conf_t*)>;
+
 /// The handle reports through events, and logs nothing. Fails with `invalid`.
-result<handle> make_handle(rd_kafka_type_t type, const property_list& properties);
+result<handle> make_handle(rd_kafka_type_t type, const property_list& properties,
+                           const handle_setup& setup = {});
 /// A handle for the queue's servers. `to.group` must be set.
-result<handle> connect(const queue_config& to, rd_kafka_type_t type);
+result<handle> connect(const queue_config& to, rd_kafka_type_t type,
+                       const handle_setup& setup = {});
 /// Reads the password again, for the handle's next connections.
 void reload_password(rd_kafka_t* client, const queue_config& to);
 

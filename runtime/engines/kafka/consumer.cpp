@@ -235,7 +235,9 @@ void consumer::finish_assignment(fetched& into) {
     return;
   }
   partition_list list{config_.topic};
-  for (const auto& [partition, offset] : **committed) {
+  for (const auto& [partition, found] : **committed) {
+    const std::optional<std::int64_t> offset = found.next;
+    if (offset && found.is_foreign) committer_.set(partition, *offset);
     list.add(partition, offset.value_or(RD_KAFKA_OFFSET_BEGINNING));
     partitions_.insert_or_assign(partition, owned_partition{cursor{offset}});
     into.assigned.push_back({partition, offset.value_or(0)});

@@ -66,6 +66,12 @@ std::string describe(rd_kafka_resp_err_t code, std::string_view detail, const qu
   }
 }
 
+std::string describe_lack_of_replicas(std::int32_t partition, const queue_config& to) {
+  return "partition " + std::to_string(partition) + " of the Kafka topic '" + to.topic +
+         "' has fewer in-sync replicas than min.insync.replicas, and accepts no records; start "
+         "its brokers";
+}
+
 bool is_access_error(rd_kafka_resp_err_t code) {
   return code == RD_KAFKA_RESP_ERR__AUTHENTICATION || code == RD_KAFKA_RESP_ERR__SSL ||
          code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
@@ -73,10 +79,14 @@ bool is_access_error(rd_kafka_resp_err_t code) {
          code == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED;
 }
 
-bool is_record_error(rd_kafka_resp_err_t code) {
+bool is_size_error(rd_kafka_resp_err_t code) {
   return code == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE ||
-         code == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE ||
-         code == RD_KAFKA_RESP_ERR_INVALID_RECORD || code == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP;
+         code == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE;
+}
+
+bool is_record_error(rd_kafka_resp_err_t code) {
+  return is_size_error(code) || code == RD_KAFKA_RESP_ERR_INVALID_RECORD ||
+         code == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP;
 }
 
 }  // namespace coppice::detail::kafka

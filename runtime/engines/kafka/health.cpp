@@ -47,10 +47,24 @@ void health::publish_failed(time_point now, std::string reason) {
   publish_error_ = std::move(reason);
 }
 
+void health::replicas_lacking(time_point now, std::int32_t partition, std::string reason) {
+  shortages_.try_emplace(partition, shortage{now, now, std::move(reason)}).first->second.last = now;
+}
+
+void health::replicas_probed(time_point now, std::int32_t partition, int in_sync, int assigned) {
+  const auto found = shortages_.find(partition);
+  if (found == shortages_.end()) return;
+  const bool has_grown = in_sync > std::exchange(found->second.in_sync, in_sync).value_or(in_sync);
+  if (has_grown || (in_sync >= assigned && now >= found->second.last + hold_time))
+    shortages_.erase(found);
+}
+
 std::optional<std::string> health::problem(time_point now) const {
   for (const std::string* reason : {&outage_, &stall_, &consumer_error_})
     if (!reason->empty()) return *reason;
   if (!leaderless_.empty() && now >= leaderless_since_ + election_limit) return leaderless_;
+  for (const auto& [partition, each] : shortages_)
+    if (each.last - each.first >= shortage_limit) return each.reason;
   if (!publish_error_.empty() && now < publish_failed_at_ + hold_time) return publish_error_;
   if (!known_) return std::nullopt;
   return std::string{};

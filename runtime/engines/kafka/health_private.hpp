@@ -2,6 +2,8 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -18,6 +20,8 @@ class health {
   static constexpr std::chrono::seconds hold_time{10};
   /// Longer than the election of a partition's leader.
   static constexpr std::chrono::seconds election_limit{5};
+  /// How long a partition must keep refusing records for a lack of replicas.
+  static constexpr std::chrono::seconds shortage_limit{1};
 
   /// A probe was answered. `topic_error` is empty if the topic is usable.
   void answered(std::string topic_error);
@@ -30,6 +34,14 @@ class health {
   void leaderless(time_point now, std::string reason);
   void publish_confirmed();
   void publish_failed(time_point now, std::string reason);
+  /// The partition has refused a batch for a lack of in-sync replicas. Reading the topic's
+  /// `min.insync.replicas` would need a further permission, so only a refusal reveals it.
+  void replicas_lacking(time_point now, std::int32_t partition, std::string reason);
+  /// The partition has confirmed a record.
+  void replicas_sufficient(std::int32_t partition) { shortages_.erase(partition); }
+  /// A probe's counts. A shortage lasts until a replica joins the in-sync set. If none is missing,
+  /// it lasts for `hold_time` after the last refusal.
+  void replicas_probed(time_point now, std::int32_t partition, int in_sync, int assigned);
   /// The consumer lacks a permission, or cannot join its group; empty: it works.
   void consumer_denied(std::string reason) { consumer_error_ = std::move(reason); }
   /// See `partitioned_broker::report_stalled`.
@@ -41,6 +53,13 @@ class health {
   std::optional<std::string> problem(time_point now) const;
 
  private:
+  struct shortage {
+    time_point first, last;  ///< of the refusals
+    std::string reason;
+    std::optional<int> in_sync{};  ///< at the last probe
+  };
+
+  std::map<std::int32_t, shortage> shortages_;
   bool known_ = false, denied_ = false;
   int failed_probes_ = 0;  ///< consecutive; a single one can be a failover
   std::optional<time_point> silent_since_;

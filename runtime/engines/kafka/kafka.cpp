@@ -87,6 +87,9 @@ class broker final : public partitioned_broker {
   std::chrono::milliseconds stalled_for(bool with_unread) const override {
     return session_ ? session_->watcher().stalled_for(with_unread) : std::chrono::milliseconds{};
   }
+  std::string stall_cause(bool with_unread) const override {
+    return session_ ? session_->watcher().stall_cause(with_unread) : std::string{};
+  }
 
   void subscribe(bool joins) override {
     subscribed_ = joins;

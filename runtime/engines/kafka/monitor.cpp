@@ -5,6 +5,7 @@
 #include <coppice/runtime/engines/kafka/offsets_private.hpp>
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 namespace coppice::detail::kafka {
@@ -132,13 +133,17 @@ bool monitor::probe(rd_kafka_topic_t* topic) {
   code = metadata->topic_cnt == 1 ? metadata->topics->err : RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
   partitions_.clear();
   int leaderless = 0;
-  for (int i = 0; !code && i < metadata->topics->partition_cnt; ++i) {
-    const rd_kafka_metadata_partition& partition = metadata->topics->partitions[i];
+  std::span<const rd_kafka_metadata_partition> all;
+  if (!code)
+    all = {metadata->topics->partitions, static_cast<std::size_t>(metadata->topics->partition_cnt)};
+  for (const rd_kafka_metadata_partition& partition : all) {
     if (partition.leader >= 0) partitions_.push_back(partition.id);
     else ++leaderless;
   }
   update([&](health& h) {
     h.answered(code ? describe(code, {}, config_) : "");
+    for (const rd_kafka_metadata_partition& partition : all)
+      h.replicas_probed(clock::now(), partition.id, partition.isr_cnt, partition.replica_cnt);
     h.leaderless(clock::now(),
                  leaderless == 0
                      ? ""
@@ -161,9 +166,9 @@ result<group_offsets> monitor::read_committed(const std::vector<std::int32_t>& p
                  "cannot read the committed offsets: " + describe(code, {}, config_)};
   group_offsets found;
   for (const rd_kafka_topic_partition_t& entry : entries(list.get()))
-    found[entry.partition] =
-        usable_offset(entry.offset, {static_cast<const char*>(entry.metadata), entry.metadata_size},
-                      config_.generation);
+    found[entry.partition] = read_group_offset(
+        entry.offset, {static_cast<const char*>(entry.metadata), entry.metadata_size},
+        config_.generation);
   return found;
 }
 
@@ -192,14 +197,19 @@ void monitor::measure_lag() {
   client.reset();
   std::erase_if(ends, [&starts](const auto& end) { return !starts.contains(end.first); });
   if (ends.empty()) return;
+  // The consumer's ends are the last stable offsets. They matter only as the cause of a stall.
+  const bool has_stall = stalled_for(true) > milliseconds{} && !is_stopping();
+  const offsets stable = has_stall ? read_log_offsets(consumer_, RD_KAFKA_OFFSET_END) : offsets{};
   lock.lock();
   lag_ = 0;
   lag_expires_ = clock::now() + lag_lifetime;
   for (const auto& [partition, end] : ends) {
     log_starts_[partition] = starts.at(partition);
-    const std::uint64_t behind = partition_lag(starts.at(partition), end, (*committed)[partition]);
-    stalls_.on_measured(partition, (*committed)[partition], behind, clock::now());
-    lag_ += behind;
+    const std::optional<std::int64_t> next = (*committed)[partition].next;
+    stall_tracker::measurement found{next, partition_lag(starts.at(partition), end, next), end};
+    if (stable.contains(partition)) found.stable_end = stable.at(partition);
+    stalls_.on_measured(partition, found, clock::now());
+    lag_ += found.lag;
   }
 }
 
@@ -211,6 +221,11 @@ void monitor::measure_with(handle producer) {
 milliseconds monitor::stalled_for(bool with_unread) const {
   const std::lock_guard lock{mutex_};
   return clock::now() < lag_expires_ ? stalls_.longest(with_unread) : milliseconds{};
+}
+
+std::string monitor::stall_cause(bool with_unread) const {
+  const std::lock_guard lock{mutex_};
+  return stalls_.cause(with_unread);
 }
 
 std::optional<std::uint64_t> monitor::lag() const {

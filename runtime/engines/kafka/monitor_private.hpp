@@ -21,8 +21,8 @@ namespace coppice::detail::kafka {
 
 using clock = std::chrono::steady_clock;
 
-/// By partition, the offset at which the group continues; see `usable_offset`.
-using group_offsets = std::map<std::int32_t, std::optional<std::int64_t>>;
+/// By partition.
+using group_offsets = std::map<std::int32_t, group_offset>;
 
 /// Makes all of librdkafka's blocking calls on the thread that calls `run`, and holds the results:
 /// the health, the lag and the committed offsets of an assignment. Thread-safe.
@@ -44,6 +44,7 @@ class monitor {
   std::optional<error> outage() const;
   std::optional<std::uint64_t> lag() const;
   std::chrono::milliseconds stalled_for(bool with_unread) const;
+  std::string stall_cause(bool with_unread) const;
   /// Measures the ends of the log with this handle. The consumer's sees no further than the first
   /// open transaction.
   void measure_with(handle producer);

@@ -19,6 +19,16 @@ std::string commit_metadata(std::uint32_t generation);
 std::optional<std::int64_t> usable_offset(std::int64_t committed, std::string_view metadata,
                                           std::uint32_t generation);
 
+/// A partition's committed offset, as one generation sees it.
+struct group_offset {
+  std::optional<std::int64_t> next{};  ///< see `usable_offset`
+  /// An operator's tool or another program has committed it. Every generation would continue there,
+  /// so the partition's owner commits it again with its own metadata.
+  bool is_foreign = false;
+};
+group_offset read_group_offset(std::int64_t committed, std::string_view metadata,
+                               std::uint32_t generation);
+
 /// The offsets that the group has yet to process. An offset outside the log restarts at `start`.
 std::uint64_t partition_lag(std::int64_t start, std::int64_t end,
                             std::optional<std::int64_t> committed);
@@ -28,17 +38,30 @@ class stall_tracker {
  public:
   using time_point = std::chrono::steady_clock::time_point;
 
-  void on_measured(std::int32_t partition, std::optional<std::int64_t> committed, std::uint64_t lag,
-                   time_point now);
+  struct measurement {
+    std::optional<std::int64_t> committed{};
+    std::uint64_t lag = 0;
+    std::int64_t end = 0;
+    std::optional<std::int64_t> stable_end{};  ///< where the first open transaction begins
+  };
+
+  void on_measured(std::int32_t partition, const measurement& found, time_point now);
   /// See `partitioned_broker::stalled_for`.
   std::chrono::milliseconds longest(bool with_unread) const;
+  /// See `partitioned_broker::stall_cause`.
+  std::string cause(bool with_unread) const;
 
  private:
   struct stall {
-    std::optional<std::int64_t> committed;
+    measurement latest;
     time_point first, last;
   };
-  std::map<std::int32_t, stall> stalls_;
+  using by_partition = std::map<std::int32_t, stall>;
+
+  /// Null if there is none.
+  const by_partition::value_type* oldest(bool with_unread) const;
+
+  by_partition stalls_;
 };
 
 /// Follows the offsets of fetched records, to tell deleted records from the gaps that compaction

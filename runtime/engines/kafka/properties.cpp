@@ -71,6 +71,10 @@ std::pair<std::string, std::string> split_property(const std::string& text) {
   return {text.substr(0, equals), equals == std::string::npos ? "" : text.substr(equals + 1)};
 }
 
+bool is_delivery_timeout(std::string_view name) {
+  return name.ends_with("message.timeout.ms") || name.ends_with("delivery.timeout.ms");
+}
+
 /// Empty if the property is acceptable.
 std::string check_property(const std::string& text) {
   if (text.find('=') == std::string::npos) return "has an entry without '='; expected name=value";
@@ -88,8 +92,7 @@ std::string check_property(const std::string& text) {
              " does not know; check the name in its CONFIGURATION.md";
     default: return sets + "and librdkafka refuses the value: " + shortened(why.data(), 200);
   }
-  if ((name.ends_with("message.timeout.ms") || name.ends_with("delivery.timeout.ms")) &&
-      std::strtol(value.c_str(), nullptr, 0) == 0)
+  if (is_delivery_timeout(name) && std::strtol(value.c_str(), nullptr, 0) == 0)
     return sets + "but 0 would let a record wait forever; expected a positive number";
   return {};
 }
@@ -161,6 +164,14 @@ property_list tuning_properties(const queue_config& to, rd_kafka_type_t type) {
   return all;
 }
 
+std::chrono::milliseconds delivery_timeout(const queue_config& to) {
+  std::chrono::milliseconds last{};
+  for (const auto& [name, value] : tuning_properties(to, RD_KAFKA_PRODUCER))
+    if (is_delivery_timeout(name))
+      last = std::chrono::milliseconds{std::strtol(value.c_str(), nullptr, 0)};
+  return last;
+}
+
 result<property_list> connection_properties(const queue_config& to) {
   if (!is_kafka_url(to.url))
     return error{errc::invalid, "queue.url must start with kafka:// or kafka+ssl://"};
@@ -210,7 +221,8 @@ std::vector<std::string> library_warnings(const queue_config& to, int version) {
   if (loses_partitions_by_commits(to, version))
     all.emplace_back(
         "with cooperative-sticky, librdkafka before 2.10 can lose all partitions of a busy member "
-        "in a rebalance; upgrade the library, or use the default assignor");
+        "in a rebalance, and the next owner then repeats records whose handlers still run; upgrade "
+        "the library, or use the default assignor");
   return all;
 }
 

@@ -5,6 +5,7 @@
 
 #include <librdkafka/rdkafka.h>
 
+#include <chrono>
 #include <cstddef>
 #include <string>
 #include <utility>
@@ -23,6 +24,9 @@ std::vector<std::string> check_properties(const queue_config& to);
 
 /// The engine's defaults, followed by `to.properties`. Has no servers or credentials.
 property_list tuning_properties(const queue_config& to, rd_kafka_type_t type);
+
+/// The producer's `delivery.timeout.ms`, under any of its names.
+std::chrono::milliseconds delivery_timeout(const queue_config& to);
 
 /// The servers, TLS files and SASL credentials. Reads the password.
 result<property_list> connection_properties(const queue_config& to);

@@ -109,8 +109,9 @@ void broker_bridge::update_lag() {
   next_lag_update_ = now + poll_interval.count() / 2;
   const partitioned_broker& topic = *broker_->partitioned();
   publish_lag(topic.lag());
-  queue_.progress->on_broker_stall(queue_.paused.sum() > 0 ? 0
-                                                           : topic.stalled_for(consumes_).count());
+  if (queue_.paused.sum() > 0) return queue_.progress->on_broker_stall(0);
+  queue_.progress->on_broker_stall(topic.stalled_for(consumes_).count(),
+                                   topic.stall_cause(consumes_));
 }
 
 /// A gauge that kept its last value would hide a growing lag.
@@ -215,8 +216,12 @@ void broker_bridge::publish() {
   // A broker with two connections would warn on both.
   if (!next.warning.empty() && broker_->partitioned())
     log(context_->owner, log_level::warning, next.warning, {{"queue", queue_.spec.id}});
-  if (!next.kept.empty() && next.trouble.empty() && std::exchange(publishing_fails_, false))
+  // While a partition is stopped, the node reports the broker as unreachable.
+  if (publishing_fails_ && !next.kept.empty() && next.trouble.empty() &&
+      !(consumer_ && consumer_->has_stopped_partition())) {
+    publishing_fails_ = false;
     log(context_->owner, log_level::info, "the broker is back", {{"queue", queue_.spec.id}});
+  }
   if (!next.trouble.empty() && !std::exchange(publishing_fails_, true))
     log(context_->owner, log_level::warning,
         ordered_ ? "the broker is unavailable; events wait for it until their deadlines"

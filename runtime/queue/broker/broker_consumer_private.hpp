@@ -64,6 +64,8 @@ class broker_consumer {
   virtual void stop() = 0;
   /// Whether a graceful stop must wait.
   virtual bool is_busy() const = 0;
+  /// Whether it has stopped a partition for a reason that needs an operator.
+  virtual bool has_stopped_partition() const { return false; }
 };
 
 /// For a broker that takes an acknowledgement for each message. `bridge` must outlive the result.

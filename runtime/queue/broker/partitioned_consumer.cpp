@@ -31,6 +31,10 @@ class partitioned_consumer final : public broker_consumer {
   void poll() override;
   void stop() override;
   bool is_busy() const override { return !streams_.empty(); }
+  bool has_stopped_partition() const override {
+    return std::any_of(streams_.begin(), streams_.end(),
+                       [](const auto& each) { return each.second->is_stalled; });
+  }
 
  private:
   /// The memory for records that have been fetched, which all partitions share.

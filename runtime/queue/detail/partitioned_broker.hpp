@@ -70,6 +70,8 @@ class partitioned_broker : public event_broker {
   /// The longest time for which a partition has had a lag and no new commit. One that the group has
   /// never read counts only with `with_unread`, because another program may be its consumer.
   virtual std::chrono::milliseconds stalled_for(bool /*with_unread*/) const { return {}; }
+  /// Names that partition, and what it waits for; empty: it is not known.
+  virtual std::string stall_cause(bool /*with_unread*/) const { return {}; }
 
   /// Joins or leaves the group. Leaving revokes all partitions.
   virtual void subscribe(bool joins) = 0;

@@ -5,7 +5,9 @@
 
 #include <algorithm>
 #include <atomic>
+#include <mutex>
 #include <string>
+#include <utility>
 
 namespace coppice::detail {
 
@@ -26,21 +28,31 @@ class queue_progress {
   }
   void on_handled(tick now) noexcept { progress_at_.store(now, std::memory_order_relaxed); }
   /// The longest time for which a partition of the broker has had a lag and no new commit.
-  void on_broker_stall(tick duration) noexcept { broker_stall_ = duration; }
+  /// `cause` names the partition, and may be empty.
+  void on_broker_stall(tick duration, std::string cause = {}) {
+    const std::lock_guard lock{mutex_};
+    broker_stall_ = duration;
+    broker_cause_ = std::move(cause);
+  }
 
   /// Continues a sentence that begins with the queue. Empty: it is not stalled.
   std::string why_stalled(tick now) const {
-    const bool is_stalled_here = backlogged_ > 0 && now - progress_at_ > limit_;
-    if (!is_stalled_here && broker_stall_ <= limit_) return {};
-    return (is_stalled_here ? "has messages, but has handled none for over "
-                            : "has a Kafka partition with a lag, but no progress for over ") +
-           std::to_string(limit_ / 1'000) + " s";
+    const std::string how_long = " for over " + std::to_string(limit_ / 1'000) + " s";
+    if (backlogged_ > 0 && now - progress_at_ > limit_)
+      return "has messages, but has handled none" + how_long;
+    const std::lock_guard lock{mutex_};
+    if (broker_stall_ <= limit_) return {};
+    return "has a Kafka partition with a lag, but no progress" + how_long +
+           (broker_cause_.empty() ? "" : ": " + broker_cause_);
   }
 
  private:
   const tick limit_;
   std::atomic<int> backlogged_{0};
-  std::atomic<tick> progress_at_{0}, broker_stall_{0};
+  std::atomic<tick> progress_at_{0};
+  mutable std::mutex mutex_;
+  tick broker_stall_ = 0;
+  std::string broker_cause_;
 };
 
 }  // namespace coppice::detail
