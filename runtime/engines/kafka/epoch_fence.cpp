@@ -51,14 +51,21 @@ void epoch_fence::install(rd_kafka_conf_t* conf) {
 bool epoch_fence::admit(std::uint64_t number) {
   const std::lock_guard lock{mutex_};
   if (state_ != state::open) return false;
-  held_.insert(number);
+  ++held_;
+  latest_ = number;
   highest_admitted_ = std::max(highest_admitted_, number);
   return true;
 }
 
+void epoch_fence::withdraw() {
+  const std::lock_guard lock{mutex_};
+  if (std::exchange(latest_, std::nullopt)) --held_;
+}
+
 void epoch_fence::release(std::uint64_t number) {
   const std::lock_guard lock{mutex_};
-  held_.erase(number);
+  --held_;
+  if (latest_ == number) latest_.reset();
 }
 
 void epoch_fence::reopen() {
@@ -105,7 +112,7 @@ void epoch_fence::on_log(std::string_view facility, std::string_view line) {
 void epoch_fence::on_assigned() {
   std::unique_lock lock{mutex_};
   if (!std::exchange(has_seen_epoch_, true) || state_ == state::closed) return;
-  state_ = held_.empty() ? state::raised : state::closed;
+  state_ = held_ == 0 ? state::raised : state::closed;
   if (state_ == state::closed)
     for (const int socket : sockets_) ::shutdown(socket, SHUT_RDWR);
   lock.unlock();

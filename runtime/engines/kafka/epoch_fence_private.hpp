@@ -3,12 +3,13 @@
 
 #include <coppice/runtime/engines/kafka/client_private.hpp>
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string_view>
-#include <unordered_set>
 
 namespace coppice::detail::kafka {
 
@@ -41,7 +42,9 @@ class epoch_fence {
 
   /// Whether the record with this opaque number may be given to the handle now.
   bool admit(std::uint64_t number);
-  /// The handle no longer has the record, or has not accepted it.
+  /// The handle has not accepted the record that was admitted last.
+  void withdraw();
+  /// The handle has reported the record. It also does that for some that it does not accept.
   void release(std::uint64_t number);
   /// Leaves the state `raised`. The caller must have read all delivery reports.
   void reopen();
@@ -64,7 +67,8 @@ class epoch_fence {
   mutable std::mutex mutex_;
   state state_ = state::open;
   bool has_seen_epoch_ = false;
-  std::unordered_set<std::uint64_t> held_;
+  std::size_t held_ = 0;
+  std::optional<std::uint64_t> latest_;  ///< the last admitted record, while it is held
   std::uint64_t highest_admitted_ = 0;
   std::map<std::int32_t, std::uint64_t> uncertain_up_to_;  ///< record numbers, by partition
   std::set<std::int32_t> lacking_replicas_;

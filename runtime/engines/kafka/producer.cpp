@@ -112,7 +112,7 @@ result<void> producer::send(const publish_backlog::record& r) {
   const auto refused = record.produce(client_.get());
   backlog_.mark_sent();
   if (!refused) return {};
-  fence_->release(number);
+  fence_->withdraw();
   backlog_.fail(number, false);
   return failure(rd_kafka_error_code(refused.get()), false);
 }

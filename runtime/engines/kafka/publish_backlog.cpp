@@ -19,7 +19,7 @@ std::size_t batch_bytes(const publish_backlog::record& r) {
 
 void publish_backlog::add(record r) {
   const std::uint64_t number = r.number;
-  waiting_.emplace(number, std::move(r));
+  waiting_.emplace_hint(waiting_.end(), number, std::move(r));
 }
 
 const publish_backlog::record* publish_backlog::next(time_point now) {
