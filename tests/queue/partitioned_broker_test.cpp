@@ -273,18 +273,18 @@ TEST_CASE("the broker is not logged as back while a partition is stopped") {
   s.start();
   s.produce({"a1", "a2"});
   s.run.advance(1s);
-  s.topic.is_down = true;
-  s.run.advance(1s);
   bool is_recreated = false;
   SUBCASE("an outage") {}
   SUBCASE("a recreated topic") {
     is_recreated = true;
     s.topic.partitions[0] = {};
+    s.run.advance(1s);
     s.produce({"a3", "a4", "a5"});
-    s.topic.rebalance();
+    s.run.advance(1s);
   }
+  s.topic.is_down = true;
+  s.run.advance(1s);
   s.topic.is_down = false;
-  s.run.advance(3s);
   REQUIRE(s.topic.stalled.empty() != is_recreated);
   REQUIRE(s.run.ask(s.entries, entry{"b1", "b"}, 2s));
   const texts lines = s.run.logged();
