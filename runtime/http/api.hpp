@@ -72,7 +72,7 @@ struct dependency_row {
 
   struct replica {
     std::string address;
-    std::string role;  ///< `leader`, `follower`, `leaderless` or `unreachable`
+    std::string role;  ///< `leader`, `follower`, `learner`, `leaderless` or `unreachable`
     std::uint64_t bytes = 0, quota_bytes = 0;
     std::string reason{};
   };
