@@ -58,11 +58,13 @@ batcher::batcher(std::shared_ptr<sqlite_file> file, std::shared_ptr<health> stat
            id = file->id()](const std::stop_token&) -> result<std::unique_ptr<database>> {
             auto again = sqlite_file::open(path, reopen_wait, id);
             if (!again) return error{errc::stopped, again.error().why()->what};
+            (*again)->continue_epoch();
             (*again)->serve_backups();
             return std::unique_ptr<database>{std::move(*again)};
           },
           std::move(state)) {
   is_file_ = true;
+  file->continue_epoch();
   all_ = std::move(file);
 }
 
@@ -275,7 +277,11 @@ bool batcher::read() {
     auto found = [&]() -> result<std::vector<record>> {
       if (auto ready = open(); !ready) return ready.error();
       health_->await();
-      return all_->read_together(std::span{looks_}.subspan(begun, count));
+      auto records = all_->read_together(std::span{looks_}.subspan(begun, count));
+      for (std::size_t i = 0; records && i < records->size(); ++i)
+        if (auto added = add_epoch(*all_, looks_[begun + i], (*records)[i]); !added)
+          return added.error();
+      return records;
     }();
     const auto returned = note_blocked(since);
     if (!found && handle_failure(found.error())) {

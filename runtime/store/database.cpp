@@ -18,6 +18,10 @@ result<std::vector<written>> write_what_fits(database& to, std::span<const chang
   if (all.empty()) return std::vector<written>{};
   auto done = to.write(all);
   if (done || done.error().code() != errc::limit) return done;
+  return refuse_as_full(to, all);
+}
+
+result<std::vector<written>> refuse_as_full(database& to, std::span<const change> all) {
   std::vector<written> each;
   for (const change& c : all) {
     // `limit` may be reported after a successful write. The version has then changed, and the
@@ -30,6 +34,14 @@ result<std::vector<written>> write_what_fits(database& to, std::span<const chang
     else each.push_back({0, unchanged});
   }
   return each;
+}
+
+result<void> add_epoch(database& from, const look& question, record& answer) {
+  if (question.key != epoch_key) return {};
+  const auto now = from.current_epoch();
+  if (!now) return now.error();
+  answer.value = now->value();
+  return {};
 }
 
 std::uint64_t microseconds_now() {

@@ -38,6 +38,7 @@ class table {
     return r;
   }
   const std::map<std::string, record>& all() const noexcept { return records_; }
+  std::uint64_t last_version() const noexcept { return last_; }
   /// Simulates opening a file: no version that `other` has issued is issued again.
   void opened_after(const table& other) noexcept { last_ = std::max(last_, other.last_ + 1'000); }
 

@@ -7,6 +7,7 @@
 #include <coppice/runtime/queue/outbox/relay_private.hpp>
 #include <coppice/runtime/single/detail/lease_manager.hpp>
 #include <coppice/runtime/store/batch_queue_private.hpp>
+#include <coppice/runtime/store/epoch_private.hpp>
 #include <coppice/runtime/store/late_change_private.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
@@ -42,6 +43,24 @@ struct memory_store::state {
   /// Each is owned by the registry that it points to, and so expires with its system.
   std::vector<std::weak_ptr<detail::durable_registry*>> users{};
 
+  std::uint64_t epoch = 0, last_seen_version = 0;
+
+  /// A test that changes `records` directly acts as an earlier release, and ends the epoch.
+  void update_epoch() {
+    if (std::exchange(last_seen_version, records.last_version()) != records.last_version()) ++epoch;
+  }
+  store::written write(const store::change& c) {
+    update_epoch();
+    const store::written done = records.write(c);
+    last_seen_version = records.last_version();
+    return done;
+  }
+  store::record read(const store::look& l) {
+    update_epoch();
+    store::record found = records.read(l);
+    if (l.key == store::epoch_key) found.value = store::epoch{std::to_string(epoch), true}.value();
+    return found;
+  }
   bool is_unavailable(const std::string& node) const {
     return unavailable || unavailable_for.contains(node);
   }
@@ -104,12 +123,12 @@ class memory_store::connection : public actor<store::change, store::look, detail
     return true;
   }
   std::optional<store::written> execute(const store::change& c) {
-    const store::written done = to_->records.write(c);
+    const store::written done = to_->write(c);
     const std::uint32_t one_in = to_->options.lose_one_reply_in;
     if (one_in > 0 && random_() % one_in == 0) return std::nullopt;
     return done;
   }
-  store::record execute(const store::look& l) const { return to_->records.read(l); }
+  store::record execute(const store::look& l) const { return to_->read(l); }
 
   const std::shared_ptr<state> to_;
   const std::string node_;
@@ -168,9 +187,9 @@ class memory_store::batching_connection
     for (std::size_t i = 0; i < slots.size(); ++i)
       store::expire_if_late(next.changes[i], slots[i], cell_->now());
     store::outcome& reply = replies_.emplace_back();
-    for (const store::change& c : next.changes) reply.changes.push_back(to_->records.write(c));
+    for (const store::change& c : next.changes) reply.changes.push_back(to_->write(c));
     for (const store::look& l : next.looks) {
-      reply.looks.push_back(to_->records.read(l));
+      reply.looks.push_back(to_->read(l));
       if (reply.looks.size() >= limits_.max_reads_per_reply) break;
     }
   }
@@ -221,7 +240,7 @@ void memory_store::attach(coppice::system& home, const std::string& node) {
     for (const store::piece& row : found.rows) census.add(row);
     census.skip_range_of(detail::actor_record_key(id, {}));
     if (auto row = detail::removed_fields_row(census.summary(), id, own))
-      to->records.write(detail::catalog_change({std::move(*row)}));
+      to->write(detail::catalog_change({std::move(*row)}));
   };
   std::erase_if(state_->users, [](const auto& other) { return other.expired(); });
   for (const auto& other : state_->users)

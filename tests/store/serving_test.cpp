@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The process that has a store, as nodes see it: over its socket.
+#include <coppice/runtime/store/rewind_detector_private.hpp>
 #include <coppice/runtime/store/sqlite/server_private.hpp>
 
 #include <doctest/doctest.h>
@@ -122,6 +123,40 @@ TEST_CASE("changes and looks are answered in order, and kept over the process's 
   asking again{s};
   CHECK(again.greeted.number > version);
   CHECK(again.ask({.changes = {}, .looks = {{"k"}}}).looks[0].version == version);
+}
+
+TEST_CASE("a file's epoch outlasts its process, and ends with any write without marks") {
+  served s;
+  const auto current = [&s] {
+    return asking{s}.ask({.changes = {}, .looks = {{std::string{epoch_key}}}}).looks.at(0).value;
+  };
+  const auto write_with_marks = [&s](const std::string& key) {
+    asking{s}.ask({.changes = {{key, 0, "1"}, rewind_detector{"alpha", 1}.next_pipelined_marker()},
+                   .looks = {}});
+  };
+  const std::string first = current();
+  CHECK(epoch::in(first).is_proof);
+  for (const char* const key : {"a", "b"}) {
+    write_with_marks(key);
+    s.end();
+    s.begin();
+    CHECK(current() == first);
+  }
+  const change deletion{"none", 0, {}, false, {{"a", {}}}};
+  SUBCASE("by a node of release 0.3") { asking{s}.ask({.changes = {deletion}, .looks = {}}); }
+  SUBCASE("by a process of an earlier release that opens the file") {
+    s.end();
+    CHECK(sqlite_file::open(s.file(), 1s).value()->write({&deletion, 1}));
+    s.begin();
+  }
+  write_with_marks("c");
+  s.end();
+  s.begin();
+  const std::string second = current();
+  CHECK(second != first);
+  CHECK(epoch::in(second).is_proof);
+  write_with_marks("d");
+  CHECK(current() == second);
 }
 
 TEST_CASE("batches that are in flight together are applied and answered in order") {

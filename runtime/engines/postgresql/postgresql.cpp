@@ -40,6 +40,7 @@ class postgresql final : public database {
   result<record> read(const look& l) override;
   result<std::vector<record>> read_together(std::span<const look> all) override;
   result<std::uint64_t> take_number() override;
+  result<epoch> current_epoch() override;
   result<std::uint64_t> next_version() override;
   void sweep(std::uint64_t below) override;
 
@@ -185,10 +186,21 @@ result<record> postgresql::read(const look& l) {
 }
 
 result<std::uint64_t> postgresql::take_number() {
-  const auto next = server_.transact({{next_number, {cluster_.name, id_}}});
-  if (!next) return next.error();
-  if (next->front().count() == 0) return replaced();
-  return next->front().number(0, 0);
+  const auto done = server_.transact({{check_epoch, {cluster_.name, id_, random_identity()}},
+                                      {next_number, {cluster_.name, id_}},
+                                      {continue_epoch, {cluster_.name, id_}}});
+  if (!done) return done.error();
+  const rows& next = (*done)[1];
+  if (next.count() == 0) return replaced();
+  return next.number(0, 0);
+}
+
+result<epoch> postgresql::current_epoch() {
+  const auto found = server_.transact({{find_epoch, {cluster_.name, id_}}});
+  if (!found) return found.error();
+  const rows& row = found->front();
+  if (row.count() == 0) return epoch{};
+  return epoch{id_ + std::string{row.bytes(0, 1)}, row.number(0, 0) == 1};
 }
 
 result<std::uint64_t> postgresql::next_version() {

@@ -68,6 +68,7 @@ result<void> copy_store_to(sqlite_file& file, const std::string& path,
 
 server::server(std::unique_ptr<sqlite_file> file, int listening)
     : file_(std::move(file)), listening_(listening) {
+  file_->continue_epoch();
   file_->serve_backups();
 }
 server::~server() { ::close(listening_); }
@@ -191,9 +192,11 @@ std::optional<std::chrono::steady_clock::duration> server::time_until_transactio
 result<void> server::answer_all() {
   std::vector<change> all;
   std::vector<node*> included;
+  bool has_unmarked_writes = false;
   std::size_t bytes = 0;
   for (const auto& n : nodes_) {
     if (n->asked.empty() || bytes > max_reply_bytes) continue;
+    has_unmarked_writes = note_writes(*n) || has_unmarked_writes;
     included.push_back(n.get());
     for (batch& b : n->asked)
       for (change& c : b.changes) {
@@ -202,7 +205,9 @@ result<void> server::answer_all() {
       }
   }
   const auto began = std::chrono::steady_clock::now();
-  const auto done = write_what_fits(*file_, all);
+  const result<void> ended = has_unmarked_writes ? file_->end_epoch() : result<void>{};
+  if (!ended && ended.error().code() != errc::limit) return ended;
+  const auto done = ended ? write_what_fits(*file_, all) : refuse_as_full(*file_, all);
   if (!done) return done.error();
   const bool flushed = has_writes(all);
   // What has arrived before the replies leave comes from other callers.
@@ -216,6 +221,18 @@ result<void> server::answer_all() {
   group_commit_.on_commit(callers_of(all), waiting_changes(), began,
                           std::chrono::steady_clock::now());
   return {};
+}
+
+/// Returns whether the node's waiting batches may write without marks. The releases that write
+/// marks are those that end their batches with a commit marker.
+bool server::note_writes(node& n) {
+  bool writes = false;
+  for (const batch& b : n.asked) {
+    if (!has_writes(b.changes)) continue;
+    writes = true;
+    n.writes_marks = n.writes_marks || b.changes.back().key == commit_marker_prefix;
+  }
+  return writes && !n.writes_marks;
 }
 
 /// Answers the node's batches, and removes the results of their changes from `versions`.
@@ -247,6 +264,8 @@ result<void> server::read(const batch& b, outcome& o, std::size_t& bytes) {
   for (const look& l : b.looks) {
     if (bytes > max_reply_bytes) break;
     auto found = file_->read(l);
+    if (found)
+      if (auto added = add_epoch(*file_, l, *found); !added) found = added.error();
     const std::size_t size = found ? reply_bytes(*found) : 0;
     // Only a single process can have written such a record.
     if (size > framed_connection::max_payload_bytes)

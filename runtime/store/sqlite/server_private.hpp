@@ -45,7 +45,7 @@ class server {
  private:
   struct node {
     framed_connection line;
-    bool greeted = false;
+    bool greeted = false, writes_marks = false;
     std::vector<batch> asked{};
   };
   result<void> serve(int stop);
@@ -56,6 +56,7 @@ class server {
   std::size_t waiting_changes() const;
   std::optional<std::chrono::steady_clock::duration> time_until_transaction() const;
   result<void> answer_all();
+  static bool note_writes(node& n);
   result<void> answer(node& n, std::span<const written>& versions);
   result<void> read(const batch& b, outcome& o, std::size_t& bytes);
   result<void> start_copy(const std::string& path);

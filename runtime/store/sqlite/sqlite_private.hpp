@@ -39,6 +39,7 @@ struct open_observer {
 /// two tables: `records` with `key`, `version` and `value`, and `store` with one row, the store's
 /// random `id` and a `version` that no commit has exceeded. It has two layouts, and every release
 /// can use both; see `record_table` and `migrate_store_layout`. Format 2 adds a `record_log`.
+/// Either may have the table `epoch`, which earlier releases ignore.
 ///
 /// Each time the file is opened, versions restart from the microseconds since 1970. A restored
 /// backup therefore reuses no version of the file that it replaces.
@@ -67,6 +68,12 @@ class sqlite_file : public database {
   result<std::uint64_t> next_version() override;
   void sweep(std::uint64_t below = INT64_MAX) override;
   bool shrink() override;
+  /// Keeps the file's epoch, which the first write otherwise ends. A caller that does this must
+  /// call `end_epoch` before each write of a release without write marks.
+  void continue_epoch();
+  result<epoch> current_epoch() override;
+  /// Fails like a write.
+  result<void> end_epoch();
   /// Fails like a request if the files are no longer in place.
   result<void> check();
   /// Lets `coppice store backup` copy the store while it is open, see `backup_listener`. Does
@@ -108,6 +115,7 @@ class sqlite_file : public database {
   int wal_frames_ = 0;
   int running_copies_ = 0;
   bool disk_full_ = false;  ///< at the last commit
+  bool may_have_epoch_ = true;
   std::string path_, id_;
   sqlite3* db_ = nullptr;
   std::uint64_t last_ = 0;  ///< the last version issued
