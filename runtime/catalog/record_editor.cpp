@@ -4,11 +4,14 @@
 #include <coppice/runtime/catalog/description_private.hpp>
 #include <coppice/runtime/catalog/scan_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/index.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
+#include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/rows/index_rules_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <optional>
@@ -87,6 +90,11 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
   }
 
   task<result<refresh_progress>> on(const refresh_catalog& request) {
+    if (registry_.index_named(request.id)) {
+      auto resetting = reset_index(request.id);
+      const auto outcome = co_await resetting;
+      co_return outcome;
+    }
     if (!registry_.receiver_named(request.id) && !registry_.state_type_of(request.id))
       co_return error{errc::not_found,
                       "this node has no group, queue or topic '" + request.id + "'"};
@@ -143,6 +151,29 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
     std::size_t in_flight = 1;  ///< the scan, and then its records
     result<void> of_store{};
   };
+
+  /// The new version of the status also ends a running fill.
+  task<result<refresh_progress>> reset_index(std::string id) {
+    const auto rows = registry_.rows_of(group_in_id(id));
+    const auto index = std::ranges::find(rows->indexes, id, &declared_index::id);
+    if (index == rows->indexes.end())
+      co_return error{errc::not_found, "this node has no index '" + id + "'"};
+    auto reading = ask(store_, index_view::question(index->group, index->identity), edit_timeout);
+    const auto found = co_await reading;
+    if (!found) co_return found.error();
+    const index_view stored{*found, index->group, index->identity};
+    std::vector<store::piece> status(1);
+    status.front() = {index_status_key(index->group, index->identity),
+                      row_value(stored.after_reset())};
+    auto writing = ask(store_, catalog_change(std::move(status)), edit_timeout);
+    const auto written = co_await writing;
+    if (!written) co_return written.error();
+    // An index on a node without other writers looks at its status only for a query.
+    ask(detail_ref::make<ref<count_keys>>(detail_ref::get(registry_.index_named(id))),
+        count_keys{.limit = 1}, edit_timeout)
+        .then([](const result<key_count>&) {});
+    co_return refresh_progress{true};
+  }
 
   static void finish(page& work, const result<void>& of_store) {
     if (!of_store) work.of_store = of_store;

@@ -30,7 +30,8 @@ struct refresh_progress {
   bool is_done = false;
 };
 /// One step of a scan after which the catalog lists only the id's schemas that are stored, or that
-/// this build writes. All running nodes must write the same ones.
+/// this build writes. All running nodes must write the same ones. If `id` is that of an index, it
+/// has the index filled again instead.
 struct refresh_catalog {
   std::string id;
   bool is_first_step = false;

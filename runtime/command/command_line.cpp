@@ -350,6 +350,8 @@ void command_line::restart_command() {
                     "continue even if the service or a group becomes unavailable");
   restart->add_flag("--check", o_.restart.only_checks,
                     "only compare the new program with the store and the running nodes");
+  restart->add_flag("--scan", o_.restart.scans_store,
+                    "check against all stored data, instead of the store's catalog");
   restart->add_flag("--accept-unreadable", o_.restart.accepts_unreadable,
                     "continue even if the new program cannot read stored data");
   restart->add_option("--watch", o_.watch,
@@ -382,6 +384,10 @@ void command_line::state_commands() {
         })
       ->add_flag("--drained", o_.drained,
                  "for a queue: its broker holds no message of an earlier build");
+  below("reindex", "Compares the index GROUP/ID with the records, and repairs it.",
+        [](const auto& c, const auto& index, const auto&, const auto& to) {
+          return reindex_state(c, index, to);
+        });
   CLI::App* const erase =
       below("erase", "Deletes the state, rows and reminders of a key.",
             [this](const auto& c, const auto& group, const auto& key, const auto& to) {

@@ -233,6 +233,21 @@ int migrate_state(const cluster_config& config, const std::string& group, bool i
   return state_failure(std::string{"the node's answer is malformed: "} + e.what(), to);
 }
 
+int reindex_state(const cluster_config& config, const std::string& index, const terminal& to) {
+  const std::string usage = "`coppice state reindex` needs an index, as GROUP/ID";
+  // For any other id that a node knows, this request would be a step of a migration.
+  for (const node_config& node : config.nodes)
+    if (const auto report = catalog_of(config, node, false);
+        report && fingerprint_of(report->build, index) != 0)
+      return state_failure("'" + index + "' is not an index; " + usage, to);
+  const auto answer =
+      state_reader{config}.post("/api/state/migrate", {{"group", index}, {"action", "refresh"}});
+  if (!answer) return state_failure(sentence(answer.error()) + '\n' + usage, to);
+  to.out << index << " is being compared with the records, and refuses queries meanwhile; "
+         << "`coppice status` shows the progress\n";
+  return flush_state(to);
+}
+
 int erase_state(const cluster_config& config, const std::string& group, const std::string& key,
                 bool is_confirmed, const terminal& to) {
   if (!is_confirmed) {

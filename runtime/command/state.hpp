@@ -16,6 +16,8 @@ int get_state(const cluster_config& config, const std::string& group, const std:
 /// `group` may also be a queue or a topic, of which it only updates the catalog's entries.
 int migrate_state(const cluster_config& config, const std::string& group, bool is_broker_drained,
                   const terminal& to);
+/// `index` is `<group>/<id>`. Does not wait for the fill.
+int reindex_state(const cluster_config& config, const std::string& index, const terminal& to);
 int erase_state(const cluster_config& config, const std::string& group, const std::string& key,
                 bool is_confirmed, const terminal& to);
 

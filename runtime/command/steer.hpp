@@ -42,6 +42,7 @@ struct restart_request {
   bool accepts_unreadable = false;
   bool only_checks = false;
   std::chrono::milliseconds watch{3'000};  ///< for each node; 0: not at all
+  bool scans_store = false;  ///< even if the catalog is complete
 };
 /// Applies the cluster file: stops removed nodes, restarts the others one at a time, and starts
 /// added ones. After Ctrl-C it finishes the current node only.

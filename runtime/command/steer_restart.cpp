@@ -174,7 +174,7 @@ int restart_command::verify() const {
 }
 
 int restart_command::check_and_run(const restart_request& request) {
-  const build_check check{config_, up_, path_, before_, tasks_};
+  const build_check check{config_, up_, path_, before_, tasks_, {&to_.err, request.scans_store}};
   if (!check.changed_store().empty()) {
     to_.err << check.changed_store() << "\nNo node was touched.\n";
     return exit_failed;

@@ -37,11 +37,12 @@ void journal_cursor::pass(const detail::json_page::entry& sent) noexcept {
 }
 
 const char* journal_cursor::check(detail::json_page& page) {
-  constexpr const char* restored = "the store was restored to an earlier time";
+  constexpr const char* no_such_entry =
+      "no entry has this id: the id is damaged, or the store was restored to an earlier time";
   if (!generation_.empty() && generation_ != page.generation)
-    return "the journal was erased, or the store was restored";
+    return "the journal was erased, the store was restored, or the id is damaged";
   generation_ = page.generation;
-  if (page.last < sequence_) return restored;
+  if (page.last < sequence_) return no_such_entry;
   auto& entries = page.entries;
   const std::uint64_t before_first = entries.empty() ? page.last : entries.front().sequence - 1;
   const phase was = std::exchange(phase_, phase::following);
@@ -52,7 +53,7 @@ const char* journal_cursor::check(detail::json_page& page) {
   }
   if (before_first > sequence_) return "the entries after this id were trimmed";
   if (before_first == sequence_) return nullptr;
-  if (time_ != 0 && time_ != static_cast<std::uint64_t>(entries.front().time)) return restored;
+  if (time_ != 0 && time_ != static_cast<std::uint64_t>(entries.front().time)) return no_such_entry;
   pass(entries.front());
   entries.erase(entries.begin());
   return nullptr;

@@ -5,9 +5,11 @@
 #include <coppice/runtime/catalog/scan_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
+#include <coppice/runtime/durable/rows/epoch_stamp_private.hpp>
 #include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 #include <optional>
@@ -41,6 +43,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
                catalog_poll_due{});
     if (!up) return;
     follow_peers();
+    outdate_stamps_after_rewind();
     if (!hosts_ || of_.options.accept_unreadable || catalog_.is_accepted_) gate_.open();
     if (has_compared_) decide();
     else if (gate_.is_open()) catalog_.set_verdict({});
@@ -53,11 +56,13 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
       is_surveying_ = false;
       return;
     }
+    if (!survey_stamp_) return begin_survey();
     auto question = survey_.question();
     if (!question) return end_survey();
     ask(of_.store->engine(), std::move(*question), longest_wait)
         .then([this, since = cell_->now()](const result<store::record>& page) {
           if (page) survey_.take(*page);
+          if (page) log_survey_progress(page->rows.size());
           // The scan takes about a fifth of the store's time.
           const milliseconds rest{4 * (cell_->now() - since + 1)};
           send_after(page ? std::min(rest, poll) : poll, catalog_page_due{});
@@ -67,7 +72,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
  private:
   using phase = catalog_announcement::phase;
   static constexpr milliseconds starting_poll{10}, held_poll{100}, poll{1'000};
-  static constexpr tick compare_again_ms = 30'000;
+  static constexpr tick compare_again_ms = 30'000, progress_log_ms = 10'000;
   static constexpr std::size_t max_unreadable = 100;
   static constexpr const char* history_prefix = "k/%builds/";  // no escaped id contains "%b"
 
@@ -77,8 +82,8 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     });
   }
 
-  /// An earlier release leaves no trace in the store. So the catalog is known to be complete only
-  /// after a scan, and while nodes that have not met one since keep running.
+  /// An earlier release leaves no mark in the store. So the catalog is known to be complete only
+  /// after a scan: while nodes that have not met one since keep running, or the stamp is current.
   void follow_peers() {
     if (!hosts_) return;
     peers_ = hosts_->catalog_peers();
@@ -91,6 +96,27 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     for (const catalog_peer& p : peers_)
       disputed.insert(p.said.unreadable.begin(), p.said.unreadable.end());
     if (std::exchange(disputed_, disputed) != disputed) catalog_.compare_again();
+    witness_.needs_plain_tokens = may_have_index_of_0_4();
+  }
+
+  bool may_have_index_of_0_4() const {
+    const bool awaits_peers = peers_.size() + 1 < context_of(*cell_).nodes &&
+                              cell_->now() - started_at_ < rollout_gate::peer_wait_ms;
+    return awaits_peers || std::ranges::any_of(peers_, [](const catalog_peer& p) {
+             return !p.said.trusted_indexes.empty() && !p.said.reads_checked_tokens;
+           });
+  }
+
+  /// A store that has gone back in time may have lost marks and catalog rows that running processes
+  /// do not write again.
+  void outdate_stamps_after_rewind() {
+    const std::uint64_t rewinds = of_.store->health().rewinds();
+    if (std::exchange(rewinds_, rewinds) == rewinds) return;
+    const std::uint64_t unique = durable_registry::of(cell_->home()).unique_id();
+    ask(of_.store->engine(), catalog_change({epoch_stamps::outdating_row(unique)}), longest_wait)
+        .then([this](const result<store::written>& outcome) {
+          if (!outcome) rewinds_ = 0;
+        });
   }
 
   // ---- the sample -------------------------------------------------------------------------------
@@ -133,7 +159,18 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
                     });
   }
 
+  /// Once for each process, before its first sample.
+  void check_stamp() {
+    read_for_sample(epoch_stamps::question(), [this](const store::record& found) {
+      const epoch_stamps stamps{found, witness_.is_0_3_retired};
+      has_checked_stamp_ = true;
+      if (stamps.is_current(stamps.of_catalog) && !has_earlier_release_)
+        catalog_.is_complete_ = is_sample_final_ = true;
+    });
+  }
+
   void continue_sample() {
+    if (!has_checked_stamp_) return check_stamp();
     if (!sample_.question()) sample_.look_for_dropped_events(build_);
     if (auto question = sample_.question())
       return read_for_sample(std::move(*question),
@@ -175,12 +212,14 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     if (why_not.empty() && !has_noted_build_) note_build();
     if (needs_survey() && !std::exchange(is_surveying_, true)) {
       survey_ = catalog_scan::everything();
+      survey_stamp_.reset();
       is_survey_valid_ = !has_earlier_release_;
       send_after(poll, catalog_page_due{});
     }
     catalog_announcement own{catalog_.is_complete_ ? phase::complete
                              : is_surveying_       ? phase::scanning
                                                    : phase::unknown};
+    own.reads_checked_tokens = true;
     for (const unreadable_entry& entry : unreadable_) own.unreadable.push_back(entry.identity);
     if (hosts_) hosts_->announce_catalog(std::move(own));
     if (!why_not.empty() && why_not != catalog_.why_not_ready())
@@ -216,6 +255,31 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
            !has_peer(phase::scanning, true) && !of_.stopping;
   }
 
+  void begin_survey() {
+    ask(of_.store->engine(), epoch_stamps::question(), longest_wait)
+        .then([this](const result<store::record>& found) {
+          if (!found) return void(send_after(poll, catalog_page_due{}));
+          const epoch_stamps stamps{*found, witness_.is_0_3_retired};
+          survey_stamp_ = stamps.current;
+          survey_reason_ = stamps.why_not_current(stamps.of_catalog);
+          surveyed_rows_ = 0;
+          log_progress_at_ = cell_->now() + poll.count();
+          send(self(), catalog_page_due{});
+        });
+  }
+
+  /// Says nothing about a short scan.
+  void log_survey_progress(std::size_t rows) {
+    surveyed_rows_ += rows;
+    if (rows == 0 || cell_->now() < log_progress_at_) return;
+    log_progress_at_ = cell_->now() + progress_log_ms;
+    std::string text =
+        "scanning the store to complete its catalog: " + std::to_string(surveyed_rows_) +
+        " rows read";
+    if (!survey_reason_.empty()) text += "; " + std::exchange(survey_reason_, {});
+    of_.log.remark(cluster_options::weight::info, text);
+  }
+
   void end_survey() {
     const auto finish = [this](const result<store::written>& outcome) {
       if (!outcome) return void(send_after(poll, catalog_page_due{}));
@@ -226,6 +290,8 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
       if (!stored_.is_complete) catalog_.compare_again();
     };
     std::vector<store::piece> rows = survey_.missing_rows();
+    if (const std::uint64_t stamp = survey_stamp_.value_or(0); stamp != 0 && is_survey_valid_)
+      rows.push_back(epoch_stamps::catalog_row(stamp));
     if (rows.empty()) return finish(store::written{});
     ask(of_.store->engine(), catalog_change(std::move(rows)), longest_wait).then(finish);
   }
@@ -235,7 +301,10 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   group_hosts* const hosts_;  ///< null: the node has no peers
   std::vector<catalog_peer> peers_;
   std::set<std::uint64_t> disputed_;
-  bool has_earlier_release_ = false;
+  bool has_earlier_release_ = false, has_checked_stamp_ = false;
+  index_witness& witness_ = context_of(*cell_).index_peers;
+  const tick started_at_ = cell_->now();
+  std::uint64_t rewinds_ = 0;  ///< of the store, after which this node has outdated the stamps
 
   catalog_scan sample_ = catalog_scan::sample();
   bool is_sampling_ = false, is_sample_final_ = false, has_compared_ = false,
@@ -249,11 +318,18 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
 
   catalog_scan survey_ = catalog_scan::everything();
   bool is_surveying_ = false, is_survey_valid_ = false, has_surveyed_ = false;
+  std::optional<std::uint64_t> survey_stamp_;  ///< from before its first page
+  std::string survey_reason_;  ///< empty once it is logged
+  std::uint64_t surveyed_rows_ = 0;
+  tick log_progress_at_ = 0;
 };
 
 void node_catalog::start() {
   std::call_once(started_, [this] {
     if (of_.store->peers) set_verdict("the node is comparing its build with the stored data");
+    index_witness& witness = context_of(core_of(*of_.home)).index_peers;
+    witness.is_0_3_retired = of_.options.config && of_.options.config->store.early_releases_retired;
+    witness.needs_plain_tokens = of_.store->peers != nullptr;
     of_.home->spawn<monitor>({.id = "coppice.catalog"}, this);
     start_row_sweeper(core_of(*of_.home));  // an earlier build may have left rows
   });

@@ -4,6 +4,8 @@
 #include "lockers.hpp"
 
 #include <coppice/runtime/catalog/description_private.hpp>
+#include <coppice/runtime/durable/rows/epoch_stamp_private.hpp>
+#include <coppice/runtime/durable/rows/index_rules_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 
 using namespace lockers;
@@ -148,6 +150,20 @@ TEST_CASE("journals, tables and indexes keep their stored format") {
   CHECK(s.turn("a/b", {appends("y"), reads(), scans(), [](locker& self) {
                          return self.rows(slots, {});
                        }}) == "1:x 2:x 3:y p=1 -7 ");
+}
+
+TEST_CASE("the stamps of indexes and of the catalog keep their stored format") {
+  store::table rows;
+  golden_rows::load(rows, "stamp-rows.txt");
+  store::record answer = rows.read(detail::epoch_stamps::question());
+  answer.value = "!epoch";
+  const detail::epoch_stamps stamps{answer, false};
+  CHECK(stamps.is_current(stamps.of_catalog));
+  const detail::index_view index{rows.read(detail::index_view::question("lockers", 1)), "lockers",
+                                 1};
+  CHECK(stamps.is_current(index.status.stamp));
+  CHECK(index.status.settled_marks == 5);
+  CHECK(index.status.progress() == "step 2 of 4, 100 rows read");
 }
 
 TEST_CASE("damaged rows fail only the turns that read them, and a damaged record deletes none") {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "lockers.hpp"
 
+#include <coppice/runtime/durable/rows/epoch_stamp_private.hpp>
 #include <coppice/runtime/http/routes.hpp>
+#include <coppice/runtime/store/epoch_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <array>
@@ -16,6 +18,18 @@ void add_four(process& s) {
   s.turn("b", {becomes({"north", -5})});
   s.turn("c", {becomes({"north", 9})});
   s.turn("d", {becomes({"northeast", 0})});
+}
+
+store::piece stored_status(testing::memory_store& in) {
+  return in.records().read({{}, 1, "k/%indexes/lockers/status/", "k/%j"}).rows.at(0);
+}
+
+/// Kills and starts the only process. Every scan writes the index's status.
+bool scans_after_full_stop(process& s) {
+  const std::string before = stored_status(s.store).value;
+  s.restart();
+  s.run.advance(15s);
+  return stored_status(s.store).value != before;
 }
 
 }  // namespace
@@ -35,6 +49,33 @@ TEST_CASE("an index finds equal leading fields and a range of the next, in pages
   s.turn("b", {erases()});
   s.turn("d", {becomes({"north", 0})});
   CHECK(s.keys({.equal = {"north"}}) == "d c a ");
+}
+
+TEST_CASE("a damaged page token is refused, and one of release 0.4 is accepted") {
+  site s;
+  add_four(s);
+  const auto next = [&] { return s.run.ask(s.by_region, find_keys{.limit = 2}).value().next; };
+  const auto is_refused = [&](const std::string& token) {
+    return has(s.keys({.after = token}), "previous page");
+  };
+  const std::string token = next();
+  CHECK(token == "njmumvninkmoggggnggggggggggggggggpmjkrpipngk");
+  CHECK(s.keys({.after = token}) == "a d ");
+  for (std::size_t at = 1; at < token.size(); ++at) {
+    CAPTURE(at);
+    CHECK(is_refused(token.substr(0, at)));
+    CHECK(is_refused(token.substr(at)));
+    for (const char other : {'0', 'a', 'g', 'v', 'z'}) {
+      std::string changed = token;
+      if (std::exchange(changed[at - 1], other) != other) CHECK(is_refused(changed));
+    }
+  }
+  CHECK(is_refused(token + "gg"));
+
+  const std::string of_0_4 = "736e6f727468000070000000000000000963";
+  CHECK(s.keys({.after = of_0_4}) == "a d ");
+  detail::context_of(detail::core_of(s.run.system())).index_peers.needs_plain_tokens = true;
+  CHECK(next() == of_0_4);
 }
 
 TEST_CASE("indexed values sort as their types do") {
@@ -201,6 +242,101 @@ TEST_CASE("an index is checked after an earlier release may have written") {
   CHECK(s.keys() == "e c a d ");
 }
 
+TEST_CASE("after a full stop, an index is scanned only if an unmarked write is possible") {
+  site s;
+  add_four(s);
+  CHECK(s.keys() == "b c a d ");
+  CHECK_FALSE(scans_after_full_stop(s));
+  store::table backup = s.store.records();
+  s.turn("e", {becomes({"west"})});
+  std::string expected = "b c a d e ";
+  SUBCASE("release 0.3 has deleted a record, and a build without the index has started since") {
+    s.overwrite("s/lockers/b", "");
+    s.is_indexed = false;
+    s.restart();
+    s.is_indexed = true;
+    expected = "c a d e ";
+  }
+  SUBCASE("a build without the index was killed after a write") {
+    s.is_indexed = false;
+    s.restart();
+    s.turn("b", {becomes({"south"})});
+    s.is_indexed = true;
+    expected = "c a d b e ";
+  }
+  SUBCASE("a backup with a write of release 0.3 is restored") {
+    backup.opened_after(s.store.records());
+    s.store.records() = backup;
+    s.overwrite("s/lockers/b", "");
+    expected = "c a d ";
+  }
+  CHECK(scans_after_full_stop(s));
+  CHECK(s.keys() == expected);
+  CHECK_FALSE(scans_after_full_stop(s));
+  CHECK(s.keys() == expected);
+}
+
+TEST_CASE("a full stop repairs the late commit of a killed build without the index") {
+  testing::memory_store store{{.max_latency = 4ms}};
+  process s{store}, old{store, false};
+  old.turn("a", {becomes({"south"})});
+  const auto version = [&] { return store.records().read({"s/lockers/a"}).version; };
+  const std::uint64_t before = version();
+  store.outage(true);
+  old.run.send(old.all, old.event("a", {becomes({"east"})}));
+  old.run.advance(15s);
+  store.outage(false);
+  s.run.advance(15s);
+  for (int i = 0; i < 1'000 && version() == before; ++i) old.run.advance(1ms);
+  old.restart();
+  s.run.advance(1min);
+  REQUIRE_MESSAGE(s.keys({.equal = {"south"}}) == "a ", "the commit must have left no mark");
+  CHECK(scans_after_full_stop(s));
+  CHECK(s.keys({.equal = {"east"}}) == "a ");
+  CHECK_FALSE(scans_after_full_stop(s));
+}
+
+TEST_CASE("a stamp is current only under a proof or the declaration, and until it is outdated") {
+  using detail::epoch_stamps;
+  const auto stamps = [](const store::epoch& now, bool is_0_3_retired,
+                         std::vector<store::piece> rows = {}) {
+    return epoch_stamps{{0, now.value(), std::move(rows)}, is_0_3_retired};
+  };
+  const std::uint64_t stamp = stamps({"a", true}, false).current;
+  CHECK(stamps({"a", true}, false).is_current(stamp));
+  CHECK(stamps({"a", false}, true).is_current(stamp));
+  CHECK_FALSE(stamps({"a", false}, false).is_current(stamp));
+  CHECK_FALSE(stamps({"b", false}, true).is_current(stamp));
+  CHECK_FALSE(stamps({}, true).is_current(stamps({}, true).current));
+  CHECK_FALSE(stamps({"a", true}, true, {epoch_stamps::outdating_row(1)}).is_current(stamp));
+  CHECK(stamps({"a", true}, false, {epoch_stamps::catalog_row(stamp)}).of_catalog == stamp);
+}
+
+TEST_CASE("a fill of several pages reports its progress, and an operator can force one") {
+  testing::memory_store store{{.max_latency = 400ms, .batching = testing::store_batching{}}};
+  process s{store, false};
+  s.turn("a", {becomes({"north"})});
+  const std::string record = store.records().read({"s/lockers/a"}).value;
+  for (int i = 0; i < 2'500; ++i) s.overwrite("s/lockers/" + std::to_string(i), record);
+  s.is_indexed = true;
+  s.restart();
+  s.run.advance(10s);
+  const auto problem =
+      detail::core_of(s.run.system()).health.problem_at(s.by_region.path(), s.run.now() / 1ms);
+  CHECK(has(problem.value_or(detail::health_problem{}).what, "index (step 4 of 4, "));
+  CHECK(has(s.keys(), " rows read)"));
+  CHECK(std::ranges::any_of(s.run.logged(), [](const auto& x) { return has(x, " rows read"); }));
+  s.run.advance(1min);
+  CHECK(s.rows("n/") == 2'501);
+
+  s.overwrite("s/lockers/a", "");
+  CHECK(s.run.ask(detail::start_record_editor(s.run.system()),
+                  detail::refresh_catalog{"lockers/by-region"}, 10s));
+  s.run.advance(1min);
+  CHECK(s.rows("n/") == 2'500);
+  CHECK(s.run.ask(s.by_region, count_keys{}, 10s));
+}
+
 TEST_CASE("an unreadable record keeps the index incomplete until it is erased") {
   site s;
   add_four(s);
@@ -238,7 +374,7 @@ TEST_CASE("an index that is added after its group has started fails the start") 
             "the builder that adds its group"));
 }
 
-TEST_CASE("a restarted node takes the index over from its peers, which never refuse") {
+TEST_CASE("a restarted node takes the index over from its peers, or from the store") {
   testing::memory_store store{{.max_latency = 2ms}};
   const scripts none;
   std::array<std::optional<supervised_tree>, 3> trees;
@@ -260,15 +396,17 @@ TEST_CASE("a restarted node takes the index over from its peers, which never ref
   testing::simulation run{{.nodes = {"a", "b", "c"}, .on_start = start, .on_end = end}};
   run.start();
   run.advance(5s);
-  const auto status_row = [&] {
-    return store.records().read({{}, 1, "k/%i", "k/%j"}).rows.at(0).value;
-  };
+  const auto status_row = [&] { return stored_status(store).value; };
   const std::string filled = status_row();
   for (std::size_t node = 0; node < 3; ++node) {
     run.end(node, testing::crash::killed);
     run.start(node);
     run.advance(5s);
   }
+  CHECK(status_row() == filled);
+  for (std::size_t node = 0; node < 3; ++node) run.end(node, testing::crash::killed);
+  run.start();
+  run.advance(5s);
   CHECK(status_row() == filled);
   run.run_on(2, [&](testing::simulated_node& n) { CHECK(n.run().ask(indexes[2], find_keys{})); });
 }

@@ -1,22 +1,26 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""Runs examples/stock on two nodes through a kill, a rebuild, an erase and a restore."""
+"""Runs examples/stock on two nodes through a kill, a rebuild, an erase, a restore and full stops."""
 import argparse
 import contextlib
+import http.client
 import json
 import os
 import signal
 import sys
 import tempfile
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
-from cluster import eventually, load, request, require, run_scenarios, shows
+from cluster import DEADLINE, eventually, load, request, require, run_scenarios, shows
 from launched import Launched
 from servers import Servers
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("build", type=Path)
 parser.add_argument("store", nargs="?", default="file", choices=["file", "etcd", "postgresql"])
+parser.add_argument("--only", metavar="SCENARIO")
 OPTIONS = parser.parse_args()
 
 
@@ -50,8 +54,24 @@ class Stock(Launched):
             require(page["entries"][0]["value"]["article"] == str(count), str(page))
         require(self.coppice("state", "list", "depots/by-region") == "d0\nd1\n", "wrong index")
 
+    def check_catalog_is_complete(self) -> None:
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.admin, DEADLINE)) as admin:
+            admin.request("GET", "/api/catalog?store=true")
+            require(admin.getresponse().read().endswith(b"\xc3\xa0"), "the catalog is incomplete")
 
-def event_sourcing() -> None:
+    def kill_everything(self) -> None:
+        assert self.up.child
+        lines = next((self.folder / "run").glob("*.pids")).read_text().splitlines()
+        pids = {int(line.split()[1]) for line in lines} - {self.up.child.pid}
+        self.up.stop(signal.SIGKILL)
+        for pid in pids:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+
+
+@contextlib.contextmanager
+def running(store_settings: str = "") -> Iterator[Stock]:
+    """`store_settings` applies to servers only."""
     cluster = Stock()
     with contextlib.ExitStack() as stack:
         if OPTIONS.store != "file":
@@ -59,8 +79,12 @@ def event_sourcing() -> None:
             servers = Servers(OPTIONS.build.resolve(), OPTIONS.store, folder / "servers")
             stack.callback(servers.close)
             with open(cluster.folder / "cluster.toml", "a") as file:
-                file.write(f'[store]\nurl = "{servers.read_line()}"\n')
-        stack.enter_context(cluster)
+                file.write(f'[store]\nurl = "{servers.read_line()}"\n{store_settings}\n')
+        yield stack.enter_context(cluster)
+
+
+def event_sourcing() -> None:
+    with running() as cluster:
         with load([partial(cluster.move, depot) for depot in range(2)], 0):
             eventually(lambda: require(min(cluster.moves) > 50, "no progress"))
             os.kill(cluster.pid_of("node-1"), signal.SIGKILL)
@@ -84,4 +108,49 @@ def event_sourcing() -> None:
         eventually(cluster.check_rows)
 
 
-sys.exit(run_scenarios({"event_sourcing": event_sourcing}, None))
+def full_stops() -> None:
+    depots = 600  # more than a check reads without the catalog
+
+    def create(depot: int) -> None:
+        body = json.dumps({"request": "1", "region": "r", "article": "a", "units": 1})
+        eventually(lambda: require(request(cluster.door, "POST", f"/depots/d{depot}/moves", body)[0] == 200, "refused"))
+
+    def check_index() -> None:
+        for node in range(2):
+            require(cluster.get("/depot-count", node)["count"] == depots, "the index lacks keys")
+
+    def scans_at_start() -> bool:
+        logged = len(cluster.log())
+        cluster.__enter__()
+        check = cluster.coppice("restart", "--check")
+        eventually(check_index)
+        scans = "compared with the records" in cluster.log()[logged:]
+        require(scans or "scanning" not in check, check)
+        return scans
+
+    # A new store file or PostgreSQL database gives a proof, and other etcd servers do not.
+    with running("early_releases_retired = true" if OPTIONS.store == "etcd" else "") as cluster:
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(create, range(depots)))
+        eventually(cluster.check_catalog_is_complete)
+        eventually(check_index)
+        cluster.kill_everything()
+        require(not scans_at_start(), "the index was scanned")
+
+        shows(cluster.coppice("restart", "--check", "--scan"), "scanning the whole store, because --scan")
+        shows(cluster.coppice("state", "reindex", "depots/moves", code=1), "is not an index")
+        cluster.coppice("state", "reindex", "depots/none", code=1)
+        cluster.coppice("state", "reindex", "depots/by-region")
+        eventually(check_index)
+
+        cluster.coppice("store", "backup", "all.db")
+        cluster.up.stop()
+        if OPTIONS.store == "etcd":
+            config = cluster.folder / "cluster.toml"
+            config.write_text(config.read_text().replace("retired = true", "retired = false"))
+        else:
+            cluster.coppice("store", "restore", "all.db")
+        require(scans_at_start(), "the index was trusted without a proof")
+
+
+sys.exit(run_scenarios({"event_sourcing": event_sourcing, "full_stops": full_stops}, OPTIONS.only))

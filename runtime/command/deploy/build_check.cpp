@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/deploy/build_check_private.hpp>
 
-#include <coppice/runtime/command/deploy/inspection_private.hpp>
 #include <coppice/runtime/command/up_config.hpp>
 
 #include <algorithm>
@@ -24,9 +23,9 @@ void add_distinct(std::vector<detail::build_description>& to, detail::build_desc
 
 build_check::build_check(const cluster_config& config, const up_client& up,
                          const std::string& config_path, const std::vector<node_row>& rows,
-                         const std::vector<rolling_task>& tasks)
-    : config_(config), up_(up) {
-  detail::catalog_report store = read_stored_schemas(config, up, rows);
+                         const std::vector<rolling_task>& tasks, const scan_options& scans)
+    : config_(config), up_(up), scans_(scans) {
+  detail::catalog_report store = read_stored_schemas(config, up, rows, scans);
   plan_.stored = std::move(store.stored);
   has_failed_ = !store.failure.empty();
   if (has_failed_) unchecked_[store.failure] = "the store";
@@ -62,7 +61,9 @@ void build_check::look_for_dropped_events(const std::vector<node_row>& rows) {
   if (std::ranges::none_of(plan_.stored.entries, is_dropped)) return;
   const auto user =
       std::ranges::find_if(rows, [](const node_row& x) { return !x.store_location.empty(); });
-  const auto scanned = scan_store(config_, user == rows.end() ? "" : user->store_location);
+  const auto scanned =
+      scan_store(config_, user == rows.end() ? "" : user->store_location,
+                 "the new build drops an event that may still be stored", *scans_.progress);
   if (!scanned) unchecked_[sentence(scanned.error())] = "whether any dropped events are left";
   if (!scanned || !scanned->is_complete) return;
   std::erase_if(plan_.stored.entries, is_dropped);
@@ -133,7 +134,7 @@ std::set<std::string> build_check::rollback_obstacles(const std::vector<std::str
   const bool is_foreseen =
       plan_.knows_all_nodes && !has_failed_ && found_.prevents_rollback.empty();
   if (is_foreseen) return {};
-  const detail::catalog_report now = read_stored_schemas(config_, up_, up_.survey().rows);
+  const detail::catalog_report now = read_stored_schemas(config_, up_, up_.survey().rows, scans_);
   if (!now.failure.empty()) return found_.prevents_rollback;
   std::set<std::string> all;
   for (const std::string& node : nodes)

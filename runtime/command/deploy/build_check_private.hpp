@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/catalog/deployment_check_private.hpp>
+#include <coppice/runtime/command/deploy/inspection_private.hpp>
 #include <coppice/runtime/command/up_client.hpp>
 
 #include <map>
@@ -16,7 +17,8 @@ class build_check {
  public:
   /// The first two must outlive the check. `rows`: the nodes before any is touched.
   build_check(const cluster_config& config, const up_client& up, const std::string& config_path,
-              const std::vector<node_row>& rows, const std::vector<rolling_task>& tasks);
+              const std::vector<node_row>& rows, const std::vector<rolling_task>& tasks,
+              const scan_options& scans);
 
   /// `is_verbose`: also prints what is in order.
   void print(const terminal& to, bool is_verbose) const;
@@ -40,6 +42,7 @@ class build_check {
 
   const cluster_config& config_;
   const up_client& up_;
+  const scan_options scans_;
   detail::planned_deployment plan_;
   std::map<std::string, detail::build_description> previous_;  ///< by node
   std::map<std::string, std::string> unchecked_;  ///< what could not be checked, by the reason

@@ -9,6 +9,7 @@
 #include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
 #include <coppice/runtime/store/sqlite/snapshot_private.hpp>
 
+#include <chrono>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -51,32 +52,60 @@ std::string shell_word(const std::string& text) {
   return word + '\'';
 }
 
-result<detail::stored_schemas> count_schemas(store::snapshot_reader& snapshot) {
+/// Prints whole lines, because the output of a deployment is often a log.
+class scan_progress {
+ public:
+  explicit scan_progress(std::ostream& to) : to_(to) {}
+  void show(const char* action, std::uint64_t count, const std::string& unit) {
+    if (clock::now() < due_) return;
+    due_ = clock::now() + interval;
+    to_ << "scanning the store: " << action << ' ' << count << ' ' << unit << " ..." << std::endl;
+  }
+
+ private:
+  using clock = std::chrono::steady_clock;
+  static constexpr std::chrono::seconds interval{2};
+  std::ostream& to_;
+  clock::time_point due_ = clock::now() + interval;
+};
+
+result<detail::stored_schemas> count_schemas(store::snapshot_reader& snapshot,
+                                             scan_progress& progress) {
   detail::schema_census census;
-  for (;;) {
+  for (std::uint64_t examined = 0;;) {
     const auto rows = snapshot.next();
     if (!rows) return rows.error();
     if (rows->empty()) return census.summary();
     for (const store::piece& row : *rows) census.add(row);
+    examined += rows->size();
+    progress.show("examined", examined, "records");
   }
 }
 
 }  // namespace
 
-result<detail::stored_schemas> scan_store(const cluster_config& config, const std::string& file) {
+result<detail::stored_schemas> scan_store(const cluster_config& config, const std::string& file,
+                                          const std::string& why, std::ostream& progress) {
+  progress << "scanning the whole store, because " << why << std::endl;
+  scan_progress lines{progress};
   if (!config.store.url.empty()) {
     auto servers = local_store_servers(config);
     if (!servers) return servers.error();
+    servers->progress = [&lines](std::uint64_t count) { lines.show("copied", count, "records"); };
     const auto snapshot = read_snapshot(*servers);
-    return snapshot ? count_schemas(**snapshot) : snapshot.error();
+    return snapshot ? count_schemas(**snapshot, lines) : snapshot.error();
   }
   const scratch_directory scratch;
   const auto copy = staged_file::create(scratch.path + "/store.db");
   if (!copy) return copy.error();
-  if (auto copied = store::request_backup(file, (*copy)->descriptor(), [](const auto&) {}); !copied)
+  const auto show = [&lines](const store::backup_status& now) {
+    lines.show("copied", now.total_pages - now.remaining_pages,
+               "of " + std::to_string(now.total_pages) + " pages");
+  };
+  if (auto copied = store::request_backup(file, (*copy)->descriptor(), show); !copied)
     return copied.error();
   const auto snapshot = store::sqlite_reader::open((*copy)->descriptor(), file);
-  return snapshot ? count_schemas(**snapshot) : snapshot.error();
+  return snapshot ? count_schemas(**snapshot, lines) : snapshot.error();
 }
 
 result<detail::build_description> describe_program(const up_context& context,
@@ -131,22 +160,30 @@ result<detail::catalog_report> catalog_of(const cluster_config& config, const no
 }
 
 detail::catalog_report read_stored_schemas(const cluster_config& config, const up_client& up,
-                                           const std::vector<node_row>& rows) {
+                                           const std::vector<node_row>& rows,
+                                           const scan_options& scans) {
   detail::catalog_report known;
   std::string location;
+  std::string why = scans.is_forced ? "--scan is given" : "no node has answered with its catalog";
   bool is_known_to_have_none = true;
   for (const node_row& row : rows) {
     if (!row.absent && row.config_digest.empty()) is_known_to_have_none = false;
     if (row.store_location.empty()) continue;
     location = row.store_location;
     const auto node = up.running_entry(row.name);
-    if (!node || row.build.empty()) continue;
-    if (auto report = catalog_of(config, *node, true)) known = std::move(*report);
+    if (!node || row.build.empty() || scans.is_forced) continue;
+    auto report = catalog_of(config, *node, true);
+    if (!report) continue;
+    known = std::move(*report);
+    why =
+        "its catalog may lack what an earlier release has written, until a node has finished its "
+        "own scan; the nodes' logs say more";
     if (known.stored.is_complete) return known;
   }
   if (location.empty() && is_known_to_have_none) return {.stored = {.is_complete = true}};
   if (location.empty() && config.store.url.empty()) return {.failure = "no node names its store"};
-  if (auto scanned = scan_store(config, location)) known.stored = std::move(*scanned);
+  if (auto scanned = scan_store(config, location, why, *scans.progress))
+    known.stored = std::move(*scanned);
   else known.failure = sentence(scanned.error());
   return known;
 }

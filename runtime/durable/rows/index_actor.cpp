@@ -5,15 +5,18 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
+#include <coppice/runtime/durable/rows/epoch_stamp_private.hpp>
 #include <coppice/runtime/durable/rows/index_fill_private.hpp>
 #include <coppice/runtime/durable/rows/index_query_private.hpp>
 #include <coppice/runtime/durable/rows/index_rules_private.hpp>
+#include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
 #include <coppice/runtime/durable/rows/store_session_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
+#include <memory>
 #include <random>
 
 namespace coppice::detail {
@@ -38,7 +41,8 @@ class index_actor final
       co_await reading;
       key_page page;
       for (store::piece& row : scan.rows()) page.keys.push_back(std::move(row.value));
-      if (scan.has_more()) page.next = index_cursor(index_, scan.rows().back().key);
+      if (scan.has_more())
+        page.next = page_token(index_, scan.rows().back().key, witness_.needs_plain_tokens);
       co_return page;
     } catch (const bad_result& failure) {
       co_return failure.error();
@@ -88,7 +92,7 @@ class index_actor final
   using action = index_rules::action;
   using phase = index_status::phase;
   static constexpr milliseconds starting_poll{20}, poll{1'000};
-  static constexpr tick unhealthy_after_ms = 6'000;
+  static constexpr tick unhealthy_after_ms = 6'000, progress_log_ms = 5'000;
   static constexpr const char* unchecked = "it has not been checked";
 
   bool is_starting() const { return cell_->now() - started_at_ < index_rules::peer_wait_ms + 500; }
@@ -130,7 +134,8 @@ class index_actor final
     valid_fill_ = why.empty() ? stored.status.write : 0;
     if (why.empty()) co_return;
     if (reason_.empty() && !is_checking_) send_after("check", milliseconds{0}, index_check_due{});
-    throw bad_result{not_now("the index '" + index_.id + "' is incomplete: " + why)};
+    throw bad_result{not_now("the index '" + index_.id + "' is incomplete: " + why +
+                             in_parentheses(stored.status.progress()))};
   }
 
   void publish(std::string why) {
@@ -140,10 +145,35 @@ class index_actor final
     if (why.empty()) log(*this, "the index is complete");
     else log(*this, "the index refuses queries", {{"why", why}});
     complete_.value = why.empty() ? 1 : 0;
-    if (why.empty()) incomplete_.clear();
+    if (why.empty()) unhealthy_from_ = health_signal::forever;
     else if (reason_.empty() || reason_ == unchecked)
-      incomplete_.raise(cell_->now() + unhealthy_after_ms);
+      unhealthy_from_ = cell_->now() + unhealthy_after_ms;
     reason_ = std::move(why);
+    update_health();
+  }
+
+  /// Every node shows the progress of a fill, which the status carries.
+  void publish_progress(const index_status& status) {
+    std::string now = status.progress();
+    if (now == progress_) return;
+    progress_ = std::move(now);
+    update_health();
+    if (progress_.empty() || cell_->now() < log_progress_at_) return;
+    log_progress_at_ = cell_->now() + progress_log_ms;
+    log(*this, "the index is being filled", {{"progress", progress_}});
+  }
+
+  /// The text of a signal is constant, so a new one replaces it.
+  void update_health() {
+    auto next = std::make_unique<health_signal>(
+        cell_->home().health,
+        health_signal::description{cell_->path(),
+                                   "is an incomplete index" + in_parentheses(progress_)});
+    next->raise(unhealthy_from_);
+    incomplete_ = std::move(next);
+  }
+  static std::string in_parentheses(const std::string& text) {
+    return text.empty() ? text : " (" + text + ')';
   }
 
   /// False: there is nothing more to do now.
@@ -158,15 +188,16 @@ class index_actor final
     version_ = record.version;
     is_stale_ = is_shared && stored.marks != stored.status.marks;
     publish(stored.why_incomplete(seen));
+    publish_progress(stored.status);
 
     const action next = rules_.next(stored, seen, is_shared, asked_at, cell_->now());
     if (next == action::wait) co_return false;
     if (next == action::fill) {
-      auto filling = fill(session, stored.marks);
+      auto filling = fill(session, stored, is_shared);
       co_await filling;
     } else if (next == action::reset) {
-      auto writing = write_status(session, phase::unfilled, stored.status.marks);
-      co_await writing;
+      auto resetting = reset_unless_stamped(session, stored);
+      co_await resetting;
     } else if (next == action::mark) {
       auto writing = session.write(
           catalog_change(std::vector(1, write_mark{registry_.unique_id()}.as_row(index_.group))));
@@ -177,11 +208,30 @@ class index_actor final
     co_return true;
   }
 
+  task<epoch_stamps> read_stamps(const store_session& session) {
+    auto reading = session.read(epoch_stamps::question());
+    const auto found = co_await reading;
+    co_return epoch_stamps{found, witness_.is_0_3_retired};
+  }
+
+  task<> reset_unless_stamped(const store_session& session, const index_view& stored) {
+    if (stored.is_filled()) {
+      auto reading = read_stamps(session);
+      const epoch_stamps stamps = co_await reading;
+      if (stamps.is_current(stored.status.stamp)) co_return;
+      const std::string why = stamps.why_not_current(stored.status.stamp);
+      log(*this, "the index is compared with the records after a full stop", {{"why", why}});
+    }
+    auto writing = write_status(session, stored.after_reset());
+    co_await writing;
+  }
+
   /// Throws `moved` if another node has written it.
-  task<> write_status(const store_session& session, phase now, std::uint64_t marks,
+  task<> write_status(const store_session& session, index_status status,
                       std::vector<store::piece> rows = {}) {
+    status.write = registry_.unique_id();
     const std::string key = index_status_key(index_.group, index_.identity),
-                      value = row_value(index_status{now, marks, registry_.unique_id()});
+                      value = row_value(status);
     auto writing = session.write({key, version_, value, false, std::move(rows)});
     version_ = co_await writing;
     written_at_ = cell_->now();
@@ -192,9 +242,14 @@ class index_actor final
     version_ = found.version;
   }
 
-  task<> fill(const store_session& session, std::uint64_t marks) {
-    auto claiming = write_status(session, phase::filling, marks);
+  task<> fill(const store_session& session, const index_view& stored, bool is_shared) {
+    index_status status{
+        .now = phase::filling, .marks = stored.marks, .settled_marks = stored.status.settled_marks};
+    auto claiming = write_status(session, status);
     co_await claiming;
+    log_progress_at_ = cell_->now() + index_rules::heartbeat_ms;
+    auto stamping = read_stamps(session);
+    const epoch_stamps stamps = co_await stamping;
     auto opening = session.read({removed_fields_key(index_.group)});
     const auto catalog = co_await opening;
     removed_fields removed;
@@ -202,7 +257,7 @@ class index_actor final
     index_fill work{index_, std::move(removed)};
     try {
       while (!work.is_done()) {
-        auto advancing = advance(session, work, marks);
+        auto advancing = advance(session, work, status);
         co_await advancing;
       }
     } catch (const bad_result& failure) {
@@ -211,11 +266,13 @@ class index_actor final
                                   {work.last_actor(), failure.error().why()->what, cell_->now()});
       throw;
     }
-    auto finishing = write_status(session, phase::complete, marks);
+    status.now = phase::complete;
+    status.stamp = stored.may_stamp(is_shared) ? stamps.current : 0;
+    auto finishing = write_status(session, status);
     co_await finishing;
   }
 
-  task<> advance(const store_session& session, index_fill& work, std::uint64_t marks) {
+  task<> advance(const store_session& session, index_fill& work, index_status status) {
     const tick since = cell_->now();
     auto question = work.question();
     if (question) {
@@ -223,10 +280,17 @@ class index_actor final
       const auto page = co_await reading;
       work.take(page.rows);
     }
+    status.step = work.step_number();
+    status.rows_read = work.rows_read_in_step();
     std::vector<store::piece> rows = work.take_writes();
-    if (!rows.empty() || cell_->now() - written_at_ >= index_rules::heartbeat_ms) {
-      auto writing = write_status(session, phase::filling, marks, std::move(rows));
+    while (!rows.empty() || cell_->now() - written_at_ >= index_rules::heartbeat_ms) {
+      const auto first =
+          rows.end() - std::min<std::ptrdiff_t>(std::ssize(rows), rows_per_background_write);
+      std::vector<store::piece> some(std::move_iterator{first}, std::move_iterator{rows.end()});
+      rows.erase(first, rows.end());
+      auto writing = write_status(session, status, std::move(some));
       co_await writing;
+      publish_progress(status);
     }
     if (!question) {
       // An actor that alternates between two values could otherwise stay in step with the repairs.
@@ -234,7 +298,12 @@ class index_actor final
       auto waiting = pause(milliseconds{static_cast<tick>(random_()) % longest});
       co_await waiting;
     }
-    const std::vector<std::string> keys = work.begin_checks();
+    std::vector<std::string> keys = work.begin_checks();
+    if (auto scan = work.scan_for_checks()) {
+      auto reading = session.read(std::move(*scan));
+      const auto page = co_await reading;
+      keys = work.check_scanned(page.rows);
+    }
     const std::function check = [&work](std::size_t i, const std::string& x) { work.check(i, x); };
     auto checking = session.read_each(keys, check);
     co_await checking;
@@ -251,9 +320,10 @@ class index_actor final
   bool is_stale_ = false;  ///< its fill has to wait for the marks to stand still
   std::uint64_t version_ = 0;  ///< of the status
   std::uint64_t valid_fill_ = 0;  ///< the `write` of the status at the last query; 0: incomplete
-  tick written_at_ = 0;
+  tick written_at_ = 0, log_progress_at_ = 0, unhealthy_from_ = health_signal::forever;
   std::string reason_ = unchecked, failure_;  ///< empty while it is complete
-  health_signal incomplete_{cell_->home().health, {cell_->path(), "is an incomplete index"}};
+  std::string progress_;
+  std::unique_ptr<health_signal> incomplete_;
   metric_series& complete_ =
       cell_->home().metrics.own(metric_kind::gauge, "coppice_index_complete",
                                 "Whether the index answers queries.", {{"index", index_.id}});

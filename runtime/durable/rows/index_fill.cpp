@@ -9,6 +9,12 @@
 
 namespace coppice::detail {
 
+namespace {
+
+constexpr std::uint32_t rows_per_fill_page = 1'000;
+
+}  // namespace
+
 index_fill::index_fill(const declared_index& of, removed_fields removed)
     : index_(of),
       removed_(std::move(removed)),
@@ -29,10 +35,9 @@ std::string index_fill::row_for(std::string actor, const std::string& record) {
 }
 
 std::optional<store::look> index_fill::question() const {
-  constexpr std::uint32_t rows_per_sum = 1'000;
   if (step_ == step::done || !doubts_.empty()) return std::nullopt;
   return store::look{{},
-                     step_ <= step::sum_rows ? rows_per_sum : rows_per_background_write,
+                     step_ == step::remove_rows ? rows_per_background_write : rows_per_fill_page,
                      cursor_,
                      end_of_prefix(scanned_prefix())};
 }
@@ -44,8 +49,10 @@ void index_fill::take(const std::vector<store::piece>& rows) {
     if (step_ == step::remove_rows && std::ranges::count(sums_, 0U) == std::ssize(sums_))
       step_ = step::done;
     cursor_ = scanned_prefix();
+    rows_read_ = 0;
     return;
   }
+  rows_read_ += rows.size();
   cursor_ = rows.back().key + '\0';
   sums_.resize(buckets);
   const bool has_records = &scanned_prefix() == &records_;
@@ -64,10 +71,41 @@ void index_fill::take(const std::vector<store::piece>& rows) {
 
 std::vector<std::string> index_fill::begin_checks() {
   checking_ = std::exchange(doubts_, {});
+  return keys_to_check();
+}
+
+std::string index_fill::record_key(const doubt& x) const { return records_ + key_segment(x.actor); }
+
+std::vector<std::string> index_fill::keys_to_check() const {
   std::vector<std::string> keys;
   keys.reserve(checking_.size());
-  for (const doubt& x : checking_) keys.push_back(records_ + key_segment(x.actor));
+  for (const doubt& x : checking_) keys.push_back(record_key(x));
   return keys;
+}
+
+/// While rows are added, the doubts are those of one page of records, in the order of their keys.
+std::optional<store::look> index_fill::scan_for_checks() const {
+  constexpr std::size_t fewest = 32;
+  if (step_ != step::add_rows || checking_.size() < fewest) return std::nullopt;
+  return store::look{
+      {}, rows_per_fill_page, record_key(checking_.front()), record_key(checking_.back()) + '\0'};
+}
+
+std::vector<std::string> index_fill::check_scanned(const std::vector<store::piece>& rows) {
+  const std::string deleted;
+  std::size_t checked = 0;
+  for (; checked < checking_.size(); ++checked) {
+    const std::string key = record_key(checking_[checked]);
+    const auto found = std::ranges::lower_bound(rows, key, {}, &store::piece::key);
+    if (found == rows.end()) break;  // the answer may have been cut short
+    check(checked, found->key == key ? found->value : deleted);
+  }
+  checking_.erase(checking_.begin(), checking_.begin() + static_cast<std::ptrdiff_t>(checked));
+  return keys_to_check();
+}
+
+std::uint8_t index_fill::step_number() const noexcept {
+  return static_cast<std::uint8_t>(static_cast<int>(std::min(step_, step::add_rows)) + 1);
 }
 
 void index_fill::check(std::size_t position, const std::string& record) {

@@ -26,9 +26,16 @@ class index_fill {
   std::vector<store::piece> take_writes() { return std::exchange(writes_, {}); }
   /// The records to read after those writes.
   std::vector<std::string> begin_checks();
+  /// A scan that is cheaper than reading those records one by one. Nothing: there is none.
+  std::optional<store::look> scan_for_checks() const;
+  /// Checks the records that the answer covers, and returns the others, like `begin_checks`.
+  std::vector<std::string> check_scanned(const std::vector<store::piece>& rows);
   void check(std::size_t position, const std::string& record);
 
   bool is_done() const noexcept { return step_ == step::done && doubts_.empty(); }
+  /// From 1 to 4. The last two are skipped if no row differs.
+  std::uint8_t step_number() const noexcept;
+  std::uint64_t rows_read_in_step() const noexcept { return rows_read_; }
   /// The key whose record was examined last.
   const std::string& last_actor() const noexcept { return last_actor_; }
 
@@ -39,6 +46,8 @@ class index_fill {
     bool exists = true;
   };
   const std::string& scanned_prefix() const noexcept;
+  std::string record_key(const doubt& x) const;
+  std::vector<std::string> keys_to_check() const;
   std::string row_for(std::string actor, const std::string& record);
 
   const declared_index& index_;
@@ -46,6 +55,7 @@ class index_fill {
   const std::string records_;  ///< their prefix
   step step_ = step::sum_records;
   std::string cursor_, last_actor_;
+  std::uint64_t rows_read_ = 0;
   std::vector<std::uint64_t> sums_;  ///< empty until there is a row
   std::vector<doubt> doubts_, checking_;
   std::vector<store::piece> writes_;

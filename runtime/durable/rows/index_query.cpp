@@ -2,14 +2,31 @@
 #include <coppice/runtime/durable/rows/index_query_private.hpp>
 
 #include <coppice/actors/failure_kind.hpp>
-#include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
+#include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <bit>
 
 namespace coppice::detail {
 
 namespace {
+
+constexpr std::string_view plain_token_digits = "0123456789abcdef",
+                           checked_token_digits = "ghijklmnopqrstuv";
+constexpr std::size_t token_checksum_bytes = 4;
+
+/// The key of the row that a token of either form names. Empty: it is damaged.
+std::string row_in_token(const declared_index& of, std::string_view token) {
+  constexpr std::size_t longest = 3'000 + 2 * token_checksum_bytes;
+  const bool is_plain = plain_token_digits.find(token.front()) != std::string_view::npos;
+  const std::string_view digits = is_plain ? plain_token_digits : checked_token_digits;
+  const std::size_t checksum_size = is_plain ? 0 : 2 * token_checksum_bytes;
+  if (token.size() > longest) return {};
+  std::string key = of.prefix;
+  for (std::size_t at = 0; at + 1 + checksum_size < token.size(); at += 2)
+    key += static_cast<char>(digits.find(token[at]) * 16 + digits.find(token[at + 1]));
+  return page_token(of, key, is_plain) == token ? key : std::string{};
+}
 
 double ordered_number(std::string_view bytes) {
   constexpr std::uint64_t sign = std::uint64_t{1} << 63;
@@ -42,7 +59,6 @@ std::string query_bytes(const declared_index& of, std::size_t position, const in
 
 std::pair<std::string, std::string> rows_for_query(const declared_index& of,
                                                    const find_keys& query) {
-  constexpr std::size_t longest_cursor = 3'000;
   std::string base = of.prefix;
   std::size_t position = 0;
   for (const index_value& x : query.equal) base += query_bytes(of, position++, x);
@@ -55,19 +71,23 @@ std::pair<std::string, std::string> rows_for_query(const declared_index& of,
     from = base + query_bytes(of, position, query.from);
   if (query.after.empty()) return {from, to};
 
-  const std::string_view cursor = query.after;
-  std::string last = of.prefix;
-  for (std::size_t at = 0; at < std::min(cursor.size(), longest_cursor); at += 2)
-    last += static_cast<char>(hex_in<unsigned char>(cursor.substr(at, 2)));
-  if (index_cursor(of, last) != cursor || !last.starts_with(base))
+  const std::string last = row_in_token(of, query.after);
+  if (!last.starts_with(base))
     throw bad_result{invalid_request("`after` must be the `next` of the query's previous page")};
   return {std::max(from, last + '\0'), to};
 }
 
-std::string index_cursor(const declared_index& of, std::string_view row_key) {
+std::string page_token(const declared_index& of, std::string_view row_key, bool is_plain) {
+  std::string bytes{row_key.substr(of.prefix.size())};
+  const std::uint64_t checksum = route_hash(row_key);
+  for (std::size_t i = 0; !is_plain && i < token_checksum_bytes; ++i)
+    bytes += static_cast<char>(checksum >> (8 * i));
+  const std::string_view digits = is_plain ? plain_token_digits : checked_token_digits;
   std::string text;
-  for (const char c : row_key.substr(of.prefix.size()))
-    append_hex(text, static_cast<unsigned char>(c), 2);
+  for (const char c : bytes) {
+    text += digits[static_cast<unsigned char>(c) / 16];
+    text += digits[static_cast<unsigned char>(c) % 16];
+  }
   return text;
 }
 

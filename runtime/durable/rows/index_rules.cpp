@@ -39,6 +39,11 @@ store::piece write_mark::as_row(std::string_view group) const {
   return {index_control_prefix(group) + "mark/" + hex_of(sum), row_value(*this)};
 }
 
+std::string index_status::progress() const {
+  if (now != phase::filling || step == 0) return {};
+  return "step " + std::to_string(step) + " of 4, " + std::to_string(rows_read) + " rows read";
+}
+
 /// The status sorts after the marks, so a reply that has it has all of them.
 store::look index_view::question(std::string_view group, std::uint64_t identity) {
   constexpr std::uint32_t max_rows = 10'000;
@@ -63,8 +68,13 @@ std::string index_view::why_incomplete(const index_witness::view& peers) const {
     return "node " + peers.earlier_node + " was last seen with an earlier release; upgrade it";
   if (status.marks != marks)
     return "a build without it has written records; it is filled 10 s after the last such write";
-  if (!peers.is_trusted || status.now != index_status::phase::complete) return "it is being filled";
+  if (status.now != index_status::phase::complete) return "it is being filled";
+  if (!peers.is_trusted) return "this node is checking whether it needs a scan";
   return {};
+}
+
+index_status index_view::after_reset() const noexcept {
+  return {.marks = status.marks, .settled_marks = is_filled() ? marks : status.settled_marks};
 }
 
 tick index_rules::observed::age(std::uint64_t current, tick asked_at, tick now) {

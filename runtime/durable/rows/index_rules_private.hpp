@@ -12,6 +12,8 @@
 /// indexes that its build maintains. An index is complete while the marks of the builds without it
 /// are those that its fill began with. A fill begins when they have stood still for two periods,
 /// so the next commit of such a build changes one, atomically with the record.
+///
+/// After a full stop, the status is trusted again if it has a current stamp; see `epoch_stamps`.
 namespace coppice::detail {
 
 inline constexpr std::string_view index_root = "n/";
@@ -34,6 +36,15 @@ struct index_status {
   phase now = phase::unfilled;
   std::uint64_t marks = 0;  ///< their digest when the last fill began
   std::uint64_t write = 0;  ///< unique, so that a writer recognises it after a lost reply
+  std::uint64_t stamp = 0;  ///< of the last complete fill; 0: it does not outlast a full stop
+  /// The digest of marks that have stood still from before one fill until a later full stop, or
+  /// until an operator asked for another fill. Their builds have no commit in flight any more.
+  std::uint64_t settled_marks = 0;
+  std::uint8_t step = 0;  ///< of a running fill, from 1; 0: unknown
+  std::uint64_t rows_read = 0;  ///< in that step
+
+  /// Such as "step 1 of 4, 3000 rows read"; empty unless a fill has reported it.
+  std::string progress() const;
 };
 
 /// The status and the marks in one snapshot.
@@ -43,6 +54,18 @@ struct index_view {
 
   /// Continues "the index is incomplete: "; empty if it is complete.
   std::string why_incomplete(const index_witness::view& peers) const;
+
+  /// Whether the status lacks nothing but trust.
+  bool is_filled() const noexcept {
+    return status.now == index_status::phase::complete && status.marks == marks;
+  }
+  /// The status that has the index filled again.
+  index_status after_reset() const noexcept;
+  /// Whether the stamp of a fill that begins now may be stored. A build without the index can be
+  /// killed after a late commit, which then has no mark, so only a later fill is certain to see it.
+  bool may_stamp(bool has_other_writers) const noexcept {
+    return !has_other_writers || status.settled_marks == marks;
+  }
 
   index_status status;
   std::uint64_t marks = 0;  ///< the digest of those without the index
@@ -54,7 +77,7 @@ class index_rules {
     wait,
     mark,  ///< write a mark for a node of an earlier release, and trust if it has gone
     trust,
-    reset,  ///< set the status to `unfilled`, and trust
+    reset,  ///< unless the status has a current stamp, set it to `unfilled`; then trust
     fill
   };
   static constexpr tick heartbeat_ms = 1'000;  ///< of a fill

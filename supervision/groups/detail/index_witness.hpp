@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <mutex>
@@ -12,7 +13,7 @@ namespace coppice::detail {
 
 /// Releases before 0.4 write records without leaving a write mark. So the status of an index in
 /// the store is *trusted* only while some node has watched for them without interruption, and
-/// nodes pass that trust on. Thread-safe.
+/// nodes pass that trust on, or after the store has ruled such writes out. Thread-safe.
 class index_witness {
  public:
   /// A peer's last announcement.
@@ -38,6 +39,11 @@ class index_witness {
   std::vector<std::uint64_t> trusted() const;
   /// For a test that simulates the end of the process.
   void forget_trust();
+
+  /// See `store_config::early_releases_retired`.
+  std::atomic<bool> is_0_3_retired{false};
+  /// A client's next request may reach a node of release 0.4, which refuses newer page tokens.
+  std::atomic<bool> needs_plain_tokens{false};
 
  private:
   void replace(peer& known, peer now);
