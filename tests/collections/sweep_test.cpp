@@ -111,7 +111,7 @@ TEST_CASE("a sweep with nothing to delete needs at most 20 requests for 1,000 ke
     for (int key = 0; key < 1'000; ++key) s.add(std::to_string(key), 1, entries);
     s.sweep(100);
     CAPTURE(entries);
-    MESSAGE(s.requests, " requests");
+    CAPTURE(s.requests);
     CHECK(s.records.all().size() == 1'000 * (entries + 1));
     CHECK(s.requests <= 20 - 3);  // a pass also reads and writes its cursor, and looks for indexes
   }
