@@ -81,6 +81,7 @@ TEST_CASE("whoever waits for a node to be drained is told when it is to stay") {
   office o{1};
   std::vector<testing::executor::question<look_up>> asked;
   for (int i = 0; i < 20; ++i) asked.push_back(o.begin(look_up{i, 2'000}));
+  o.run.run_on(0, [](testing::simulated_node&) {});  // or they leave only with its next timer
   o.run.advance(10ms);
   auto drained = o.drain(1);
   o.run.advance(200ms);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include "../topology/environment.hpp"
+#include "topology/environment.hpp"
 
 #include <sstream>
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include "../topology/faults.hpp"
 #include "client.hpp"
+#include "topology/faults.hpp"
 
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/queue/topic.hpp>
