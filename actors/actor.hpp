@@ -57,7 +57,7 @@ class actor_base {
     detail::cell* x = detail_ref::get(to);
     if (!x) return error{errc::gone, "the ref is empty"};
     auto* n = new detail::event_node<E>(std::move(event));
-    const auto outcome = x->push(n);
+    const auto outcome = x->push_offered(n);
     if (outcome == detail::lane::outcome::put) [[likely]]
       return {};
     return offer_refused(*x, n, outcome);

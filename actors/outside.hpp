@@ -65,7 +65,7 @@ class outside {
     detail::cell* x = detail_ref::get(to);
     if (!x) return error{errc::gone, "the ref is empty"};
     auto* n = detail::entering_node<detail::event_node>(x, std::move(event));
-    const auto outcome = x->push(n);
+    const auto outcome = x->push_offered(n);
     if (outcome == detail::lane::outcome::put) return {};
     return refused(*x, n, outcome);
   }

@@ -82,7 +82,7 @@ batch(simulation away failure_kind group group_chaos group_troubles keyed keyed_
       overlap singleton_start single_chaos store_batching deferral_chaos)
 batch(simulation actor_log clocks event_stream mixed_builds modes outbox overload overload_chaos
       queue_chaos scaling simulation contested_queue quarantine announcement
-      delayed_work)
+      delayed_work held_work)
 
 batch(trace context export node stored turn wire)
 

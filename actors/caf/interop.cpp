@@ -25,7 +25,7 @@ namespace {
 /// A CAF actor has sent a one-way event as a request: it is told whether the event was taken.
 void confirm(cell& to, node* event, caf::mailbox_element& message) {
   result<void> taken;
-  const auto outcome = to.push(event);
+  const auto outcome = to.push_offered(event);
   if (outcome != lane::outcome::put) taken = refuse_offer(to, event, outcome);
   message.sender->enqueue(show_to_caf(to), message.mid.response_id(),
                           taken ? caf::make_message() : caf::make_message(to_caf(taken.error())),

@@ -142,14 +142,13 @@ void cell::refused(node* x, lane::outcome why) noexcept {
 /// An actor's loop ends if it loses a message to itself. Such a message therefore has a reserve
 /// beyond the mailbox's limits, and is accepted while the actor starts.
 bool cell::admits_own_message(node* x, lane::outcome why) noexcept {
-  constexpr std::uint32_t reserve = 1'000;
   using enum lane::outcome;
   if (this_worker.running != this || (why != full && why != heavy && why != restarting) ||
       x->type->kind != node_kind::event || type_->forwards || type_->proxy ||
       (state() != cell_state::starting && state() != cell_state::running))
     return false;
   const std::uint32_t weight = weight_of(*x);
-  if (depth() >= limit() + reserve ||
+  if (depth() >= limit() + own_message_reserve ||
       (weight > 0 && weight_.load(std::memory_order_relaxed) > std::uint64_t{2} * weight_limit_))
     return false;
   lane_.returned(1);
@@ -370,10 +369,13 @@ node* cell::next_interleaved() noexcept {
       x->next = nullptr;
       // An arrival goes where its event goes, which is the next one.
       const node_type& type = x->type->kind == node_kind::arrival ? *chain->type : *x->type;
-      const event_type* event = type.kind == node_kind::timer
-                                    ? e.timers.event_of(static_cast<timer_node*>(x)->key)
-                                    : type.event;
-      (event && type_->is_interleaved(event) ? e.interleaved : others).append(x);
+      const auto* const timer =
+          type.kind == node_kind::timer ? static_cast<timer_node*>(x) : nullptr;
+      const bool is_turn = timer && held_work::is_turn(timer->key);
+      const event_type* event = timer && !is_turn ? e.timers.event_of(timer->key) : type.event;
+      const bool interleaves = is_turn ? timer->key.slot == held_work::interleaved
+                                       : event && type_->is_interleaved(event);
+      (interleaves ? e.interleaved : others).append(x);
     }
     held_first_ = others.first;
     held_last_ = others.last;
@@ -490,7 +492,7 @@ void cell::dispatch(node* x) {
     if (x->type->kind == node_kind::timer) {
       const timer_key key = static_cast<timer_node*>(x)->key;
       destroy(x);
-      if (key.generation == held_work::turn_key.generation) return handle_held();
+      if (held_work::is_turn(key)) return handle_held(key.slot);
       if (home().is_screening.load(std::memory_order_acquire)) return screen_timer(key);
       x = extras_->timers.deliver(key);
       if (!x) return;
@@ -501,7 +503,8 @@ void cell::dispatch(node* x) {
       if (is_holding() && x->type->kind == node_kind::event) return screen_one_way(x);
     }
     if (screening_.load(std::memory_order_relaxed) & (times_turn | stalls)) [[unlikely]]
-      if (screening_.fetch_and(evicts_oldest | sheds | holds, std::memory_order_relaxed) &
+      if (screening_.fetch_and(evicts_oldest | sheds | holds | holds_many,
+                               std::memory_order_relaxed) &
           times_turn)
         time_turn(*static_cast<traced_node*>(x));
   } else {

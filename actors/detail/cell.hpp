@@ -274,6 +274,11 @@ class cell {
     const auto outcome = try_push(x);
     return outcome == lane::outcome::gate ? push_at_gate(x) : outcome;
   }
+  /// Like `push`, for a sender that handles a full mailbox. It also finds the mailbox full while
+  /// too many messages wait for the end of a quarantine.
+  lane::outcome push_offered(node* x) noexcept {
+    return pushes_back() ? lane::outcome::full : push(x);
+  }
   /// Puts a control event or an answer into the system list. False: the cell has ended.
   bool push_system(node* x) noexcept {
     if (!system_list_.push(x)) return false;
@@ -514,8 +519,11 @@ class cell {
   void note_down() noexcept;
 
   // Work that waits for the end of a quarantine: cell_holding.cpp.
-  static constexpr std::uint8_t holds = 32;  // of `screening_`
+  static constexpr std::uint8_t holds = 32, holds_many = 64;  // of `screening_`
   bool is_holding() const noexcept { return screening_.load(std::memory_order_relaxed) & holds; }
+  bool pushes_back() const noexcept {
+    return screening_.load(std::memory_order_relaxed) & holds_many;
+  }
   held_work& held();
   void screen_timer(timer_key key);
   void dispatch_uncounted(node* x);
@@ -523,7 +531,7 @@ class cell {
   void drop_refused(node* x, const error& why);
   void note_held();
   void recheck_held();
-  void handle_held();
+  void handle_held(std::uint32_t list);
   void return_held() noexcept;
   void handle_first(node* x) noexcept;
 

@@ -55,9 +55,16 @@ void warn_once_a_minute(const cell& here, tick& next, std::string_view text,
 
 }  // namespace
 
+/// When offers begin to fail, the mailbox may still have accepted its capacity and its reserve.
 held_work& cell::held() {
   extras& e = more();
-  if (!e.held) e.held = std::make_unique<held_work>(capacity_, weight_limit_);
+  if (e.held) return *e.held;
+  held_messages::limits bounds{capacity_, capacity_, weight_limit_, weight_limit_};
+  if (policy_ != overflow::drop_oldest) {
+    bounds.most += capacity_ + own_message_reserve;
+    bounds.most_kib *= 4;
+  }
+  e.held = std::make_unique<held_work>(bounds);
   return *e.held;
 }
 
@@ -73,6 +80,7 @@ void cell::screen_timer(timer_key key) {
   if (is_final_refusal(*why) && work.timers.size() >= max_timers_until_release)
     return drop_refused(extras_->timers.deliver(key), *why);
   work.timers.push_back(key);
+  if (work.timers_since == 0) work.timers_since = now() + 1;
   warn_once_a_minute(*this, work.next_delay_warning, "a timer waits for the end of a quarantine",
                      *message.event, *why);
   note_held();
@@ -81,28 +89,32 @@ void cell::screen_timer(timer_key key) {
 void cell::dispatch_uncounted(node* x) {
   const bool is_exit_notice = x->type == &notice_node<ended>::type_record ||
                               x->type == &notice_node<exit_signal>::type_record;
-  if (is_exit_notice || (is_holding() && x->type->kind == node_kind::credit)) screen_one_way(x);
+  if (is_exit_notice || ((is_holding() || pushes_back()) && x->type->kind == node_kind::credit))
+    screen_one_way(x);
   else if (!not_for_us(x)) call_uncounted_handler(x);
 }
 
 void cell::screen_one_way(node* x) {
-  // A suspended handler may be waiting for an interleaved message.
   const event_type* const event = x->type->event;
-  if (is_holding() && !(event && type_->is_interleaved && type_->is_interleaved(event))) {
-    held().messages.add(x, now());
-    if (!held().messages.keeps_order(now())) handle_held();
-    return;
+  const bool is_interleaved = event && type_->is_interleaved && type_->is_interleaved(event);
+  const std::uint32_t list = is_interleaved ? held_work::interleaved : held_work::ordered;
+  const bool is_behind_others = extras_ && extras_->held && !extras_->held->lists.at(list).empty();
+  if (!is_behind_others && x->type->kind != node_kind::credit) {
+    running_message message = identity_of(*x);
+    const std::optional<error> why = refusal_by_screen(*this, message);
+    if (!why) return call_admitted_handler(x, message);
+    if (is_final_refusal(*why)) return drop_refused(x, *why);
+    warn_once_a_minute(*this, held().next_delay_warning,
+                       "one-way messages wait for the end of a quarantine", *message.event, *why);
   }
-  running_message message = identity_of(*x);
-  const std::optional<error> why = refusal_by_screen(*this, message);
-  if (!why) return call_admitted_handler(x, message);
-  if (is_final_refusal(*why)) return drop_refused(x, *why);
-  held_work& work = held();
-  if (work.messages.is_over_limit()) return drop(x, dead_letter_reason::overflow);
-  work.messages.add(x, now());
-  warn_once_a_minute(*this, work.next_delay_warning,
-                     "one-way messages wait for the end of a quarantine", *message.event, *why);
-  note_held();
+  held_messages& messages = held().lists.at(list);
+  if (!x->type->counted() && messages.uncounted() >= lane::max_capacity) {
+    if (event) home().dead(dead_letter_reason::overflow, *x, this);
+    return drop(x, dead_letter_reason::overflow);
+  }
+  messages.add(x, now());
+  if (is_behind_others && !messages.keeps_order(now())) handle_held(list);
+  else note_held();
 }
 
 void cell::drop_refused(node* x, const error& why) {
@@ -115,60 +127,80 @@ void cell::drop_refused(node* x, const error& why) {
 
 // ---- what waits ---------------------------------------------------------------------------------
 
-/// Makes the cell's flag, its count of waits and its next wake agree with what is held.
+/// Makes the cell's flags, its count of waits and its next wake agree with what is held.
 void cell::note_held() {
   constexpr tick shortest_interval_ms = 250, checks_per_ms = 10;
   held_work& work = held();
-  if (work.messages.empty()) {
-    screening_.fetch_and(static_cast<std::uint8_t>(~holds), std::memory_order_relaxed);
-    work.keeps_busy.forget();
-  } else if (!is_holding()) {
-    screening_.fetch_or(holds, std::memory_order_relaxed);
-    expect(work.keeps_busy, 0);
-  }
-  const auto count = static_cast<tick>(work.messages.size() + work.timers.size());
-  if (count == 0 || work.recheck_at != 0) return;
-  work.recheck_at = now() + shortest_interval_ms + std::max(count, work.last_count) / checks_per_ms;
+  const auto& [ordered, interleaved] = work.lists;
+  const auto set = [this](std::uint8_t flag, bool on) {
+    if (on) screening_.fetch_or(flag, std::memory_order_relaxed);
+    else screening_.fetch_and(static_cast<std::uint8_t>(~flag), std::memory_order_relaxed);
+  };
+  set(holds, !ordered.empty());
+  set(holds_many, policy_ == overflow::reject && (ordered.is_full() || interleaved.is_full()));
+
+  // A busy actor's key cannot move, so a timer prevents that only during a short refusal.
+  const std::size_t messages = ordered.size() + interleaved.size();
+  const bool is_busy = messages > 0 || (work.timers_since != 0 &&
+                                        now() < work.timers_since + held_messages::keep_order_ms);
+  if (!is_busy) work.keeps_busy.forget();
+  else if (!work.is_busy) expect(work.keeps_busy, 0);
+  work.is_busy = is_busy;
+
+  if ((messages == 0 && work.timers_since == 0) || work.recheck_at != 0) return;
+  const auto count = static_cast<tick>(messages + work.timers.size());
+  work.recheck_at = now() + shortest_interval_ms + count / checks_per_ms;
   want_wake(work.recheck_at);
 }
 
 void cell::recheck_held() {
   held_work& work = held();
   work.recheck_at = 0;
-  work.last_count = static_cast<tick>(work.messages.size() + work.timers.size());
+  if (work.timers.empty()) work.timers_since = 0;
+  note_held();
   for (const timer_key key : std::exchange(work.timers, {})) handle_later(new timer_node{key});
-  if (work.messages.empty()) return;
-  work.messages.recheck();
-  handle_later(new timer_node{held_work::turn_key});
+  for (const std::uint32_t list : {held_work::ordered, held_work::interleaved}) {
+    work.lists.at(list).recheck();
+    if (!work.lists.at(list).empty() && !std::exchange(work.has_turn.at(list), true))
+      handle_later(new timer_node{{list, 0}});
+  }
 }
 
 /// Handles at most one message, so that slices and signals work as usual.
-void cell::handle_held() {
+void cell::handle_held(std::uint32_t list) {
   using verdict = held_messages::verdict;
-  if (!is_holding()) return;
-  held_messages& messages = held().messages;
+  if (!extras_ || !extras_->held) return;  // the turn is from an earlier incarnation
+  held_work& work = held();
+  held_messages& messages = work.lists.at(list);
   running_message message;
   std::optional<error> why;
   const held_messages::taken next = messages.take_next(now(), [&](const node& x) {
+    // The oldest has no message before it, and must not hold up those that fill its list.
+    if (x.type->kind == node_kind::credit && pushes_back() &&
+        (!messages.is_oldest(x) || !messages.is_full()))
+      return verdict::waits;
     message = identity_of(x);
     why = refusal_by_screen(*this, message);
     return !why ? verdict::runs : is_final_refusal(*why) ? verdict::is_dropped : verdict::waits;
   });
+  const bool drops_oldest = policy_ == overflow::drop_oldest;
   while (!next.message && messages.is_over_limit())
-    if (policy_ == overflow::drop_oldest) drop(messages.take_oldest(), dead_letter_reason::evicted);
-    else drop(messages.take_newest(), dead_letter_reason::overflow);
+    drop(messages.take_event(drops_oldest),
+         drops_oldest ? dead_letter_reason::evicted : dead_letter_reason::overflow);
   note_held();
+  work.has_turn.at(list) = next.message && messages.has_unchecked();
+  if (work.has_turn.at(list)) handle_first(new timer_node{{list, 0}});
   if (!next.message) return;
-  if (messages.has_unchecked()) handle_first(new timer_node{held_work::turn_key});
   if (why) drop_refused(next.message, *why);
   else call_admitted_handler(next.message, message);
 }
 
 /// From now on, the rules of the mailbox decide whether the next incarnation gets the messages.
 void cell::return_held() noexcept {
-  screening_.fetch_and(static_cast<std::uint8_t>(~holds), std::memory_order_relaxed);
-  for (const std::unique_ptr<held_work> work = std::move(extras_->held); !work->messages.empty();)
-    handle_first(work->messages.take_newest());
+  screening_.fetch_and(static_cast<std::uint8_t>(~(holds | holds_many)), std::memory_order_relaxed);
+  const std::unique_ptr<held_work> work = std::move(extras_->held);
+  for (held_messages& messages : work->lists)
+    while (!messages.empty()) handle_first(messages.take_newest());
 }
 
 void cell::handle_first(node* x) noexcept {
@@ -176,6 +208,7 @@ void cell::handle_first(node* x) noexcept {
   if (x->type->counted()) return handle_again(x);
   if (!held_first_) held_last_ = x;
   x->next = std::exchange(held_first_, x);
+  extras_->partitioned = false;
 }
 
 }  // namespace coppice::detail

@@ -16,6 +16,8 @@
 #include <coppice/actors/detail/held_messages_private.hpp>
 #include <coppice/actors/detail/timer_queue.hpp>
 
+#include <array>
+
 /// What the parts of the cell share: cell.cpp (mailbox and run loop), cell_turns.cpp (turns and
 /// waits), cell_life.cpp (start to end of incarnation and address), cell_signals.cpp (control
 /// events, timers, watches, links), cell_shedding.cpp (load shedding), cell_screening.cpp and
@@ -77,18 +79,27 @@ struct mailbox_shedding {
   tick next_sweep = 0;  ///< for requests beyond `max_wait`; zero: none is scheduled
 };
 
+/// The messages to itself that an actor may have beyond its mailbox's capacity.
+inline constexpr std::uint32_t own_message_reserve = 1'000;
+
 /// The work of one incarnation that waits for the end of a quarantine.
 struct held_work {
-  /// A `timer_node` with this key, which names no timer, gives `messages` a turn.
-  static constexpr timer_key turn_key{};
+  /// The indexes of `lists`. A suspended handler may be waiting for an interleaved message, so
+  /// those wait for no others.
+  static constexpr std::uint32_t ordered = 0, interleaved = 1;
+  /// A `timer_node` whose key names no timer gives the list `key.slot` a turn.
+  static bool is_turn(timer_key key) noexcept { return key.generation == 0; }
 
-  held_work(std::size_t capacity, std::uint64_t kib) noexcept : messages(capacity, kib) {}
+  explicit held_work(held_messages::limits most)
+      : lists{held_messages{most, held_messages::keep_order_ms}, held_messages{most, 0}} {}
 
-  held_messages messages;
-  waiting keeps_busy;  ///< pending while there are messages, so that no group removes the actor
+  std::array<held_messages, 2> lists;
+  std::array<bool, 2> has_turn{};  ///< by list: its `timer_node` is in the mailbox
   std::vector<timer_key> timers;  ///< they count as fired, so they can still be cancelled
+  tick timers_since = 0;  ///< when the first of them was refused; zero: none was
+  waiting keeps_busy;  ///< pending while `is_busy`, so that no group removes the actor
+  bool is_busy = false;
   tick recheck_at = 0;  ///< zero: no check is scheduled
-  tick last_count = 0;  ///< of the timers and messages at the last check
   tick next_delay_warning = 0, next_drop_warning = 0;
 };
 

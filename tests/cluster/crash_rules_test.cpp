@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The pure parts of crash handling: the quarantine's rules, payload hashes and the file format.
+#include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/runtime/crash/crash_registry_private.hpp>
 #include <coppice/runtime/crash/quarantine_private.hpp>
 #include <coppice/runtime/crash/raw_report_private.hpp>

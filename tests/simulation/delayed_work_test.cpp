@@ -345,21 +345,25 @@ TEST_CASE("a blocked replica delays equal messages until it returns, and others 
   CHECK(w.shared.notes == std::vector{1, 2, 3, poison, poison});
 }
 
-TEST_CASE("at the mailbox's capacity, healthy messages pass and only refused ones are dropped") {
+TEST_CASE(
+    "beyond the limit of waiting messages, healthy ones pass and only refused ones are dropped") {
   for (const auto to : {&at::small, &at::newest}) {
     workshop w;
     w.block({poison_note_for(to == &at::small ? "/app/small" : "/app/newest")});
-    std::vector<int> healthy(20);
+    const std::size_t limit = to == &at::small ? 2 * small_capacity + 1'000 : small_capacity;
+    std::vector<int> healthy(limit + 12);
     std::iota(healthy.begin(), healthy.end(), 1);
     for (const int number : healthy) {
-      w.send(0, to, note{.number = poison});
-      w.send(0, to, note{.number = number});
+      w.nodes.run.run_on(0, [&](testing::simulated_node& n) {
+        for (const int each : {poison, number}) n.run().send(w.all[0].*to, note{.number = each});
+      });
+      w.nodes.run.advance(2ms);
     }
     CHECK(w.shared.notes == healthy);
     w.block({});
-    CHECK(w.shared.notes.size() == healthy.size() + small_capacity);
+    CHECK(w.shared.notes.size() == healthy.size() + limit);
     CHECK(w.dead(0, to == &at::small ? dead_letter_reason::overflow
-                                     : dead_letter_reason::evicted) == 20 - small_capacity);
+                                     : dead_letter_reason::evicted) == 12);
   }
 }
 
