@@ -384,10 +384,12 @@ void command_line::state_commands() {
         })
       ->add_flag("--drained", o_.drained,
                  "for a queue: its broker holds no message of an earlier build");
-  below("reindex", "Compares the index GROUP/ID with the records, and repairs it.",
+  below("reindex", "Compares an index with the records, and repairs it.",
         [](const auto& c, const auto& index, const auto&, const auto& to) {
           return reindex_state(c, index, to);
-        });
+        })
+      ->get_option("group")
+      ->description("the index, as GROUP/NAME");
   CLI::App* const erase =
       below("erase", "Deletes the state, rows and reminders of a key.",
             [this](const auto& c, const auto& group, const auto& key, const auto& to) {

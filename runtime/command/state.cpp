@@ -234,7 +234,7 @@ int migrate_state(const cluster_config& config, const std::string& group, bool i
 }
 
 int reindex_state(const cluster_config& config, const std::string& index, const terminal& to) {
-  const std::string usage = "`coppice state reindex` needs an index, as GROUP/ID";
+  const std::string usage = "`coppice state reindex` needs an index, as GROUP/NAME";
   // For any other id that a node knows, this request would be a step of a migration.
   for (const node_config& node : config.nodes)
     if (const auto report = catalog_of(config, node, false);

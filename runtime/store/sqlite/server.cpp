@@ -205,7 +205,7 @@ result<void> server::answer_all() {
       }
   }
   const auto began = std::chrono::steady_clock::now();
-  const result<void> ended = has_unmarked_writes ? file_->end_epoch() : result<void>{};
+  result<void> ended = has_unmarked_writes ? file_->end_epoch() : result<void>{};
   if (!ended && ended.error().code() != errc::limit) return ended;
   const auto done = ended ? write_what_fits(*file_, all) : refuse_as_full(*file_, all);
   if (!done) return done.error();
