@@ -361,6 +361,7 @@ TEST_CASE(
     }
     CHECK(w.shared.notes == healthy);
     w.block({});
+    w.nodes.run.advance(2s);  // each note takes a millisecond
     CHECK(w.shared.notes.size() == healthy.size() + limit);
     CHECK(w.dead(0, to == &at::small ? dead_letter_reason::overflow
                                      : dead_letter_reason::evicted) == 12);
