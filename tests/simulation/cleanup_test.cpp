@@ -102,14 +102,14 @@ TEST_CASE("the sweeper of release 0.4 deletes live rows of other keys" *
 TEST_CASE("without one of its rules, a job for journals or indexes loses data" *
           doctest::skip(seeds::replaying())) {
   CHECK(finds(&fault_switches::trim_only_excess, "deleted from m/shelves%2Flog/", 1));
-  CHECK(finds(&fault_switches::recheck_filled_rows, "the index is wrong", 1));
+  CHECK(finds(&fault_switches::recheck_filled_rows, "the index is wrong", 10));
   CHECK(finds(&fault_switches::drop_only_stale_indexes, "deleted from n/", 1));
 }
 
 TEST_CASE("without one of its rules, a job for queues loses messages" *
           doctest::skip(seeds::replaying())) {
   CHECK(finds(&fault_switches::evict_only_when_full, "/d/", 1));
-  CHECK(finds(&fault_switches::keep_waiting_in_block, "/e/", 1,
+  CHECK(finds(&fault_switches::keep_waiting_in_block, "/e/", 3,
               [](const plan& p) { return p.limits.block_gaps == 1; }));
   CHECK(finds(&fault_switches::keep_shared_rows, "/archive/", 1));
 }
@@ -117,16 +117,16 @@ TEST_CASE("without one of its rules, a job for queues loses messages" *
 TEST_CASE("without one of its rules, a job that reads a wrong clock loses data" *
           doctest::skip(seeds::replaying())) {
   const auto is_ahead = [](const plan& p) { return p.is_one_clock_ahead; };
-  CHECK(finds(&fault_switches::check_clock_for_entries, "m/shelves%2Frecent/", 1, is_ahead));
-  CHECK(finds(&fault_switches::check_clock_for_keys, "deleted from i/", 1, is_ahead));
-  CHECK(finds(&fault_switches::check_clock_for_letters, "/d/", 1, is_ahead));
-  CHECK(finds(&fault_switches::adopt_swept_reminders, "deleted from w/", 1, is_ahead));
+  CHECK(finds(&fault_switches::check_clock_for_entries, "m/shelves%2Frecent/", 5, is_ahead));
+  CHECK(finds(&fault_switches::check_clock_for_keys, "deleted from i/", 5, is_ahead));
+  CHECK(finds(&fault_switches::check_clock_for_letters, "/d/", 5, is_ahead));
+  CHECK(finds(&fault_switches::adopt_swept_reminders, "deleted from w/", 14, is_ahead));
   CHECK(some_seed_fails_without(&fault_switches::age_tombstones, loses_young_tombstone));
 }
 
 TEST_CASE("without one of its rules, `state migrate` loses data" *
           doctest::skip(seeds::replaying())) {
-  CHECK(finds(&fault_switches::check_converted_version, "overwritten", 1));
+  CHECK(finds(&fault_switches::check_converted_version, "overwritten", 7));
   CHECK(finds(&fault_switches::scan_before_unlisting, "deleted from k/", 1));
 }
 

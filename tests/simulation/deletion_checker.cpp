@@ -254,6 +254,7 @@ class deletion_checker::review {
         for (const auto& [number, body] : messages_in(block)) enqueued_->insert(body);
     }
     const packed_value row = packed_value::of(outbox_row);
+    if (row[2].items.empty()) return enqueued_->contains(outbox_row);  // it is damaged
     for (const packed_value& message : row[2].items) {
       auto found = enqueued_->find(message[1].text);
       if (found == enqueued_->end())

@@ -21,6 +21,7 @@ struct history {
   std::multiset<std::string> keys_being_erased{};  ///< by operators; a failed command stays
   std::set<std::pair<std::string, std::uint64_t>> handled{};  ///< queues and messages
   std::uint64_t unhandled_jobs = 0;
+  std::map<std::string, int> rings{};  ///< by shelf
 };
 
 inline constexpr int colours = 3, slot_count = 6;
@@ -131,9 +132,11 @@ class shelf : public durable<State, edit, touch, ring> {
     append(1);
     return {};
   }
-  done on(const ring& r) {
+  /// Some periodic reminders use up their attempts before they succeed.
+  result<done> on(const ring& r) {
+    if (r.until_change % 4 == 0 && ++seen_.rings[this->key()] % 4 != 0) return fail("not now");
     if (next_stamp().changes >= r.until_change) cancel_reminder(*this, "often");
-    return {};
+    return done{};
   }
 
  private:

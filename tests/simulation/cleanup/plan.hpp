@@ -25,7 +25,7 @@ inline plan plan_of(std::uint64_t seed) {
   plan p;
   p.seed = seed;
   p.nodes = random.pick<std::size_t>({1, 2, 3, 3});
-  p.keys = random.pick<std::size_t>({6, 20, 40});
+  p.keys = random.pick<std::size_t>({6, 20, 70});
   p.request_interval = random.pick({15ms, 30ms});
   p.has_quiet_period = random.one_in(3);
   p.burst_duration = 200ms;
@@ -38,6 +38,7 @@ inline plan plan_of(std::uint64_t seed) {
   topology::vary(p.limits, random, 2);
   if (random.one_in(2)) p.batching.emplace();
   p.limits.background_rows = random.pick({1u, 3u, 10u, 1'000u});
+  if (p.limits.background_rows > 70) p.keys = 70;  // a fill checks long pages in another way
   p.limits.background_interval_ms = random.pick({100, 400});
   return p;
 }

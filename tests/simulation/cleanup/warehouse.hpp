@@ -61,6 +61,7 @@ class warehouse {
   }
 
   void roll_back() {
+    plant_leftovers();
     for (std::size_t node = 0; node < plan_.nodes; ++node)
       if (node == 0 || run_.any(3) == 0) deploy(node, false);
     run_.advance(1s);
@@ -112,6 +113,16 @@ class warehouse {
       nodes_.deletions.report("the row " + row + " is never deleted");
   }
 
+  /// The origin and the position of a message that release 0.2 has removed, and a damaged outbox
+  /// row.
+  void plant_leftovers() {
+    const std::string partition = "q/jobs/" + std::to_string(run_.any(32));
+    ++seen_.unhandled_jobs;
+    nodes_.store.records().write({partition + "/o/0000000010000000", 0, "\x92\x01\x01"});
+    nodes_.store.records().write({partition + "/p/0000000010000001", 0, "\x93\xa1s\x01\x01"});
+    nodes_.store.records().write({"o/jobs/00/0000000000000001/000001/shelves/0", 0, "damaged"});
+  }
+
   void deploy(std::size_t node, bool is_new) {
     run_.shut_down(node);
     for (int step = 0; step < 1'200 && run_[node].running(); ++step) run_.advance(50ms);
@@ -143,7 +154,10 @@ class warehouse {
     tree.queue(jobs_queue(), ref<job>{worker_for("jobs")});
     here.news = tree.topic<job>("news");
     here.alerts = tree.topic<job>("alerts");
-    const group_spec spec{.id = "shelves", .idle = 500ms, .idempotency_ttl = 1s};
+    const group_spec spec{.id = "shelves",
+                          .idle = 500ms,
+                          .inbox = {.retry = {20ms, 100ms, 2}},
+                          .idempotency_ttl = 1s};
     if (is_new_[n.index() % plan_.nodes]) {
       const auto all = tree.keyed<new_shelf>(spec, &seen_);
       here.shelves = all;
@@ -203,7 +217,8 @@ class warehouse {
   }
 
   void operate(testing::simulated_node& n, const process& here) {
-    constexpr std::array ids{"shelves", "shelves", "shelves/slots", "shelves/log"};
+    constexpr std::array ids{"shelves", "shelves", "shelves/slots", "shelves/log",
+                             "shelves/by-colour"};
     switch (run_.any(8)) {
       case 0: return n.run().send(here.user, erase_shelf{any_shelf()});
       case 1: return n.run().send(here.user, publish{here.news});
