@@ -31,7 +31,8 @@ std::vector<std::string> missing_zones::list(tick now) {
 
 void missing_zones::forget_old(tick now) {
   constexpr tick listed_ms = tick{70} * 60'000;  // a calendar reminder is retried at least hourly
-  std::erase_if(last_noted_, [now](const auto& each) { return now - each.second > listed_ms; });
+  const tick oldest = now - listed_ms;
+  std::erase_if(last_noted_, [oldest](const auto& each) { return each.second < oldest; });
 }
 
 }  // namespace coppice::detail
