@@ -238,6 +238,7 @@ class experiment {
                 .send_burst = [](milliseconds) {}},
                verbose} {
     seen_.run = &nodes_.run;
+    nodes_.deletions.model.queues[s.queue.id] = {s.queue.most, s.queue.life};
   }
 
   /// Says which work was starved; empty if none was.
