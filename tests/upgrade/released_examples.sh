@@ -15,7 +15,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 mkdir -p include/coppice sources/current
-ln -s "$root"/{actors,supervision,runtime} include/coppice/
+ln -s "$root"/{actors,supervision,runtime,runtime/coppice.hpp} include/coppice/
 cp "$root/tests/upgrade/released_names.cpp" sources/current/
 
 for release in "${releases[@]}"; do
