@@ -80,7 +80,7 @@ void cell::screen_timer(timer_key key) {
   if (is_final_refusal(*why) && work.timers.size() >= max_timers_until_release)
     return drop_refused(extras_->timers.deliver(key), *why);
   work.timers.push_back(key);
-  if (work.timers_since == 0) work.timers_since = now() + 1;
+  if (!work.rechecked_timers.contains({key.slot, key.generation})) work.timers_since = now() + 1;
   warn_once_a_minute(*this, work.next_delay_warning, "a timer waits for the end of a quarantine",
                      *message.event, *why);
   note_held();
@@ -96,7 +96,10 @@ void cell::dispatch_uncounted(node* x) {
 
 void cell::screen_one_way(node* x) {
   const event_type* const event = x->type->event;
-  const bool is_interleaved = event && type_->is_interleaved && type_->is_interleaved(event);
+  // A wait for room that only interleaved messages delay must not hold up the others.
+  const bool is_interleaved = x->type->kind == node_kind::credit
+                                  ? !is_holding()
+                                  : event && type_->is_interleaved && type_->is_interleaved(event);
   const std::uint32_t list = is_interleaved ? held_work::interleaved : held_work::ordered;
   const bool is_behind_others = extras_ && extras_->held && !extras_->held->lists.at(list).empty();
   if (!is_behind_others && x->type->kind != node_kind::credit) {
@@ -158,7 +161,11 @@ void cell::recheck_held() {
   work.recheck_at = 0;
   if (work.timers.empty()) work.timers_since = 0;
   note_held();
-  for (const timer_key key : std::exchange(work.timers, {})) handle_later(new timer_node{key});
+  work.rechecked_timers.clear();
+  for (const timer_key key : std::exchange(work.timers, {})) {
+    work.rechecked_timers.emplace(key.slot, key.generation);
+    handle_later(new timer_node{key});
+  }
   for (const std::uint32_t list : {held_work::ordered, held_work::interleaved}) {
     work.lists.at(list).recheck();
     if (!work.lists.at(list).empty() && !std::exchange(work.has_turn.at(list), true))

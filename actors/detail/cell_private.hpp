@@ -17,6 +17,8 @@
 #include <coppice/actors/detail/timer_queue.hpp>
 
 #include <array>
+#include <set>
+#include <utility>
 
 /// What the parts of the cell share: cell.cpp (mailbox and run loop), cell_turns.cpp (turns and
 /// waits), cell_life.cpp (start to end of incarnation and address), cell_signals.cpp (control
@@ -96,7 +98,8 @@ struct held_work {
   std::array<held_messages, 2> lists;
   std::array<bool, 2> has_turn{};  ///< by list: its `timer_node` is in the mailbox
   std::vector<timer_key> timers;  ///< they count as fired, so they can still be cancelled
-  tick timers_since = 0;  ///< when the first of them was refused; zero: none was
+  std::set<std::pair<std::uint32_t, std::uint32_t>> rechecked_timers;  ///< at the last check
+  tick timers_since = 0;  ///< when the newest of them was first refused; zero: none was
   waiting keeps_busy;  ///< pending while `is_busy`, so that no group removes the actor
   bool is_busy = false;
   tick recheck_at = 0;  ///< zero: no check is scheduled

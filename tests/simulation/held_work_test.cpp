@@ -3,6 +3,7 @@
 #include "topology/service.hpp"
 
 #include <coppice/runtime/cluster/cluster_private.hpp>
+#include <coppice/runtime/durable/durable.hpp>
 
 #include <doctest/doctest.h>
 
@@ -25,6 +26,7 @@ struct chore {
 };
 struct alarm_due {
   static constexpr std::string_view name = "held.alarm_due";
+  int number = 0;
 };
 
 struct desk_log {
@@ -38,6 +40,7 @@ class desk : public actor<memo, chore, alarm_due> {
   void on(const memo& m) { log_.memos.push_back(m.number); }
   void on(const chore& c) {
     if (c.what == "alarm") send_after(1s, alarm_due{});
+    if (c.what == "second alarm") send_after(1s, alarm_due{2});
     for (int i = 0; c.what == "feed" && i < 100; ++i) send(self(), memo{});
   }
   void on(const alarm_due&) { ++log_.alarms; }
@@ -51,7 +54,8 @@ class open_desk : public actor<interleaved<memo>, chore> {
  public:
   explicit open_desk(desk_log* log) : log_(*log) {}
   void on(const memo& m) { log_.memos.push_back(m.number); }
-  task<> on(const chore&) {
+  task<> on(const chore& c) {
+    if (c.what == "alarm") ++log_.alarms;
     while (log_.memos.empty()) {
       auto waiting = pause(1s);
       co_await waiting;
@@ -98,7 +102,7 @@ class durable_desk : public durable<desk_state, memo, chore> {
 struct desks {
   struct refs {
     ref<memo, chore> plain, open, keyed, stored;
-    ref<chore> sender;
+    ref<chore> sender, open_sender;
   };
 
   desks() {
@@ -108,7 +112,8 @@ struct desks {
   void build(testing::simulated_node& n, children& top) {
     refs& to = all[n.index()];
     to.plain = top.add<desk>({.id = "plain", .capacity = desk_capacity}, &log);
-    to.open = top.add<open_desk>("open", &log);
+    to.open = top.add<open_desk>({.id = "open", .capacity = desk_capacity}, &log);
+    to.open_sender = top.add<careful_sender>("open-sender", &log, ref<memo>{to.open});
     to.sender = top.add<careful_sender>("sender", &log, ref<memo>{to.plain});
     to.keyed = top.keyed<desk>(group_spec{.id = "keyed", .idle = 5s}, &log);
     to.stored = top.keyed<durable_desk>(
@@ -216,5 +221,31 @@ TEST_CASE("a durable actor's messages to itself have the reserve too") {
   desks d;
   d.send(&desks::refs::stored, chore{});
   d.nodes.run.advance(5s);
+  CHECK(d.log.memos.size() == 100);
+}
+
+TEST_CASE("a briefly refused timer runs although an earlier one has waited for long") {
+  desks d;
+  const auto alarm = [](int number) {
+    return detail::suspect{"/app/keyed", "a", "held.alarm_due",
+                           detail::payload_hash(alarm_due{number})};
+  };
+  d.refuse({alarm(0), alarm(2)});
+  d.send(&desks::refs::keyed, chore{.what = "alarm"});
+  d.nodes.run.advance(14s);
+  d.send(&desks::refs::keyed, chore{.what = "second alarm"});
+  d.nodes.run.advance(11s);
+  d.refuse({alarm(0)});
+  CHECK(d.log.alarms == 1);
+}
+
+TEST_CASE("a wait for room behind interleaved messages holds up no other message") {
+  desks d;
+  d.refuse({memo_for("/app/open")});
+  d.send(&desks::refs::open_sender, chore{.what = "offer"});
+  d.send(&desks::refs::open, chore{.what = "alarm"});
+  CHECK(d.log.alarms == 1);
+  d.refuse({});
+  d.nodes.run.advance(10s);
   CHECK(d.log.memos.size() == 100);
 }
