@@ -38,7 +38,7 @@ fi
 # compile COMPILER RELEASE/PATH
 compile() {
   local output
-  if output=$("$1" -std=c++20 -fsyntax-only -Wall -Wextra -Werror -I../include \
+  if output=$("$1" -std=c++20 -fsyntax-only -Wall -Wextra -Werror -I../include -DFLEET_VERSION=2 \
     -I"${2%%/*}/examples" -I"${2%%/*}/tests" "$2" 2>&1); then
     echo "ok      $1 $2"
   else
