@@ -41,7 +41,7 @@ open_hall() {
     free_ports 8
     ports[$shown]=$port
     text=${text//"{$shown+n}"/"{$port+n}"}
-    port=$((port + 7)) door=${ports[8080]}
+    door=${ports[8080]}
   done
   start_servers "$example" || { echo "the servers have not started"; return 1; }
   printf '%s\n' "$text" "$served" >cluster.toml

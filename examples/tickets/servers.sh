@@ -43,7 +43,6 @@ use_replicas() {
   root=$(server_root /usr/bin/etcd etcd-server) && free_ports 6 || return
   PATH=$PATH:$root/usr/bin
   served+=$(printf '\n[store]\nreplicas = 3\nport = %s\n' "$port")
-  port=$((port + 5))
 }
 
 start_rabbitmq() {  # start_rabbitmq QUEUE

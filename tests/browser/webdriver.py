@@ -8,7 +8,8 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from cluster import Failure, eventually, free_ports, request, require
+from cluster import Failure, eventually, request, require
+from ports import free_ports
 
 TAB, ENTER, ESCAPE = "\ue004", "\ue007", "\ue00c"
 END, HOME, LEFT, RIGHT, DOWN = "\ue010", "\ue011", "\ue012", "\ue014", "\ue015"

@@ -24,6 +24,8 @@
 #include <thread>
 #include <vector>
 
+#include "ports.hpp"
+
 /// Real servers, each a process of the test's own on a free port of 127.0.0.1, in a folder of its
 /// own.
 namespace servers {
@@ -81,18 +83,7 @@ inline std::string root_of(const std::string& package, const std::string& progra
                  "' " + package);
 }
 
-/// Nobody listens there at the moment.
-inline int free_port() {
-  const int one = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  sockaddr_in at{};
-  at.sin_family = AF_INET;
-  at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof at;
-  REQUIRE(::bind(one, reinterpret_cast<sockaddr*>(&at), size) == 0);
-  REQUIRE(::getsockname(one, reinterpret_cast<sockaddr*>(&at), &size) == 0);
-  ::close(one);
-  return ntohs(at.sin_port);
-}
+using test_ports::free_port;
 
 class server {
  public:

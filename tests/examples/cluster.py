@@ -18,6 +18,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
 
+from ports import free_ports
+
 # Seconds. Only ends a test that hangs: it is far longer than any step needs.
 DEADLINE = float(os.environ.get("COPPICE_TEST_DEADLINE", "120"))
 
@@ -42,12 +44,6 @@ def eventually(check: Callable[[], object]) -> None:
             if time.monotonic() > end:
                 raise Failure(f"after {DEADLINE:.0f} s: {failure}") from None
         time.sleep(0.1)
-
-
-def free_ports(count: int) -> list[int]:
-    script = Path(__file__).resolve().parents[2] / "examples/tickets/ports.sh"
-    loop = f'. "$0"; for _ in $(seq {count}); do free_port; echo $port; done'
-    return [int(port) for port in subprocess.check_output(["bash", "-c", loop, script]).split()]
 
 
 def shows(text: str, *patterns: str) -> None:

@@ -21,7 +21,8 @@ from typing import Any
 from unittest import mock
 
 from cluster import eventually, load, request, require, run_scenarios, shows
-from launched import Launched, consecutive_ports
+from launched import Launched
+from ports import consecutive_ports
 from servers import Servers
 
 parser = argparse.ArgumentParser(description=__doc__)

@@ -11,12 +11,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from cluster import DEADLINE, Process, eventually, request, require
-
-
-def consecutive_ports(count: int) -> int:
-    script = Path(__file__).resolve().parents[2] / "examples/tickets/ports.sh"
-    return int(subprocess.check_output(
-        ["bash", "-c", f'. "$0"; free_ports {count}; echo $port', script]))
+from ports import consecutive_ports
 
 
 class Launched:

@@ -18,9 +18,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from cluster import (DEADLINE, Node, Process, eventually, free_ports, load, request, require,
-                     run_scenarios)
+from cluster import DEADLINE, Node, Process, eventually, load, request, require, run_scenarios
 from faults import Order, Orders
+from ports import free_ports
 
 
 class Site:

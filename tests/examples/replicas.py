@@ -20,7 +20,8 @@ from pathlib import Path
 from typing import Any, Self
 
 from cluster import DEADLINE, Process, eventually, load, request, require, run_scenarios, shows
-from launched import Launched, consecutive_ports
+from launched import Launched
+from ports import consecutive_ports
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("build", type=Path)

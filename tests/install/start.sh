@@ -66,7 +66,6 @@ for shown in 7100 8100 8080; do
   free_ports 5
   ports+=(-e "s/{$shown+n}/{$port+n}/")
   for n in 0 1 2 3 4; do ports+=(-e "s/127\.0\.0\.1:$((shown + n))/127.0.0.1:$((port + n))/g"); done
-  port=$((port + 4))
 done
 
 # alike: without what may differ.

@@ -29,7 +29,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from cluster import DEADLINE, Cluster, Node, eventually, load, request, require, run_scenarios
-from launched import consecutive_ports
+from ports import consecutive_ports
 
 SETTINGS = """
 [liveness]
