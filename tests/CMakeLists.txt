@@ -3,8 +3,8 @@
 # source file, <layer>.<file>, labelled with the layer.
 #
 # The label `concurrency`, built by the target concurrency_tests, is what also has to pass under
-# ThreadSanitizer each time the tests are run: the scheduler and all that is lock-free. The rest runs
-# under it in `./dev check`.
+# ThreadSanitizer in CI: the scheduler and all that is lock-free. The other tests that start threads
+# run under it in `./dev check release`; see real_time.cmake.
 
 # An assertion of doctest expands into much code, on which an optimiser and the sanitizers would
 # spend more than half of the time that all suites take to build.
@@ -27,6 +27,7 @@ target_include_directories(doctest_main PUBLIC . support)
 target_include_directories(doctest_main PRIVATE ${PROJECT_BINARY_DIR}/include/actors)
 
 add_custom_target(concurrency_tests)
+include(real_time.cmake)
 
 # Newer clangs keep local variables elsewhere than on the stack, to find their use after a return.
 # Supervisors find it by the stack's addresses, and what they say is what is tested.
@@ -82,6 +83,9 @@ function(coppice_tests layer headers)
     set_tests_properties(${layer}.${name} PROPERTIES
                          TIMEOUT 240 LABELS "${layer};${arg_LABELS}"
                          ENVIRONMENT "${sanitizer_options}")
+    if(NOT "servers" IN_LIST arg_LABELS)
+      classify_test(test_${layer} ${layer}.${name})
+    endif()
   endforeach()
 endfunction()
 
@@ -158,8 +162,7 @@ list(FILTER simulations INCLUDE REGEX "^simulation\\.")
 set_tests_properties(${simulations} PROPERTIES TIMEOUT 900 COST 50)
 
 # So do the longest of the others.
-set_tests_properties(cluster.crowds_test command.store_test dashboard.nodes_test queue.node_stop_test
-                     single.killed_test config.mutation_test outbox.calendar_test PROPERTIES COST 40)
+set_tests_properties(config.mutation_test outbox.calendar_test PROPERTIES COST 40)
 
 target_include_directories(test_simulation PRIVATE simulation)
 target_include_directories(test_examples PRIVATE ${PROJECT_SOURCE_DIR}/examples)
@@ -191,7 +194,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     COPPICE_SOURCE_DIR="${PROJECT_SOURCE_DIR}" COPPICE_BUILD_DIR="${PROJECT_BINARY_DIR}")
   coppice_instrument(test_coroutines)
   add_test(NAME coroutines COMMAND test_coroutines)
-  set_tests_properties(coroutines PROPERTIES TIMEOUT 240 LABELS coroutines)
+  set_tests_properties(coroutines PROPERTIES TIMEOUT 240 LABELS coroutines
+                       ENVIRONMENT "${sanitizer_options}")
 endif()
 
 # Scripts that run whole programs: tests/examples/<name>_test.sh BUILD_DIRECTORY. `./dev test` builds
@@ -204,8 +208,10 @@ if(COPPICE_EXAMPLES)
     cmake_path(GET script STEM name)
     add_test(NAME examples.${name} COMMAND ${script} ${PROJECT_BINARY_DIR})
     # Long enough for machines that have much else to do; the scripts end what hangs long before.
-    # With a cost they begin first, so that none is waited for alone at the end.
-    set_tests_properties(examples.${name} PROPERTIES TIMEOUT 600 COST 100 LABELS examples)
+    set_tests_properties(examples.${name} PROPERTIES TIMEOUT 600 LABELS examples)
+    if(NOT name STREQUAL "core_libraries_test")  # which only inspects files
+      cluster_tests(examples.${name})
+    endif()
     if(NOT name MATCHES "^(auction|core_libraries|sensor|tickets)_test$")
       set_property(TEST examples.${name} APPEND PROPERTY LABELS long)
     endif()
@@ -214,9 +220,9 @@ if(COPPICE_EXAMPLES)
            COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR} --target fleet fleet_1)
   add_test(NAME fleet.upgrade COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/examples/fleet_test.sh
                                       ${PROJECT_BINARY_DIR} --upgrade --chaos 30s)
-  set_tests_properties(build_fleet_1 fleet.upgrade PROPERTIES TIMEOUT 900 LABELS servers RUN_SERIAL ON)
-  set_tests_properties(build_fleet_1 PROPERTIES FIXTURES_SETUP fleet_1)
-  set_tests_properties(fleet.upgrade PROPERTIES FIXTURES_REQUIRED fleet_1)
+  set_tests_properties(build_fleet_1 fleet.upgrade PROPERTIES TIMEOUT 900 LABELS servers)
+  set_tests_properties(build_fleet_1 PROPERTIES FIXTURES_SETUP fleet_1 RUN_SERIAL ON)
+  set_tests_properties(fleet.upgrade PROPERTIES FIXTURES_REQUIRED fleet_1 PROCESSORS 2 COST 100)
   foreach(server etcd postgresql)
     add_test(NAME smoke.stock_${server}
              COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/examples/stock_test.sh ${PROJECT_BINARY_DIR} ${server})
@@ -227,7 +233,7 @@ endif()
 if(COPPICE_EXAMPLES)
   add_test(NAME store.flush
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/store/flush_test.sh $<TARGET_FILE:hits>)
-  set_tests_properties(store.flush PROPERTIES TIMEOUT 120 LABELS store)
+  set_tests_properties(store.flush PROPERTIES TIMEOUT 120 LABELS "store;real_time")
 endif()
 
 # The pages of docs/operating, each run as it stands.
@@ -242,10 +248,13 @@ if(COPPICE_EXAMPLES)
     endif()
     add_test_or_skip(runbooks.${name}
                      ${CMAKE_CURRENT_SOURCE_DIR}/runbooks/${runner} ${page} ${PROJECT_BINARY_DIR})
-    set_tests_properties(runbooks.${name} PROPERTIES TIMEOUT 600 COST 100 LABELS runbooks)
+    set_tests_properties(runbooks.${name} PROPERTIES TIMEOUT 600 LABELS runbooks)
+    if(name MATCHES "^(machines|etcd|postgresql|migration|kafka)$")
+      set_tests_properties(runbooks.${name} PROPERTIES COST 100 LABELS "runbooks;servers")
+    else()
+      cluster_tests(runbooks.${name})
+    endif()
   endforeach()
-  set_tests_properties(runbooks.machines runbooks.etcd runbooks.postgresql runbooks.migration
-                       runbooks.kafka PROPERTIES LABELS "runbooks;servers")
   add_test(NAME build_runbook_kafka_mock
            COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR} --target kafka_mock)
   set_tests_properties(build_runbook_kafka_mock PROPERTIES
@@ -257,7 +266,8 @@ if(COPPICE_EXAMPLES)
   coppice_instrument(machine_visits)
   add_test(NAME runbooks.planted
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/runbooks/planted.sh ${PROJECT_BINARY_DIR})
-  set_tests_properties(runbooks.planted PROPERTIES TIMEOUT 600 COST 100 LABELS runbooks)
+  set_tests_properties(runbooks.planted PROPERTIES TIMEOUT 600 LABELS runbooks)
+  cluster_tests(runbooks.planted)
 endif()
 
 # Each mistake that our templates explain must be refused with our sentence.

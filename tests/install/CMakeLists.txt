@@ -97,3 +97,4 @@ set_tests_properties(install.prefix install.part_of_a_project ${tests} PROPERTIE
                      TIMEOUT 300 LABELS install)
 # Waits for a reading each second; long enough for machines that have much else to do.
 set_tests_properties(install.start PROPERTIES TIMEOUT 600 LABELS install)
+cluster_tests(install.start)

@@ -22,8 +22,10 @@ endif()
 get_directory_property(tests TESTS)
 set_tests_properties(${tests} PROPERTIES
                      TIMEOUT 240 LABELS monitoring ENVIRONMENT "${sanitizer_options}")
+uses_threads(test_monitoring monitoring.http_metrics_test monitoring.store_metrics_test)
 if(COPPICE_EXAMPLES)
   set_property(TEST monitoring.node_metrics_test APPEND PROPERTY LABELS long)
+  cluster_tests(monitoring.node_metrics_test)
 endif()
 
 add_test(NAME install.alerts

@@ -18,5 +18,6 @@ foreach(server etcd postgresql rabbitmq)
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/../transfers.sh ${PROJECT_BINARY_DIR}
                    --server ${server} --transfers 5000 --faults 10)
   set_tests_properties(transfers.${server} PROPERTIES
-                       TIMEOUT 900 LABELS servers FIXTURES_REQUIRED transfers_service RUN_SERIAL ON)
+                       TIMEOUT 900 LABELS servers FIXTURES_REQUIRED transfers_service
+                       PROCESSORS 2 COST 100)
 endforeach()

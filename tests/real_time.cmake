@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: BSD-3-Clause
+# Which tests use real time, and how they share the cores.
+#
+#   label `threads`    a doctest file that starts threads or processes; it runs under TSan
+#   label `real_time`  those, and the scripts that run programs; not the tests with `servers`
+#
+# ctest has five slots, and a test that runs a cluster takes two. Every other doctest file gets
+# COPPICE_ONE_THREAD: it then runs at a low priority, and fails if it starts a thread or a process.
+
+set(threaded_tests
+    "(actors|command|dashboard|http|process|runtime)\\..*"
+    "cluster\\.(attacks|cluster|configuration|crowds|liveness_suspended|members|silent)_test"
+    "cluster\\.supervisor_calls_test"
+    "config\\.(kafka|keys|mutation|reference)_test"
+    "durable\\.(cluster|durable)_test"
+    "queue\\.(node_stop|watch_thread)_test"
+    "routes\\.frames_test"
+    "single\\.(killed|single)_test"
+    "store\\.(client|engine|killed|layout|rewind|serving|store)_test"
+    "supervision\\.(backoff|children|feed|group|pool_scaling|restart|shutdown|stuck|tree)_test"
+    "trace\\.node_test"
+    "wire\\.(backlog|certificates|links|poller|tls)_test")
+
+set(threaded_clusters cluster.crowds_test command.store_test dashboard.nodes_test
+                      queue.node_stop_test single.killed_test)
+
+# Builds the tests with the label `threads`.
+add_custom_target(threaded_tests)
+add_dependencies(threaded_tests coppice_command)
+
+# cluster_tests(TEST...): the tests run several nodes in real time. Their cost makes them start
+# first, so that none runs alone at the end.
+function(cluster_tests)
+  set_property(TEST ${ARGN} APPEND PROPERTY LABELS real_time)
+  set_tests_properties(${ARGN} PROPERTIES PROCESSORS 2 COST 100)
+endfunction()
+
+# uses_threads(PROGRAM TEST...)
+function(uses_threads program)
+  set_property(TEST ${ARGN} APPEND PROPERTY LABELS threads real_time)
+  add_dependencies(threaded_tests ${program})
+endfunction()
+
+# classify_test(PROGRAM TEST): applies the lists above to one doctest file.
+function(classify_test program test)
+  if(test IN_LIST threaded_clusters)
+    cluster_tests(${test})
+  endif()
+  foreach(pattern IN LISTS threaded_tests)
+    if(test MATCHES "^${pattern}$")
+      uses_threads(${program} ${test})
+      return()
+    endif()
+  endforeach()
+  set_property(TEST ${test} APPEND PROPERTY ENVIRONMENT COPPICE_ONE_THREAD=1)
+endfunction()
