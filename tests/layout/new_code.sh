@@ -4,11 +4,13 @@
 # Renamed files and blocks that were moved unchanged do not count as changed, nor do lines that no
 # enabled check reports on: comments, blank lines and includes of our headers. The static analyzer is
 # left to `./dev check tidy`. BUILD is a directory configured with the preset `lint`.
+# new_code.sh --list: prints the C++ files that were added, moved or changed in any line.
 #
 # The base of the comparison is the commit COPPICE_LINT_BASE. By default it precedes all commits of
 # the four hours before the latest change, so the result does not depend on when CI runs.
 set -uo pipefail
-build=$(cd "${1:?usage: new_code.sh BUILD}" && pwd) || exit 2
+build=${1:?usage: new_code.sh BUILD | --list}
+[ "$build" = --list ] || build=$(cd "$build" && pwd) || exit 2
 cd "$(dirname "$0")/../.." || exit 2
 code=('*.cpp' '*.hpp')
 
@@ -50,6 +52,10 @@ cp -p "$(git rev-parse --git-path index)" "$index" || exit 2
 export GIT_INDEX_FILE=$index
 git add --intent-to-add . || exit 2  # untracked files are new, too
 
+if [ "$build" = --list ]; then
+  git diff --name-only --diff-filter=d "$base" -- "${code[@]}"
+  exit
+fi
 changes=$(changed_lines) || exit 2
 echo "$(cut -d ' ' -f 1 <<<"$changes" | uniq | wc -w) files have changed since ${base:0:10}"
 [ -z "$changes" ] || tests/layout/tidy_lines.py "$build" <<<"$changes"

@@ -1,12 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
 # new_code.sh refuses what clang-tidy finds in new lines, committed or not, and in no old one.
+# compile_alone.py refuses a changed source that does not compile by itself.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
 mkdir -p "$root/tests/layout" "$root/build" && cd "$root" || exit 1
-cp "$here"/{new_code.sh,tidy_lines.py} tests/layout/ && cp "$here/../../.clang-tidy" . || exit 1
+cp "$here"/{new_code.sh,tidy_lines.py,compile_alone.py} tests/layout/ &&
+  cp "$here/../../.clang-tidy" . || exit 1
 echo build >.gitignore
 failed=0
 
@@ -34,6 +36,11 @@ runs() {  # runs COUNT WHAT: the latest check started clang-tidy COUNT times
   printf '%s: expected %s runs of clang-tidy\n%s\n' "$2" "$1" "$(cat build/runs)"
   failed=1
 }
+alone() {  # alone EXPECTED WHAT: like `check`, for the compilation of each changed source
+  output=$(tests/layout/new_code.sh --list | tests/layout/compile_alone.py build 2>&1)
+  status=$?
+  also "$@"
+}
 discard() { git reset -q --hard && git clean -qfd; }
 
 unset COPPICE_LINT_BASE
@@ -46,7 +53,7 @@ END
 chmod +x build/clang-tidy
 PATH=$root/build:$PATH
 for source in old.cpp a.cpp lib/{b,c}.cpp tests/{a,b,c}_test.cpp larger_{1..35}.cpp new.cpp; do
-  printf '{"directory":"%s","file":"%s","command":"c++ -std=c++20 -Wall -Wshadow -Werror -c %s"}\n' \
+  printf '{"directory":"%s","file":"%s","command":"c++ -std=c++20 -Wall -Wshadow -Werror -o build/x.o -c %s"}\n' \
     "$root" "$root/$source" "$root/$source"
 done | paste -sd , | sed 's/.*/[&]/' >build/compile_commands.json
 git init -q .
@@ -72,6 +79,12 @@ check 'old.hpp:1:.*nullptr' "the source of the same name includes it"
 discard
 echo '#include "missing.hpp"' >new.cpp
 check 'file not found' "a file does not compile"
+discard
+
+printf '#include <cstddef>\nstd::size_t size();\n' >new.cpp
+alone clean "a new source has its include"
+sed -i 1d new.cpp
+alone 'new.cpp:1:.*error' "a new source lacks an include"
 discard
 
 printf '// A comment.\nint* fresh() { return 0; }  // Another.\n' >>old.cpp
