@@ -3,14 +3,15 @@
 # Tests upgrades and rollbacks between real builds of the releases and the current tree. upgrade.py,
 # outbox.py and rows.py describe the scenarios.
 #
-# Usage: run.sh BUILD_DIRECTORY [SCENARIO]
+# Usage: run.sh BUILD_DIRECTORY [SCENARIO | --build-only]
 #   BUILD_DIRECTORY  a release build of the current tree; its libraries are brought up to date
+# The scenarios mostly wait, so one more than there are processors run at a time.
 # A release is built and installed in build/upgrade/COMMIT, unless that folder exists.
 # Exits with 77 (skipped) if a release has to be built and is not in this clone.
 set -euo pipefail
 releases=(6398330 9174f75 2876c72)
 recent_releases=("${releases[@]:1}")  # since 0.3, which has the outbox and JSON routes
-build=$(realpath -e "${1:?usage: run.sh BUILD_DIRECTORY [SCENARIO]}")
+build=$(realpath -e "${1:?usage: run.sh BUILD_DIRECTORY [SCENARIO | --build-only]}")
 scenario=${2:-}
 root=$(realpath "$(dirname "$0")/../..")
 work=$root/build/upgrade
@@ -38,65 +39,72 @@ build_release() {  # build_release COMMIT
   rm -rf "$source"
 }
 
-compile() {  # compile NAME PREFIX SOURCE FLAG...
+compile() {  # compile NAME VERSION SOURCE FLAG...
   local program=$work/$1 package flags libraries
-  package=$(find "$2" -name coppice.pc -print -quit)
-  [ -n "$package" ] || { echo "$2 is not an installation of Coppice" && exit 1; }
+  package=$(find "$work/$2" -name coppice.pc -print -quit)
+  [ -n "$package" ] || { echo "$work/$2 is not an installation of Coppice" && return 1; }
   read -ra flags < <(pkg-config --cflags "$package")
   read -ra libraries < <(pkg-config --libs "$package")
-  quietly "$(command -v ccache || echo env)" "${CXX:-g++}" -std=c++20 -Wall -Wextra -Werror \
-    "${flags[@]}" "${@:4}" -c "$root/tests/upgrade/$3" -o "$program.o"
-  quietly "${CXX:-g++}" "$program.o" "${libraries[@]}" -o "$program"
+  "$(command -v ccache || echo env)" "${CXX:-g++}" -std=c++20 -Wall -Wextra -Werror \
+    "${flags[@]}" "${@:4}" -c "$root/tests/upgrade/$3" -o "$program.o" &&
+    "${CXX:-g++}" "$program.o" "${libraries[@]}" -o "$program"
+}
+
+play() {  # play SCRIPT ARGUMENT...
+  local output code=0
+  output=$(python3 -B -u "$root/tests/upgrade/$1" "$work" "${@:2}" 2>&1) || code=1
+  printf -- '-- %s\n%s\n' "$*" "$output"
+  return $code
+}
+deploy_over() {  # deploy_over RELEASE SCENARIO
+  "$root/tests/examples/deployments_test.sh" "$build" --old "$work/lockers-$1" --only "$2" |
+    sed "s/^/$1: /"
+}
+reconfigure_under_old_launcher() {
+  "$root/tests/examples/reconfigure.sh" "$build" --old-coppice "$work/6398330/bin/coppice" \
+    --only old_up
+}
+
+# Each element of these arrays is a call of a function above. The longest scenarios come first.
+programs=() scenarios=()
+if [[ $scenario == '' || $scenario == --build-only || $scenario == rows-* ]]; then
+  for version in current "${recent_releases[@]}"; do
+    programs+=("compile rows-$version $version rows_service.cpp")
+  done
+  scenarios+=("play rows.py $scenario")
+fi
+if [[ $scenario != outbox-* && $scenario != rows-* ]]; then
+  programs+=("compile service-appended current service.cpp -DAPPENDED_FIELD")
+  for version in current "${releases[@]}"; do
+    programs+=("compile service-$version $version service.cpp")
+  done
+  for release in "${releases[@]}"; do scenarios+=("play upgrade.py $release $scenario"); done
+fi
+if [[ $scenario == '' || $scenario == --build-only || $scenario == outbox-* ]]; then
+  for version in current "${recent_releases[@]}"; do
+    programs+=("compile outbox-$version $version outbox_service.cpp")
+  done
+  for release in "${recent_releases[@]}"; do scenarios+=("play outbox.py $release $scenario"); done
+fi
+targets=(coppice_{command,runtime_testing,etcd,postgresql,rabbitmq,kafka})
+if [[ $scenario == '' || $scenario == --build-only ]]; then
+  targets+=(tickets lockers)
+  for release in "${recent_releases[@]}"; do
+    programs+=("compile lockers-$release $release ../command/lockers/lockers.cpp")
+    scenarios+=("deploy_over $release there_and_back" "deploy_over $release bad_builds")
+  done
+  scenarios+=(reconfigure_under_old_launcher)
+fi
+
+export root work build PYTHONPATH=$root/tests/examples
+export -f compile play deploy_over reconfigure_under_old_launcher
+in_parallel() {  # in_parallel COUNT CALL...: fails if any call fails
+  printf '%s\n' "${@:2}" | xargs -d '\n' -n 1 -P "$1" bash -o pipefail -c || exit 1
 }
 
 for release in "${releases[@]}"; do [ -d "$work/$release" ] || build_release "$release"; done
 rm -rf "$work/current"
-quietly cmake --build "$build" --parallel "$jobs" \
-  --target coppice_{command,runtime_testing,etcd,postgresql,rabbitmq,kafka}
+quietly cmake --build "$build" --parallel "$jobs" --target "${targets[@]}"
 quietly cmake --install "$build" --prefix "$work/current"
-export PYTHONPATH=$root/tests/examples
-failed=0
-
-if [ -z "$scenario" ]; then
-  quietly cmake --build "$build" --parallel "$jobs" --target tickets
-  "$root/tests/examples/reconfigure.sh" "$build" --old-coppice "$work/6398330/bin/coppice" \
-    --only old_up || failed=1
-fi
-if [[ $scenario != outbox-* && $scenario != rows-* ]]; then
-  compile service-current "$work/current" service.cpp
-  compile service-appended "$work/current" service.cpp -DAPPENDED_FIELD
-  for release in "${releases[@]}"; do
-    echo "-- $release"
-    compile "service-$release" "$work/$release" service.cpp
-    python3 -B -u "$root/tests/upgrade/upgrade.py" "$work" "$release" ${scenario:+"$scenario"} ||
-      failed=1
-  done
-fi
-if [[ -z $scenario || $scenario == outbox-* ]]; then
-  compile outbox-current "$work/current" outbox_service.cpp
-  for release in "${recent_releases[@]}"; do
-    echo "-- $release"
-    compile "outbox-$release" "$work/$release" outbox_service.cpp
-    python3 -B -u "$root/tests/upgrade/outbox.py" "$work" "$release" ${scenario:+"$scenario"} ||
-      failed=1
-  done
-fi
-if [[ -z $scenario || $scenario == rows-* ]]; then
-  compile rows-current "$work/current" rows_service.cpp
-  for release in "${recent_releases[@]}"; do
-    compile "rows-$release" "$work/$release" rows_service.cpp
-  done
-  python3 -B -u "$root/tests/upgrade/rows.py" "$work" ${scenario:+"$scenario"} || failed=1
-fi
-if [ -z "$scenario" ]; then
-  quietly cmake --build "$build" --parallel "$jobs" --target lockers
-  for release in "${recent_releases[@]}"; do
-    echo "-- $release"
-    compile "lockers-$release" "$work/$release" ../command/lockers/lockers.cpp
-    for name in there_and_back bad_builds; do
-      "$root/tests/examples/deployments_test.sh" "$build" --old "$work/lockers-$release" \
-        --only $name || failed=1
-    done
-  done
-fi
-exit $failed
+in_parallel "$jobs" "${programs[@]}"
+[ "$scenario" = --build-only ] || in_parallel $((jobs + 1)) "${scenarios[@]}"
