@@ -1,0 +1,152 @@
+# shellcheck shell=bash
+# SPDX-License-Identifier: BSD-3-Clause
+# The parts of `./dev check`: sourced after phases.sh. A part is named PHASE or PHASE:PART, and
+# takes less than 30 minutes on two cores if the parts before it in its phase have run.
+# shellcheck disable=SC2154 # installed_targets
+
+release_parts=(release:{package,upgrade,faults,servers,tsan,debian13})
+slices=8
+long_parts=(asan:{build,suites,servers,migration} tsan:{build,suites}
+  gcc:{1..8} gcc:{suites,servers,migration} headers lint tidy:{1..8} seeds smoke browser
+  upgrade:{build,scenarios,examples} faults:{examples,transfers,members,reconfigure} package
+  debian13 servers13:{engines,migration} fuzz real-time:{1..5})
+
+parts_named() {  # parts_named PHASE[:PART]: fails if there is none
+  printf '%s\n' "${release_parts[@]}" "${long_parts[@]}" |
+    awk -F : -v name="$1" '$0 == name || $1 == name { print; found = 1 } END { exit !found }'
+}
+
+slice() { awk -v number="$1" -v count=$slices 'NR % count == number % count'; }
+
+# Where Debian has its libraries is told for the package alone.
+package() {
+  rm -f build/release/*.deb
+  build release "${installed_targets[@]}" &&
+    cmake --preset release -DCMAKE_INSTALL_LIBDIR="lib/$(gcc -print-multiarch)" >/dev/null &&
+    (cd build/release && cpack >/dev/null)
+  cmake --preset release -UCMAKE_INSTALL_LIBDIR >/dev/null
+  ls build/release/*.deb
+}
+packaged() { package && lintian --allow-root --fail-on error,warning build/release/*.deb; }
+
+server_programs=(test_engines test_kafka_client kafka_service kafka_mock transfers_service fleet_1)
+# All tests against real servers but those that CI runs.
+server_tests() {  # server_tests PRESET CTEST-ARGS...
+  need build "$1" all "${server_programs[@]}" &&
+    suite "$@" --label-regex '^servers$' --label-exclude '^(smoke|browser)$'
+}
+migration='^engines\.migration_test$'  # a million keys under COPPICE_CHECK
+sanitizer_part() {  # sanitizer_part PRESET PART
+  case $2 in
+    suites) need build "$1" all && suite "$1" --label-exclude '^servers$' ;;
+    servers) server_tests "$1" --exclude-regex "$migration" ;;
+    migration) server_tests "$1" --tests-regex "$migration" ;;
+  esac
+}
+compile_slice() {  # compile_slice NUMBER: a share of the objects of the preset gcc-asan
+  local objects
+  need configure gcc-asan || return
+  mapfile -t objects < <(ninja -C build/gcc-asan -t inputs all "${server_programs[@]}" |
+    grep '\.o$' | sort | slice "$1")
+  need test ${#objects[@]} -gt 0 && compiles gcc-asan "${objects[@]}"
+}
+compiles() {  # compiles PRESET TARGET...: a build that counts as a test
+  local begin=$SECONDS
+  build "$@"
+  count_test $? $((SECONDS - begin)) "the build of $1"
+}
+tidy_slice() {  # tidy_slice NUMBER
+  configure lint &&
+    sources 'actors/*.cpp' 'supervision/*.cpp' 'runtime/*.cpp' | slice "$1" |
+    xargs -P "$(nproc)" -n 1 clang-tidy --quiet -p build/lint
+}
+
+# The test engines.release_test checks the servers' versions, so it must not be skipped.
+trixie_servers() {  # trixie_servers CTEST-ARGS...
+  need cmake/packages.sh systems && need build asan test_engines || return
+  COPPICE_SERVERS_SUITE=trixie suite asan "$@"
+  need grep -E ' engines\.release_test \.+ +Passed' build/asan/ctest.log
+}
+
+build_upgrades() {
+  build release "${installed_targets[@]}" && building tests/upgrade/run.sh build/release --build-only
+}
+# The examples of earlier releases compile while the scenarios wait for their nodes.
+release_upgrades() {
+  step build_upgrades
+  COMPILERS=g++ start released_examples when_idle tests/upgrade/released_examples.sh
+  step tests/upgrade/run.sh build/release
+  collect released_examples
+}
+
+build_fault_tests() {
+  need build release coppice_command orders hooks tickets lockers transfers_service
+}
+member_faults() { tests/examples/replicas_test.sh build/release --only faults --faults "$1"; }
+# Two clusters at a time, with fewer faults than the phase `faults` injects.
+release_faults() {
+  build_fault_tests || return
+  start transfers tests/examples/transfers.sh build/release --transfers 50000 --faults 50
+  step tests/examples/faults.sh build/release
+  collect transfers
+  start reconfigure tests/examples/reconfigure.sh build/release
+  step member_faults 25
+  collect reconfigure
+}
+
+# The busy loop ends with this script, even if that is killed.
+real_time_round() {
+  local busy
+  need build test all || return
+  while kill -0 $$ 2>/dev/null; do :; done &
+  busy=$!
+  suite test --label-regex '^real_time$' --label-exclude '^install$'
+  kill $busy
+}
+
+run_part() {
+  local part=${1#*:}
+  # With this variable, simulations play more seeds and the migration moves more keys.
+  [[ $1 == release:* || $1 == real-time:* ]] || local -x COPPICE_CHECK=1
+  case $1 in
+    release:package) step packaged ;;
+    release:upgrade) release_upgrades ;;
+    release:faults) release_faults ;;
+    release:servers) server_tests asan ;;
+    release:tsan)
+      need build tsan threaded_tests &&
+        suite tsan --label-regex '^threads$' --label-exclude '^(concurrency|config)$'
+      ;;
+    release:debian13 | debian13) step tests/systems/debian.sh trixie ./dev demo ;;
+    asan:build) compiles asan all "${server_programs[@]}" ;;
+    asan:*) sanitizer_part asan "$part" ;;
+    tsan:build) compiles tsan all ;;
+    # The phase asan tests the installed package.
+    tsan:suites)
+      need build tsan all &&
+        suite tsan --label-regex '^(concurrency|real_time)$' --label-exclude '^(config|install)$'
+      ;;
+    gcc:[0-9]) compile_slice "$part" ;;
+    gcc:*) sanitizer_part gcc-asan "$part" ;;
+    headers) compiles gcc-asan all_verify_interface_header_sets ;;
+    lint) linted ;;
+    tidy:*) step tidy_slice "$part" ;;
+    seeds) simulate 500 1 ;;
+    smoke) smoke_tests ;;
+    browser) browser_test ;;
+    upgrade:build) step build_upgrades ;;
+    upgrade:scenarios)
+      need build release "${installed_targets[@]}" && step tests/upgrade/run.sh build/release
+      ;;
+    upgrade:examples) step tests/upgrade/released_examples.sh ;;
+    faults:examples) build_fault_tests && step tests/examples/faults.sh build/release ;;
+    faults:transfers) build_fault_tests && step tests/examples/transfers.sh build/release ;;
+    faults:members) build_fault_tests && step member_faults 50 ;;
+    faults:reconfigure) build_fault_tests && step tests/examples/reconfigure.sh build/release ;;
+    package) need build release all && step packaged ;;
+    servers13:engines) trixie_servers --tests-regex '^engines\.' --exclude-regex "$migration" ;;
+    servers13:migration) trixie_servers --tests-regex '^engines\.(migration|release)_test$' ;;
+    fuzz) fuzzed ;;
+    real-time:*) real_time_round ;;
+  esac
+}

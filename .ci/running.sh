@@ -1,0 +1,130 @@
+# shellcheck shell=bash
+# SPDX-License-Identifier: BSD-3-Clause
+# How ./dev builds, runs tests, and counts and times them: sourced.
+
+passed=0 failed=0 skipped=0
+build_seconds=0
+test_times=()  # of the current phase, each as "SECONDS NAME"
+
+packages() { cmake/packages.sh "$@" || exit 1; }
+
+configure() {  # configure PRESET
+  local fresh=()
+  # CMake that finds another compiler in a preset would forget what else the preset says.
+  cmp -s CMakePresets.json "build/$1/presets" 2>/dev/null || fresh=(--fresh)
+  cmake --preset "$1" "${fresh[@]}" >/dev/null && cp CMakePresets.json "build/$1/presets"
+}
+
+# Counts a command's time as build time.
+building() {
+  local begin=$SECONDS code
+  "$@"
+  code=$?
+  build_seconds=$((build_seconds + SECONDS - begin))
+  return $code
+}
+build() {  # build PRESET TARGET...
+  building configure "$1" &&
+    building cmake --build --preset "$1" --parallel "$(nproc)" --target "${@:2}"
+}
+
+# Runs a command where the sanitizers' shadow memory can be mapped: a kernel may randomize
+# addresses more widely than they expect.
+calmly() { if setarch -R true 2>/dev/null; then setarch -R "$@"; else "$@"; fi; }
+
+# Runs ctest, and adds its results to the totals. A failed test is never retried.
+suite() {  # suite PRESET CTEST-ARGS...
+  local preset=$1 log=build/$1/ctest.log total bad skips
+  shift
+  calmly ctest --preset "$preset" --no-tests=error "$@" 2>&1 | tee "$log"
+  if [[ $(grep '% tests passed' "$log") =~ ([0-9]+)\ tests\ failed\ out\ of\ ([0-9]+) ]]; then
+    bad=${BASH_REMATCH[1]} total=${BASH_REMATCH[2]}
+    skips=$(grep -cE '^\s+[0-9]+ - \S+ \(Skipped\)' "$log")  # ctest counts these as passed
+    passed=$((passed + total - bad - skips)) failed=$((failed + bad)) skipped=$((skipped + skips))
+  else
+    failed=$((failed + 1))
+  fi
+  mapfile -t -O ${#test_times[@]} test_times < <(
+    sed -nE 's/^.* Test +#[0-9]+: (\S+) .* ([0-9]+)\.[0-9]+ sec$/\2 \1/p' "$log")
+}
+
+count_test() {  # count_test EXIT-CODE SECONDS NAME
+  case $1 in
+    0) passed=$((passed + 1)) ;;
+    77) skipped=$((skipped + 1)) ;;
+    *)
+      failed=$((failed + 1))
+      echo "FAILED with exit code $1: $3"
+      ;;
+  esac
+  test_times+=("$2 $3")
+}
+# Runs a command that is one test by itself.
+step() {
+  local begin=$SECONDS
+  "$@"
+  count_test $? $((SECONDS - begin)) "$*"
+}
+# Runs a command that the following tests depend on. Only its failure is counted.
+need() { "$@" || { failed=$((failed + 1)); return 1; }; }
+
+# start NAME COMMAND...: runs a command in the background, with its output in build/jobs/NAME.log.
+# `collect NAME` waits for it, prints the output and counts it as one test.
+declare -A job_of
+start() {
+  local job=build/jobs/$1
+  mkdir -p build/jobs
+  rm -f "$job.seconds"
+  (
+    begin=$SECONDS
+    "${@:2}"
+    code=$?
+    echo $((SECONDS - begin)) >"$job.seconds"
+    exit $code
+  ) >"$job.log" 2>&1 </dev/null &
+  job_of[$1]=$!
+}
+collect() {
+  local code
+  wait "${job_of[$1]}"
+  code=$?
+  cat "build/jobs/$1.log"
+  count_test $code "$(cat "build/jobs/$1.seconds" 2>/dev/null || echo 0)" "$1"
+}
+# For `start`: the command gets only the processor time that nothing else wants.
+when_idle() {
+  chrt --idle --pid 0 $BASHPID 2>/dev/null || renice -n 19 -p $BASHPID >/dev/null
+  "$@"
+}
+# For `start`: succeeds if all steps of the command pass.
+all_pass() {
+  failed=0
+  "$@"
+  [ "$failed" -eq 0 ]
+}
+
+minutes() { printf '%d.%d' $(($1 / 60)) $(($1 % 60 / 6)); }
+
+phase() {  # phase TITLE COMMAND...
+  local title=$1 begin=$SECONDS built=$build_seconds taken
+  shift
+  printf '\n== %s\n' "$title"
+  test_times=()
+  "$@"
+  taken=$((SECONDS - begin)) built=$((build_seconds - built))
+  if [ ${#test_times[@]} -gt 0 ]; then
+    printf '\nThe slowest tests:\n'
+    printf '%s\n' "${test_times[@]}" | sort -rn |
+      awk 'NR <= 10 { seconds = $1; $1 = ""; printf "%6d s %s\n", seconds, $0 }'
+  fi
+  printf '== %s: %s minutes (build %s, tests %s)\n' "$title" "$(minutes $taken)" \
+    "$(minutes $built)" "$(minutes $((taken - built)))"
+}
+
+finish() {
+  printf '\n%d passed, %d failed' "$passed" "$failed"
+  [ "$skipped" -eq 0 ] || printf ', %d skipped' "$skipped"
+  echo
+  [ "$failed" -eq 0 ]
+  exit
+}
