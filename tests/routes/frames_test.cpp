@@ -157,7 +157,8 @@ TEST_CASE("a client that reads late gets its answer, although its next frame clo
     std::string more;
     for (int i = 0; i < 300; ++i) more += peer::frame('\x81', std::string(100, ' '));
     client.write(peer::frame('\x81', R"({"t":"large"})") + peer::frame(opcode, "\xff") + more);
-    std::this_thread::sleep_for(1'500ms);
+    // One wait beyond the grace period shows that the kernel reports the unacknowledged bytes.
+    std::this_thread::sleep_for(opcode == '\x81' ? 1'500ms : 200ms);
     client.write(more);
     constexpr std::size_t header_and_json_bytes = 22;
     CHECK(client.read(large_reply_bytes + header_and_json_bytes).ends_with("x\"}"));
