@@ -97,12 +97,8 @@ set_source_files_properties(wire/dialler.cpp wire/listener.cpp wire/poller.cpp w
 # An object of their own, which the linker leaves out unless a program uses the HTTP client.
 set_source_files_properties(http/fetch.cpp http/redirect.cpp http/transfer.cpp
                             PROPERTIES UNITY_GROUP curl)
-set_source_files_properties(http/event_streams.cpp http/json_document.cpp http/json_text.cpp
-                            http/json_value.cpp http/route_table.cpp http/routes.cpp
-                            http/index_routes.cpp http/journal_cursor.cpp http/live_clients.cpp
-                            http/live_journals.cpp http/live_presence.cpp
-                            http/openapi.cpp http/route_call.cpp http/route_rules.cpp
-                            PROPERTIES UNITY_GROUP routes)
+file(GLOB route_sources CONFIGURE_DEPENDS http/routes/*.cpp)
+set_source_files_properties(${route_sources} PROPERTIES UNITY_GROUP routes)
 set_source_files_properties(trace/http_collector.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # Of a file that is included g++ wants no base with a type of its own, and no parameter that is named
 # like a type of its neighbours. For json.cpp see there. secret.cpp and text.cpp reuse their names.

@@ -5,7 +5,7 @@
 #include <coppice/runtime/command/queues.hpp>
 #include <coppice/runtime/command/status.hpp>
 #include <coppice/runtime/http/client.hpp>
-#include <coppice/runtime/http/json_document_private.hpp>
+#include <coppice/runtime/http/routes/json_document_private.hpp>
 
 #include <algorithm>
 #include <chrono>

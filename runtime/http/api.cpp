@@ -3,8 +3,8 @@
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/http/api_authorisation_private.hpp>
 #include <coppice/runtime/http/followers_private.hpp>
-#include <coppice/runtime/http/json_document_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
+#include <coppice/runtime/http/routes/json_document_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
 #include <algorithm>

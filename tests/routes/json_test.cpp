@@ -2,7 +2,7 @@
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/http/detail/json.hpp>
-#include <coppice/runtime/http/json_document_private.hpp>
+#include <coppice/runtime/http/routes/json_document_private.hpp>
 
 #include <doctest/doctest.h>
 #include <boost/json.hpp>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/http/route_table_private.hpp>
+#include <coppice/runtime/http/routes/route_table_private.hpp>
 
 #include <coppice/runtime/http/http.hpp>
 #include <coppice/runtime/http/target_private.hpp>

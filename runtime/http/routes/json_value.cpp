@@ -2,7 +2,7 @@
 #include <coppice/runtime/http/detail/json_value.hpp>
 
 #include <coppice/actors/detail/clipped.hpp>
-#include <coppice/runtime/http/json_document_private.hpp>
+#include <coppice/runtime/http/routes/json_document_private.hpp>
 
 #include <algorithm>
 #include <charconv>

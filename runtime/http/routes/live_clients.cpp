@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/http/live_clients_private.hpp>
+#include <coppice/runtime/http/routes/live_clients_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/durable/rows/journal_feed_private.hpp>
 #include <coppice/runtime/http/client_link_private.hpp>
-#include <coppice/runtime/http/route_call_private.hpp>
+#include <coppice/runtime/http/routes/route_call_private.hpp>
 #include <coppice/runtime/queue/detail/topic_builder.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 

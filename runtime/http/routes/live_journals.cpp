@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The clients that follow a journal. Each reads the store after a hint, and now and then in case
 // one was lost.
-#include <coppice/runtime/http/live_clients_private.hpp>
+#include <coppice/runtime/http/routes/live_clients_private.hpp>
 
 #include <coppice/runtime/durable/rows/journal_feed_private.hpp>
 #include <coppice/runtime/http/client_link_private.hpp>

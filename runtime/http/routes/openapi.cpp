@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/http/openapi_private.hpp>
+#include <coppice/runtime/http/routes/openapi_private.hpp>
 
 #include <coppice/actors/detail/trace_context.hpp>
 #include <coppice/runtime/http/text_private.hpp>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/http/route_rules_private.hpp>
+#include <coppice/runtime/http/routes/route_rules_private.hpp>
 
 #include <coppice/runtime/http/presence.hpp>
-#include <coppice/runtime/http/route_call_private.hpp>
+#include <coppice/runtime/http/routes/route_call_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
 #include <algorithm>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/http/route_call_private.hpp>
+#include <coppice/runtime/http/routes/route_call_private.hpp>
 
-#include <coppice/runtime/http/json_document_private.hpp>
+#include <coppice/runtime/http/routes/json_document_private.hpp>
 
 #include <boost/beast/http/status.hpp>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/http/event_streams_private.hpp>
+#include <coppice/runtime/http/routes/event_streams_private.hpp>
 
 namespace coppice::http {
 

@@ -2,9 +2,9 @@
 #pragma once
 
 #include <coppice/actors/detail/metric_registry.hpp>
-#include <coppice/runtime/http/event_streams_private.hpp>
-#include <coppice/runtime/http/journal_cursor_private.hpp>
-#include <coppice/runtime/http/route_rules_private.hpp>
+#include <coppice/runtime/http/routes/event_streams_private.hpp>
+#include <coppice/runtime/http/routes/journal_cursor_private.hpp>
+#include <coppice/runtime/http/routes/route_rules_private.hpp>
 
 #include <deque>
 #include <map>

@@ -2,10 +2,10 @@
 #include <coppice/runtime/http/routes.hpp>
 
 #include <coppice/actors/detail/clipped.hpp>
-#include <coppice/runtime/http/live_clients_private.hpp>
-#include <coppice/runtime/http/openapi_private.hpp>
-#include <coppice/runtime/http/route_call_private.hpp>
-#include <coppice/runtime/http/route_table_private.hpp>
+#include <coppice/runtime/http/routes/live_clients_private.hpp>
+#include <coppice/runtime/http/routes/openapi_private.hpp>
+#include <coppice/runtime/http/routes/route_call_private.hpp>
+#include <coppice/runtime/http/routes/route_table_private.hpp>
 
 #include <algorithm>
 

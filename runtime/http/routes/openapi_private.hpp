@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/http/route_rules_private.hpp>
+#include <coppice/runtime/http/routes/route_rules_private.hpp>
 
 namespace coppice::http {
 

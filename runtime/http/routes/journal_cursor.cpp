@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/http/journal_cursor_private.hpp>
+#include <coppice/runtime/http/routes/journal_cursor_private.hpp>
 
 #include <charconv>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The router's side of presence.hpp. The lease makes up for any request that fails.
-#include <coppice/runtime/http/live_clients_private.hpp>
+#include <coppice/runtime/http/routes/live_clients_private.hpp>
 
 #include <coppice/actors/detail/trace_context.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/http/json_document_private.hpp>
+#include <coppice/runtime/http/routes/json_document_private.hpp>
 
 #include <coppice/runtime/http/text_private.hpp>
 
