@@ -128,13 +128,13 @@ class partition final : private persister::commit_hook {
   void look(store::look what, std::function<void(const store::record&)> then,
             bool after_commit = true);
 
-  // Outbox rows: partition_adoption.cpp.
+  // Outbox rows: partition_admission.cpp.
   bool has_room_for_rows() const noexcept;
   void scan_outbox(tick now);
   void adopt(const store::record& found);
   void adopt_row(const store::piece& row);
 
-  // Periodic reminders: partition_reminders.cpp.
+  // Periodic reminders: partition_settlement.cpp.
   /// 0: `p` is not a periodic reminder.
   std::int64_t period_of(const pending_delivery& p) const;
   /// After the last attempt: makes a dead letter, and keeps a periodic reminder going.
@@ -142,12 +142,12 @@ class partition final : private persister::commit_hook {
   void sweep_reminders();
   void adopt_swept(const store::record& page);
 
-  // Receivers that must not delay each other: partition_fairness.cpp.
+  // Receivers that must not delay each other: partition_delivery.cpp.
   std::optional<std::uint64_t> next_message(tick now);
   delivery_limiter::outcome outcome_for_limiter(retry_decision how) const noexcept;
   void on_stalled(pending_delivery& p);
 
-  // Consecutive messages of one sender to one receiver: partition_runs.cpp.
+  // Consecutive messages of one sender to one receiver: partition_delivery.cpp.
   void send_followers(pending_delivery& first);
   /// Null: the run ends with `last`.
   pending_delivery* send_follower(pending_delivery& last);
@@ -155,11 +155,11 @@ class partition final : private persister::commit_hook {
   void settle_in_order(delivery_outcome next);
   void abandon_runs();
 
-  // Messages that another build has stored under another key: partition_keys.cpp.
+  // Messages that another build has stored under another key: partition_administration.cpp.
   /// Gives a dead letter that is about to be retried the key that it has in this build.
   void rekey_letter(dead_event& letter);
 
-  // Records of a partitioned broker: partition_streams.cpp.
+  // Records of a partitioned broker: partition_admission.cpp.
   void load_streams(std::vector<store::piece>& rows);
   std::uint64_t append_record(const std::string& stream, const moved_record& r);
   void write_streams();
@@ -169,7 +169,7 @@ class partition final : private persister::commit_hook {
   void settle_position(std::uint64_t number);
   void rekey_position(std::uint64_t number, std::uint32_t key);
 
-  // The size of a commit: partition_commit_size.cpp.
+  // The size of a commit: partition_storage.cpp.
   void change_row(store::piece row);
   /// Whether further retry records and dead letters have to wait for the next commit.
   bool is_commit_full() const noexcept;
@@ -180,17 +180,17 @@ class partition final : private persister::commit_hook {
   /// The limit for a broker's message, which a foreign producer may make larger than an event.
   std::size_t max_foreign_bytes() const;
 
-  // The queue's size limit: partition_limit.cpp.
+  // The queue's size limit: partition_admission.cpp.
   bool take_room();
   void refresh_quota(const store::record& sizes);
   void watch_quota();
   void publish_size();
 
-  // Deliveries that do not wait for a commit: partition_early_delivery.cpp.
+  // Deliveries that do not wait for a commit: partition_delivery.cpp.
   void watch_commit();
   bool make_early(const pending_delivery& p, delivery_progress& progress) const;
 
-  // Messages that kill their process: poison_messages.cpp.
+  // Messages that kill their process: partition_settlement.cpp.
   void take_over();
   void clear_suspicion(std::uint64_t life);
   void forget_explained_deaths();

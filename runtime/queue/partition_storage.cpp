@@ -1,25 +1,23 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// A partition's use of the store: opening, enqueueing, and reading events that are not cached.
+// A partition's use of the store: opening, committing, and reading messages that are not cached.
 #include <coppice/runtime/queue/partition_private.hpp>
 
-#include <coppice/actors/detail/core.hpp>
-#include <coppice/actors/detail/deferral_scope.hpp>
-#include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
-#include <coppice/runtime/queue/admission_private.hpp>
 #include <coppice/runtime/queue/partition_loader_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 #include <limits>
+#include <memory>
+#include <utility>
 
 namespace coppice::detail {
 
 namespace {
 
-/// The limit for bytes that wait for the next commit, which must fit into one message. Beyond it,
-/// as during a store outage, events are refused.
-constexpr std::size_t max_uncommitted_bytes = std::size_t{8} << 20;
+constexpr std::size_t max_changed_row_bytes = std::size_t{4} << 20;
+/// Counted for each row, so that the number of rows is bounded too.
+constexpr std::size_t bytes_per_changed_row = 256;
 
 }  // namespace
 
@@ -70,70 +68,7 @@ bool partition::needs_version_checks() const {
   return context_of(here_).nodes <= 1 && durable_registry::has_other_writers(here_.home());
 }
 
-// ---- enqueueing ---------------------------------------------------------------------------------
-
-result<done> partition::enqueue(std::uint32_t key, const char* wrong) {
-  std::string_view body{reinterpret_cast<const char*>(blank_.data()), blank_.size()};
-  std::optional<stored_schema> other;
-  if (const call_mark* const mark = record_.mark(); mark && mark->original) {
-    body = mark->original->fields;
-    other = stored_schema{mark->original->shape, names_of(*mark->original),
-                          limiter_->event_schema.event};
-  }
-  if (const auto fits = check_storable(limiter_->event, limiter_->event_schema, body, wrong); !fits)
-    return refuse(fits.error());
-  if (other) record_.will_store_message(limiter_->spec.id, *other);
-  else record_.will_store(limiter_->spec.id, {data_role::message, &limiter_->event_schema});
-  return admit(key, other, body);
-}
-
-/// When the message is due, it is delivered if it only has additional fields. Otherwise it becomes
-/// a dead letter, which a build that can decode it may retry.
-result<done> partition::enqueue(const queue_stray& e) {
-  if (e.fields.size() > std::min(max_uncommitted_bytes, max_foreign_bytes()))
-    return refuse(error{errc::invalid, "the message is too large: it has " +
-                                           std::to_string(e.fields.size()) + " bytes"});
-  return admit(partition_schedule::no_key, stored_schema{e.shape, e.names, e.event}, e.fields);
-}
-
-bool partition::is_congested() const noexcept {
-  return engine_.uncommitted() > max_uncommitted_bytes;
-}
-
-error partition::refuse(error why) {
-  limiter_->refused.add(1);
-  return error_access::of(why) == execution::declined ? why : error_access::refusal(std::move(why));
-}
-
-/// `other`: the message's schema, if it is not this build's.
-result<done> partition::admit(std::uint32_t key, std::optional<stored_schema> other,
-                              std::string_view body) {
-  if (is_congested())
-    return refuse(error{errc::overloaded, "the store is unavailable or slow, and " +
-                                              std::to_string(engine_.uncommitted()) +
-                                              " bytes wait for it"});
-  if (!take_room())
-    return refuse(error{errc::limit, "the queue is full: '" + limiter_->spec.id +
-                                         "' has reached its `capacity` (`most`) of " +
-                                         std::to_string(limiter_->spec.most) + " messages"});
-  const deferral_scope forwarded;
-  append(key, other ? schemas_.number_of(*other) : schemas_.own_number(), body,
-         current_packed_context());
-  watch_quota();
-  return done{};
-}
-
-std::uint64_t partition::append(std::uint32_t key, std::uint32_t shape, std::string_view body,
-                                std::string_view trace) {
-  record_.will_change();
-  const std::int64_t now = wall_now();
-  const auto milliseconds = static_cast<std::uint32_t>(now % 1'000);
-  const event_row e{++state_.last, key, seconds_of(now), shape, body, milliseconds, trace};
-  schedule_.add(e.number, key, 0, e.born, policy_->receiver_of(body));
-  engine_.enqueue(e);
-  limiter_->enqueued.add(1);
-  return e.number;
-}
+// ---- committing ---------------------------------------------------------------------------------
 
 /// Events enqueued since the last commit are delivered with this commit.
 void partition::before_commit() {
@@ -146,12 +81,69 @@ void partition::before_commit() {
   write_streams();
 }
 
-// ---- reading ------------------------------------------------------------------------------------
-
 void partition::add(block_log::pieces&& all) {
   if (!all.empty()) touch();
   for (store::piece& p : all) record_.add_row(std::move(p));
 }
+
+/// Defers the output until all earlier writes are committed.
+void partition::hold(deferred_output* x) {
+  if (record_.in_turn()) record_.defer(x);
+  else record_.defer_to_commit(x);
+}
+
+// ---- the size of a commit -----------------------------------------------------------------------
+// Keeps a partition's commits within what every engine takes. A retry record and a dead letter
+// contain their message, and any number of deliveries may fail while one commit is in flight.
+
+/// Lets the partition continue when the rows that have filled a commit are written.
+class partition::commit_end final : public deferred_output {
+ public:
+  explicit commit_end(partition& of) noexcept : of_(of) {}
+  void release() noexcept override {
+    of_.changed_row_bytes_ = 0;
+    of_.wake_at(of_.here_.now() + 1);
+  }
+  bool outlives() const noexcept override { return false; }
+
+ private:
+  partition& of_;
+};
+
+/// The count spans commits, so that it needs no knowledge of which commit a row joins. That costs
+/// one wait for a commit each time it reaches the limit.
+void partition::change_row(store::piece row) {
+  early_.on_other_change();
+  const bool was_full = is_commit_full();
+  changed_row_bytes_ += row.key.size() + row.value.size() + bytes_per_changed_row;
+  record_.add_row(std::move(row));
+  if (!was_full && is_commit_full()) hold(new commit_end{*this});
+}
+
+bool partition::is_commit_full() const noexcept {
+  return changed_row_bytes_ > max_changed_row_bytes;
+}
+
+void partition::settle_or_postpone(std::unique_ptr<pending_delivery> p, errc code, bool begun,
+                                   cause_ptr why) {
+  if (code == errc{} || !is_commit_full()) settle(*p, code, begun, why);
+  else postponed_.push_back({std::move(p), code, begun, std::move(why)});
+}
+
+void partition::settle_postponed() {
+  while (!postponed_.empty() && !is_commit_full()) {
+    const delivery_outcome next = std::move(postponed_.front());
+    postponed_.pop_front();
+    settle(*next.delivery, next.code, next.begun, next.why);
+  }
+}
+
+std::size_t partition::max_foreign_bytes() const {
+  constexpr std::size_t room_for_causes = std::size_t{64} << 10;
+  return durable_registry::of(here_.home()).max_value_bytes - room_for_causes;
+}
+
+// ---- reading ------------------------------------------------------------------------------------
 
 /// Reads the retry record of an event that awaits a retry, or else a whole block.
 void partition::read_next() {
@@ -185,12 +177,6 @@ void partition::look(store::look what, std::function<void(const store::record&)>
           dispatch();
         });
       });
-}
-
-/// Defers the output until all earlier writes are committed.
-void partition::hold(deferred_output* x) {
-  if (record_.in_turn()) record_.defer(x);
-  else record_.defer_to_commit(x);
 }
 
 void partition::have_read(const store::record& found) {

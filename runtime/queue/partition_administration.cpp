@@ -1,0 +1,265 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// A partition's construction and shutdown, the commands of `coppice queue`, the retry and deletion
+// of dead letters, and the partition's health and gauges.
+#include <coppice/runtime/queue/partition_private.hpp>
+
+#include <coppice/actors/detail/bounded_reader.hpp>
+#include <coppice/actors/detail/cell_of.hpp>
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/event_codec.hpp>
+#include <coppice/actors/log.hpp>
+#include <coppice/runtime/base/clock_monitor_private.hpp>
+#include <coppice/runtime/queue/broker/stream_ledger_private.hpp>
+#include <coppice/runtime/queue/detail/placement.hpp>
+#include <coppice/runtime/queue/detail/registry.hpp>
+#include <coppice/runtime/queue/partition_loader_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+constexpr std::uint32_t letters_at_once = 100;
+
+}  // namespace
+
+// ---- construction and shutdown ------------------------------------------------------------------
+
+partition::partition(const actor_base& who, persister& record, partition_state& state,
+                     std::shared_ptr<delivery_limiter> limiter)
+    : actor_(who),
+      here_(cell_of::get(who)),
+      record_(record),
+      state_(state),
+      limiter_(std::move(limiter)),
+      names_(limiter_->spec.id, record.key(), record.record()),
+      policy_(limiter_->source.make_policy(*limiter_, here_, names_.index())),
+      schedule_(context_of(here_).rules.share_permits),
+      engine_(names_.prefix(), state.gone, context_of(here_).limits),
+      letters_(context_of(here_).limits.background_interval_ms),
+      loader_(std::make_unique<partition_loader>(names_.prefix(), limiter_->spec, *policy_, engine_,
+                                                 context_of(here_).limits.rows_per_load)),
+      adoption_(policy_->rows_to_adopt()),
+      streams_(std::make_unique<stream_table>()),
+      permits_(*limiter_, cell_ptr{&here_}),
+      early_(policy_->early_window()),
+      token_(queue_registry::of(here_.home()).is_blame_token_taken),
+      random_(here_.home().clock.rouse
+                  ? std::random_device{}()
+                  : static_cast<std::minstd_rand::result_type>(here_.home().seed ^ here_.number())),
+      monitor_(*limiter_, here_.home().health) {
+  record_.set_commit_hook(this);
+  if (policy_->gathers_commits()) record_.always_gather();
+  if (context_of(here_).nodes > 1 && !policy_->own_capacity()) quota_.emplace(limiter_->spec.most);
+  alarm_.owner = this;
+  alarm_.resume = [](waiting& w) { static_cast<wait&>(w).owner->on_alarm(); };
+}
+
+partition::~partition() {
+  token_.release(token_.holder());
+  release();
+  limiter_->messages -= schedule_.size();
+  limiter_->dead_letters -= letters_.size();
+  monitor_.set_active(false);
+  alarm_.forget();
+  permits_.return_all(schedule_.in_flight());
+}
+
+/// Takes back what is being read and what no handler has started.
+void partition::close() {
+  closed_ = true;
+  monitor_.set_active(false);
+  release();
+  permits_.withdraw();
+  while (const auto number = reads_.after(0)) {
+    reads_.remove(*number);
+    give_back(*number);
+  }
+  abandon_runs();
+  for (pending_delivery* const p : std::vector{in_flight_})
+    if (p->timer.withdraw()) give_back(remove_in_flight(*p)->number);
+}
+
+bool partition::is_busy() const noexcept {
+  return (!in_flight_.empty() || !postponed_.empty()) && !here_.home().attempts.has_expired();
+}
+
+// ---- commands -----------------------------------------------------------------------------------
+
+std::optional<store::look> partition::question(const queue_call& c) {
+  using enum queue_call::verb;
+  if (c.what == letter || (c.what == retry && c.number != 0)) {
+    const std::string first = names_.row_key('d', c.number);
+    return store::look{{}, 1, first + '/', first + '0'};
+  }
+  // A letter that fails again at once has a higher number, and is not retried a second time.
+  if (c.what == letters || c.what == retry)
+    return store::look{
+        {}, letters_at_once, names_.prefix() + "d/", names_.row_key('d', state_.last + 1)};
+  return std::nullopt;
+}
+
+std::optional<store::look> partition::read(const queue_call& c, const store::record& found,
+                                           store::look last, queue_report& to) {
+  using enum queue_call::verb;
+  for (const store::piece& row : found.rows) {
+    dead_event l;
+    if (!read_value(row.value, l)) continue;
+    if (c.what == retry) {
+      rekey_letter(l);
+      to.changed += requeue_letter(l);
+      continue;
+    }
+    event_row e;
+    if (block_reader event{std::make_shared<const std::string>(std::move(l.event))};
+        c.what == letter && event.next(e))
+      l.what.event = policy_->to_json(e.body);
+    to.letters.push_back(std::move(l.what));
+  }
+  if (c.what != retry || c.number != 0 || found.rows.empty()) return std::nullopt;
+  last.from = found.rows.back().key + '\0';
+  return last;
+}
+
+bool partition::drop_some(const queue_call& c, queue_report& to) {
+  if (c.what != queue_call::verb::drop) return false;
+  for (std::size_t n = 0; n < dead_letter_index::deletions_per_commit; ++n, ++to.changed) {
+    if (c.number == 0 ? letters_.empty() : !letters_.contains(c.number)) return false;
+    delete_letter(c.number == 0 ? letters_.first() : c.number, "`coppice queue drop`");
+  }
+  return true;
+}
+
+void partition::answer(const queue_call& c, queue_report& to) {
+  using enum queue_call::verb;
+  if ((c.what == pause || c.what == resume) && state_.paused != (c.what == pause)) {
+    record_.will_change();
+    state_.paused = c.what == pause;
+    early_.on_other_change();
+    ++to.changed;
+  }
+  dispatch();
+  to.waiting = schedule_.size() - schedule_.in_flight();
+  to.aside = schedule_.awaiting_retry();
+  to.in_hand = schedule_.in_flight();
+  to.dead = letters_.size();
+  if (const partition_schedule::event* const e = schedule_.oldest())
+    to.oldest = std::int64_t{e->born} * 1'000;
+  to.paused = state_.paused;
+  to.handled = monitor_.handled();
+  to.lately = monitor_.handled_recently();
+}
+
+// ---- retrying and deleting dead letters ---------------------------------------------------------
+
+/// Succeeds even if the queue is full: the message was acknowledged, and needs no additional space.
+bool partition::requeue_letter(dead_event& letter) {
+  const std::uint64_t dead = letter.what.number;
+  event_row e;
+  block_reader from{std::make_shared<const std::string>(std::move(letter.event))};
+  if (!letters_.contains(dead) || !from.next(e)) return false;
+  std::optional<letter_origin> origin;
+  if (const letter_origin* const known = ledger_.origin_of(dead)) origin = *known;
+  remove_letter(dead);
+  ++limiter_->messages;
+  const std::uint64_t number = append(e.key, e.shape, e.body, e.trace);
+  if (origin) {
+    ledger_.track(number, *origin);
+    write(names_.row_key('o', number), *origin);
+  }
+  return true;
+}
+
+void partition::remove_letter(std::uint64_t number) {
+  touch();
+  erase(names_.letter_key(number, letters_.remove(number)));
+  settle_permanently(number);
+  --limiter_->dead_letters;
+}
+
+void partition::delete_letter(std::uint64_t number, const char* why) {
+  log(actor_, log_level::warning, "a dead letter is deleted",
+      {{"queue", limiter_->spec.id},
+       {"number", letter_number(number, names_.index())},
+       {"why", why}});
+  limiter_->deleted.add(1);
+  settle_position(number);
+  remove_letter(number);
+}
+
+void partition::expire_letters() {
+  if (here_.now() < letters_.next_expiry()) return;
+  const std::int64_t oldest = wall_now() - limiter_->spec.life.count();
+  if (!may_expire(here_.home()) && context_of(here_).rules.check_clock_for_letters)
+    return letters_.postpone_expiry(here_.now());
+  for (const std::uint64_t number : letters_.select_expired(oldest, here_.now()))
+    delete_letter(number, "the dead letter is older than the queue's time to live");
+}
+
+// ---- changed keys -------------------------------------------------------------------------------
+// Messages whose event has another `key` in this build than in the build that stored them. They
+// become dead letters (see `partition_policy::route`), and get their new key when they are retried.
+
+/// The message stays in this partition. That is enough for a durable consumer, which deduplicates
+/// the messages of each partition separately.
+void partition::rekey_letter(dead_event& letter) {
+  const std::uint64_t number = letter.what.number;
+  const schema::key_reader key_in = limiter_->event_schema.key_in;
+  if (!key_in || !letters_.contains(number) || !context_of(here_).rules.check_stored_key) return;
+  block_reader stored{std::make_shared<const std::string>(letter.event)};
+  event_row e;
+  if (!stored.next(e) || !schemas_.contains(e.shape) ||
+      !schemas_.verdict_on(e.shape).conflict.empty())
+    return;
+  reader from = bounded_reader(e.body);
+  const trace_scope never_sent{nullptr};
+  const std::unique_ptr<node, void (*)(node*) noexcept> event{
+      limiter_->event.wire->decode_event(from), &destroy};
+  if (!event) return;
+  if (const std::uint32_t key = order_hash(key_in(*event)); std::exchange(e.key, key) == key)
+    return;
+  block_writer rekeyed;
+  rekeyed.add(e);
+  letter.event = rekeyed.take();
+  rekey_position(number, e.key);
+  if (!ledger_.origin_of(number)) return;
+  const letter_origin origin{ledger_.first_number(number), e.key};
+  ledger_.settle(number);
+  ledger_.track(number, origin);
+}
+
+// ---- health and gauges --------------------------------------------------------------------------
+
+/// A message is due when it was enqueued or its retry delay has passed, unless it waits behind
+/// another one with its key. It waits until its handler starts.
+void partition::update_health() {
+  const tick now = here_.now();
+  const auto ready = schedule_.peek(0);  // leaves the retries where they are
+  const tick retry_due = schedule_.next_due();
+  if (!ready && in_flight_.empty()) return monitor_.report_idle(retry_due);
+  if (now >= monitor_.next_backlog_report()) {
+    const std::int64_t wall = wall_now();
+    tick oldest = retry_due != 0 ? std::min(retry_due, now) : now;
+    const auto consider = [&](std::uint64_t number) {
+      const partition_schedule::event& e = *schedule_.find(number);
+      oldest = std::min(oldest, e.due != 0 ? e.due : now - (wall - ms_of(e.born)));
+    };
+    if (ready) consider(*ready);
+    for (const pending_delivery* const p : in_flight_)
+      if (!p->timer.get()->is_running()) consider(p->number);
+    monitor_.report_backlog(oldest, now);
+  }
+  wake_at(monitor_.next_backlog_report());
+}
+
+void partition::update_gauges() {
+  update_health();
+  monitor_.set_active(!closed_ && !state_.paused);
+  monitor_.update(schedule_, letters_.size(), state_.paused, here_.now());
+}
+
+}  // namespace coppice::detail
