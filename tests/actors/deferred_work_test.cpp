@@ -10,21 +10,16 @@
 #include <atomic>
 #include <chrono>
 #include <functional>
-#include <thread>
 #include <utility>
 #include <vector>
 
+#include "eventually.hpp"
+
 using namespace std::chrono_literals;
 using namespace coppice;
+using tools::eventually;
 
 namespace {
-
-bool eventually(const std::function<bool()>& condition) {
-  const auto deadline = std::chrono::steady_clock::now() + 60s;
-  while (!condition() && std::chrono::steady_clock::now() < deadline)
-    std::this_thread::sleep_for(100us);
-  return condition();
-}
 
 /// Counts writes and flushes like a connection. Only one worker writes.
 struct output_buffer final : detail::after_slice {
@@ -67,7 +62,7 @@ TEST_CASE("the output of actors that are ready together is flushed together, and
 
   outside{home}.send(home.spawn<performer>({.id = "first"}), std::move(fan_out));
 
-  REQUIRE(eventually([&] { return output.flushed == writers; }));
+  REQUIRE(tools::eventually_equals([&] { return output.flushed.load(); }, writers));
   CHECK(output.flushes < writers / 2);
   CHECK(output.flushes > 4);
 }

@@ -20,6 +20,7 @@
 #include <coppice/actors/testing/executor.hpp>
 #include <coppice/actors/testing/probe.hpp>
 
+#include "eventually.hpp"
 #include "scripted_actor.hpp"
 
 using coppice::caf_child;
@@ -34,6 +35,7 @@ using coppice::testing::executor;
 using coppice::testing::probe;
 using scripted::kind;
 using namespace std::chrono_literals;
+using tools::eventually;
 
 namespace interop {
 
@@ -89,16 +91,6 @@ class inventory : public coppice::actor<reserve, restock, give_up> {
 using stock_ref = inventory::address;
 
 void name_events(coppice::system& s) { caf_events<reserve, restock, give_up, unheard_of>(s); }
-
-template <class F>
-bool eventually(F condition) {
-  const auto deadline = std::chrono::steady_clock::now() + 30s;
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() > deadline) return false;
-    std::this_thread::sleep_for(1ms);
-  }
-  return true;
-}
 
 /// What a CAF actor was told; its own thread writes, the test reads when it is idle.
 struct heard {

@@ -12,11 +12,14 @@
 #include <coppice/actors/outside.hpp>
 #include <coppice/actors/system.hpp>
 
+#include "eventually.hpp"
+
 using coppice::errc;
 using coppice::exit_reason;
 using coppice::outside;
 using coppice::ref;
 using namespace std::chrono_literals;
+using tools::eventually;
 
 namespace {
 
@@ -75,16 +78,6 @@ class gated : public coppice::actor<noted> {
  private:
   std::shared_ptr<gate> gate_;
 };
-
-template <class F>
-bool eventually(F condition) {
-  const auto deadline = std::chrono::steady_clock::now() + 30s;
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() > deadline) return false;
-    std::this_thread::sleep_for(1ms);
-  }
-  return true;
-}
 
 errc code(const coppice::result<doubled>& r) {
   REQUIRE_FALSE(r);

@@ -17,9 +17,11 @@
 #include <thread>
 #include <vector>
 
+#include "eventually.hpp"
 #include "gate.hpp"
 
 using namespace std::chrono_literals;
+using tools::eventually;
 
 namespace {
 
@@ -105,16 +107,6 @@ int own_threads() {
     if (std::getline(comm, name) && name.starts_with("coppice.own")) ++found;
   }
   return found;
-}
-
-template <class Condition>
-bool eventually(Condition holds) {
-  const auto until = std::chrono::steady_clock::now() + hang;
-  while (!holds()) {
-    if (std::chrono::steady_clock::now() > until) return false;
-    std::this_thread::yield();
-  }
-  return true;
 }
 
 /// Waits for a thread to be free if need be.

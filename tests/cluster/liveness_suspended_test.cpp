@@ -80,7 +80,7 @@ TEST_CASE("a node that did not run for less than a second says so for debugging 
   // On a machine that is busy itself a short pause may become a long one.
   for (int i = 0; i < 20 && !seen(true); ++i) {
     on.slept = on.slept.load() + 500ms;
-    (void)eventually([&] { return seen(true); }, 3s);
+    tools::holds_within([&] { return seen(true); }, {.limit = 3s});
   }
   CHECK(seen(true));
   on.slept = on.slept.load() + 5s;

@@ -12,13 +12,15 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <thread>
 #include <vector>
+
+#include "eventually.hpp"
 
 /// Nodes of a cluster in one process, joined by real sockets in a folder of their own.
 namespace local {
 
 using namespace std::chrono_literals;
+using tools::eventually;
 
 /// Removed with its owner.
 struct folder {
@@ -32,16 +34,6 @@ struct folder {
   }
   std::filesystem::path path;
 };
-
-/// Waits for a condition of another thread's making.
-inline bool eventually(const std::function<bool()>& holds, std::chrono::milliseconds limit = 20s) {
-  const auto until = std::chrono::steady_clock::now() + limit;
-  while (!holds()) {
-    if (std::chrono::steady_clock::now() > until) return false;
-    std::this_thread::sleep_for(1ms);
-  }
-  return true;
-}
 
 struct node {
   node(const std::vector<coppice::cluster_options::entry>& all, const std::string& name,

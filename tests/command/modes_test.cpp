@@ -13,13 +13,12 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
-#include <functional>
 #include <iterator>
 #include <memory>
 #include <string>
-#include <thread>
 #include <vector>
 
+#include "eventually.hpp"
 #include "tools.hpp"
 
 using namespace coppice;
@@ -29,12 +28,6 @@ using tools::contains;
 namespace {
 
 constexpr std::size_t alpha = 0, beta = 1;
-
-bool holds_eventually(const std::function<bool()>& condition) {
-  const auto until = std::chrono::steady_clock::now() + 60s;
-  while (!condition() && std::chrono::steady_clock::now() < until) std::this_thread::sleep_for(5ms);
-  return condition();
-}
 
 /// Two real nodes. Both declare the mode `basic`, and alpha also one that is named like a command.
 struct nodes_with_modes : tools::folder {
@@ -110,7 +103,7 @@ TEST_CASE_FIXTURE(nodes_with_modes, "an override applies on all nodes, and after
   CHECK(run({"mode"}).code == 1);
 
   start(beta);
-  CHECK(holds_eventually(
+  CHECK(tools::eventually(
       [this] { return text_of("shop.beta.modes") == text_of("shop.alpha.modes"); }));
   CHECK_FALSE((is_on(alpha) || is_on(beta)));
   const tools::said list = run({"mode"});

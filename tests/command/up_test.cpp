@@ -8,14 +8,15 @@
 
 #include <filesystem>
 #include <string>
-#include <thread>
 #include <vector>
 
+#include "eventually.hpp"
 #include "process.hpp"
 
 using namespace coppice;
 using namespace coppice::command;
 using namespace std::chrono_literals;
+using tools::eventually;
 
 namespace {
 
@@ -36,15 +37,6 @@ bool contains(const std::string& text, const std::string& part) {
 /// The number behind `key` in what was printed.
 pid_t number_after(const std::string& text, const std::string& key) {
   return static_cast<pid_t>(std::atoi(text.c_str() + text.find(key) + key.size()));
-}
-
-bool eventually(const std::function<bool()>& condition) {
-  const auto until = std::chrono::steady_clock::now() + 20s;
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() > until) return false;
-    std::this_thread::yield();
-  }
-  return true;
 }
 
 /// Ends in order when it is told to.

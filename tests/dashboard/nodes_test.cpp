@@ -23,6 +23,7 @@ using namespace coppice;
 using namespace std::chrono_literals;
 using tools::eventually;
 using tools::shop_cluster;
+using tools::slow_polling;
 
 namespace {
 
@@ -145,7 +146,8 @@ TEST_CASE("any node shows all nodes despite allow rules, and nothing is sent whi
   const auto seconds = static_cast<std::uint64_t>((std::chrono::steady_clock::now() - begin) / 1s);
   CHECK(asks() - before <= 2 * (seconds + 1));
 
-  REQUIRE(eventually([&] { return shop.nodes["beta"]->cluster().traffic().pending_asks == 0; }));
+  REQUIRE(tools::eventually_equals(
+      [&] { return shop.nodes["beta"]->cluster().traffic().pending_asks; }, 0));
   const auto when_closed = asks();
   CHECK(when_closed >= 2);
   std::this_thread::sleep_for(2'500ms);
@@ -177,7 +179,8 @@ TEST_CASE("a paused peer is slow, a killed one is unreachable, and its failover 
   gamma.signal(SIGSTOP);
   CHECK(shop.sees("alpha", 2, "slow"));
   CHECK(shop.sees("alpha", 1, "ok"));
-  CHECK(eventually([&] { return shop.get("alpha", "timeline").mentions(R"("gamma"])"); }));
+  CHECK(eventually([&] { return shop.get("alpha", "timeline").mentions(R"("gamma"])"); },
+                   slow_polling));
   REQUIRE(alpha.outside().ask(buyer, burst, 60s));
 
   gamma.signal(SIGKILL);
@@ -332,30 +335,33 @@ TEST_CASE("a flood of crashes is counted and leaves the other events, whatever t
   CHECK(shop.get("alpha", "nodes/alpha/children").mentions("<b>\xef\xbf\xbd</b>"));
   crash(doomed, "once");
   CHECK(shop.event("gave_up", "/shop/strict", "").is_object());
-  REQUIRE(eventually([&] {
+  const auto crash_and_count_parked = [&] {
     crash(parking, "again");
-    return alpha.metrics().parked == 1;
-  }));
+    return alpha.metrics().parked;
+  };
+  REQUIRE(tools::eventually_equals(crash_and_count_parked, 1, slow_polling));
   CHECK(shop.post("alpha", "nodes/alpha/mode", R"({"mode":"basic","set":"on"})").status == 200);
 
   for (int i = 0; i < 2'000; ++i) crash(flooding, "flood");
-  REQUIRE(eventually([&] {
+  const auto lists_all_crashes = [&] {
     std::uint64_t recorded = 0;
     const auto timeline = shop.get("alpha", "timeline");
     for (const auto& e : timeline.body.at("events").as_array())
       if (e.at("kind") == "crash") recorded += e.at("count").to_number<std::uint64_t>();
     return recorded + 1 == alpha.metrics().crashes;  // `strict` is listed as `gave_up`
-  }));
+  };
+  REQUIRE(eventually(lists_all_crashes, slow_polling));
   CHECK(shop.event("crash", "/shop/flooding", "flood").at("count") != 1);
   CHECK(shop.event("crash", "", "only counted").is_object());
   CHECK(shop.event("crash", "/shop/rare", "<b>").is_object());
   CHECK(shop.event("parked", "/shop/parking", "again").is_object());
   CHECK(shop.event("mode", "/shop/basic", "the mode is on").is_object());
 
-  REQUIRE(eventually([&] {
+  const auto sheds_a_burst = [&] {
     REQUIRE(alpha.outside().ask(buyer, send_burst{slow, 20, 10}, 60s));
     return shop.get("alpha", "timeline").mentions("overloaded: shedding");
-  }));
+  };
+  REQUIRE(eventually(sheds_a_burst, slow_polling));
   CHECK(shop.event("overload", "/shop/slow", "has ended").is_object());
   REQUIRE(alpha.stop(60s));
   std::istringstream log{shop.folder.text("alpha.log")};
@@ -371,16 +377,18 @@ TEST_CASE("the spans of a trace are merged from all nodes") {
   const auto remote = alpha.find<job>("gamma:/shop/clerk", 60s);
   REQUIRE(remote);
   REQUIRE(alpha.outside().ask(buyer, send_burst{*remote, 1, 50}, 60s));
-  REQUIRE(eventually([&] {
+  const auto lists_the_slow_trace = [&] {
     const auto longest = shop.get("alpha", "traces")["/traces/0/duration_us"];
     return longest.is_number() && longest.to_number<double>() >= 50'000;
-  }));
+  };
+  REQUIRE(eventually(lists_the_slow_trace, slow_polling));
   const std::string id{shop.get("alpha", "traces")["/traces/0/trace"].as_string()};
-  CHECK(eventually([&] {
+  const auto has_spans_of_both_nodes = [&] {
     const auto trace = shop.get("alpha", "trace?id=" + id);
     return trace["/spans/0/actor"] == "/shop/customer" && trace["/spans/0/parent"] == "" &&
            trace.mentions(R"("node":"gamma")");
-  }));
+  };
+  CHECK(eventually(has_spans_of_both_nodes, slow_polling));
   CHECK(shop.get("alpha", "trace?id=" + std::string(32, '7')).status == 404);
 }
 
@@ -398,8 +406,8 @@ TEST_CASE("an admin node reads the state and retries the dead letters of a peer"
              }};
   shop.start("alpha");
   REQUIRE(gamma.start());
-  REQUIRE(
-      eventually([&] { return gamma.outside().ask(accounts, deposit{"ann"}, 60s).has_value(); }));
+  REQUIRE(eventually([&] { return gamma.outside().ask(accounts, deposit{"ann"}, 60s).has_value(); },
+                     slow_polling));
   REQUIRE(gamma.outside().ask(jobs, job{"no paper"}, 60s));
   REQUIRE(shop.shows("alpha", "cluster", "/nodes/2/summary/durable_groups/0", "accounts"));
   CHECK(shop.get("alpha", "cluster")["/nodes/2/summary/queues/0"] == "jobs");
@@ -421,7 +429,7 @@ TEST_CASE("an admin node reads the state and retries the dead letters of a peer"
   CHECK(shop.post("alpha", "nodes/gamma/queue",
                   R"({"queue":"jobs","action":"retry","number":")" + number + "\"}")["/changed"] ==
         1);
-  CHECK(eventually([&] { return gamma.metrics().crashes == 2; }));
+  CHECK(tools::eventually_equals([&] { return gamma.metrics().crashes; }, 2));
 }
 
 TEST_CASE("bad requests are refused with a reason") {

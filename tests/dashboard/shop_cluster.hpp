@@ -12,23 +12,16 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 
 #include <boost/json.hpp>
 
+#include "eventually.hpp"
 #include "scratch.hpp"
 
 namespace tools {
 
-template <class Condition>
-bool eventually(Condition holds) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{60};
-  while (!holds()) {
-    if (std::chrono::steady_clock::now() > deadline) return false;
-    std::this_thread::sleep_for(std::chrono::milliseconds{20});
-  }
-  return true;
-}
+/// For conditions that send requests to a node.
+inline constexpr wait_options slow_polling{.interval = std::chrono::milliseconds{20}};
 
 struct json_answer {
   unsigned status = 0;
@@ -92,10 +85,11 @@ struct shop_cluster {
   /// Repeats a request that a busy machine has delayed.
   json_answer get(const std::string& name, const std::string& route) const {
     json_answer answer;
-    eventually([&] {
+    const auto is_answered = [&] {
       answer = parsed(coppice::http::get(call(name, "/api/dashboard/" + route)));
       return answer.status != 504;
-    });
+    };
+    eventually(is_answered, slow_polling);
     return answer;
   }
   json_answer post(const std::string& name, const std::string& route,
@@ -105,7 +99,7 @@ struct shop_cluster {
   /// Waits until the answer has this value.
   bool shows(const std::string& name, const std::string& route, const std::string& pointer,
              const boost::json::value& expected) const {
-    return eventually([&] { return get(name, route)[pointer] == expected; });
+    return eventually_equals([&] { return get(name, route)[pointer]; }, expected, slow_polling);
   }
   bool sees(const std::string& name, int node, const char* status) const {
     return shows(name, "cluster", "/nodes/" + std::to_string(node) + "/status", status);
@@ -114,18 +108,19 @@ struct shop_cluster {
   boost::json::value event(const char* kind, const std::string& subject,
                            const std::string& text) const {
     boost::json::value found;
-    eventually([&] {
+    const auto is_listed = [&] {
       const json_answer timeline = get("alpha", "timeline");
       for (const auto& e : timeline.body.at("events").as_array())
         if (e.at("kind") == kind && e.at("subject").as_string() == subject &&
             e.at("text").as_string().find(text) != std::string::npos)
           found = e;
       return !found.is_null();
-    });
+    };
+    eventually(is_listed, slow_polling);
     return found;
   }
   bool logs(const std::string& name, const std::string& text) const {
-    return eventually([&] { return folder.text(name + ".log").find(text) != std::string::npos; });
+    return eventually_contains([&] { return folder.text(name + ".log"); }, text, slow_polling);
   }
 
   scratch folder;

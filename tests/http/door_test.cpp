@@ -304,7 +304,7 @@ TEST_CASE("a door that is told to stop takes no more, and answers what it has") 
     waiting.push_back(
         std::async(std::launch::async, [&] { return elsewhere.say({.url = s.url("/slow")}); }));
   const auto seen = [&] { return s.talk.ask(s.front, http::look_at_door{}, 5s).value(); };
-  REQUIRE(tools::eventually([&] { return seen().counted.requests == 3; }));
+  REQUIRE(tools::eventually_equals([&] { return seen().counted.requests; }, 3));
   s.tree->request_stop();
   for (auto& w : waiting) CHECK(w.get() == "200 GET /slow host=127.0.0.1");
 }

@@ -178,11 +178,12 @@ TEST_CASE("a listener whose requests time out after waiting for a slot sheds the
   std::deque<tools::peer> clients;
   int sent = 0;
   // Each request has a key of its own, so it waits nowhere but in the listener.
-  CHECK(tools::eventually([&] {
+  const auto is_shed = [&] {
     clients.push_back(site.get("/" + std::to_string(++sent)));
     if (clients.size() > 400) clients.pop_front();
     return clients.back().receive(4ms) && status_of(clients.back()) == "503";
-  }));
+  };
+  CHECK(tools::eventually(is_shed, {.interval = 0ms}));
   CHECK(metrics::value(site.actors, "coppice_shed_total",
                        {{"group", "/site/door"}, {"priority", "normal"}}) > 0);
 }
@@ -205,9 +206,9 @@ TEST_CASE("a waiting request is freed when its client leaves") {
   site.is_blocked = true;
   std::deque<tools::peer> clients;
   for (int i = 0; i < 6; ++i) clients.push_back(site.get("/hot"));
-  REQUIRE(tools::eventually([&] { return site.look().waiting == 5; }));
+  REQUIRE(tools::eventually_equals([&] { return site.look().waiting; }, 5));
   clients.clear();
-  CHECK(tools::eventually([&] { return site.look().waiting == 0; }));
+  CHECK(tools::eventually_equals([&] { return site.look().waiting; }, 0));
 }
 
 TEST_CASE("requests for one path do not keep all connections from other clients") {
@@ -215,16 +216,16 @@ TEST_CASE("requests for one path do not keep all connections from other clients"
   site.is_blocked = true;
   std::deque<tools::peer> clients;
   for (int i = 0; i < 12; ++i) clients.push_back(site.get("/hot"));
-  REQUIRE(tools::eventually([&] { return site.look().waiting == 8; }));
+  REQUIRE(tools::eventually_equals([&] { return site.look().waiting; }, 8));
   const tools::peer refused{site.address};
-  CHECK(tools::eventually([&] { return site.look().waiting == 4; }));
+  CHECK(tools::eventually_equals([&] { return site.look().waiting; }, 4));
 }
 
 TEST_CASE("a browser's event stream that is shed is told to reconnect") {
   overloaded_site site{{.in_hand = 1, .max_wait = 500ms}, {.id = "pages"}};
   site.is_blocked = true;
   const tools::peer first = site.get("/hot");
-  REQUIRE(tools::eventually([&] { return site.started == 1; }));
+  REQUIRE(tools::eventually_equals([&] { return site.started.load(); }, 1));
   tools::peer browser{site.address};
   REQUIRE(browser.send("GET /feed HTTP/1.1\r\nHost: test\r\nAccept: text/event-stream\r\n\r\n"));
   CHECK(status_of(browser) == "200");

@@ -140,10 +140,11 @@ TEST_CASE("a client that does not read holds its stream's bytes and no more, and
   REQUIRE(p.received("chunked"));
   const std::string record = '"' + std::string(1'000, 'x') + '"';
   std::size_t taken = 0, left_out = 0;
-  CHECK(tools::eventually([&] {
+  const auto is_closed_after_push = [&] {
     (n.news->push(record) ? taken : left_out)++;
     return n.news->closed();
-  }));
+  };
+  CHECK(tools::eventually(is_closed_after_push, {.interval = 0ms}));
   CHECK(left_out > 0);
   CHECK(n.server.counts().timeouts == 1);
   CHECK(tools::eventually([&] { return n.finished.load(); }));

@@ -13,8 +13,9 @@
 #include <functional>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <utility>
+
+#include "eventually.hpp"
 
 /// A client that says what no proper client would, byte by byte. Waits at most 10 s.
 namespace tools {
@@ -113,16 +114,6 @@ class peer {
   std::string received_;
   steady_clock::time_point until_ = steady_clock::now() + std::chrono::seconds{10};
 };
-
-/// Whether `condition` comes true within 10 s.
-inline bool eventually(const std::function<bool()>& condition) {
-  const auto until = steady_clock::now() + std::chrono::seconds{10};
-  while (!condition()) {
-    if (steady_clock::now() > until) return false;
-    std::this_thread::yield();
-  }
-  return true;
-}
 
 inline std::size_t count_of(const std::string& text, std::string_view what) {
   std::size_t n = 0;

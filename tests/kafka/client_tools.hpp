@@ -17,8 +17,8 @@
 #include <mutex>
 #include <random>
 #include <set>
-#include <thread>
 
+#include "eventually.hpp"
 #include "skip.hpp"
 
 /// Drives the Kafka engine directly, against the mock cluster or the one in KAFKA_BOOTSTRAP.
@@ -27,16 +27,13 @@ namespace kafka_tools {
 using namespace std::chrono_literals;
 using errc = coppice::errc;
 using coppice::detail::partitioned_broker;
+using tools::eventually;
 
 /// Kafka's numbers for the requests in which tests inject errors.
 enum api_key { produce = 0, fetch = 1, offset_commit = 8, offset_fetch = 9, join_group = 11 };
 
-inline bool eventually(const std::function<bool()>& condition, std::chrono::seconds limit = 60s) {
-  const auto end = std::chrono::steady_clock::now() + limit;
-  for (; std::chrono::steady_clock::now() < end; std::this_thread::sleep_for(5ms))
-    if (condition()) return true;
-  return false;
-}
+/// For conditions that poll, consume or publish.
+inline constexpr tools::wait_options broker_polling{.interval = 5ms};
 
 inline bool contains(const std::string& text, const char* part) {
   return text.find(part) != std::string::npos;
@@ -157,10 +154,11 @@ class client {
     broker->finish_revocation();
   }
   bool steps_until(const std::function<bool()>& condition, std::size_t most = 1'000) {
-    return eventually([&] {
+    const auto holds_after_step = [&] {
       step(most);
       return condition();
-    });
+    };
+    return eventually(holds_after_step, broker_polling);
   }
   void join(std::size_t partitions) {
     broker->subscribe(true);
@@ -179,13 +177,14 @@ class client {
   /// Waits for the outcome of all publishes, and returns their failures.
   std::vector<partitioned_broker::failure> flush() {
     std::vector<partitioned_broker::failure> failed;
-    REQUIRE(eventually([&] {
+    const auto count_ended = [&] {
       const auto got = broker->poll().value();
       ended_ += got.kept.size() + got.failed.size();
       warnings += got.warning;
       failed.insert(failed.end(), got.failed.begin(), got.failed.end());
-      return ended_ == published_;
-    }));
+      return ended_;
+    };
+    REQUIRE(tools::eventually_equals(count_ended, published_, broker_polling));
     return failed;
   }
   /// Publishes numbered records, each with one of `keys` keys.
@@ -197,11 +196,12 @@ class client {
 
   /// Waits until the listener's latest reason contains `part`; "" waits for `available`.
   bool reports(const char* part) {
-    const bool found = eventually([&] {
+    const auto is_reported = [&] {
       step();
       const auto all = health();
       return !all.empty() && (*part ? contains(all.back(), part) : all.back().empty());
-    });
+    };
+    const bool found = eventually(is_reported, broker_polling);
     if (!found && !health().empty()) MESSAGE("the latest report: " << health().back());
     return found;
   }

@@ -98,7 +98,7 @@ TEST_CASE("a client that does not consume knows the lag of all partitions") {
   client observer{kafka}, member{kafka}, next_generation{kafka, {.generation = 1}};
   CHECK(!observer.broker->lag());
   observer.fill(100);
-  CHECK(eventually([&] { return observer.broker->lag() == 100; }));
+  CHECK(tools::eventually_equals([&] { return observer.broker->lag(); }, 100));
   member.join(4);
   member.broker->commit({{0, 3}, {2, 4}});
   CHECK(member.steps_until([&] { return observer.broker->lag() == 93; }));
@@ -145,13 +145,13 @@ TEST_CASE("a rebalance does not wait behind prefetched records, and waits for it
   CHECK(first.revoked.size() == (cooperative ? 2 : 4));
   CHECK(!first.lost);
   const std::size_t before = first.records.size();
-  CHECK(!eventually(
+  CHECK(!tools::holds_within(
       [&] {
         first.step();
         second.step();
         return first.records.size() > before || !second.owned.empty();
       },
-      1s));
+      {.limit = 1s}));
   check_consecutive(first.records);
   for (const std::int32_t partition : first.revoked) first.broker->pause(partition, true);
   first.holds_revocations = false;
@@ -242,7 +242,7 @@ TEST_CASE("a producer without a permission for the group is healthy, and knows n
   kafka.fail(offset_fetch, RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED, 1'000);
   client c{kafka};
   c.fill(1);
-  CHECK(!eventually([&] { return c.broker->lag().has_value(); }, 3s));
+  CHECK(!tools::holds_within([&] { return c.broker->lag().has_value(); }, {.limit = 3s}));
   CHECK(c.health() == std::vector<std::string>{""});
 }
 

@@ -23,10 +23,11 @@ TEST_CASE("a partition without a leader is reported, and the lag of the others i
   cluster kafka{2};
   client c{kafka};
   c.fill(100);
-  REQUIRE(eventually([&] { return c.broker->lag() == 100; }));
+  REQUIRE(tools::eventually_equals([&] { return c.broker->lag(); }, 100));
   kafka.command("leader " + kafka.topic + " 0 -1");
   CHECK(c.reports("no leader for 1 of its partitions"));
-  CHECK(eventually([&] { return c.broker->lag() > 0 && c.broker->lag() < 100; }));
+  CHECK(tools::eventually_satisfies([&] { return c.broker->lag(); },
+                                    [](const auto& lag) { return lag > 0 && lag < 100; }));
   CHECK(c.broker->stalled_for(true) >= 2s);
   CHECK(c.broker->stalled_for(false) == 0s);
   CHECK(contains(c.broker->stall_cause(true), "has records that no consumer has finished"));

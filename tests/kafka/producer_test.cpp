@@ -62,7 +62,7 @@ TEST_CASE("a delivery report ends a wait, and nothing is called after forget") {
   c.broker->wait([] {});  // takes the signal of that report
   c.broker->wait([&] { ++calls; });
   c.publish("x");
-  CHECK(eventually([&] { return calls == 1; }));
+  CHECK(tools::eventually_equals([&] { return calls.load(); }, 1));
   REQUIRE(c.flush().empty());
   const auto token = std::make_shared<int>();
   c.broker->wait([token] {});
@@ -184,14 +184,14 @@ TEST_CASE("a record with headers that librdkafka refuses fails, and the producer
   const auto publish = [&] {
     return c->broker->publish(++number, "x", {.traceparent = "00-ab-cd-01"});
   };
-  REQUIRE(eventually([&] { return c->broker->poll() && !publish(); }));
+  REQUIRE(eventually([&] { return c->broker->poll() && !publish(); }, broker_polling));
   const auto refused = publish();
   REQUIRE(!refused);
   CHECK(refused.error().code() == errc::unreachable);
 
   kafka.clear(produce);
   kafka.set_topic_error(RD_KAFKA_RESP_ERR_NO_ERROR);
-  REQUIRE(eventually([&] { return c->broker->poll() && publish(); }));
+  REQUIRE(eventually([&] { return c->broker->poll() && publish(); }, broker_polling));
   CHECK(eventually([&] {
     const auto kept = c->broker->poll().value().kept;
     return std::count(kept.begin(), kept.end(), number) == 1;
@@ -224,7 +224,8 @@ TEST_CASE("a new producer takes over after a fatal error") {
   kafka.fail(produce, RD_KAFKA_RESP_ERR_OUT_OF_ORDER_SEQUENCE_NUMBER, 1);
   c.publish("x");
   CHECK(c.flush().size() == 1);
-  REQUIRE(eventually([&] { return c.broker->poll() && c.broker->publish(100, "y", {}); }));
+  REQUIRE(eventually([&] { return c.broker->poll() && c.broker->publish(100, "y", {}); },
+                     broker_polling));
   CHECK(eventually([&] { return c.broker->poll()->kept == std::vector<std::uint64_t>{100}; }));
   CHECK(c.reports(""));
 }

@@ -81,7 +81,8 @@ TEST_CASE("an appended record is not sent under a second epoch, whatever raises 
     s.kafka.command("leader " + s.kafka.topic + " 1 2");
     // A purge is asynchronous, and can also drop the next record.
     REQUIRE(
-        eventually([&s] { return s.c.publish("settled", s.to_first) > 0 && s.c.flush().empty(); }));
+        eventually([&s] { return s.c.publish("settled", s.to_first) > 0 && s.c.flush().empty(); },
+                   broker_polling));
     append_without_response();
     s.kafka.answer(2, RD_KAFKA_RESP_ERR_OUT_OF_ORDER_SEQUENCE_NUMBER, 0s, 1);
     s.c.publish("other", s.to_second);

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include "eventually.hpp"
 #include "scratch.hpp"
 
 #include <coppice/actors/log.hpp>
@@ -17,7 +18,6 @@
 #include <memory>
 #include <stdexcept>
 #include <string>
-#include <thread>
 #include <vector>
 
 using namespace coppice;
@@ -252,15 +252,10 @@ TEST_CASE("the log tells of a child that waits, is parked and runs again, and me
               &road);
         }};
     REQUIRE(home.start());
-    const auto soon = [&home](std::uint64_t parked) {
-      const auto until = std::chrono::steady_clock::now() + 60s;
-      while (home.metrics().parked != parked && std::chrono::steady_clock::now() < until)
-        std::this_thread::sleep_for(1ms);
-      return home.metrics().parked == parked;
-    };
-    CHECK(soon(1));
+    const auto parked = [&home] { return home.metrics().parked; };
+    CHECK(tools::eventually_equals(parked, 1));
     road = true;
-    CHECK(soon(0));
+    CHECK(tools::eventually_equals(parked, 0));
   }
   const auto waits = lines(file, "warning node=post path=/post/rider waits ");
   REQUIRE(waits.size() == 1);

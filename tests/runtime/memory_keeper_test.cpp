@@ -9,6 +9,7 @@
 
 #include <doctest/doctest.h>
 
+#include "eventually.hpp"
 #include "process.hpp"
 
 #include <fcntl.h>
@@ -18,23 +19,14 @@
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
-#include <functional>
 #include <iterator>
 #include <string>
-#include <thread>
 
 using namespace coppice;
 using namespace std::chrono_literals;
+using tools::eventually;
 
 namespace {
-
-bool within_20s(const std::function<bool()>& holds) {
-  for (const auto until = std::chrono::steady_clock::now() + 20s; !holds();) {
-    if (std::chrono::steady_clock::now() > until) return false;
-    std::this_thread::sleep_for(1ms);
-  }
-  return true;
-}
 
 std::string read(const std::string& path) {
   std::ifstream file{path};
@@ -93,13 +85,13 @@ TEST_CASE("a killed process's files are closed while its memory is still there")
   REQUIRE(one.keeper > 0);
   // It cannot free the memory before it is let go.
   ::kill(one.keeper, SIGSTOP);
-  REQUIRE(within_20s([&] { return status_of(one.keeper, "State").front() == 'T'; }));
+  REQUIRE(eventually([&] { return status_of(one.keeper, "State").front() == 'T'; }));
   one.owner.signal(SIGKILL);
   CHECK(one.files_closed());
   CHECK(one.owner.exit_code() == -2);
   CHECK(resident_pages(one.keeper) > 0);
   ::kill(one.keeper, SIGCONT);
-  CHECK(within_20s([&] { return gone(one.keeper); }));
+  CHECK(eventually([&] { return gone(one.keeper); }));
 }
 
 TEST_CASE(
@@ -113,7 +105,7 @@ TEST_CASE(
   const std::filesystem::directory_iterator files{"/proc/" + std::to_string(one.keeper) + "/fd"};
   CHECK(std::distance(begin(files), end(files)) == 2);  // what it watches the process by
   one.owner.signal(SIGKILL);
-  CHECK(within_20s([&] { return gone(one.keeper); }));
+  CHECK(eventually([&] { return gone(one.keeper); }));
 }
 
 TEST_CASE("a keeper ends when its process goes on as another program") {
@@ -126,14 +118,14 @@ TEST_CASE("a keeper ends when its process goes on as another program") {
   }};
   REQUIRE(owner.printed("\n"));
   const pid_t keeper = std::stoi(owner.output());
-  CHECK(within_20s([&] { return gone(keeper); }));
+  CHECK(eventually([&] { return gone(keeper); }));
 }
 
 TEST_CASE("a process without its keeper goes on, and ends as any other does") {
   kept one;
   REQUIRE(one.keeper > 0);
   ::kill(one.keeper, SIGKILL);
-  REQUIRE(within_20s([&] { return gone(one.keeper); }));
+  REQUIRE(eventually([&] { return gone(one.keeper); }));
   one.owner.signal(SIGKILL);
   CHECK(one.files_closed());
 }

@@ -6,16 +6,17 @@
 
 #include <atomic>
 #include <cstdlib>
-#include <functional>
 #include <memory>
 #include <stdexcept>
 #include <string>
 #include <thread>
 
+#include "eventually.hpp"
 #include "process.hpp"
 
 using namespace coppice;
 using namespace std::chrono_literals;
+using tools::eventually;
 
 namespace {
 
@@ -96,12 +97,6 @@ std::string get(const node_options& from, const std::string& path) {
   return answer ? std::to_string(answer->status) + ' ' + answer->body : answer.error().message();
 }
 
-bool soon(const std::function<bool()>& holds) {
-  const auto until = std::chrono::steady_clock::now() + 20s;
-  while (!holds() && std::chrono::steady_clock::now() < until) std::this_thread::sleep_for(1ms);
-  return holds();
-}
-
 std::string start_error(children::builder build) {
   node shop{quiet(), std::move(build)};
   const auto up = shop.start();
@@ -172,7 +167,7 @@ TEST_CASE("a node is ready while a handler takes long, and lives until no worker
             }};
   REQUIRE(shop.start());
   shop.outside().send(at[0], block{});
-  REQUIRE(soon([&] {
+  REQUIRE(eventually([&] {
     const auto stalls = shop.system().stalls();
     return !stalls.empty() && stalls[0].running >= options.stuck_limit;
   }));
@@ -180,7 +175,7 @@ TEST_CASE("a node is ready while a handler takes long, and lives until no worker
   CHECK(get(options, "/health/live") == "200 {\"live\":true}\n");
 
   shop.outside().send(at[1], block{});
-  CHECK(soon([&] {
+  CHECK(eventually([&] {
     return get(options, "/health/live")
         .starts_with(
             "503 {\"live\":false,\"reasons\":[\"no worker is left, a handler does not "
@@ -189,7 +184,8 @@ TEST_CASE("a node is ready while a handler takes long, and lives until no worker
   CHECK(get(options, "/health/ready").starts_with("503 {\"ready\":false,\"reasons\":[\"no w"));
   go_on = true;
   go_on.notify_all();
-  CHECK(soon([&] { return get(options, "/health/live") == "200 {\"live\":true}\n"; }));
+  CHECK(tools::eventually_equals([&] { return get(options, "/health/live"); },
+                                 "200 {\"live\":true}\n"));
   CHECK(get(options, "/health/ready") == "200 {\"ready\":true,\"reasons\":[]}\n");
   CHECK(shop.stop(10s));
 }
@@ -208,15 +204,15 @@ TEST_CASE("a node does not live while a killed actor sits in its handler") {
   const auto says = [&options](const std::string& begin) {
     return [&options, begin] { return get(options, "/health/live").starts_with(begin); };
   };
-  REQUIRE(soon([&] { return !shop.system().stalls().empty(); }));
+  REQUIRE(eventually([&] { return !shop.system().stalls().empty(); }));
   const auto top = shop.find("/shop").value();
   std::thread kills{[&] { (void)shop.outside().ask(top, terminate_child{"door"}, 1min); }};
-  CHECK(
-      soon(says("503 {\"live\":false,\"reasons\":[\"killed, and does not return from its handler: "
-                "/shop/door, for ")));
+  CHECK(eventually(
+      says("503 {\"live\":false,\"reasons\":[\"killed, and does not return from its handler: "
+           "/shop/door, for ")));
   go_on = true;
   go_on.notify_all();
-  CHECK(soon(says("200 {\"live\":true}\n")));
+  CHECK(eventually(says("200 {\"live\":true}\n")));
   kills.join();
   CHECK(shop.stop(10s));
 }
@@ -266,7 +262,7 @@ TEST_CASE("a node's actors wait for as many answers as its options allow") {
             }};
   REQUIRE(shop.start());
   shop.outside().send(at, block{});
-  CHECK(soon([&] { return answered == 2 && refused == 1; }));
+  CHECK(eventually([&] { return answered == 2 && refused == 1; }));
 }
 
 TEST_CASE("a file bounds a node's actors unless the program has said how") {

@@ -27,10 +27,12 @@
 #include <thread>
 #include <vector>
 
+#include "eventually.hpp"
 #include "process.hpp"
 
 using namespace coppice;
 using namespace std::chrono_literals;
+using tools::eventually;
 
 namespace {
 
@@ -43,14 +45,6 @@ constexpr bool under_thread_sanitizer = false;
 void say(const std::string& text) {
   std::printf("%s\n", text.c_str());
   std::fflush(stdout);
-}
-
-bool within_20s(const std::function<bool()>& holds) {
-  for (const auto until = std::chrono::steady_clock::now() + 20s; !holds();) {
-    if (std::chrono::steady_clock::now() > until) return false;
-    std::this_thread::sleep_for(1ms);
-  }
-  return true;
 }
 
 struct work {};
@@ -176,7 +170,7 @@ TEST_CASE("what an actor starts has no signal blocked or ignored, and ends by SI
           ::kill(started, SIGTERM);
           int status = 0;
           const bool ended =
-              within_20s([&] { return ::waitpid(started, &status, WNOHANG) == started; });
+              eventually([&] { return ::waitpid(started, &status, WNOHANG) == started; });
           if (!ended) ::kill(started, SIGKILL);
           end.stop(!clean ? 4 : !ended ? 5 : WIFSIGNALED(status) ? 0 : 6);
         },
@@ -234,13 +228,13 @@ TEST_CASE("however often a signal comes while another one is heeded, the next is
                         },
                         [] {}};
     ::raise(SIGUSR1);
-    if (!within_20s([&] { return trees == 1; })) return 1;
+    if (!eventually([&] { return trees == 1; })) return 1;
     for (int i = 0; i < 5'000; ++i) ::raise(SIGUSR1);
     go_on = true;
     go_on.notify_all();
-    if (!within_20s([&] { return trees == 2; })) return 2;
+    if (!eventually([&] { return trees == 2; })) return 2;
     ::raise(SIGTERM);
-    return within_20s([&] { return stopped.load(); }) ? 0 : 3;
+    return eventually([&] { return stopped.load(); }) ? 0 : 3;
   }};
   CHECK(child.exit_code() == 0);
 }
@@ -299,10 +293,10 @@ TEST_CASE("after SIGHUP a log that was moved away goes on in the file of its nam
     return shop([] { throw std::runtime_error("no paper"); }, {"--log-file", log});
   }};
   const auto written = [&] { return std::filesystem::exists(log); };
-  REQUIRE(within_20s(written));
+  REQUIRE(eventually(written));
   std::filesystem::rename(log, log + ".old");
   child.signal(SIGHUP);
-  CHECK(within_20s(written));
+  CHECK(eventually(written));
   child.signal(SIGTERM);
   CHECK(child.exit_code() == 0);
   for (const auto& file : {log, log + ".old"}) std::filesystem::remove(file);

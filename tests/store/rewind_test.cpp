@@ -18,6 +18,7 @@
 
 #include <boost/asio/executor_work_guard.hpp>
 
+#include "eventually.hpp"
 #include "golden_rows.hpp"
 #include "scratch.hpp"
 #include "store_checks.hpp"
@@ -236,7 +237,8 @@ TEST_CASE("the batcher reads after earlier changes, and a refused request fails 
 
   servers.is_down = true;
   auto readable = std::async(std::launch::async, [&alpha] { return alpha.read("last").value; });
-  store_checks::wait_for([&] { return alpha.health->current().state != availability::available; });
+  REQUIRE(
+      tools::eventually([&] { return alpha.health->current().state != availability::available; }));
   outside{alpha.home}.send(alpha.engine, look{"unreadable"});
   servers.is_down = false;
   CHECK(readable.get() == "written");
@@ -247,7 +249,8 @@ TEST_CASE("a change whose deadline passes during an outage is not sent afterward
     REQUIRE(node.write({"first", 0, "value"}) != 0);
     stop();
     CHECK_FALSE(outside{node.home}.ask(node.engine, change{"late", 0, "value"}, 50ms));
-    store_checks::wait_for([&] { return node.health->current().state != availability::available; });
+    REQUIRE(
+        tools::eventually([&] { return node.health->current().state != availability::available; }));
     start();
     CHECK(node.read("late").version == 0);
   };

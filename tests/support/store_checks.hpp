@@ -14,21 +14,14 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <thread>
+
+#include "eventually.hpp"
 
 /// What a node may expect of its store, on every engine.
 namespace store_checks {
 
 using namespace coppice;
 inline constexpr std::chrono::seconds patience{60};
-
-inline void wait_for(const std::function<bool()>& condition) {
-  const auto until = std::chrono::steady_clock::now() + patience;
-  while (!condition()) {
-    REQUIRE(std::chrono::steady_clock::now() < until);
-    std::this_thread::sleep_for(std::chrono::milliseconds{5});
-  }
-}
 
 /// An actor system with a store actor, which the test spawns.
 struct store_user {
@@ -69,7 +62,7 @@ inline void reports_rewinds(store_user& first, store_user& second,
   rewind();
   REQUIRE(second.write({"a", second.read("a").version, "after the rewind"}) != 0);
 
-  wait_for([&first] { return first.logged_losses > 0; });
+  REQUIRE(tools::eventually([&first] { return first.logged_losses > 0; }));
   CHECK(first.write({"a", lost, "from a lost state"}) == 0);
   const store::record now = first.read("a");
   CHECK(now.value == "after the rewind");

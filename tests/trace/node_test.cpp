@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A real node between a caller, another service and a collector.
+#include "eventually.hpp"
 #include "http/tools.hpp"
 #include "scratch.hpp"
 #include "spans.hpp"
@@ -99,13 +100,8 @@ struct traced_service {
     const std::string& all = client.text();
     return all.substr(all.find("\r\n\r\n") + 4);
   }
-  template <class F>
-  static bool eventually(F holds) {
-    for (int i = 0; i < 3'000 && !holds(); ++i) std::this_thread::sleep_for(10ms);
-    return holds();
-  }
   bool logs(const std::string& part) const {
-    return eventually([&] { return folder.text("log").find(part) != std::string::npos; });
+    return tools::eventually_contains([&] { return folder.text("log"); }, part);
   }
 
   tools::scratch folder;
