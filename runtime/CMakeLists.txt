@@ -140,7 +140,8 @@ install(TARGETS coppice_command)
 include(command_help)
 
 # Each unit parses the same headers. Larger ones are inlined less, which these modules can afford.
-set_target_properties(coppice_command_parts coppice_node PROPERTIES UNITY_BUILD_BATCH_SIZE 34)
+set_target_properties(coppice_command_parts coppice_config coppice_node
+                      PROPERTIES UNITY_BUILD_BATCH_SIZE 34)
 
 set(common_headers <coppice/actors/actor.hpp> <coppice/actors/outside.hpp> <algorithm> <charconv>
                    <condition_variable> <deque> <filesystem> <fstream> <functional> <future> <map>

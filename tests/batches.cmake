@@ -21,7 +21,8 @@ function(batch layer first)
 endfunction()
 
 batch(actors executor lane metric_registry outside pool processors rate_limit result run_queue slab
-      load_shedder slice deferred_work search_budget stress timer_queue wheel missing_threads own_thread)
+      load_shedder slice deferred_work search_budget stress timer_queue wheel missing_threads own_thread
+      eventually)
 batch(actors codec_golden codec_peers reader writer)
 batch(actors address ask mailbox metrics timer turn exit_order link watch event logging_page shape)
 batch(actors coroutine coroutines_page cycle failure probe ref weight)
@@ -44,7 +45,7 @@ batch(cluster cluster configuration liveness_suspended members silent supervisor
       attacks crowds)
 
 batch(http api api_modes client door hostile metrics public_address server stream target tls trouble
-      fetch overload protocol)
+      fetch overload protocol websocket_state)
 
 batch(engines broker broker_outages broker_words health https release)
 batch(engines engines engine_records etcd etcd_large_change etcd_operation etcd_pager etcd_scan

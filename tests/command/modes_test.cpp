@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "eventually.hpp"
+#include "ports.hpp"
 #include "tools.hpp"
 
 using namespace coppice;
@@ -34,13 +35,9 @@ struct nodes_with_modes : tools::folder {
   nodes_with_modes() {
     ::unsetenv("STATE_DIRECTORY");
     std::string text = "[cluster]\nname = \"shop\"\n[tls]\ninsecure = true\n";
-    std::vector<std::unique_ptr<http::server>> free_ports;
     for (const std::string& name : names) {
-      auto& port = free_ports.emplace_back(std::make_unique<http::server>(
-          http::server_options{}, [](const http::request&) { return http::response{}; }));
-      REQUIRE(port->start());
       text += "[[node]]\nname = \"" + name + "\"\naddress = \"unix:" + path + '/' + name +
-              "\"\nhttp = \"" + port->address() + "\"\n";
+              "\"\nhttp = \"" + test_ports::free_address() + "\"\n";
     }
     cluster = file("cluster.toml", text);
     config = std::make_shared<const cluster_config>(read_config(cluster).value());

@@ -17,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "ports.hpp"
 #include "process.hpp"
 #include "tools.hpp"
 
@@ -149,13 +150,6 @@ http = ")" + alpha->server.address() + "\"\n");
   std::unique_ptr<small_node> alpha, beta;
 };
 
-/// A port where nobody listens.
-std::string dead_end() {
-  http::server s{{}, [](const http::request&) { return http::response{}; }};
-  REQUIRE(s.start());
-  return s.address();
-}
-
 }  // namespace
 
 TEST_CASE_FIXTURE(two_nodes, "status asks all nodes, each with its token") {
@@ -176,7 +170,7 @@ TEST_CASE_FIXTURE(two_nodes, "a node that is not ready, or does not answer, make
   CHECK(contains(unready.out, "\nalpha  not ready  "));
   CHECK(contains(unready.out, "\n  /shop/stock stalls\n"));
   alpha.how = {};
-  const std::string nowhere = dead_end();
+  const std::string nowhere = test_ports::free_address();
   write(alpha.server.address(), nowhere);
   const auto silent = tools::coppice({"status", file});
   CHECK(silent.code == 1);
@@ -193,7 +187,7 @@ TEST_CASE_FIXTURE(two_nodes, "a node that answers for another one is found out")
 }
 
 TEST_CASE_FIXTURE(two_nodes, "status as JSON is one object a node, also of those in trouble") {
-  const std::string nowhere = dead_end();
+  const std::string nowhere = test_ports::free_address();
   write(alpha.server.address(), nowhere);
   const auto s = tools::coppice({"status", file, "--json"});
   CHECK(s.code == 1);
@@ -289,7 +283,7 @@ TEST_CASE_FIXTURE(two_nodes, "a node is asked to stop") {
   CHECK(done.out == "beta: is stopping\n");
   CHECK(beta.stopped);
   CHECK(!alpha.stopped);
-  write(alpha.server.address(), dead_end());
+  write(alpha.server.address(), test_ports::free_address());
   CHECK(tools::coppice({"stop", "--config", file, "beta"}).code == 1);
 }
 

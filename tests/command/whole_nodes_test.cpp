@@ -11,6 +11,7 @@
 #include <thread>
 #include <vector>
 
+#include "ports.hpp"
 #include "tools.hpp"
 
 using namespace coppice;
@@ -25,12 +26,7 @@ class sleeper : public actor<rest> {
   void on(const rest&) {}
 };
 
-/// Where nobody listens, and others may.
-std::string free_address() {
-  http::server s{{}, [](const http::request&) { return http::response{}; }};
-  REQUIRE(s.start());
-  return s.address();
-}
+using test_ports::free_address;
 
 /// Nothing but what a cluster file makes of two nodes, `alpha` an admin, with all that they serve
 /// behind TLS.

@@ -16,6 +16,7 @@
 #include <boost/json.hpp>
 
 #include "eventually.hpp"
+#include "ports.hpp"
 #include "scratch.hpp"
 
 namespace tools {
@@ -48,12 +49,8 @@ struct shop_cluster {
     for (const char* name : {"alpha", "beta", "gamma"})
       config.nodes.push_back({.name = name, .address = "unix:" + (folder.path / name).string()});
     config.nodes[0].roles = {"admin"};
-    const auto nothing = [](const coppice::http::request&) { return coppice::http::response{}; };
-    coppice::http::server first{{}, nothing}, second{{}, nothing};
-    REQUIRE(first.start());
-    REQUIRE(second.start());
-    config.nodes[0].http = first.address();
-    config.nodes[1].http = second.address();
+    config.nodes[0].http = test_ports::free_address();
+    config.nodes[1].http = test_ports::free_address();
   }
 
   coppice::node_options options(const std::string& name) const {

@@ -24,6 +24,7 @@
 #include <thread>
 #include <vector>
 
+#include "eventually.hpp"
 #include "ports.hpp"
 
 /// Real servers, each a process of the test's own on a free port of 127.0.0.1, in a folder of its
@@ -137,12 +138,8 @@ class server {
 
 /// Until something is so, a minute at most.
 inline void wait_until(const char* what, const std::function<bool()>& so) {
-  const auto until = std::chrono::steady_clock::now() + 60s;
-  while (!so()) {
-    REQUIRE_MESSAGE(std::chrono::steady_clock::now() < until,
-                    "not within a minute: " << std::string{what});
-    std::this_thread::sleep_for(20ms);
-  }
+  REQUIRE_MESSAGE(tools::eventually(so, {.interval = 20ms}),
+                  "not within a minute: " << std::string{what});
 }
 
 }  // namespace servers

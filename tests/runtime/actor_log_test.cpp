@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "eventually.hpp"
+#include "ports.hpp"
 #include "scratch.hpp"
 
 #include <coppice/actors/log.hpp>
@@ -93,11 +94,7 @@ std::vector<std::string> lines(const std::string& file, std::string_view from) {
   return all;
 }
 
-std::string free_address() {
-  http::server free{{}, [](const http::request&) { return http::response{}; }};
-  REQUIRE(free.start());
-  return free.address();
-}
+using test_ports::free_address;
 
 /// Makes it the only node of a cluster, with HTTP at that address.
 void serve(node_options& options, const std::string& address) {

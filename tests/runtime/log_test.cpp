@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include "ports.hpp"
 #include "process.hpp"
 #include "scratch.hpp"
 
@@ -336,10 +337,7 @@ TEST_CASE("what an admin has changed is in the log, however many were refused ju
     std::filesystem::permissions(path, std::filesystem::perms::owner_read);
     return path.string();
   };
-  http::server free{{}, [](const http::request&) { return http::response{}; }};
-  REQUIRE(free.start());
-  const std::string address = free.address();
-  free.stop();
+  const std::string address = test_ports::free_address();
   file("token", "s3cret\n");
   const std::string meets = "unix:" + (scratch.path / "alpha").string();
   const std::string cluster = file("cluster.toml", R"(

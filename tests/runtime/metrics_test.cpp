@@ -13,6 +13,7 @@
 #include <memory>
 #include <string>
 
+#include "ports.hpp"
 #include "scratch.hpp"
 
 using namespace coppice;
@@ -40,10 +41,7 @@ class gate : public actor<enter> {
 /// What a node with such an actor shows to Prometheus. Beside it in the cluster is one that is
 /// away.
 std::string shown(const tools::scratch& scratch) {
-  http::server free{{}, [](const http::request&) { return http::response{}; }};
-  REQUIRE(free.start());
-  const std::string address = free.address();
-  free.stop();
+  const std::string address = test_ports::free_address();
   cluster_config config;
   config.cluster.name = "shop";
   config.tls.insecure = true;

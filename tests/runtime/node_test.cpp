@@ -12,6 +12,7 @@
 #include <thread>
 
 #include "eventually.hpp"
+#include "ports.hpp"
 #include "process.hpp"
 
 using namespace coppice;
@@ -80,12 +81,11 @@ node_options quiet(std::string name = "shop") {
 
 /// The only node of a cluster, with HTTP on a free port.
 node_options with_http(std::string address) {
-  http::server free{{}, [](const http::request&) { return http::response{}; }};
-  REQUIRE(free.start());
   cluster_config config;
   config.cluster.name = "shop";
   config.tls.insecure = true;
-  config.nodes = {{.name = "alpha", .address = std::move(address), .http = free.address()}};
+  config.nodes = {
+      {.name = "alpha", .address = std::move(address), .http = test_ports::free_address()}};
   node_options o = quiet();
   o.config = std::make_shared<const cluster_config>(std::move(config));
   o.node = "alpha";

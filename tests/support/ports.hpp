@@ -33,7 +33,8 @@ inline int lease_block() {
     if (::flock(lock, LOCK_EX | LOCK_NB) == 0) return first;
     ::close(lock);
   }
-  throw std::runtime_error("all ports from 20000 to 31999 are leased; end the tests that still run");
+  throw std::runtime_error(
+      "all ports from 20000 to 31999 are leased; end the tests that still run");
 }
 
 inline bool is_free(int port) {
@@ -59,8 +60,6 @@ inline int free_port() {
   }
 }
 
-inline std::string free_address() {
-  return "127.0.0.1:" + std::to_string(free_port());
-}
+inline std::string free_address() { return "127.0.0.1:" + std::to_string(free_port()); }
 
 }  // namespace test_ports
