@@ -1,73 +1,117 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The whole service on one thread, in virtual time, without sockets or a database.
 #define DOCTEST_CONFIG_IMPLEMENT_WITH_MAIN
-#include "auction.hpp"
+#include "service.hpp"
 
 #include <coppice/runtime/testing/memory_store.hpp>
 
 #include <doctest/doctest.h>
+
+#include <chrono>
+#include <optional>
+#include <string>
 
 using namespace std::chrono_literals;
 namespace http = coppice::http;
 
 namespace {
 
-struct service {
-  service() {
-    store.connect(run);
-    run.wall_time(std::chrono::sys_days{std::chrono::year{2030} / 1 / 1});
+/// The service with one auction, "a", which ends in 24 hours.
+class running_service {
+ public:
+  running_service() {
+    store_.connect(executor_);
+    executor_.wall_time(std::chrono::sys_days{2030y / std::chrono::January / 1});
     start();
-    REQUIRE(post("/auctions", R"({"id":"a","title":"vase","ends":"2030-01-02T00:00:00Z"})") == 201);
-  }
-  void start() {
-    tree.emplace(run.system(), "auction", [this](auto& top) { api = auctions::build(top); });
-    run.run_until_idle();
-  }
-  unsigned post(const char* path, const char* body, const char* key = "none") {
-    const http::request asked{
-        .method = "POST", .path = path, .body = body, .headers = {{"idempotency-key", key}}};
-    return run.ask(api, asked, 10s).value().status;
-  }
-  std::string get(const char* path) {
-    return run.ask(api, http::request{.method = "GET", .path = path}, 10s).value().body;
+
+    const http::request creation{
+        .method = "POST",
+        .path = "/auctions",
+        .body = R"({"id":"a","title":"vase","ends":"2030-01-02T00:00:00Z"})",
+    };
+    REQUIRE(call(creation).status == 201);
   }
 
-  coppice::testing::executor run;
-  coppice::testing::memory_store store;
-  coppice::ref<http::request> api;
-  std::optional<coppice::supervised_tree> tree;
+  /// Loses everything that has not been committed, as a killed process does.
+  void crash_and_restart() {
+    store_.crash(executor_, tree_.value());
+    start();
+  }
+
+  void advance(std::chrono::milliseconds time) { executor_.advance(time); }
+
+  /// Returns the status of the response.
+  unsigned place_bid(const std::string& idempotency_key, const std::string& body) {
+    const http::request request{
+        .method = "POST",
+        .path = "/auctions/a/bids",
+        .body = body,
+        .headers = {{"idempotency-key", idempotency_key}},
+    };
+    return call(request).status;
+  }
+
+  /// Returns the body of the response.
+  std::string get(const std::string& path) {
+    return call(http::request{.method = "GET", .path = path}).body;
+  }
+
+  void get_without_waiting(const std::string& path) {
+    executor_.send(api_, http::request{.method = "GET", .path = path});
+  }
+
+  bool page_has_estimate() {
+    const std::string page = get("/auctions/a");
+    return page.find(R"("estimate":null)") == std::string::npos;
+  }
+
+ private:
+  void start() {
+    const auto build = [this](coppice::children& top) { api_ = auctions::build(top); };
+    tree_.emplace(executor_.system(), "auction", build);
+    executor_.run_until_idle();
+  }
+
+  http::response call(const http::request& request) {
+    return executor_.ask(api_, request, 10s).value();
+  }
+
+  coppice::testing::executor executor_;
+  coppice::testing::memory_store store_;
+  coppice::ref<http::request> api_;
+  std::optional<coppice::supervised_tree> tree_;
 };
 
 }  // namespace
 
-TEST_CASE("a retried bid counts once and the winner is charged, over a crash") {
-  service s;
-  CHECK(s.post("/auctions/a/bids", R"({"bidder":"ann","cents":100})", "r1") == 201);
-  s.store.crash(s.run, s.tree.value());
-  s.start();
-  CHECK(s.post("/auctions/a/bids", R"({"bidder":"ann","cents":100})", "r1") == 201);
-  CHECK(s.post("/auctions/a/bids", R"({"bidder":"bo","cents":100})", "r2") == 409);
-  CHECK(s.get("/accounts/ann") == "{\"total\":0}\n");
+TEST_CASE_FIXTURE(running_service,
+                  "a retried bid counts once and the winner is charged, over a crash") {
+  CHECK(place_bid("r1", R"({"bidder":"ann","cents":100})") == 201);
+  crash_and_restart();
 
-  s.run.advance(25h);
-  CHECK(s.get("/accounts/ann") == "{\"total\":100}\n");
-  CHECK(s.get("/auctions/a/statistics") == "{\"total\":1}\n");
-  CHECK(s.post("/auctions/a/bids", R"({"bidder":"bo","cents":200})", "r3") == 409);
+  // The retry gets the first reply, although a new bid of the same amount is too low.
+  CHECK(place_bid("r1", R"({"bidder":"ann","cents":100})") == 201);
+  CHECK(place_bid("r2", R"({"bidder":"bo","cents":100})") == 409);
+  CHECK(get("/accounts/ann") == "{\"total\":0}\n");
+
+  advance(25h);  // past the end of the auction
+  CHECK(get("/accounts/ann") == "{\"total\":100}\n");
+  CHECK(get("/auctions/a/statistics") == "{\"total\":1}\n");
+  CHECK(place_bid("r3", R"({"bidder":"bo","cents":200})") == 409);
 }
 
-TEST_CASE("under overload pages lose their estimates, and get them back afterwards") {
-  service s;
-  const auto has_estimate = [&s] {
-    return s.get("/auctions/a").find("\"estimate\":null") == std::string::npos;
-  };
-  CHECK(has_estimate());
-  // 500 pages a second, for a pool that can grow to 80.
-  for (int n = 0; n < 1'000; ++n) {
-    s.run.send(s.api, http::request{.method = "GET", .path = "/auctions/a"});
-    s.run.advance(2ms);
+TEST_CASE_FIXTURE(running_service,
+                  "under overload pages lose their estimates, and get them back afterwards") {
+  CHECK(page_has_estimate());
+
+  // 500 pages a second, while the full pool can make only 80 estimates a second.
+  for (int visitor = 0; visitor < 1'000; ++visitor) {
+    get_without_waiting("/auctions/a");
+    advance(2ms);
   }
-  s.run.advance(1s);
-  CHECK_FALSE(has_estimate());
-  s.run.advance(10s);
-  CHECK(has_estimate());
+  advance(1s);
+  CHECK_FALSE(page_has_estimate());
+
+  advance(10s);  // longer than the mode's `recover_after`
+  CHECK(page_has_estimate());
 }

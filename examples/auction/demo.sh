@@ -10,20 +10,37 @@ if [ $# -lt 1 ] || [ ! -x "$1/examples/auction/auction" ]; then
   echo "usage: demo.sh BUILD_DIRECTORY [--stay] (with examples/auction/auction in it)" >&2
   exit 2
 fi
-build=$(cd "$1" && pwd) stay=${2:-}
+build=$(cd "$1" && pwd)
+stay=${2:-}
 . "$(dirname "$0")/../tickets/hall.sh"
-bidders='' visitors=''
+
+# The process ids of the two load generators, while they run.
+bidders=''
+visitors=''
 end_load() {  # end_load PROCESS: `coppice load` waits for its requests in flight
-  [ -z "$1" ] || { kill "$1" 2>/dev/null; wait "$1"; }
+  [ -n "$1" ] || return 0
+  kill "$1" 2>/dev/null
+  wait "$1"
 }
-trap 'end_load "$bidders"; end_load "$visitors"; close_hall; rm -rf "$folder"' EXIT
+clean_up() {
+  end_load "$bidders"
+  end_load "$visitors"
+  close_hall
+  rm -rf "$folder"
+}
+trap clean_up EXIT
 trap 'exit 130' INT TERM
+
 say() { printf '\n%s\n' "$*"; }
 show() { sed 's/^ */   /'; }
 run() { "$@" >step.txt 2>&1 || fail "$* has failed: $(<step.txt)"; }
 web() { curl -fsS -m 10 "http://127.0.0.1:$door$1" "${@:2}"; }
 field() { web "$1" | grep -o "\"$2\":[0-9a-z]*" | cut -d : -f 2; }
-on_three_nodes() { for n in 0 1 2; do echo "http://127.0.0.1:$((door + n))$1"; done; }
+on_three_nodes() {  # on_three_nodes PATH: prints its URL on each node
+  for node in 0 1 2; do
+    echo "http://127.0.0.1:$((door + node))$1"
+  done
+}
 
 open_hall auction || fail "the nodes have not come up"
 echo "1. Three nodes run examples/auction, each with the whole API."
@@ -98,7 +115,9 @@ say "9. The bidders' list of accepted bids is compared with the mails and the se
 end_load "$bidders"
 bidders=''
 outcome() { awk -v name="$1" '$1 == name {count = $2} END {print count + 0}' bids.txt; }
-accepted=$(outcome 201) low=$(outcome 409) sent=$(($(outcome all) - $(outcome cancelled)))
+accepted=$(outcome 201)
+low=$(outcome 409)
+sent=$(($(outcome all) - $(outcome cancelled)))
 unanswered=$((sent - accepted - low))
 echo "$sent bids: $accepted accepted, $low outbid meanwhile, $unanswered failed; $(grep ^retries bids.txt)" | show
 mailed() { cut -d ' ' -f 2 mail.txt | sort -u; }
@@ -109,7 +128,8 @@ counted=-1
 until until_so settled >/dev/null || [ "$(field /auctions/vase/statistics total)" = "$counted" ]; do
   counted=$(field /auctions/vase/statistics total)
 done
-stored=$(field /auctions/vase bids) counted=$(field /auctions/vase/statistics total)
+stored=$(field /auctions/vase bids)
+counted=$(field /auctions/vase/statistics total)
 echo "$stored stored, $counted counted, $(mailed | wc -l) mailed; $(missing) ids differ" | show
 [ "$accepted" -gt 100 ] && [ "$unanswered" = 0 ] || fail "bids have failed: $(tail bids.txt)"
 [ "$stored" = "$accepted" ] && settled || fail "bids were lost or repeated"
