@@ -15,12 +15,9 @@ if(TARGET auction_test)
   coppice_instrument(auction_test)
 endif()
 
-# fleet: sockets, authentication and a workflow. Its first version is for tests/examples/fleet.py.
+# fleet: sockets, authentication and a workflow.
 add_subdirectory(fleet)
-add_executable(fleet_1 EXCLUDE_FROM_ALL fleet/main.cpp fleet/hsm.cpp)
-target_compile_definitions(fleet_1 PRIVATE FLEET_VERSION=1)
-target_link_libraries(fleet_1 PRIVATE coppice_runtime)
-coppice_instrument(fleet fleet_1)
+coppice_instrument(fleet)
 if(TARGET fleet_test)
   coppice_instrument(fleet_test)
 endif()
@@ -109,6 +106,10 @@ foreach(name service outbox_service rows_service)
   coppice_instrument(upgrade_${name})
 endforeach()
 target_compile_definitions(upgrade_service PRIVATE APPENDED_FIELD)
+
+# The build of the fleet from which tests/examples/fleet.py upgrades.
+add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/fleet_1
+                 ${PROJECT_BINARY_DIR}/tests/examples/fleet_1)
 
 # The variant of the bank that tests/examples/transfers.sh runs.
 add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/transfers

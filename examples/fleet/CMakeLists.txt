@@ -12,8 +12,6 @@ elseif(NOT TARGET coppice::runtime)  # it exists in Coppice's own tree
   find_package(coppice 0.4 REQUIRED COMPONENTS runtime runtime_testing)
 endif()
 
-set(FLEET_VERSION 2 CACHE STRING "The version of the state: 1 or 2")
-add_compile_definitions(FLEET_VERSION=${FLEET_VERSION})
 add_executable(fleet main.cpp hsm.cpp)
 target_link_libraries(fleet PRIVATE coppice::runtime)
 coppice_check_coroutines(fleet)

@@ -76,7 +76,7 @@ def check_description(cluster: Launched) -> None:
 
 
 def commands_arrive_once() -> None:
-    first = "examples/fleet_1" if OPTIONS.upgrade else "examples/fleet/fleet"
+    first = "tests/examples/fleet_1/fleet_1" if OPTIONS.upgrade else "examples/fleet/fleet"
     finished = threading.Event()
     with Launched(OPTIONS.build.resolve(), first, (3, 3), listen_flag="--listen",
                   settings='allow_faults = true\nprofile = "loopback"') as cluster:
