@@ -78,3 +78,6 @@ target_link_libraries(planted_outcomes PRIVATE doctest_main)
 add_test(NAME layout.empty_and_skipped_runs_do_not_pass
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_outcomes.sh $<TARGET_FILE:planted_outcomes>)
 set_tests_properties(layout.empty_and_skipped_runs_do_not_pass PROPERTIES TIMEOUT 60 LABELS layout)
+
+add_test(NAME layout.check_status COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_status.sh)
+set_tests_properties(layout.check_status PROPERTIES TIMEOUT 60 LABELS layout)
