@@ -155,7 +155,8 @@ void persister::start_commit(bool writes) {
     record_has_replies_ = dedup_.has_answers();
     if (state_.allows_stale_reads) in_flight_value_ = next.value;
     if (!rows_.empty()) next.pieces = sent_rows_ = std::exchange(rows_, {});
-    if (place_->rows && !commits_.is_cleaning_up()) add_write_mark(next);
+    if (place_->rows && !commits_.is_cleaning_up() && context_.rules.mark_writes)
+      add_write_mark(next);
   }
   commits_.begin(phase);
   sent_.add(std::move(unsent_));

@@ -6,6 +6,7 @@
 #include <coppice/runtime/durable/rows/actor_rows_private.hpp>
 #include <coppice/runtime/durable/rows/index_rules_private.hpp>
 #include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 namespace coppice::detail {
 
@@ -65,6 +66,7 @@ void persister::stage_rows() {
 
 /// Rows that another owner has written would not match this incarnation's state.
 task<> persister::check_version() {
+  if (!context_.rules.confirm_row_reads) co_return;
   update_sharing();
   const std::uint64_t erasures = registry_.erasures;
   if (std::exchange(rows().seen_erasures, erasures) != erasures) commits_.on_shared();

@@ -106,6 +106,11 @@ TEST_CASE("without one of its rules, a job for journals or indexes loses data" *
   CHECK(finds(&fault_switches::drop_only_stale_indexes, "deleted from n/", 1));
 }
 
+TEST_CASE("without write marks, an index misses the changes of a build that lacks it" *
+          doctest::skip(seeds::replaying())) {
+  CHECK(finds(&fault_switches::mark_writes, "the index is wrong", 3));
+}
+
 TEST_CASE("without one of its rules, a job for queues loses messages" *
           doctest::skip(seeds::replaying())) {
   CHECK(finds(&fault_switches::evict_only_when_full, "/d/", 1));

@@ -138,6 +138,12 @@ TEST_CASE("without one of the outbox's rules, a generated topology breaks a guar
               [](const plan& p) { return p.uses_rows(); }));
 }
 
+TEST_CASE("without a version check after a read, an actor sees the rows of another owner" *
+          doctest::skip(seeds::replaying())) {
+  CHECK(finds(&detail::fault_switches::confirm_row_reads, violation_kind::wrong_rows, 57,
+              [](const plan& p) { return p.uses_rows(); }));
+}
+
 TEST_CASE("without the quarantine, a poison message keeps crashing processes" *
           doctest::skip(seeds::replaying())) {
   CHECK(finds(&detail::fault_switches::quarantine_suspects, violation_kind::needless_death, 52,

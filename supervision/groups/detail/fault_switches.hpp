@@ -32,6 +32,9 @@ struct fault_switches {
   bool check_reminder_time = true;  ///< the actor's own clock decides that a reminder is due
   bool see_uncommitted_keys = true;  ///< an idempotency key counts before it is committed
   bool separate_deferred_events = true;  ///< an event that a handler defers is not a repeat
+  // Journals, tables and indexes:
+  bool confirm_row_reads = true;  ///< rows that a turn has read count only after a version check
+  bool mark_writes = true;  ///< a commit shows which indexes its build maintains
   // Jobs that delete or rewrite stored data:
   bool sweep_one_generation = true;  ///< a head decides only about the rows of its generation
   bool trim_only_excess = true;  ///< an append deletes no entry within `max_entries`
