@@ -156,7 +156,7 @@ void persister::start_commit(bool writes) {
     if (state_.allows_stale_reads) in_flight_value_ = next.value;
     if (!rows_.empty()) next.pieces = sent_rows_ = std::exchange(rows_, {});
     if (place_->rows && !commits_.is_cleaning_up() && context_.rules.mark_writes)
-      add_write_mark(next);
+      marks_.on_write(*place_->rows, {here_.now(), shared_}, next);
   }
   commits_.begin(phase);
   sent_.add(std::move(unsent_));
@@ -187,7 +187,11 @@ void persister::on_store_reply() {
   const std::unique_ptr<request_node<store::change>> x{
       static_cast<request_node<store::change>*>(std::exchange(commit_.answer, nullptr))};
   auto got = x->outcome();
-  if (sent_period_ != 0 && awaits_write_mark(got)) return;
+  if (marks_.awaits_reply())
+    if (auto mark = marks_.on_reply(*place_->rows, {here_.now(), shared_}, got))
+      return here_.ask(detail_ref::get(place_->at),
+                       new request_node<store::change>(std::move(*mark)), commit_,
+                       std::chrono::milliseconds::max().count());
   if (!got && got.error().code() == errc::limit) return retry_later();
   if (!got && got.error().code() == errc::invalid && sent_turns_.count > 0) {
     sent_.add(std::move(unsent_));

@@ -6,8 +6,6 @@
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/removed_fields_private.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
-#include <coppice/runtime/durable/rows/group_rows_private.hpp>
-#include <coppice/runtime/durable/rows/index_rules_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <chrono>
@@ -55,15 +53,13 @@ void persister::resolve_last_commit(const commit_log* log, std::uint64_t version
 }
 
 std::optional<store::look> persister::load(const store::record& found) {
-  // As in `awaits_write_mark`, for the last incarnation's commit. The read follows the mark.
   update_sharing();
-  if (place_->rows && shared_ && !place_->sent.empty() &&
-      here_.now() - place_->sent_at > write_mark::period_ms &&
-      std::exchange(sent_period_, mark_period()) == 0) {
-    detail_ref::get(place_->at)
-        ->send(new event_node<store::change>(catalog_change({place_->rows->mark(sent_period_)})));
-    return load_request();
-  }
+  if (place_->rows && !place_->sent.empty())
+    if (auto mark =
+            marks_.on_inherited_commit(*place_->rows, {here_.now(), shared_}, place_->sent_at)) {
+      detail_ref::get(place_->at)->send(new event_node<store::change>(std::move(*mark)));
+      return load_request();  // the read follows the mark
+    }
   last_request_at_ = here_.now();
   const auto record = parse_record(found.value, dedup_);
   if (record && !record->erased && !std::exchange(has_read_catalog_, true) &&
@@ -72,7 +68,6 @@ std::optional<store::look> persister::load(const store::record& found) {
     const std::string removed = removed_fields_key(group_id());
     return store::look{place_->record, 1, removed, removed + '\0'};
   }
-  sent_period_ = 0;
   resolve_last_commit(record ? &dedup_.commits : nullptr, found.version);
   if (const result<void> decoded = record ? decode_record(*record, found) : record.error();
       !decoded) {

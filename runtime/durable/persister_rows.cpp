@@ -4,7 +4,6 @@
 
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/rows/actor_rows_private.hpp>
-#include <coppice/runtime/durable/rows/index_rules_private.hpp>
 #include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -81,37 +80,6 @@ task<> persister::check_version() {
 void persister::refuse_for_build(const error& why) {
   const bool is_queued = mark_ && !mark_->lane.empty();
   refuse_turn(error{is_queued ? errc::later : why.code(), why.why()});
-}
-
-// ---- write marks: see index_rules_private.hpp ---------------------------------------------------
-
-/// Without other writers, no fill can begin until this process has ended.
-std::uint64_t persister::mark_period() const noexcept {
-  return shared_ ? 2 + static_cast<std::uint64_t>(here_.now() / write_mark::period_ms) : 1;
-}
-
-void persister::add_write_mark(store::change& to) {
-  sent_period_ = mark_period();
-  if (place_->rows->marked_period.load(std::memory_order_relaxed) != sent_period_)
-    to.pieces.push_back(place_->rows->mark(sent_period_));
-}
-
-bool persister::awaits_write_mark(result<store::written>& reply) {
-  if (late_reply_) {
-    reply = *late_reply_;
-    late_reply_.reset();
-  } else if (mark_period() > sent_period_ + 1) {
-    late_reply_ = reply;  // also an error, because an earlier attempt may have been written
-    here_.ask(detail_ref::get(place_->at),
-              new request_node<store::change>(catalog_change({place_->rows->mark(mark_period())})),
-              commit_, std::chrono::milliseconds::max().count());
-    return true;
-  }
-  const std::uint64_t period = std::exchange(sent_period_, 0);
-  std::atomic<std::uint64_t>& marked = place_->rows->marked_period;
-  if (reply && reply->version != 0 && marked.load(std::memory_order_relaxed) < period)
-    marked = period;
-  return false;
 }
 
 }  // namespace coppice::detail

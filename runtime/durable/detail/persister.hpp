@@ -7,6 +7,7 @@
 #include <coppice/runtime/durable/detail/keyed_request.hpp>
 #include <coppice/runtime/durable/detail/output_gate.hpp>
 #include <coppice/runtime/durable/detail/record_format.hpp>
+#include <coppice/runtime/durable/detail/write_marks.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 
@@ -312,11 +313,6 @@ class persister {
   void load_rows();
   void erase_rows();
   void stage_rows();
-  std::uint64_t mark_period() const noexcept;
-  void add_write_mark(store::change& to);
-  /// True: the write took so long that a fill may have missed it, so `reply` waits for a mark.
-  /// The next call restores it.
-  bool awaits_write_mark(result<store::written>& reply);
 
   // persister.cpp
   /// Starts a commit or releases output, if either is due.
@@ -382,8 +378,7 @@ class persister {
       0;  ///< its identity; spares a burst the work of adding it again
   turn_batch turns_, sent_turns_;
   tick sent_at_ = 0;  ///< of the first attempt
-  std::uint64_t sent_period_ = 0;  ///< its `mark_period`; 0: no write of a state is in flight
-  std::optional<result<store::written>> late_reply_;
+  write_marks marks_;
   commit_wait commit_;
   idle_wait* until_idle_ = nullptr;
 };
