@@ -117,7 +117,7 @@ class durable : public actor<Es...> {
 
   durable()
       : keeper_(*this->cell_, detail::codec_for(state_, (detail::allows_stale_read<Es>() || ...)),
-                &detail::reply_schema_among<Es...>) {}
+                &detail::reply_schema_among<Es...>, detail::is_partition_state<State>) {}
 
   const State& state() const noexcept { return state_; }
   /// Returns the state for modification. The reference is valid until the turn ends, even after a

@@ -30,13 +30,14 @@ void persister::turn_batch::add(const turn_batch& later) noexcept {
            row_bytes + later.row_bytes};
 }
 
-persister::persister(cell& here, state_codec state, reply_schemas replies)
+persister::persister(cell& here, state_codec state, reply_schemas replies, bool is_partition)
     : here_(here),
       context_(context_of(here)),
       registry_(durable_registry::of(here.home())),
       state_(state),
       replies_(replies),
       place_(place_of_new::current()),
+      is_partition_(is_partition),
       shared_(context_.nodes > 1),
       commits_(shared_ && context_.rules.confirm_reads) {
   if (!place_)

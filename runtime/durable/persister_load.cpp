@@ -5,6 +5,7 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/removed_fields_private.hpp>
+#include <coppice/runtime/durable/request_kind_private.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -106,8 +107,7 @@ dispatch_result persister::refuse_unreadable(node* x) {
   }
   // A queued message waits for a build that can read the record, and uses no attempt.
   request* const r = here_.detach_in_hand();
-  const bool queued = r->mark() && !r->mark()->lane.empty();
-  answer_failed(r, queued ? errc::later : errc::invalid, unreadable_);
+  answer_failed(r, is_delivery(classify_request(*r)) ? errc::later : errc::invalid, unreadable_);
   return dispatch_result::kept;
 }
 
@@ -139,7 +139,7 @@ result<std::string> persister::encoded() {
     const bool may_expire = place_->scope == consumer_scope::one_key &&
                             !dedup_.has_unacknowledged() && dedup_.outbox.reminders.empty();
     content.what = may_expire ? record_content::kind::tombstone : record_content::kind::erased;
-  } else if (!hook_) {  // the state of a partition is the runtime's own
+  } else if (!is_partition_) {  // the state of a partition is the runtime's own
     will_store(group_id(), {data_role::state, &state_.own});
   }
   return encode_record(dedup_, state_, content, buffer_);

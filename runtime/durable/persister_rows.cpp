@@ -3,6 +3,7 @@
 #include <coppice/runtime/durable/detail/persister.hpp>
 
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/request_kind_private.hpp>
 #include <coppice/runtime/durable/rows/actor_rows_private.hpp>
 #include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
@@ -78,7 +79,7 @@ task<> persister::check_version() {
 
 /// A queued message waits for another build, as with an unreadable record.
 void persister::refuse_for_build(const error& why) {
-  const bool is_queued = mark_ && !mark_->lane.empty();
+  const bool is_queued = is_delivery(classify_request(mark_, stored_in_turn()));
   refuse_turn(error{is_queued ? errc::later : why.code(), why.why()});
 }
 

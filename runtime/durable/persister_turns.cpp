@@ -6,6 +6,7 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/runtime/durable/replaced_process_private.hpp>
+#include <coppice/runtime/durable/request_kind_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
@@ -26,16 +27,9 @@ std::uint64_t predecessor_of(const call_mark& which) noexcept {
   return which.delivery ? which.delivery->progress.follows : 0;
 }
 
-/// Null: `x` did not come from an inbox.
-const stored_message* stored_in(const request& x) noexcept {
-  if (x.type != &request_node<stored_message>::as_request) return nullptr;
-  return &static_cast<const request_node<stored_message>&>(x).value;
-}
-
 /// A reminder is recognised by its nonce instead.
-bool is_logged_delivery(const request& x, const call_mark& which) noexcept {
-  const stored_message* const stored = stored_in(x);
-  return !which.lane.empty() && (!stored || stored->reminder.empty());
+bool is_logged_delivery(request_kind kind) noexcept {
+  return kind == request_kind::queue || kind == request_kind::inbox;
 }
 
 }  // namespace
@@ -62,7 +56,7 @@ bool persister::intercept(request* x) {
 bool persister::return_to_sender(request* x, std::string why) {
   const bool may_be_replay = here_.handled() <= place_->replayed_up_to;
   // A delivery that has only lost a conflict must not use an attempt.
-  const bool is_rerouted_delivery = place_->returns_replay && !x->mark()->lane.empty();
+  const bool is_rerouted_delivery = place_->returns_replay && is_delivery(classify_request(*x));
   x->stage =
       may_be_replay && !is_rerouted_delivery ? request_stage::replayed : request_stage::waiting;
   answer_failed(here_.detach_in_hand(), errc::moved, make_cause(std::move(why), here_.path()));
@@ -77,9 +71,10 @@ void persister::answer_from_record(request* x, std::vector<std::byte> outcome) {
 }
 
 bool persister::intercept_delivery(request* x, const call_mark& which) {
-  if (!is_logged_delivery(*x, which) || !context_.rules.deduplicate_deliveries) return false;
+  const request_kind kind = classify_request(&which, stored_message_in(*x));
+  if (!is_logged_delivery(kind) || !context_.rules.deduplicate_deliveries) return false;
   // An inbox orders messages by sender, so those of different senders overtake each other.
-  consumer_scope scope = stored_in(*x) ? consumer_scope::many_keys : place_->scope;
+  consumer_scope scope = kind == request_kind::inbox ? consumer_scope::many_keys : place_->scope;
   if (!context_.rules.track_delivery_ranges) scope = consumer_scope::one_key;
   switch (dedup_.judge(which, scope)) {
     case delivery_verdict::fresh:
@@ -113,7 +108,8 @@ bool persister::intercept_request(request* x, const call_mark& which) {
     answer_failed(here_.detach_in_hand(), code, make_cause(std::move(why), here_.path()));
     return true;
   };
-  const bool delivery = !which.lane.empty();  // which is known not to have been applied
+  // A delivery that gets here is known not to have been applied.
+  const bool delivery = is_delivery(classify_request(&which, stored_message_in(*x)));
   switch (dedup_.look_up(which)) {
     case dedup_table::known::nothing:
       if (dedup_.admits(which)) return false;
@@ -257,7 +253,7 @@ void persister::end(deferred_output* x) {
     return roll_back(x ? x->take_back() : nullptr, turn_, *refusal_);
   remember_outcome(x);
   if (turn_.by == trigger::start) sent_at_start_ = !turn_output_.empty();
-  const bool is_from_inbox = x && x->asked() && stored_in(*x->asked());
+  const bool is_from_inbox = x && x->asked() && stored_message_in(*x->asked());
   const node* const message = x ? x->event() : nullptr;
   const std::uint32_t kib = message ? weight_of(*message) : 0;
   if (x) turn_output_.add(owned.release());
@@ -291,7 +287,8 @@ void persister::remember_outcome(const deferred_output* reply) {
   // The next message of a run needs the proof that this one will not be handled again.
   const bool had_effects =
       has_effects() || turn_.saved || (predecessor_of(*which) != 0 && reply->succeeded());
-  if (is_logged_delivery(*asked, *which) && reply->succeeded() && had_effects) {
+  const request_kind kind = classify_request(which, stored_message_in(*asked));
+  if (is_logged_delivery(kind) && reply->succeeded() && had_effects) {
     turn_.changed = true;
     dedup_.delivered(*which, which->delivery && which->delivery->deadline() <= here_.now());
   }
@@ -304,8 +301,8 @@ void persister::remember_outcome(const deferred_output* reply) {
 /// A change may be dropped only if its caller has given up, and no other actor has seen the turn.
 tick persister::commit_deadline(const deferred_output* x) const noexcept {
   const request* const asked = x ? x->asked() : nullptr;
-  const bool is_delivery = asked && asked->mark() && !asked->mark()->lane.empty();
-  if (!asked || is_delivery || hook_ || turn_.saved || turn_.asks != turn_state::requests::none)
+  if (!asked || is_delivery(classify_request(*asked)) || is_partition_ || turn_.saved ||
+      turn_.asks != turn_state::requests::none)
     return std::numeric_limits<tick>::max();
   return std::max(asked->until, here_.now() + commit_grace_ms);
 }

@@ -47,6 +47,9 @@ concept storable_event =
 /// Specialised by the queue module.
 template <class T>
 inline constexpr bool is_topic_partition = false;
+/// Specialised by the queue module, for the state of the partitions of queues and inboxes.
+template <class State>
+inline constexpr bool is_partition_state = false;
 
 /// For an event of the runtime, a specialisation has an object `one` whose `run` calls the handler.
 template <class E>

@@ -85,8 +85,10 @@ class persister {
   /// Returns the schema of a request's reply, or null if that is never stored.
   using reply_schemas = const schema* (*)(const event_type& request);
 
-  /// Throws `bad_result` if the actor is not in a keyed group.
-  persister(cell& here, state_codec state, reply_schemas replies);
+  /// Throws `bad_result` if the actor is not in a keyed group. `is_partition`: the record belongs
+  /// to a partition of a queue or an inbox. The catalog does not list its schema, and its commits
+  /// have no deadline.
+  persister(cell& here, state_codec state, reply_schemas replies, bool is_partition);
   ~persister();
   persister(const persister&) = delete;
   persister& operator=(const persister&) = delete;
@@ -335,6 +337,7 @@ class persister {
   const state_codec state_;
   const reply_schemas replies_;
   const std::shared_ptr<durable_place> place_;
+  const bool is_partition_;
   bool shared_;  ///< other processes may write the record
   commit_state commits_;
   cause_ptr unreadable_;  ///< why the record is unreadable; null if it is readable

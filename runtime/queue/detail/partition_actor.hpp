@@ -27,6 +27,9 @@ extern template const schema& schema_of<queue_report>();
 extern template void encode(writer&, const stream_state&);
 extern template const schema& schema_of<stream_state>();
 
+template <>
+inline constexpr bool is_partition_state<partition_state> = true;
+
 inline constexpr std::chrono::milliseconds partition_read_timeout{5'000};
 
 /// Handles an operator's request, which may read rows and take several commits.
