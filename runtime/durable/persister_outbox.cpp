@@ -203,7 +203,6 @@ running_message persister::unpack(request_node<stored_message>* x, const event_t
       running_message inner{&event, unpacked_.get()};
       if (here_.home().is_screening)
         if (const auto refusal = refusal_on_arrival(here_, inner)) {
-          mark_ = nullptr;
           refuse_screened(here_, here_.detach_in_hand(), *refusal);
           return {};
         }

@@ -47,9 +47,7 @@ bool persister::intercept(request* x) {
       return return_to_sender(x,
                               "the actor has restarted, and an earlier reply is still in flight");
   }
-  if (which && (intercept_delivery(x, *which) || intercept_request(x, *which))) return true;
-  mark_ = which;
-  return false;
+  return which && (intercept_delivery(x, *which) || intercept_request(x, *which));
 }
 
 /// The sender retries the request once its earlier ones are answered or returned. Always true.

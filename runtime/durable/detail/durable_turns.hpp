@@ -137,7 +137,8 @@ struct durable_turns {
       return asked_for ? dispatch_result::kept : dispatch_result::done;
     }
     if (asked_for && k.intercept(static_cast<request*>(x))) return dispatch_result::kept;
-    k.begin(is_task<returned>, persister::trigger::event);
+    k.begin(is_task<returned>, persister::trigger::event,
+            asked_for ? static_cast<request*>(x)->mark() : nullptr);
     if constexpr (is_task<returned>) {
       auto t = run(object, event);
       return here.begin_turn(t.release(), x, &finish<T, E, typename task_value<returned>::type>);
@@ -293,7 +294,7 @@ struct durable_turns {
   static void run_stored(T& object, const E& event, stored_request* x, cell& here) {
     using returned = decltype(run(object, event));
     persister& k = object.keeper_;
-    k.begin(is_task<returned>, persister::trigger::event);
+    k.begin(is_task<returned>, persister::trigger::event, x->mark());
     if constexpr (is_task<returned>) {
       auto t = itself().await_stored(object, event);
       here.begin_turn(t.release(), x, &finish_stored<T>);

@@ -123,8 +123,10 @@ class persister {
   void pause_input(bool on) noexcept;
   /// What a turn handles.
   enum class trigger : std::uint8_t { event, start, other };
-  /// A commit may start in the middle of a coroutine's turn.
-  void begin(bool is_coroutine, trigger by = trigger::other) noexcept {
+  /// A commit may start in the middle of a coroutine's turn. `mark`: of the turn's request.
+  void begin(bool is_coroutine, trigger by = trigger::other,
+             const call_mark* mark = nullptr) noexcept {
+    mark_ = mark;
     turn_ = {is_coroutine ? turn_state::phase::suspendable : turn_state::phase::synchronous, by};
   }
   trigger turn_trigger() const noexcept { return turn_.by; }
