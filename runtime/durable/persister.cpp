@@ -22,6 +22,15 @@ constexpr std::int64_t replies_are_kept_ms = 60'000;
 constexpr std::int64_t full_disk_retry_ms = 100;
 constexpr std::int64_t longest_gathering_ms = 1;
 
+const std::shared_ptr<durable_place>& required_place(const cell& here) {
+  const std::shared_ptr<durable_place>& place = place_of_new::current();
+  if (!place)
+    throw bad_result{error{
+        errc::invalid, "a durable actor must belong to a keyed group: add it with children::keyed",
+        here.path()}};
+  return place;
+}
+
 }  // namespace
 
 void persister::turn_batch::add(const turn_batch& later) noexcept {
@@ -36,14 +45,11 @@ persister::persister(cell& here, state_codec state, reply_schemas replies, bool 
       registry_(durable_registry::of(here.home())),
       state_(state),
       replies_(replies),
-      place_(place_of_new::current()),
+      place_(required_place(here)),
       is_partition_(is_partition),
       shared_(context_.nodes > 1),
-      commits_(shared_ && context_.rules.confirm_reads) {
-  if (!place_)
-    throw bad_result{error{
-        errc::invalid, "a durable actor must belong to a keyed group: add it with children::keyed",
-        here_.path()}};
+      commits_(shared_ && context_.rules.confirm_reads),
+      stored_(*this, dedup_.outbox, place_->scope) {
   commit_.owner = this;
   commit_.resume = [](waiting& w) { static_cast<commit_wait&>(w).owner->on_store_reply(); };
 }

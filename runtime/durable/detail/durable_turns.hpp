@@ -257,8 +257,8 @@ struct durable_turns {
     static dispatch_result handle(T& object, stored_request* x, [[maybe_unused]] cell& here) {
       persister& k = persister_of(object);
       if (!k.is_readable()) return k.refuse_unreadable(x);
-      if (!k.intercept_stored(x) && !(handle_stored<T, Es>(object, x, here) || ...))
-        k.refuse_unknown(x);
+      if (!k.stored().intercept(x) && !(handle_stored<T, Es>(object, x, here) || ...))
+        k.stored().refuse_unknown(x);
       return dispatch_result::kept;
     }
   };
@@ -282,7 +282,7 @@ struct durable_turns {
     if constexpr (storable_event<E>) {
       if (x->value.event != wire_name<E>()) return false;
       persister& k = object.keeper_;
-      const running_message inner = k.unpack(x, event_type_of<E>, schema_of<E>());
+      const running_message inner = k.stored().unpack(x, event_type_of<E>, schema_of<E>());
       const message_scope blamed{inner};
       if (inner.envelope)
         run_stored(object, static_cast<const event_node<E>*>(inner.envelope)->value, x, here);
@@ -304,10 +304,10 @@ struct durable_turns {
         if constexpr (std::is_void_v<returned>) object.on(event);
         else outcome = object.on(event);
       } catch (...) {
-        k.fail_stored(event_type_of<E>);
+        k.stored().fail(event_type_of<E>);
       }
       here.detach_in_hand();
-      k.end_stored(x, std::move(outcome));
+      k.stored().end(x, std::move(outcome));
     }
   }
 
@@ -323,16 +323,16 @@ struct durable_turns {
         co_await own;
       }
     } catch (...) {
-      object.keeper_.fail_stored(event_type_of<E>);
+      object.keeper_.stored().fail(event_type_of<E>);
     }
     co_return outcome;
   }
 
   template <class T>
   static void finish_stored(turn& t) {
-    static_cast<T*>(t.here->object())
-        ->keeper_.end_stored(static_cast<stored_request*>(std::exchange(t.envelope, nullptr)),
-                             task<result<done>>::take(*t.root));
+    persister& k = static_cast<T*>(t.here->object())->keeper_;
+    k.stored().end(static_cast<stored_request*>(std::exchange(t.envelope, nullptr)),
+                   task<result<done>>::take(*t.root));
   }
 
   // ---- the end of a turn, and the actor's lifecycle ---------------------------------------------

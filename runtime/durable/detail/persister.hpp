@@ -7,6 +7,7 @@
 #include <coppice/runtime/durable/detail/keyed_request.hpp>
 #include <coppice/runtime/durable/detail/output_gate.hpp>
 #include <coppice/runtime/durable/detail/record_format.hpp>
+#include <coppice/runtime/durable/detail/stored_turns.hpp>
 #include <coppice/runtime/durable/detail/write_marks.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
@@ -188,20 +189,11 @@ class persister {
                                                     bool with_turn = false) const;
   /// Null while there is no record, whose version would reveal the rows of another process.
   key_lookahead* lookahead();
-  /// As `intercept`. Also true for a reminder that is not to fire.
-  bool intercept_stored(request_node<stored_message>* x);
-  /// The event in `x`, which lives until the turn ends. Empty: it cannot be read or is
-  /// quarantined, and `x` is answered.
-  running_message unpack(request_node<stored_message>* x, const event_type& event,
-                         const schema& own);
-  /// The actor does not accept the event in `x`.
-  void refuse_unknown(request_node<stored_message>* x);
-  /// The handler of a stored message has thrown. To be called in the `catch` block.
-  void fail_stored(const event_type& event);
-  /// As `end`.
-  void end_stored(request_node<stored_message>* x, result<done> outcome);
+
+  // ---- the inbox: stored_turns.cpp --------------------------------------------------------------
+  stored_turns& stored() noexcept { return stored_; }
   /// The current turn's message; null: it did not come from an inbox.
-  const stored_message* stored_in_turn() const noexcept { return stored_; }
+  const stored_message* stored_in_turn() const noexcept { return stored_.current(); }
 
   // ---- journals, tables and indexes: persister_rows.cpp -----------------------------------------
   actor_rows& rows();
@@ -307,9 +299,7 @@ class persister {
   void refuse_commit(const error& why);
 
   // persister_outbox.cpp
-  void answer_stored(request_node<stored_message>* x, result<done> outcome);
   void stage_outbox();
-  void upgrade_reminder(stored_message& fired, const event_type& event, const schema& own);
   void add_outbox_to_commit();
   std::uint64_t counter_floor();
 
@@ -368,8 +358,7 @@ class persister {
   std::vector<std::byte> state_before_turn_;  ///< empty: erased
   preserved_fields preserved_before_turn_;
   std::optional<error> refusal_;
-  const stored_message* stored_ = nullptr;
-  std::unique_ptr<node, void (*)(node*) noexcept> unpacked_{nullptr, &destroy};  ///< its event
+  stored_turns stored_;
   std::unique_ptr<outbox_buffer> outbox_;  ///< null until it is needed
   std::unique_ptr<key_lookahead> lookahead_;  ///< likewise
   std::unique_ptr<actor_rows> own_rows_;  ///< likewise
