@@ -22,6 +22,15 @@ constexpr std::int64_t replies_are_kept_ms = 60'000;
 constexpr std::int64_t full_disk_retry_ms = 100;
 constexpr std::int64_t longest_gathering_ms = 1;
 
+const std::shared_ptr<durable_place>& required_place(const cell& here) {
+  const std::shared_ptr<durable_place>& place = place_of_new::current();
+  if (!place)
+    throw bad_result{error{
+        errc::invalid, "a durable actor must belong to a keyed group: add it with children::keyed",
+        here.path()}};
+  return place;
+}
+
 }  // namespace
 
 void persister::turn_batch::add(const turn_batch& later) noexcept {
@@ -30,19 +39,17 @@ void persister::turn_batch::add(const turn_batch& later) noexcept {
            row_bytes + later.row_bytes};
 }
 
-persister::persister(cell& here, state_codec state, reply_schemas replies)
+persister::persister(cell& here, state_codec state, reply_schemas replies, bool is_partition)
     : here_(here),
       context_(context_of(here)),
       registry_(durable_registry::of(here.home())),
       state_(state),
       replies_(replies),
-      place_(place_of_new::current()),
+      place_(required_place(here)),
+      is_partition_(is_partition),
       shared_(context_.nodes > 1),
-      commits_(shared_ && context_.rules.confirm_reads) {
-  if (!place_)
-    throw bad_result{error{
-        errc::invalid, "a durable actor must belong to a keyed group: add it with children::keyed",
-        here_.path()}};
+      commits_(shared_ && context_.rules.confirm_reads),
+      stored_(*this, dedup_.outbox, place_->scope) {
   commit_.owner = this;
   commit_.resume = [](waiting& w) { static_cast<commit_wait&>(w).owner->on_store_reply(); };
 }
@@ -155,7 +162,8 @@ void persister::start_commit(bool writes) {
     record_has_replies_ = dedup_.has_answers();
     if (state_.allows_stale_reads) in_flight_value_ = next.value;
     if (!rows_.empty()) next.pieces = sent_rows_ = std::exchange(rows_, {});
-    if (place_->rows && !commits_.is_cleaning_up()) add_write_mark(next);
+    if (place_->rows && !commits_.is_cleaning_up() && context_.rules.mark_writes)
+      marks_.on_write(*place_->rows, {here_.now(), shared_}, next);
   }
   commits_.begin(phase);
   sent_.add(std::move(unsent_));
@@ -186,7 +194,11 @@ void persister::on_store_reply() {
   const std::unique_ptr<request_node<store::change>> x{
       static_cast<request_node<store::change>*>(std::exchange(commit_.answer, nullptr))};
   auto got = x->outcome();
-  if (sent_period_ != 0 && awaits_write_mark(got)) return;
+  if (marks_.awaits_reply())
+    if (auto mark = marks_.on_reply(*place_->rows, {here_.now(), shared_}, got))
+      return here_.ask(detail_ref::get(place_->at),
+                       new request_node<store::change>(std::move(*mark)), commit_,
+                       std::chrono::milliseconds::max().count());
   if (!got && got.error().code() == errc::limit) return retry_later();
   if (!got && got.error().code() == errc::invalid && sent_turns_.count > 0) {
     sent_.add(std::move(unsent_));

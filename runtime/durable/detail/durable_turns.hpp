@@ -47,6 +47,9 @@ concept storable_event =
 /// Specialised by the queue module.
 template <class T>
 inline constexpr bool is_topic_partition = false;
+/// Specialised by the queue module, for the state of the partitions of queues and inboxes.
+template <class State>
+inline constexpr bool is_partition_state = false;
 
 /// For an event of the runtime, a specialisation has an object `one` whose `run` calls the handler.
 template <class E>
@@ -134,7 +137,8 @@ struct durable_turns {
       return asked_for ? dispatch_result::kept : dispatch_result::done;
     }
     if (asked_for && k.intercept(static_cast<request*>(x))) return dispatch_result::kept;
-    k.begin(is_task<returned>, persister::trigger::event);
+    k.begin(is_task<returned>, persister::trigger::event,
+            asked_for ? static_cast<request*>(x)->mark() : nullptr);
     if constexpr (is_task<returned>) {
       auto t = run(object, event);
       return here.begin_turn(t.release(), x, &finish<T, E, typename task_value<returned>::type>);
@@ -253,8 +257,8 @@ struct durable_turns {
     static dispatch_result handle(T& object, stored_request* x, [[maybe_unused]] cell& here) {
       persister& k = persister_of(object);
       if (!k.is_readable()) return k.refuse_unreadable(x);
-      if (!k.intercept_stored(x) && !(handle_stored<T, Es>(object, x, here) || ...))
-        k.refuse_unknown(x);
+      if (!k.stored().intercept(x) && !(handle_stored<T, Es>(object, x, here) || ...))
+        k.stored().refuse_unknown(x);
       return dispatch_result::kept;
     }
   };
@@ -278,7 +282,7 @@ struct durable_turns {
     if constexpr (storable_event<E>) {
       if (x->value.event != wire_name<E>()) return false;
       persister& k = object.keeper_;
-      const running_message inner = k.unpack(x, event_type_of<E>, schema_of<E>());
+      const running_message inner = k.stored().unpack(x, event_type_of<E>, schema_of<E>());
       const message_scope blamed{inner};
       if (inner.envelope)
         run_stored(object, static_cast<const event_node<E>*>(inner.envelope)->value, x, here);
@@ -290,7 +294,7 @@ struct durable_turns {
   static void run_stored(T& object, const E& event, stored_request* x, cell& here) {
     using returned = decltype(run(object, event));
     persister& k = object.keeper_;
-    k.begin(is_task<returned>, persister::trigger::event);
+    k.begin(is_task<returned>, persister::trigger::event, x->mark());
     if constexpr (is_task<returned>) {
       auto t = itself().await_stored(object, event);
       here.begin_turn(t.release(), x, &finish_stored<T>);
@@ -300,10 +304,10 @@ struct durable_turns {
         if constexpr (std::is_void_v<returned>) object.on(event);
         else outcome = object.on(event);
       } catch (...) {
-        k.fail_stored(event_type_of<E>);
+        k.stored().fail(event_type_of<E>);
       }
       here.detach_in_hand();
-      k.end_stored(x, std::move(outcome));
+      k.stored().end(x, std::move(outcome));
     }
   }
 
@@ -319,16 +323,16 @@ struct durable_turns {
         co_await own;
       }
     } catch (...) {
-      object.keeper_.fail_stored(event_type_of<E>);
+      object.keeper_.stored().fail(event_type_of<E>);
     }
     co_return outcome;
   }
 
   template <class T>
   static void finish_stored(turn& t) {
-    static_cast<T*>(t.here->object())
-        ->keeper_.end_stored(static_cast<stored_request*>(std::exchange(t.envelope, nullptr)),
-                             task<result<done>>::take(*t.root));
+    persister& k = static_cast<T*>(t.here->object())->keeper_;
+    k.stored().end(static_cast<stored_request*>(std::exchange(t.envelope, nullptr)),
+                   task<result<done>>::take(*t.root));
   }
 
   // ---- the end of a turn, and the actor's lifecycle ---------------------------------------------

@@ -7,6 +7,8 @@
 #include <coppice/runtime/durable/detail/keyed_request.hpp>
 #include <coppice/runtime/durable/detail/output_gate.hpp>
 #include <coppice/runtime/durable/detail/record_format.hpp>
+#include <coppice/runtime/durable/detail/stored_turns.hpp>
+#include <coppice/runtime/durable/detail/write_marks.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 
@@ -84,8 +86,10 @@ class persister {
   /// Returns the schema of a request's reply, or null if that is never stored.
   using reply_schemas = const schema* (*)(const event_type& request);
 
-  /// Throws `bad_result` if the actor is not in a keyed group.
-  persister(cell& here, state_codec state, reply_schemas replies);
+  /// Throws `bad_result` if the actor is not in a keyed group. `is_partition`: the record belongs
+  /// to a partition of a queue or an inbox. The catalog does not list its schema, and its commits
+  /// have no deadline.
+  persister(cell& here, state_codec state, reply_schemas replies, bool is_partition);
   ~persister();
   persister(const persister&) = delete;
   persister& operator=(const persister&) = delete;
@@ -120,8 +124,10 @@ class persister {
   void pause_input(bool on) noexcept;
   /// What a turn handles.
   enum class trigger : std::uint8_t { event, start, other };
-  /// A commit may start in the middle of a coroutine's turn.
-  void begin(bool is_coroutine, trigger by = trigger::other) noexcept {
+  /// A commit may start in the middle of a coroutine's turn. `mark`: of the turn's request.
+  void begin(bool is_coroutine, trigger by = trigger::other,
+             const call_mark* mark = nullptr) noexcept {
+    mark_ = mark;
     turn_ = {is_coroutine ? turn_state::phase::suspendable : turn_state::phase::synchronous, by};
   }
   trigger turn_trigger() const noexcept { return turn_.by; }
@@ -183,20 +189,11 @@ class persister {
                                                     bool with_turn = false) const;
   /// Null while there is no record, whose version would reveal the rows of another process.
   key_lookahead* lookahead();
-  /// As `intercept`. Also true for a reminder that is not to fire.
-  bool intercept_stored(request_node<stored_message>* x);
-  /// The event in `x`, which lives until the turn ends. Empty: it cannot be read or is
-  /// quarantined, and `x` is answered.
-  running_message unpack(request_node<stored_message>* x, const event_type& event,
-                         const schema& own);
-  /// The actor does not accept the event in `x`.
-  void refuse_unknown(request_node<stored_message>* x);
-  /// The handler of a stored message has thrown. To be called in the `catch` block.
-  void fail_stored(const event_type& event);
-  /// As `end`.
-  void end_stored(request_node<stored_message>* x, result<done> outcome);
+
+  // ---- the inbox: stored_turns.cpp --------------------------------------------------------------
+  stored_turns& stored() noexcept { return stored_; }
   /// The current turn's message; null: it did not come from an inbox.
-  const stored_message* stored_in_turn() const noexcept { return stored_; }
+  const stored_message* stored_in_turn() const noexcept { return stored_.current(); }
 
   // ---- journals, tables and indexes: persister_rows.cpp -----------------------------------------
   actor_rows& rows();
@@ -302,9 +299,7 @@ class persister {
   void refuse_commit(const error& why);
 
   // persister_outbox.cpp
-  void answer_stored(request_node<stored_message>* x, result<done> outcome);
   void stage_outbox();
-  void upgrade_reminder(stored_message& fired, const event_type& event, const schema& own);
   void add_outbox_to_commit();
   std::uint64_t counter_floor();
 
@@ -312,11 +307,6 @@ class persister {
   void load_rows();
   void erase_rows();
   void stage_rows();
-  std::uint64_t mark_period() const noexcept;
-  void add_write_mark(store::change& to);
-  /// True: the write took so long that a fill may have missed it, so `reply` waits for a mark.
-  /// The next call restores it.
-  bool awaits_write_mark(result<store::written>& reply);
 
   // persister.cpp
   /// Starts a commit or releases output, if either is due.
@@ -339,6 +329,7 @@ class persister {
   const state_codec state_;
   const reply_schemas replies_;
   const std::shared_ptr<durable_place> place_;
+  const bool is_partition_;
   bool shared_;  ///< other processes may write the record
   commit_state commits_;
   cause_ptr unreadable_;  ///< why the record is unreadable; null if it is readable
@@ -367,8 +358,7 @@ class persister {
   std::vector<std::byte> state_before_turn_;  ///< empty: erased
   preserved_fields preserved_before_turn_;
   std::optional<error> refusal_;
-  const stored_message* stored_ = nullptr;
-  std::unique_ptr<node, void (*)(node*) noexcept> unpacked_{nullptr, &destroy};  ///< its event
+  stored_turns stored_;
   std::unique_ptr<outbox_buffer> outbox_;  ///< null until it is needed
   std::unique_ptr<key_lookahead> lookahead_;  ///< likewise
   std::unique_ptr<actor_rows> own_rows_;  ///< likewise
@@ -382,8 +372,7 @@ class persister {
       0;  ///< its identity; spares a burst the work of adding it again
   turn_batch turns_, sent_turns_;
   tick sent_at_ = 0;  ///< of the first attempt
-  std::uint64_t sent_period_ = 0;  ///< its `mark_period`; 0: no write of a state is in flight
-  std::optional<result<store::written>> late_reply_;
+  write_marks marks_;
   commit_wait commit_;
   idle_wait* until_idle_ = nullptr;
 };
