@@ -70,10 +70,11 @@ batch(queue commit_size crash partitioned_broker node_stop overload queue two_pr
 
 batch(single killed lease single)
 
-batch(outbox backlog calendar deferral deliver fairness idempotency record reminder runs topic)
+batch(outbox backlog calendar deferral deliver fairness idempotency record reminder runs topic
+      reminder_verdict)
 batch(outbox changed_build migration)
 
-batch(collections format index journal sweep table)
+batch(collections format index journal sweep table write_marks)
 
 batch(routes json routes callers frames sockets presence)
 

@@ -11,8 +11,14 @@
 /// Tells a durable actor about the sockets of its key. It lists both events, and the route says
 /// `{.presence = true}`. See docs/concepts/sockets.md.
 ///
-///     done on(const http::connected&) { return change().online = true, done{}; }
-///     done on(const http::disconnected& d) { return change().online = d.open > 0, done{}; }
+///     done on(const http::connected&) {
+///       change().online = true;
+///       return {};
+///     }
+///     done on(const http::disconnected& sockets) {
+///       change().online = sockets.open > 0;
+///       return {};
+///     }
 namespace coppice::http {
 
 /// Comes before the socket's first frame. An error refuses the socket.
