@@ -34,16 +34,20 @@ calmly() { if setarch -R true 2>/dev/null; then setarch -R "$@"; else "$@"; fi; 
 
 # Runs ctest, and adds its results to the totals. A failed test is never retried.
 suite() {  # suite PRESET CTEST-ARGS...
-  local preset=$1 log=build/$1/ctest.log total bad skips
+  local preset=$1 log=build/$1/ctest.log code total bad=0 skips builds
   shift
   calmly ctest --preset "$preset" --no-tests=error "$@" 2>&1 | tee "$log"
-  if [[ $(grep '% tests passed' "$log") =~ ([0-9]+)\ tests\ failed\ out\ of\ ([0-9]+) ]]; then
+  code=${PIPESTATUS[0]}
+  # The output of a failed test can contain a summary too.
+  if [[ $(grep '% tests passed' "$log" | tail -n 1) =~ ([0-9]+)\ tests\ failed\ out\ of\ ([0-9]+) ]]; then
     bad=${BASH_REMATCH[1]} total=${BASH_REMATCH[2]}
-    skips=$(grep -cE '^\s+[0-9]+ - \S+ \(Skipped\)' "$log")  # ctest counts these as passed
-    passed=$((passed + total - bad - skips)) failed=$((failed + bad)) skipped=$((skipped + skips))
-  else
-    failed=$((failed + 1))
+    # ctest counts skipped tests as passed, and also the fixtures that only build.
+    skips=$(grep -cE '^\s+[0-9]+ - \S+ \(Skipped\)' "$log")
+    builds=$(grep -cE ' Test +#[0-9]+: build_\S+ \.* +Passed' "$log")
+    passed=$((passed + total - bad - skips - builds)) skipped=$((skipped + skips))
   fi
+  [ "$code" -eq 0 ] || [ "$bad" -gt 0 ] || bad=1
+  failed=$((failed + bad))
   mapfile -t -O ${#test_times[@]} test_times < <(
     sed -nE 's/^.* Test +#[0-9]+: (\S+) .* ([0-9]+)\.[0-9]+ sec$/\2 \1/p' "$log")
 }

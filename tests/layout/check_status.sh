@@ -25,7 +25,21 @@ shows() {  # shows PATTERN WHAT
 skip() { return 77; }
 pass_and() { step true && "$@"; }
 in_background() { start job "$@" && collect job; }
+ctest_of() {  # ctest_of NAME=SCRIPT...: runs ctest on such tests
+  local test
+  mkdir -p build/mock
+  for test; do
+    echo "add_test(${test%%=*} sh -c [[${test#*=}]])"
+    echo "set_tests_properties(${test%%=*} PROPERTIES SKIP_RETURN_CODE 77)"
+  done >build/mock/CTestTestfile.cmake
+  suite mock >/dev/null
+}
 
+cat >CMakePresets.json <<'END'
+{"version": 3,
+ "configurePresets": [{"name": "mock", "binaryDir": "build/mock"}],
+ "testPresets": [{"name": "mock", "configurePreset": "mock", "output": {"outputOnFailure": true}}]}
+END
 git init -q . && echo build >.gitignore && commit first || exit 1
 first=$(git rev-parse --short=8 HEAD)
 shows 'not run' "before any run"
@@ -43,6 +57,12 @@ recorded example in_background all_pass pass_and step false
 shows 'FAILED .*' "a step fails in the background"
 recorded example in_background all_pass step true
 shows 'passed .*' "earlier failures do not count"
+recorded example ctest_of build_it=true 'first=true' 'second=exit 77'
+shows 'passed .* 1  .*' "ctest passes one test and skips one"
+recorded example ctest_of build_it=true 'first=exit 77'
+shows 'skipped .*' "ctest only builds"
+recorded example ctest_of 'first=echo 100% tests passed, 0 tests failed out of 3; false'
+shows 'FAILED .*' "a failed test prints a summary of its own"
 (recorded example exit 1)
 shows 'unfinished .*' "an interrupted run replaces a pass"
 
