@@ -319,7 +319,7 @@ struct queue_spec {
   std::string role{};
 
   /// After a failure the event waits so long, and is then handed out again; after `tries` failures
-  /// it is a dead letter. With these an event is tried over some ten hours.
+  /// it is a dead letter. With these an event is tried over four to eight hours.
   backoff retry{std::chrono::milliseconds{1'000}, std::chrono::milliseconds{3'600'000}, 20};
 
   /// The attempt timeout, from the start of the handler: waiting does not count. 10 ms to 24 h.

@@ -10,7 +10,7 @@
 /// The types that several actors use. Every other event is declared beside its receiver.
 namespace auctions {
 
-/// A count, or an amount in cents. States and JSON replies are structs, even with one field.
+/// A count, or an amount in cents. A state is a struct, even if it has only one field.
 struct sum {
   std::int64_t total = 0;
 };
