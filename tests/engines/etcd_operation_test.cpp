@@ -142,11 +142,11 @@ TEST_CASE("etcd with users needs a client certificate without a common name") {
 TEST_CASE("an etcd without its JSON gateway is reported with its response") {
   const servers::folder here;
   const std::string root = servers::root_of("etcd-server", "/usr/bin/etcd");
-  const std::string address = "127.0.0.1:" + std::to_string(servers::free_port());
+  const std::string address = "127.0.0.1:" + std::to_string(test_ports::free_port());
   const servers::server server{
       {root + "/usr/bin/etcd", "--enable-grpc-gateway=false", "--data-dir", here.path / "data",
        "--listen-client-urls=http://" + address, "--advertise-client-urls=http://" + address,
-       "--listen-peer-urls=http://127.0.0.1:" + std::to_string(servers::free_port())},
+       "--listen-peer-urls=http://127.0.0.1:" + std::to_string(test_ports::free_port())},
       root,
       here.path / "log"};
   server_options to{.url = "etcd://" + address, .cluster = "shop"};

@@ -14,8 +14,8 @@ class etcd {
     if (secured) make_certificates(here_);
     std::string all;
     for (std::size_t i = 0; i < size; ++i) {
-      clients_.push_back("127.0.0.1:" + std::to_string(free_port()));
-      peers_.push_back("127.0.0.1:" + std::to_string(free_port()));
+      clients_.push_back("127.0.0.1:" + std::to_string(test_ports::free_port()));
+      peers_.push_back("127.0.0.1:" + std::to_string(test_ports::free_port()));
       all += (i ? ",n" : "n") + std::to_string(i) + "=" + scheme() + peers_[i];
     }
     for (std::size_t i = 0; i < size; ++i) {

@@ -15,7 +15,7 @@ struct observed_node : broker_tools::shop {
     coppice::cluster_config c = *place.config;
     c.store = std::move(store);
     c.queues = std::move(queues);
-    c.nodes[0].http = "127.0.0.1:" + std::to_string(servers::free_port());
+    c.nodes[0].http = "127.0.0.1:" + std::to_string(test_ports::free_port());
     place.config = std::make_shared<const coppice::cluster_config>(std::move(c));
     start();
   }

@@ -46,7 +46,7 @@ TEST_CASE("an HTTP client with a ca does not trust the system's authorities") {
                    "' && openssl req -x509 -key ca.key -subj /CN=unrelated -out ca.crt");
   servers::fs::copy_file(issuer.path / "ca.crt", trusted.path / "ca-certificates.crt");
   servers::said_by("openssl rehash '" + trusted.path.string() + "'");
-  const std::string address = "127.0.0.1:" + std::to_string(servers::free_port());
+  const std::string address = "127.0.0.1:" + std::to_string(test_ports::free_port());
   const std::string url = "https://" + address;
   const servers::server site{{"openssl", "s_server", "-www", "-accept", address, "-cert",
                               issuer.path / "server.crt", "-key", issuer.path / "server.key"},

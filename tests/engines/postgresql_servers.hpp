@@ -134,7 +134,7 @@ class postgresql {
   }
 
   const folder here_;
-  const int port_ = free_port(), standby_port_ = free_port();
+  const int port_ = test_ports::free_port(), standby_port_ = test_ports::free_port();
   std::string programs_, root_;
   std::unique_ptr<server> disk_;  ///< before the servers, which end first
   std::unique_ptr<server> all_, standby_;
@@ -170,7 +170,7 @@ class pgbouncer {
  private:
   const postgresql& target_;
   const folder here_;
-  const int port_ = free_port();
+  const int port_ = test_ports::free_port();
   std::unique_ptr<server> process_;
 };
 

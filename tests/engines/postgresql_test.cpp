@@ -141,7 +141,7 @@ TEST_CASE("the documented psql restore keeps the PostgreSQL tables if the dump i
 }
 
 TEST_CASE("no error of libpq reveals a password in the URL") {
-  const std::string host = "127.0.0.1:" + std::to_string(servers::free_port());
+  const std::string host = "127.0.0.1:" + std::to_string(test_ports::free_port());
   for (const std::string& rest :
        {"shop:hunter2@" + host + "/db", "shop:hunter2%zz@" + host + "/db",
         "shop:hunter2@[" + host + "/db", host + "/db?password=hunter2%",

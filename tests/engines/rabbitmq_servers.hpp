@@ -25,7 +25,7 @@ class rabbitmq {
     std::ofstream{here_.path / "plugins"} << "[].\n";
     std::string nodes;
     const std::string erlang = "+S 1:1 +sbwt none -kernel inet_dist_use_interface {127,0,0,1}";
-    const std::string epmd = std::to_string(free_port());
+    const std::string epmd = std::to_string(test_ports::free_port());
     const std::string path = "PATH=" + root + "/usr/bin:" + ::getenv("PATH");
     names_ = std::make_unique<server>(
         std::vector<std::string>{"env", path, "epmd", "-address", "127.0.0.1", "-port", epmd}, root,
@@ -45,7 +45,7 @@ class rabbitmq {
     }
     for (std::size_t i = 1; i <= size; ++i) {
       const std::string name = "r" + std::to_string(i), at = (here_.path / name).string();
-      ports_.push_back(free_port());
+      ports_.push_back(test_ports::free_port());
       // Only the servers started so far: version 4 waits for all that are listed.
       nodes += "cluster_formation.classic_config.nodes." + std::to_string(i) + " = " + name +
                "@localhost\n";
@@ -53,7 +53,7 @@ class rabbitmq {
                                   << nodes << "disk_free_limit.absolute = 50MB\n"
                                   << security;
       if (secured) {
-        tls_ports_.push_back(free_port());
+        tls_ports_.push_back(test_ports::free_port());
         std::ofstream{at + ".conf", std::ios::app}
             << "listeners.ssl.default = 127.0.0.1:" << tls_ports_.back() << '\n';
       }
@@ -69,7 +69,7 @@ class rabbitmq {
           "RABBITMQ_NODENAME=" + name + "@localhost",
           "RABBITMQ_NODE_IP_ADDRESS=127.0.0.1",
           "RABBITMQ_NODE_PORT=" + std::to_string(ports_.back()),
-          "RABBITMQ_DIST_PORT=" + std::to_string(free_port()),
+          "RABBITMQ_DIST_PORT=" + std::to_string(test_ports::free_port()),
           "RABBITMQ_MNESIA_BASE=" + at,
           "RABBITMQ_LOG_BASE=" + at + "-log",
           "RABBITMQ_PID_FILE=" + at + ".pid",

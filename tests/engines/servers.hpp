@@ -84,8 +84,6 @@ inline std::string root_of(const std::string& package, const std::string& progra
                  "' " + package);
 }
 
-using test_ports::free_port;
-
 class server {
  public:
   server(std::vector<std::string> command, std::string root, fs::path log)
