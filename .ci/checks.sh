@@ -33,7 +33,7 @@ server_programs=(test_engines test_kafka_client kafka_service kafka_mock transfe
 # All tests against real servers but those that CI runs.
 server_tests() {  # server_tests PRESET CTEST-ARGS...
   need build "$1" all "${server_programs[@]}" &&
-    suite "$@" --label-regex '^servers$' --label-exclude '^(smoke|browser)$'
+    suite "$@" --parallel 5 --label-regex '^servers$' --label-exclude '^(smoke|browser)$'
 }
 migration='^engines\.migration_test$'  # a million keys under COPPICE_CHECK
 sanitizer_part() {  # sanitizer_part PRESET PART
@@ -64,7 +64,7 @@ tidy_slice() {  # tidy_slice NUMBER
 # The test engines.release_test checks the servers' versions, so it must not be skipped.
 trixie_servers() {  # trixie_servers CTEST-ARGS...
   need cmake/packages.sh systems && need build asan test_engines || return
-  COPPICE_SERVERS_SUITE=trixie suite asan "$@"
+  COPPICE_SERVERS_SUITE=trixie suite asan --parallel 3 "$@"
   need grep -E ' engines\.release_test \.+ +Passed' build/asan/ctest.log
 }
 

@@ -51,7 +51,7 @@ shipped() {
 }
 smoke_tests() {
   need build asan test_engines stock kafka_service kafka_mock hooks catalog &&
-    suite asan --label-regex '^smoke$'
+    suite asan --parallel 5 --label-regex '^smoke$'
 }
 browser_test() {
   need cmake/packages.sh browser && need build asan browser_service &&

@@ -162,7 +162,7 @@ list(FILTER simulations INCLUDE REGEX "^simulation\\.")
 set_tests_properties(${simulations} PROPERTIES TIMEOUT 900 COST 50)
 
 # So do the longest of the others.
-set_tests_properties(config.mutation_test outbox.calendar_test PROPERTIES COST 40)
+set_tests_properties(outbox.calendar_test queue.partition_schedule_test PROPERTIES COST 40)
 
 target_include_directories(test_simulation PRIVATE simulation)
 target_include_directories(test_examples PRIVATE ${PROJECT_SOURCE_DIR}/examples)
@@ -233,7 +233,8 @@ endif()
 if(COPPICE_EXAMPLES)
   add_test(NAME store.flush
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/store/flush_test.sh $<TARGET_FILE:hits>)
-  set_tests_properties(store.flush PROPERTIES TIMEOUT 120 LABELS "store;real_time")
+  set_tests_properties(store.flush PROPERTIES TIMEOUT 120 LABELS store)
+  real_time_tests(store.flush)
 endif()
 
 # The pages of docs/operating, each run as it stands.

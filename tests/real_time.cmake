@@ -4,8 +4,12 @@
 #   label `threads`    a doctest file that starts threads or processes; it runs under TSan
 #   label `real_time`  those, and the scripts that run programs; not the tests with `servers`
 #
-# ctest has five slots, and a test that runs a cluster takes two. Every other doctest file gets
-# COPPICE_ONE_THREAD: it then runs at a low priority, and fails if it starts a thread or a process.
+# These tests share the five slots of real_time.json, and one that runs a cluster takes two. Their
+# costs make them start first. The presets allow seven jobs, so other tests use the cores while they
+# wait. Every other doctest file gets COPPICE_ONE_THREAD: it then runs at a low priority, and fails
+# if it starts a thread or a process.
+
+set(CTEST_RESOURCE_SPEC_FILE ${CMAKE_CURRENT_LIST_DIR}/real_time.json CACHE INTERNAL "")
 
 set(threaded_tests
     "(actors|command|dashboard|http|process|runtime)\\..*"
@@ -28,27 +32,32 @@ set(threaded_clusters cluster.crowds_test command.store_test dashboard.nodes_tes
 add_custom_target(threaded_tests)
 add_dependencies(threaded_tests coppice_command)
 
-# cluster_tests(TEST...): the tests run several nodes in real time. Their cost makes them start
-# first, so that none runs alone at the end.
-function(cluster_tests)
+function(real_time_tests)
   set_property(TEST ${ARGN} APPEND PROPERTY LABELS real_time)
-  set_tests_properties(${ARGN} PROPERTIES PROCESSORS 2 COST 100)
+  set_tests_properties(${ARGN} PROPERTIES RESOURCE_GROUPS real_time:1 COST 60)
+endfunction()
+
+# cluster_tests(TEST...): the tests run several nodes in real time.
+function(cluster_tests)
+  real_time_tests(${ARGN})
+  set_tests_properties(${ARGN} PROPERTIES RESOURCE_GROUPS real_time:2 PROCESSORS 2 COST 100)
 endfunction()
 
 # uses_threads(PROGRAM TEST...)
 function(uses_threads program)
-  set_property(TEST ${ARGN} APPEND PROPERTY LABELS threads real_time)
+  set_property(TEST ${ARGN} APPEND PROPERTY LABELS threads)
+  real_time_tests(${ARGN})
   add_dependencies(threaded_tests ${program})
 endfunction()
 
 # classify_test(PROGRAM TEST): applies the lists above to one doctest file.
 function(classify_test program test)
-  if(test IN_LIST threaded_clusters)
-    cluster_tests(${test})
-  endif()
   foreach(pattern IN LISTS threaded_tests)
     if(test MATCHES "^${pattern}$")
       uses_threads(${program} ${test})
+      if(test IN_LIST threaded_clusters)
+        cluster_tests(${test})
+      endif()
       return()
     endif()
   endforeach()

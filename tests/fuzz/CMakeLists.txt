@@ -23,7 +23,7 @@ foreach(source IN LISTS sources)
     set(target replay_${name})
     add_executable(${target} ${source} replay.cpp)
     add_test(NAME fuzz.${name} COMMAND ${target} ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
-    set_tests_properties(fuzz.${name} PROPERTIES TIMEOUT 240 LABELS fuzz
+    set_tests_properties(fuzz.${name} PROPERTIES TIMEOUT 240 COST 30 LABELS fuzz
                          ENVIRONMENT UBSAN_OPTIONS=print_stacktrace=1)
     coppice_instrument(${target})
   endif()

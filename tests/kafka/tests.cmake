@@ -10,7 +10,8 @@ endforeach()
 target_compile_definitions(test_kafka_client PRIVATE KAFKA_MOCK="$<TARGET_FILE:kafka_mock>")
 add_dependencies(test_kafka_client kafka_mock)
 add_test_or_skip(kafka.rules_test test_kafka_rules)
-set_tests_properties(kafka.rules_test PROPERTIES TIMEOUT 240 LABELS "kafka;real_time")
+set_tests_properties(kafka.rules_test PROPERTIES TIMEOUT 240 LABELS kafka)
+real_time_tests(kafka.rules_test)
 
 foreach(program kafka_service test_kafka_client)
   add_test(NAME build_${program}

@@ -66,12 +66,13 @@ set_tests_properties(layout.coroutine_rules layout.coroutine_rules_refuse_what_t
 
 add_test(NAME layout.new_code_refuses_what_it_should
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_new_code.sh)
-set_tests_properties(layout.new_code_refuses_what_it_should PROPERTIES TIMEOUT 120 LABELS layout)
+set_tests_properties(layout.new_code_refuses_what_it_should PROPERTIES
+                     TIMEOUT 120 COST 40 LABELS layout)
 
 # Each row of the semantics names its test.
 add_test(NAME layout.semantics
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/semantics.sh ${PROJECT_SOURCE_DIR})
-set_tests_properties(layout.semantics PROPERTIES TIMEOUT 60 LABELS layout)
+set_tests_properties(layout.semantics PROPERTIES TIMEOUT 60 COST 40 LABELS layout)
 
 add_executable(planted_outcomes planted_outcomes.cpp)
 target_link_libraries(planted_outcomes PRIVATE doctest_main)
