@@ -9,7 +9,7 @@ play_seeds() {  # play_seeds NAME COUNT FIRST
   local log=build/$seeds_preset/$1.$3.log begin=$SECONDS code
   # The timeout only ends a simulation that hangs. In CI, a simulation also waits for builds.
   env -u COPPICE_SEED COPPICE_SEEDS="$2" COPPICE_FIRST_SEED="$3" \
-    timeout --foreground $((1200 + 5 * $2)) \
+    timeout --foreground $((1200 + 5 * $2)) cmake/fast_allocator.sh \
     "build/$seeds_preset/tests/test_simulation" --source-file="*/$1.cpp" >"$log" 2>&1
   code=$?
   echo "$1, seeds $3 to $(($3 + $2 - 1)): exit code $code after $((SECONDS - begin)) s"
