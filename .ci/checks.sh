@@ -9,7 +9,7 @@ slices=8
 long_parts=(asan:{build,suites,servers,migration} tsan:{build,suites}
   gcc:{1..8} gcc:{suites,servers,migration} headers lint tidy:{1..8} seeds smoke browser
   upgrade:{build,scenarios,examples} faults:{examples,transfers,members,reconfigure} package
-  debian13 servers13:{engines,migration} fuzz real-time:{1..5})
+  debian13 servers13:{engines,migration} kafka-memory fuzz real-time:{1..5})
 
 parts_named() {  # parts_named PHASE[:PART]: fails if there is none
   printf '%s\n' "${release_parts[@]}" "${long_parts[@]}" |
@@ -34,6 +34,10 @@ server_programs=(test_engines test_kafka_client kafka_service kafka_mock transfe
 server_tests() {  # server_tests PRESET CTEST-ARGS...
   need build "$1" all "${server_programs[@]}" &&
     suite "$@" --parallel 5 --label-regex '^servers$' --label-exclude '^(smoke|browser)$'
+}
+# Under a sanitizer, the test kafka.memory is skipped.
+kafka_memory() {
+  need build release kafka_service && step tests/kafka/conformance.sh build/release memory
 }
 migration='^engines\.migration_test$'  # a million keys under COPPICE_CHECK
 sanitizer_part() {  # sanitizer_part PRESET PART
@@ -82,15 +86,15 @@ release_upgrades() {
 build_fault_tests() {
   need build release coppice_command orders hooks tickets lockers transfers_service
 }
-member_faults() { tests/examples/replicas_test.sh build/release --only faults --faults "$1"; }
-# Two clusters at a time, with fewer faults than the phase `faults` injects.
+member_faults() { tests/examples/replicas_test.sh build/release --only faults --faults 50; }
+# The phase `faults`, with two clusters at a time.
 release_faults() {
   build_fault_tests || return
-  start transfers tests/examples/transfers.sh build/release --transfers 50000 --faults 50
+  start transfers tests/examples/transfers.sh build/release
   step tests/examples/faults.sh build/release
   collect transfers
   start reconfigure tests/examples/reconfigure.sh build/release
-  step member_faults 25
+  step member_faults
   collect reconfigure
 }
 
@@ -112,7 +116,10 @@ run_part() {
     release:package) step packaged ;;
     release:upgrade) release_upgrades ;;
     release:faults) release_faults ;;
-    release:servers) server_tests asan ;;
+    release:servers)
+      server_tests asan
+      kafka_memory
+      ;;
     release:tsan)
       need build tsan threaded_tests &&
         suite tsan --label-regex '^threads$' --label-exclude '^(concurrency|config)$'
@@ -141,11 +148,12 @@ run_part() {
     upgrade:examples) step tests/upgrade/released_examples.sh ;;
     faults:examples) build_fault_tests && step tests/examples/faults.sh build/release ;;
     faults:transfers) build_fault_tests && step tests/examples/transfers.sh build/release ;;
-    faults:members) build_fault_tests && step member_faults 50 ;;
+    faults:members) build_fault_tests && step member_faults ;;
     faults:reconfigure) build_fault_tests && step tests/examples/reconfigure.sh build/release ;;
     package) need build release all && step packaged ;;
     servers13:engines) trixie_servers --tests-regex '^engines\.' --exclude-regex "$migration" ;;
     servers13:migration) trixie_servers --tests-regex '^engines\.(migration|release)_test$' ;;
+    kafka-memory) kafka_memory ;;
     fuzz) fuzzed ;;
     real-time:*) real_time_round ;;
   esac
