@@ -187,7 +187,7 @@ TEST_CASE("SIGTERM and SIGINT stop a program in order: exit code 0") {
     REQUIRE(child.printed("up\n"));
     child.signal(number);
     CHECK(child.exit_code() == 0);
-    CHECK(child.output() == "up\nclosing\n");
+    CHECK(child.output_without_stalls() == "up\nclosing\n");
   }
 }
 
@@ -266,7 +266,7 @@ TEST_CASE("a program that is told to end while its tree starts does") {
   REQUIRE(child.printed("starting\n"));
   child.signal(SIGTERM);
   CHECK(child.exit_code() == 0);
-  CHECK(child.output() == "starting\n");
+  CHECK(child.output_without_stalls() == "starting\n");
 }
 
 TEST_CASE("SIGTERM may be repeated while a program stops") {
@@ -320,7 +320,7 @@ TEST_CASE("what a program sets for its node is the default, and the command line
       return call(p, std::move(arguments), [](children& c) { c.add<printer>("printer"); });
     }};
     CHECK(child.exit_code() == 0);
-    CHECK(child.output() == (given ? "2 8000 4\n" : "3 7000 5\n"));
+    CHECK(child.output_without_stalls() == (given ? "2 8000 4\n" : "3 7000 5\n"));
   }
 }
 
@@ -340,7 +340,7 @@ TEST_CASE("a flag of the node's gives way to the program's own of that name") {
                 [](children& c) { c.add<printer>("printer"); });
   }};
   CHECK(child.exit_code() == 0);
-  CHECK(child.output() == "a 12 1\n");
+  CHECK(child.output_without_stalls() == "a 12 1\n");
 }
 
 TEST_CASE("a SIGINT that follows another signal ends the process at once: 130") {

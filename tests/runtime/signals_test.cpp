@@ -135,7 +135,7 @@ TEST_CASE("signals stop a program in order whatever threads were there before it
     REQUIRE(child.printed("up\n"));
     child.signal(number);
     CHECK(child.exit_code() == 0);
-    CHECK(child.output() == "up\nclerk stops\n");
+    CHECK(child.output_without_stalls() == "up\nclerk stops\n");
   }
 }
 
@@ -197,7 +197,7 @@ TEST_CASE("a fork that an actor makes is ended by SIGTERM, and the program is no
   REQUIRE(child.printed("ended \n"));
   child.signal(SIGTERM);
   CHECK(child.exit_code() == 0);
-  CHECK(child.output() == "ended \nclerk stops\n");
+  CHECK(child.output_without_stalls() == "ended \nclerk stops\n");
 }
 
 TEST_CASE("a fork that leaves the program does not make its parent deaf") {
@@ -369,7 +369,7 @@ TEST_CASE("the stop that SIGTERM asks for has one deadline for all, before_stop 
   REQUIRE(child.printed("up\n"));
   child.signal(SIGTERM);
   CHECK(child.exit_code() == 70);
-  CHECK(child.output() ==
+  CHECK(child.output_without_stalls() ==
         "up\nblocked\nshop: not stopped within 100 ms of the signal: it waits for "
         "before_stop to return\n");
 }

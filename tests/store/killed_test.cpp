@@ -73,6 +73,7 @@ int serve(const std::string& file) {
   coppice::node_options options;
   options.name = "site";
   options.data = file;
+  options.log.file = file + ".log";  // the test parses every line of the output
   coppice::node site{options, [](coppice::children& all) {
                        const auto to = all.keyed<page>("pages");
                        for (int i = 0; i < pages; ++i)
@@ -101,7 +102,6 @@ TEST_CASE("a killed process has said nothing that its next life does not know") 
     std::istringstream lines{child.output().substr(0, child.output().rfind('\n') + 1)};
     for (std::string line; std::getline(lines, line);) {
       int where = 0, number = 0;
-      if (line.find(" info ") != std::string::npos) continue;  // of the log
       CAPTURE(line);
       REQUIRE(std::sscanf(line.c_str(), "%d %d", &where, &number) == 2);
       REQUIRE(where >= 0);

@@ -10,6 +10,7 @@
 
 #include <chrono>
 #include <functional>
+#include <sstream>
 #include <string>
 
 /// What ends a process is tested in a process of its own: a fork of the test, which must have no
@@ -74,6 +75,15 @@ class process {
     return WIFEXITED(status) ? WEXITSTATUS(status) : -2;
   }
   const std::string& output() const { return output_; }
+  /// For exact comparisons: on a busy machine, a node can warn that any handler has stalled.
+  std::string output_without_stalls() const {
+    std::string kept;
+    std::istringstream lines{output_};
+    for (std::string line; std::getline(lines, line);)
+      if (line.find(" stalls: its handler has been running for ") == std::string::npos)
+        kept += lines.eof() ? line : line + '\n';
+    return kept;
+  }
 
  private:
   bool read_some() {
