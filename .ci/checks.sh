@@ -16,7 +16,10 @@ parts_named() {  # parts_named PHASE[:PART]: fails if there is none
     awk -F : -v name="$1" '$0 == name || $1 == name { print; found = 1 } END { exit !found }'
 }
 
-slice() { awk -v number="$1" -v count=$slices 'NR % count == number % count'; }
+slice() {  # slice NUMBER: one of the equal, consecutive shares of the input's lines
+  awk -v number="$1" -v count=$slices '{ line[NR] = $0 }
+    END { for (i = 1; i <= NR; ++i) if (int((i - 1) * count / NR) + 1 == number) print line[i] }'
+}
 
 # Where Debian has its libraries is told for the package alone.
 package() {
@@ -47,11 +50,15 @@ sanitizer_part() {  # sanitizer_part PRESET PART
     migration) server_tests "$1" --tests-regex "$migration" ;;
   esac
 }
-compile_slice() {  # compile_slice NUMBER: a share of the objects of the preset gcc-asan
+# The libraries come first, because ninja builds them before some objects of the programs.
+objects_of() {  # objects_of PRESET
+  ninja -C "build/$1" -t inputs all "${server_programs[@]}" |
+    awk '/\.o$/ { print (/^(actors|supervision|runtime)\// ? 1 : 2), $0 }' | sort | cut -d ' ' -f 2-
+}
+compile_slice() {  # compile_slice NUMBER
   local objects
   need configure gcc-asan || return
-  mapfile -t objects < <(ninja -C build/gcc-asan -t inputs all "${server_programs[@]}" |
-    grep '\.o$' | sort | slice "$1")
+  mapfile -t objects < <(objects_of gcc-asan | slice "$1")
   need test ${#objects[@]} -gt 0 && compiles gcc-asan "${objects[@]}"
 }
 compiles() {  # compiles PRESET TARGET...: a build that counts as a test
