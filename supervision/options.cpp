@@ -25,7 +25,11 @@ dynamic_options::operator dynamic_spec() const {
 }
 
 inbox_options::operator inbox_spec() const {
-  return {.retry = retry, .each = attempt_timeout, .in_hand = max_in_flight, .most = capacity};
+  return {.retry = retry,
+          .each = attempt_timeout,
+          .in_hand = max_in_flight,
+          .most = capacity,
+          .report_after = report_after};
 }
 
 group_options::operator group_spec() const {
@@ -59,7 +63,8 @@ queue_options::operator queue_spec() const {
           .each = attempt_timeout,
           .life = time_to_live,
           .in_hand = max_in_flight,
-          .most = capacity};
+          .most = capacity,
+          .report_after = report_after};
 }
 
 }  // namespace coppice::detail

@@ -233,12 +233,16 @@ result<void> validate(const queue_spec& spec) {
   if (spec.most < lanes || spec.most > most_events)
     return invalid(queue + "`capacity` (`most`) is " + std::to_string(spec.most) + ": choose " +
                    std::to_string(lanes) + " to " + std::to_string(most_events));
+  if (spec.report_after < milliseconds{1} || spec.report_after > longest_life)
+    return invalid(queue + "`report_after` is " + std::to_string(spec.report_after.count()) +
+                   " ms: choose 1 ms to " + std::to_string(longest_life.count()) +
+                   " ms (10 years)");
   return {};
 }
 
 queue_spec detail::as_queue(const inbox_spec& inbox, std::string id, std::string role) {
   return {std::move(id), std::move(role), inbox.retry, inbox.each,
-          longest_life,  inbox.in_hand,   inbox.most};
+          longest_life,  inbox.in_hand,   inbox.most,  inbox.report_after};
 }
 
 child_spec detail::copy_spec(const group_spec& spec, std::uint32_t number) {

@@ -232,6 +232,9 @@ struct inbox_spec {
 
   /// The backlog at which senders are refused with `limit`. 32 to 100,000,000.
   std::uint64_t most = 1'000'000;
+
+  /// As `queue_spec::report_after`.
+  std::chrono::milliseconds report_after{60'000};
 };
 
 /// What a group is made of, see `children::replicas`.
@@ -335,6 +338,9 @@ struct queue_spec {
   /// it by an eighth, or by 32 if that is more. 32 to 100,000,000; a million take some 100 MiB in
   /// memory, whatever they hold.
   std::uint64_t most = 1'000'000;
+
+  /// A message that has kept failing for this long is reported as a problem. 1 ms to 10 years.
+  std::chrono::milliseconds report_after{60'000};
 };
 
 /// Success, or `errc::invalid` and a sentence that says what to change.

@@ -71,7 +71,7 @@ batch(queue commit_size crash partitioned_broker node_stop overload queue two_pr
 batch(single killed lease single)
 
 batch(outbox backlog calendar deferral deliver fairness idempotency record reminder runs topic
-      reminder_verdict)
+      reminder_verdict waiting)
 batch(outbox changed_build migration)
 
 batch(collections format index journal sweep table write_marks)
@@ -84,7 +84,7 @@ batch(simulation away failure_kind group group_chaos group_troubles keyed keyed_
       overlap singleton_start single_chaos store_batching deferral_chaos)
 batch(simulation actor_log clocks event_stream mixed_builds modes outbox overload overload_chaos
       queue_chaos scaling simulation contested_queue quarantine announcement
-      delayed_work held_work)
+      delayed_work held_work new_build)
 
 batch(trace context export node stored turn wire)
 

@@ -186,6 +186,7 @@ class group_hosts::teller final
     const bool ready = is_ready();
     agreement_.observe(others_->reaches_store(), cell_->home().time());
     apply_agreement();
+    if (!peers_.empty()) builds_.observe(peer_builds(), ready && has_store_, cell_->now());
     const bool moved = move_failing_singletons();
     const bool changed = std::exchange(ready_, ready) != ready || moved;
     if (changed) tell_groups();
@@ -327,6 +328,18 @@ class group_hosts::teller final
     others_->served_groups = std::move(all);
   }
 
+  /// Of the peers that get requests for one of this node's groups.
+  std::set<std::uint64_t> peer_builds() const {
+    const auto is_shared = [this](const hosted_group& g) { return groups_.contains(g.path); };
+    std::set<std::uint64_t> builds;
+    for (const peer& p : peers_) {
+      const hosting& said = p.said.what;
+      if (said.ready && !said.leaving && std::ranges::any_of(said.groups, is_shared))
+        builds.insert(said.build);
+    }
+    return builds;
+  }
+
   void apply_agreement() {
     using enum store_agreement::verdict;
     const auto verdict = agreement_.decision();
@@ -404,6 +417,7 @@ class group_hosts::teller final
     std::lock_guard lock{others_->guard};
     all.catalog = others_->catalog;
     all.catalog.trusted_indexes = witness_.trusted();
+    all.build = builds_.own();
     return all;
   }
   void tell_node(const peer& p) { tell_node(p.name, own()); }
@@ -501,6 +515,7 @@ class group_hosts::teller final
 
   const std::shared_ptr<others> others_;
   detail::index_witness& witness_ = detail::context_of(*cell_).index_peers;
+  detail::serving_builds& builds_ = detail::context_of(*cell_).builds;
   store_agreement agreement_;
   store_agreement::verdict verdict_ = store_agreement::verdict::undecided;
   store_announcement announced_;

@@ -43,6 +43,7 @@ struct hosting {
   bool ready = true;  ///< false: route to it only as a last resort
   store_announcement store{};
   detail::catalog_announcement catalog{};
+  std::uint64_t build = 0;  ///< see `serving_builds`
   static constexpr auto priority = detail::never_shed;
   using reply = hosting_heard;
 

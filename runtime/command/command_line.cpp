@@ -77,6 +77,7 @@ struct options {
   bool accepts_loss = false;
   mode_request mode{};
   queue_order order{};
+  key_search search{};
   unsubscribe_request removal{};
   std::string group{};
   std::uint32_t count = 0;
@@ -371,12 +372,25 @@ void command_line::state_commands() {
     takes_certificate(sub);
     return sub;
   };
-  below("list", "Prints the keys that have state, one per line.", &list_state)
-      ->add_option("--prefix", o_.what, "only keys that begin with this");
-  below("get", "Prints the committed state of a key as JSON, or its rows in GROUP/NAME.",
-        &get_state)
-      ->add_option("actor-key", o_.what, "as `list` prints it; 0 for a singleton")
-      ->required();
+  CLI::App* const list =
+      below("list", "Prints the keys that have state, one per line.",
+            [this](const auto& c, const auto& group, const auto&, const auto& to) {
+              return list_state(c, group, o_.search, to);
+            });
+  list->add_option("--prefix", o_.search.prefix, "only keys that begin with this");
+  list->add_option(
+          "--equal", o_.search.equal,
+          "for an index GROUP/NAME: the value of its first field; repeat for the next fields")
+      ->allow_extra_args(false);
+  CLI::App* const get =
+      below("get",
+            "Prints a key's committed state as JSON, with its reminders and messages; or its rows "
+            "in GROUP/NAME.",
+            [this](const auto& c, const auto& group, const auto& key, const auto& to) {
+              return get_state(c, group, key, o_.json, to);
+            });
+  get->add_option("actor-key", o_.what, "as `list` prints it; 0 for a singleton")->required();
+  get->add_flag("--json", o_.json, "print the state, reminders and messages as one JSON object");
   below("migrate",
         "Converts a group's records to the running build's version, and updates the catalog.",
         [this](const auto& c, const auto& group, const auto&, const auto& to) {
@@ -428,7 +442,8 @@ void command_line::crash_commands() {
 
 void command_line::queue_commands() {
   CLI::App* queue = app_.add_subcommand(
-      "queue", "Shows queue backlogs, manages dead letters, and pauses queues.");
+      "queue",
+      "Shows queue backlogs, manages waiting messages and dead letters, and pauses queues.");
   queue->final_callback([this, queue] {
     if (!queue->get_subcommands().empty()) return;
     chosen_ = [this] {
@@ -449,12 +464,26 @@ void command_line::queue_commands() {
   const auto letters = [this](const cluster_config& c) {
     return show_letters(c, o_.order.queue, o_.order.number, o_.json, to_);
   };
+  const auto takes_event_key = [this](CLI::App* on) {
+    return on->add_option_function<std::string>(
+        "--event-key", [this](const std::string& key) { o_.order.key = key; },
+        "only waiting messages with this key; in an inbox, the receiver's");
+  };
+  CLI::App* const waiting =
+      below("waiting", "Lists the waiting messages of a queue, those that have failed first.",
+            [this](const cluster_config& c) { return show_waiting(c, o_.order, o_.json, to_); });
+  takes_event_key(waiting);
+  waiting->add_option("--limit", o_.order.limit, "messages on a page; default 100")
+      ->check(CLI::Range(1, 1'000));
+  waiting->add_option("--after", o_.order.after, "where the previous page has ended");
+  waiting->add_flag("--json", o_.json, "print JSON");
   below("dead", "Lists the dead letters of a queue.", letters)
       ->add_flag("--json", o_.json, "print JSON");
   CLI::App* const show =
-      below("show", "Shows one dead letter with its event and failure causes.", letters);
+      below("show", "Shows a dead letter or a waiting message with its event and failure causes.",
+            letters);
   show->add_option("number", o_.order.number,
-                   "dead letter number, as listed by `coppice queue dead`")
+                   "as listed by `coppice queue dead` or `coppice queue waiting`")
       ->required();
   show->add_flag("--json", o_.json, "print JSON");
 
@@ -464,13 +493,19 @@ void command_line::queue_commands() {
       return change_queue(c, o_.order, to_);
     });
   };
-  CLI::App* const retry = order("retry", "Enqueues dead letters again as new events.");
+  CLI::App* const retry =
+      order("retry", "Enqueues dead letters again as new events, or retries waiting messages now.");
   CLI::App* const drop = order("drop", "Deletes dead letters.");
   for (CLI::App* const one : {retry, drop}) {
     one->add_option("number", o_.order.number,
                     "dead letter number, as listed by `coppice queue dead`");
     one->add_flag("--all", o_.order.all, "apply to all dead letters of the queue");
   }
+  CLI::Option* const of_waiting = retry->add_flag(
+      "--waiting", o_.order.waiting,
+      "retry waiting messages now, or the one with that number; a failure uses no attempt");
+  of_waiting->excludes("--all");
+  takes_event_key(retry)->needs(of_waiting);
   drop->add_flag("--yes", o_.order.yes, "confirm the deletion; required with --all");
   order("pause", "Pauses delivery; events stay in the queue.");
   order("resume", "Resumes delivery.");

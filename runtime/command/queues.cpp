@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/command/message_text_private.hpp>
 #include <coppice/runtime/command/output.hpp>
 #include <coppice/runtime/command/queues.hpp>
 #include <coppice/runtime/command/status.hpp>
 #include <coppice/runtime/http/client.hpp>
+#include <coppice/runtime/http/key_text_private.hpp>
 #include <coppice/runtime/http/routes/json_document_private.hpp>
 
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
-#include <ctime>
 #include <future>
 #include <ostream>
 #include <vector>
@@ -30,23 +31,6 @@ std::string count_in(const json::value& row, const char* key) {
   return std::to_string(row.at(key).to_number<std::uint64_t>());
 }
 
-/// Formats as `2026-12-24 18:00:00`, in local time.
-std::string date_text(std::int64_t ms) {
-  const std::time_t seconds = ms / 1'000;
-  std::tm when{};
-  char text[32] = "";
-  ::localtime_r(&seconds, &when);
-  std::strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S", &when);
-  return text;
-}
-
-/// Replaces control characters, so that text from a node or user cannot control the terminal.
-std::string in_one_line(std::string_view text) {
-  std::string line;
-  for (const char c : text) line += static_cast<unsigned char>(c) < ' ' || c == 0x7f ? ' ' : c;
-  return line;
-}
-
 std::string rate_text(double per_second) {
   char text[32] = "";
   std::snprintf(text, sizeof text, per_second < 10 ? "%.1f" : "%.0f", per_second);
@@ -63,7 +47,8 @@ result<http::response> first_answer(const cluster_config& config, const std::str
   std::string why;
   for (const node_config& node : config.nodes) {
     auto call = reach(config, node, path);
-    if (call && !body.empty()) call->deadline = std::chrono::seconds{25};  // the node waits 20 s
+    // The node waits up to 20 s for a change, and spends about 3 s on a listing.
+    if (call) call->deadline = std::chrono::seconds{body.empty() ? 5 : 25};
     const auto got = !call          ? result<http::response>{call.error()}
                      : body.empty() ? http::get(*call)
                                     : http::post(*call, body);
@@ -155,13 +140,39 @@ int show(const result<http::response>& got, bool as_json, const terminal& to,
   return 0;
 }
 
+int retry_waiting(const cluster_config& config, const queue_order& order, const terminal& to) {
+  json::object body{{"queue", order.queue}};
+  if (!order.number.empty()) body["number"] = order.number;
+  if (order.key) body["key"] = http::key_argument(*order.key);
+  const auto describe = [&order](std::string_view text) -> result<std::string> {
+    try {
+      const json::value outcome = json::parse(text);
+      const std::string count = count_in(outcome, "changed");
+      if (count == "0" && !order.number.empty())
+        return error{errc::not_found, "no message " + order.number +
+                                          " awaits a retry; see `coppice queue waiting " +
+                                          order.queue + "`"};
+      const std::string start = order.queue + ": " + count +
+                                (count == "1" ? " waiting message is" : " waiting messages are") +
+                                " retried ";
+      if (outcome.at("paused").as_bool())
+        return start + "when delivery resumes\n" + paused_note(order.queue);
+      return start + "now\n";
+    } catch (const std::exception& e) {
+      return malformed_queue_response(e);
+    }
+  };
+  return show(first_answer(config, "/api/waiting/retry", json::serialize(body)), false, to,
+              describe);
+}
+
 }  // namespace
 
 result<std::string> queues_table(std::string_view text) {
   try {
     const json::value body = json::parse(text);
     std::vector<std::vector<std::string>> cells{
-        {"QUEUE", "WAITING", "ASIDE", "IN HAND", "DEAD", "OLDEST", "EVENTS/S"}};
+        {"QUEUE", "WAITING", "AWAITING RETRY", "IN FLIGHT", "DEAD", "OLDEST", "EVENTS/S"}};
     std::string below;
     const json::array& queues = body.at("queues").as_array();
     const bool has_lag = std::any_of(queues.begin(), queues.end(), &lag_of);
@@ -173,8 +184,7 @@ result<std::string> queues_table(std::string_view text) {
                        count_in(q, "dead"), oldest.count() ? duration_text(oldest) : "-",
                        rate_text(q.at("per_second").to_number<double>())});
       if (has_lag) cells.back().push_back(lag_text(q));
-      if (q.at("paused").as_bool())
-        below += name + " IS PAUSED: run `coppice queue resume " + name + "` to resume it\n";
+      if (q.at("paused").as_bool()) below += paused_note(name);
       const bool has_count = q.as_object().contains("partitions");  // an older node sends none
       if (const auto missing = q.at("missing_lanes").to_number<std::uint32_t>())
         below += name + ": " + std::to_string(missing) + " of its " +
@@ -196,6 +206,7 @@ result<std::string> queues_table(std::string_view text) {
 result<std::string> letters_text(std::string_view text, bool whole) {
   try {
     const json::value body = detail::parse_json_exactly(text);
+    if (body.as_object().contains("messages")) return waiting_details(body);
     const json::array& all = body.at("letters").as_array();
     if (all.empty()) return std::string{"no dead letters\n"};
     std::string out;
@@ -213,11 +224,11 @@ result<std::string> letters_text(std::string_view text, bool whole) {
       out += "put      " + date_text(l.at("put_ms").to_number<std::int64_t>()) + "\ngiven up " +
              date_text(l.at("died_ms").to_number<std::int64_t>()) + " after " +
              count_in(l, "tries") + " tries\n";
-      for (const json::value& c : causes)
-        out += date_text(c.at("at_ms").to_number<std::int64_t>()) + "  " + count_in(c, "times") +
-               "x " + as_text(c.at("code")) +
-               (c.at("may_be_handled").as_bool() ? ", may have been handled: " : ": ") +
-               in_one_line(as_text(c.at("why"))) + '\n';
+      out += cause_lines(causes);
+      if (l.as_object().contains("overtaken"))
+        out +=
+            "warning: later messages of the same sender or key have overtaken it, so a retry "
+            "arrives out of order\n";
       if (const auto* event = l.as_object().if_contains("event"))
         out += "event    " + json::serialize(*event) + '\n';
     }
@@ -236,16 +247,35 @@ int show_queues(const cluster_config& config, bool as_json, const terminal& to) 
 int show_letters(const cluster_config& config, const std::string& queue, const std::string& number,
                  bool as_json, const terminal& to) {
   std::string path = "/api/letters?queue=" + http::encoded(queue);
-  if (!number.empty()) path += "&number=" + http::encoded(number);
+  if (!number.empty()) path += "&number=" + http::encoded(number) + "&waiting=true";
   return show(
       first_answer(config, path, {}), as_json, to,
       [whole = !number.empty()](std::string_view text) { return letters_text(text, whole); });
 }
 
+int show_waiting(const cluster_config& config, const queue_order& order, bool as_json,
+                 const terminal& to) try {
+  std::string path = "/api/waiting?queue=" + http::encoded(order.queue) +
+                     "&limit=" + std::to_string(order.limit) +
+                     "&after=" + http::encoded(order.after);
+  if (order.key) path += "&key=" + http::encoded(http::key_argument(*order.key));
+  const auto got = first_answer(config, path, {});
+  const auto table = [](std::string_view text) { return waiting_table(json::parse(text)); };
+  if (const int code = show(got, as_json, to, table); code != 0) return code;
+  const std::string gaps = gap_warnings(json::parse(got->body));
+  to.err << gaps;
+  return gaps.empty() ? 0 : exit_failed;
+} catch (const std::exception& e) {
+  to.err << sentence(malformed_queue_response(e)) << '\n';
+  return exit_failed;
+}
+
 int change_queue(const cluster_config& config, const queue_order& order, const terminal& to) {
+  if (order.waiting) return retry_waiting(config, order, to);
   const bool of_letters = order.action == "retry" || order.action == "drop";
   if (of_letters && order.number.empty() != order.all) {
-    to.err << "name one dead letter by its number, or all of them with --all\n";
+    to.err << "name one dead letter by its number, or all of them with --all"
+           << (order.action == "retry" ? "; --waiting retries waiting messages instead\n" : "\n");
     return exit_usage;
   }
   if (order.action == "drop" && order.all && !order.yes) {
@@ -261,8 +291,11 @@ int change_queue(const cluster_config& config, const queue_order& order, const t
     return exit_failed;
   }
   std::string count = "?";
+  std::string overtaken;
   try {
-    count = count_in(json::parse(got->body), "changed");
+    const json::value outcome = json::parse(got->body);
+    count = count_in(outcome, "changed");
+    if (outcome.as_object().contains("overtaken")) overtaken = count_in(outcome, "overtaken");
   } catch (const std::exception&) {  // the change succeeded even if the body is malformed
   }
   if (order.action == "pause") to.out << order.queue << ": delivery is paused\n";
@@ -271,6 +304,10 @@ int change_queue(const cluster_config& config, const queue_order& order, const t
     to.out << order.queue << ": " << count
            << (order.action == "retry" ? " dead letters are enqueued again\n"
                                        : " dead letters are deleted\n");
+  if (!overtaken.empty())
+    to.out << "warning: later messages of the same sender or key have overtaken "
+           << (overtaken == count ? "" : "at least ") << overtaken
+           << " of them; check what their receivers do with a late message\n";
   return 0;
 }
 

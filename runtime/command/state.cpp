@@ -4,6 +4,7 @@
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/command/deploy/inspection_private.hpp>
+#include <coppice/runtime/command/message_text_private.hpp>
 #include <coppice/runtime/command/steer_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
 
@@ -32,6 +33,7 @@ class state_reader {
       if (call) call->deadline = std::chrono::seconds{20};
       auto got = call ? http::post(*call, boost::json::serialize(body))
                       : result<http::response>{call.error()};
+      has_response_ = has_response_ || (got && got->status <= 500);
       if (got && got->status == 200) return std::move(got->body);
       std::string& nodes = nodes_by_reason[got ? refusal_in(*got) : sentence(got.error())];
       nodes += (nodes.empty() ? "" : ", ") + node.name;
@@ -41,16 +43,16 @@ class state_reader {
       why += (why.empty() ? "" : "\n") + nodes + ": " + reason;
     return error{errc::failed, why};
   }
+  /// Whether a node has responded, and not just with a timeout or an outage.
+  bool has_response() const noexcept { return has_response_; }
 
  private:
   const cluster_config& config_;
   std::size_t next_ = 0;
+  bool has_response_ = false;
 };
 
-/// An argument may hold raw bytes as well as escapes.
-std::string key_argument(const std::string& given) {
-  return http::key_to_text(http::key_from_text(given));
-}
+using http::key_argument;
 
 int state_failure(const std::string& why, const terminal& to) {
   to.err << why << '\n';
@@ -73,6 +75,29 @@ std::string print_state(const std::string& answer, std::ostream& to) {
   while (std::getline(lines, line) && line.starts_with('{'))
     to << line.substr(0, line.rfind('}') + 1) << '\n';
   return boost::json::parse(std::string{first_line} + line).at("next").as_string().c_str();
+}
+
+/// Scripts parse the standard output as the state, so the tables go to the standard error.
+int print_actor(state_reader& nodes, const boost::json::object& actor, bool as_json,
+                const terminal& to) {
+  const auto state = nodes.post("/api/state/get", actor);
+  // A key without a state may have messages, such as the one that would create the state.
+  const auto pending = nodes.has_response() ? nodes.post("/api/state/pending", actor) : state;
+  if (!state) to.err << sentence(state.error()) << '\n';
+  if (state && !as_json) to.out << *state << std::flush;
+  if (pending) {
+    const boost::json::value work = boost::json::parse(*pending);
+    // The state is copied as text, because parsing would round its numbers.
+    if (as_json)
+      to.out << R"({"state":)" << (state ? state->substr(0, state->rfind('\n')) : "null") << ','
+             << pending->substr(1);
+    else to.err << pending_tables(work);
+    to.err << gap_warnings(work);
+  } else if (state) {
+    to.err << "warning: the reminders and messages are not available:\n"
+           << sentence(pending.error()) << '\n';
+  }
+  return !state || (as_json && !pending) ? exit_failed : flush_state(to);
 }
 
 /// The group, and then its journals and tables.
@@ -171,14 +196,19 @@ class migration {
 
 }  // namespace
 
-int list_state(const cluster_config& config, const std::string& group, const std::string& prefix,
+int list_state(const cluster_config& config, const std::string& group, const key_search& search,
                const terminal& to) {
   state_reader nodes{config};
+  boost::json::object body{
+      {"group", group}, {"prefix", key_argument(search.prefix)}, {"limit", "5000"}};
+  for (std::size_t i = 0; i < search.equal.size(); ++i)
+    body["equal." + std::to_string(i + 1)] = key_argument(search.equal[i]);
+  // A node of an earlier release would ignore the values, but it lacks the second route.
+  const char* const route = search.equal.empty() ? "/api/state/list" : "/api/state/find";
   std::string after;
   do {
-    const auto answer = nodes.post(
-        "/api/state/list",
-        {{"group", group}, {"prefix", key_argument(prefix)}, {"after", after}, {"limit", "5000"}});
+    body["after"] = after;
+    const auto answer = nodes.post(route, body);
     if (!answer)
       return state_failure(
           sentence(answer.error()) + (after.empty() ? "" : "\nThe list is incomplete."), to);
@@ -195,8 +225,10 @@ int list_state(const cluster_config& config, const std::string& group, const std
 }
 
 int get_state(const cluster_config& config, const std::string& group, const std::string& key,
-              const terminal& to) try {
+              bool as_json, const terminal& to) try {
   state_reader nodes{config};
+  if (group.find('/') == std::string::npos)
+    return print_actor(nodes, {{"group", group}, {"key", key_argument(key)}}, as_json, to);
   std::string after;
   do {
     const auto answer = nodes.post(

@@ -6,11 +6,13 @@ namespace coppice::dashboard {
 const route* find_route(std::string_view name) noexcept {
   using enum lane;
   static constexpr route routes[] = {
-      {"summary", overview},  {"timeline", overview}, {"traces", overview}, {"trace", overview},
-      {"outbox", overview},   {"children", tree},     {"search", tree},     {"queues", queues},
-      {"topics", queues},     {"letters", queues},    {"kill", actions},    {"drain", actions},
-      {"undrain", actions},   {"restart", actions},   {"queue", actions},   {"mode", actions},
-      {"state/get", actions}, {"state/list", actions}};
+      {"summary", overview}, {"timeline", overview},     {"traces", overview},
+      {"trace", overview},   {"outbox", overview},       {"children", tree},
+      {"search", tree},      {"queues", queues},         {"topics", queues},
+      {"letters", queues},   {"kill", actions},          {"drain", actions},
+      {"undrain", actions},  {"restart", actions},       {"queue", actions},
+      {"mode", actions},     {"state/get", actions},     {"state/list", actions},
+      {"waiting", queues},   {"waiting/retry", actions}, {"state/pending", actions}};
   for (const route& r : routes)
     if (r.name == name) return &r;
   return nullptr;

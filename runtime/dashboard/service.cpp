@@ -25,7 +25,8 @@ http::response as_response(node_reply reply) {
 /// Others would only defeat the cache.
 parameters known_parameters(const parameters& query) {
   parameters known;
-  for (const char* key : {"path", "offset", "limit", "q", "queue", "number"})
+  for (const char* key :
+       {"path", "offset", "limit", "q", "queue", "number", "key", "after", "waiting"})
     if (const auto found = query.find(key); found != query.end()) known.insert(*found);
   return known;
 }

@@ -131,8 +131,12 @@ struct journal_address : ref<Request> {
 template <class Entry>
 struct collection_traits<journal<Entry>> {
   static collection_spec spec_of(const journal<Entry>& x) {
-    return {x.name, collection_kind::journal, state_type_of<row_of<Entry>>(), x.max_entries,
-            x.max_age};
+    return {x.name,
+            collection_kind::journal,
+            state_type_of<row_of<Entry>>(),
+            x.max_entries,
+            x.max_age,
+            !std::is_same_v<row_of<Entry>, Entry>};
   }
   template <class... Es>
   static auto add_reader(children& to, std::string_view id, const ref<Es...>& group,

@@ -48,6 +48,7 @@ struct parsed_outbox_key {
   std::string_view prefix;  ///< up to and including the partition
   std::string receiver;
   std::uint32_t partition = 0, messages = 0;
+  std::string_view sender{};
 };
 inline std::optional<parsed_outbox_key> parse_outbox_key(std::string_view key) {
   constexpr std::size_t partition_size = 4, count_at = partition_size + 17, count_size = 6;
@@ -57,7 +58,8 @@ inline std::optional<parsed_outbox_key> parse_outbox_key(std::string_view key) {
   return parsed_outbox_key{key.substr(0, end + partition_size),
                            from_key_segment(key.substr(0, end).substr(outbox_root.size())),
                            hex_in<std::uint32_t>(key.substr(end + 1, 2)),
-                           hex_in<std::uint32_t>(key.substr(end + count_at, count_size))};
+                           hex_in<std::uint32_t>(key.substr(end + count_at, count_size)),
+                           key.substr(std::min(key.size(), end + count_at + count_size + 1))};
 }
 
 /// The width of a time in a key, in milliseconds since 1970.

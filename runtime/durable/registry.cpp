@@ -85,6 +85,8 @@ result<state_type> durable_registry::state_type_of(const std::string& id) const 
     if (name == id) return group.types.state;
     others += (others.empty() ? "; its durable groups are: " : ", ") + name;
   }
+  for (const auto& [name, at] : indexes_)
+    others += (name == indexes_.begin()->first ? "; its indexes are: " : ", ") + name;
   return error{errc::not_found, "this node has no durable group '" + id + "'" + others};
 }
 

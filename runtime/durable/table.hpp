@@ -121,9 +121,11 @@ namespace detail {
 template <class Key, class Value>
 struct collection_traits<table<Key, Value>> {
   static collection_spec spec_of(const table<Key, Value>& x) {
-    return {x.name,
-            std::integral<Key> ? collection_kind::integer_table : collection_kind::text_table,
-            state_type_of<row_of<Value>>()};
+    return {
+        .name = x.name,
+        .kind = std::integral<Key> ? collection_kind::integer_table : collection_kind::text_table,
+        .type = state_type_of<row_of<Value>>(),
+        .is_boxed = !std::is_same_v<row_of<Value>, Value>};
   }
 };
 }  // namespace detail

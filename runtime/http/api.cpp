@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/http/api_authorisation_private.hpp>
+#include <coppice/runtime/http/api_inspection_private.hpp>
+#include <coppice/runtime/http/api_support_private.hpp>
 #include <coppice/runtime/http/followers_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
-#include <coppice/runtime/http/routes/json_document_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
 #include <algorithm>
-#include <charconv>
 #include <mutex>
 #include <optional>
 #include <utility>
@@ -26,43 +25,8 @@ constexpr std::string_view all_paths =
     "/api/groups, /api/queues, /api/letters, /api/queue, /api/kill, /api/stop, /api/restart, "
     "/api/topics, /api/topic, /api/state/list, /api/state/get, /api/mode, /api/cut, /api/crashes, "
     "/api/catalog, /api/accept, /api/state/migrate, /api/state/erase, "
+    "/api/waiting, /api/waiting/retry, /api/state/find, /api/state/pending, "
     "/api/quarantine, /api/drain and /api/undrain";
-
-response as_json(const json::value& body, unsigned status = 200) {
-  return {.status = status, .body = json::serialize(body) + '\n'};
-}
-
-unsigned status_of(errc code) {
-  switch (code) {
-    case errc::not_found:
-    case errc::gone: return 404;
-    case errc::invalid: return 400;
-    case errc::denied: return 403;
-    case errc::stopped:
-    case errc::already_present:
-    case errc::running: return 409;
-    case errc::overloaded:
-    case errc::restarting:
-    case errc::parked:
-    case errc::later:
-    case errc::limit: return 503;
-    case errc::timeout:
-    case errc::expired: return 504;
-    default: return 500;
-  }
-}
-
-response refusal_of(const error& e) {
-  const bool is_lasting = find_exceeded(detail::lasting_limit::request, e) ||
-                          find_exceeded(detail::lasting_limit::service, e);
-  return refusal(is_lasting ? 400 : status_of(e.code()),
-                 e.why() ? to_string(e.why()) : std::string{name(e.code())});
-}
-
-std::string value_of(const std::map<std::string, std::string>& query, const std::string& key) {
-  const auto found = query.find(key);
-  return found == query.end() ? std::string{} : found->second;
-}
 
 json::array as_array(const std::vector<std::string>& texts) {
   json::array all;
@@ -108,37 +72,6 @@ void add_modes(const mode_report& report, json::object& body) {
   if (!report.overloaded.empty()) body["overloaded"] = as_array(report.overloaded);
 }
 
-std::optional<std::uint64_t> number_in(const std::string& text) {
-  std::uint64_t n = 0;
-  const auto read = std::from_chars(text.data(), text.data() + text.size(), n);
-  return read.ec == std::errc{} && read.ptr == text.data() + text.size() && n > 0 ? std::optional{n}
-                                                                                  : std::nullopt;
-}
-
-/// A POST's body as an object of texts. Nothing: it is none, and `why` has a sentence.
-std::optional<std::map<std::string, std::string>> texts_in(const std::string& body,
-                                                           std::string& why) {
-  std::map<std::string, std::string> texts;
-  if (body.empty()) return texts;
-  json::error_code failed;
-  json::parse_options strict;
-  strict.max_depth = 4;
-  const json::value parsed = json::parse(body, failed, {}, strict);
-  if (failed || !parsed.is_object()) {
-    why = failed ? "the body is not valid JSON: " + failed.message()
-                 : "the body is not a JSON object";
-    return std::nullopt;
-  }
-  for (const auto& [key, value] : parsed.get_object()) {
-    if (!value.is_string()) {
-      why = "'" + std::string{key} + "' is not a string";
-      return std::nullopt;
-    }
-    texts.emplace(std::string{key}, std::string{value.get_string()});
-  }
-  return texts;
-}
-
 }  // namespace
 
 struct api::implementation {
@@ -153,12 +86,8 @@ struct api::implementation {
   response kill(const request& asked);
   response groups();
   response queues();
-  response letters(const request& asked);
-  response change_queue(const request& asked);
   response topics();
   response change_topic(const request& asked);
-  response list_state(const request& asked);
-  response get_state(const request& asked);
   response catalog(const request& asked);
   response migrate_state(const request& asked);
   response erase_state(const request& asked);
@@ -172,6 +101,7 @@ struct api::implementation {
 
   node_view& node;
   const audit tell;
+  const inspection_routes stored{node, tell};
   std::mutex guard;
   followers streams;
 };
@@ -196,8 +126,12 @@ response api::operator()(const request& asked) {
       {"POST", "/api/kill", false, [](auto& me, const auto& r) { return me.kill(r); }},
       {"GET", "/api/groups", false, [](auto& me, const auto&) { return me.groups(); }},
       {"GET", "/api/queues", false, [](auto& me, const auto&) { return me.queues(); }},
-      {"GET", "/api/letters", false, [](auto& me, const auto& r) { return me.letters(r); }},
-      {"POST", "/api/queue", false, [](auto& me, const auto& r) { return me.change_queue(r); }},
+      {"GET", "/api/letters", false, [](auto& me, const auto& r) { return me.stored.letters(r); }},
+      {"POST", "/api/queue", false,
+       [](auto& me, const auto& r) { return me.stored.change_queue(r); }},
+      {"GET", "/api/waiting", false, [](auto& me, const auto& r) { return me.stored.waiting(r); }},
+      {"POST", "/api/waiting/retry", false,
+       [](auto& me, const auto& r) { return me.stored.retry_waiting(r); }},
       {"GET", "/api/topics", false, [](auto& me, const auto&) { return me.topics(); }},
       {"POST", "/api/topic", false, [](auto& me, const auto& r) { return me.change_topic(r); }},
       {"POST", "/api/mode", false, [](auto& me, const auto& r) { return me.set_mode(r); }},
@@ -215,8 +149,14 @@ response api::operator()(const request& asked) {
       {"POST", "/api/state/erase", false,
        [](auto& me, const auto& r) { return me.erase_state(r); }},
       // They change nothing, but only a POST requires an admin.
-      {"POST", "/api/state/list", false, [](auto& me, const auto& r) { return me.list_state(r); }},
-      {"POST", "/api/state/get", false, [](auto& me, const auto& r) { return me.get_state(r); }},
+      {"POST", "/api/state/list", false,
+       [](auto& me, const auto& r) { return me.stored.list_state(r); }},
+      {"POST", "/api/state/find", false,
+       [](auto& me, const auto& r) { return me.stored.list_state(r); }},
+      {"POST", "/api/state/get", false,
+       [](auto& me, const auto& r) { return me.stored.get_state(r); }},
+      {"POST", "/api/state/pending", false,
+       [](auto& me, const auto& r) { return me.stored.pending_work(r); }},
       {"POST", "/api/stop", false,
        [](auto& me, const auto& r) { return me.steer(r, "stop", "stopping", &node_view::stop); }},
       {"POST", "/api/restart", false,
@@ -403,63 +343,6 @@ response api::implementation::queues() {
   return as_json(body);
 }
 
-response api::implementation::letters(const request& asked) {
-  const std::string queue = value_of(asked.query, "queue"), text = value_of(asked.query, "number");
-  const auto number = text.empty() ? std::optional<std::uint64_t>{0} : number_in(text);
-  if (queue.empty() || !number)
-    return refusal(400, "the query needs a queue, and `number` must be valid",
-                   "?queue=hooks&number=17");
-  if (*number != 0 && asked.read_only) {
-    tell(refused_attempt("letters/get", asked));
-    return not_allowed(asked);
-  }
-  const auto found = node.letters(queue, *number);
-  if (*number != 0)
-    tell({"letters/get", queue + ' ' + text, who(asked), true,
-          found ? "done" : found.error().message()});
-  if (!found) return refusal_of(found.error());
-  json::array all;
-  for (const letter_row& l : *found) {
-    json::array causes;
-    for (const letter_row::cause& c : l.causes)
-      causes.push_back(json::object{{"at_ms", c.at_ms},
-                                    {"times", c.times},
-                                    {"code", c.code},
-                                    {"may_be_handled", c.may_be_handled},
-                                    {"why", to_utf8(c.why)}});
-    json::object row{{"number", l.number},
-                     {"put_ms", l.put_ms},
-                     {"died_ms", l.died_ms},
-                     {"tries", l.tries},
-                     {"causes", std::move(causes)}};
-    if (!l.event.empty()) row["event"] = detail::parse_json_exactly(to_utf8(l.event));
-    all.push_back(std::move(row));
-  }
-  return as_json({{"queue", to_utf8(queue)}, {"letters", std::move(all)}});
-}
-
-response api::implementation::change_queue(const request& asked) {
-  std::string why;
-  const auto texts = texts_in(asked.body, why);
-  const std::string queue = texts ? value_of(*texts, "queue") : "",
-                    action = texts ? value_of(*texts, "action") : "",
-                    text = texts ? value_of(*texts, "number") : "";
-  const auto number = text.empty() ? std::optional<std::uint64_t>{0} : number_in(text);
-  const bool is_known =
-      action == "retry" || action == "drop" || action == "pause" || action == "resume";
-  if (texts && (queue.empty() || !is_known || !number))
-    why = "the body needs a queue and a known action, and `number` must be valid";
-  if (!why.empty()) {
-    tell({is_known ? action : "queue", queue, who(asked), true, why});
-    return refusal(400, why, R"({"queue":"hooks","action":"retry","number":"17"})");
-  }
-  const auto changed = node.change_queue(queue, action, *number);
-  tell({action, queue + (text.empty() ? "" : ' ' + text), who(asked), true,
-        changed ? "done" : changed.error().message()});
-  if (!changed) return refusal_of(changed.error());
-  return as_json({{"queue", queue}, {"changed", *changed}});
-}
-
 response api::implementation::topics() {
   const auto found = node.topics();
   if (!found) return refusal_of(found.error());
@@ -501,47 +384,6 @@ response api::implementation::change_topic(const request& asked) {
                   {"wait_ms", step->wait.count()},
                   {"discarded", step->discarded},
                   {"rows_kept", step->rows_kept}});
-}
-
-response api::implementation::list_state(const request& asked) {
-  constexpr std::string_view example =
-      R"({"group":"pages","prefix":"a","after":"ab","limit":"100"})";
-  std::string why;
-  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
-  const std::string group = value_of(texts, "group");
-  const auto limit = number_in(texts.contains("limit") ? texts.at("limit") : "1000");
-  if (group.empty() || !limit) {
-    if (why.empty()) why = "the body needs a group, and `limit` must be a positive number";
-    tell({"state/list", group, who(asked), true, why});
-    return refusal(400, why, example);
-  }
-  const auto page = node.state_keys(
-      group, key_from_text(value_of(texts, "prefix")), key_from_text(value_of(texts, "after")),
-      static_cast<std::uint32_t>(std::min<std::uint64_t>(*limit, UINT32_MAX)));
-  tell({"state/list", group, who(asked), true, page ? "done" : page.error().message()});
-  if (!page) return refusal_of(page.error());
-  json::array keys;
-  for (const std::string& key : page->keys) keys.emplace_back(key_to_text(key));
-  return as_json({{"keys", std::move(keys)}, {"next", key_to_text(page->next)}});
-}
-
-response api::implementation::get_state(const request& asked) {
-  constexpr std::string_view example = R"({"group":"pages","key":"home"})";
-  std::string why;
-  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
-  const std::string group = value_of(texts, "group"), key = key_from_text(value_of(texts, "key"));
-  if (group.empty() || key.empty()) {
-    if (why.empty()) why = "the body needs a group and a key";
-    tell({"state/get", group, who(asked), true, why});
-    return refusal(400, why, example);
-  }
-  const auto state = group.find('/') == std::string::npos
-                         ? node.state_json(group, key)
-                         : node.rows_json(group, key, key_from_text(value_of(texts, "after")));
-  tell({"state/get", group + ' ' + key_to_text(key), who(asked), true,
-        state ? "done" : state.error().message()});
-  if (!state) return refusal_of(state.error());
-  return {.body = to_utf8(*state) + '\n'};
 }
 
 response api::implementation::catalog(const request& asked) {
@@ -740,6 +582,22 @@ result<migration_step> node_view::migrate_state(const std::string&, const std::s
 result<bool> node_view::refresh_catalog(const std::string&, bool, bool) { return cannot().error(); }
 result<void> node_view::erase_state(const std::string&, const std::string&, bool) {
   return cannot();
+}
+result<queue_change> node_view::apply_to_queue(const std::string& queue, const std::string& action,
+                                               std::uint64_t number) {
+  const auto changed = change_queue(queue, action, number);
+  if (!changed) return changed.error();
+  return queue_change{*changed};
+}
+result<std::string> node_view::waiting_json(const waiting_selection&) { return cannot().error(); }
+result<queue_change> node_view::retry_waiting(const waiting_selection&) { return cannot().error(); }
+result<std::string> node_view::pending_json(const std::string&, const std::string&) {
+  return cannot().error();
+}
+result<state_keys_page> node_view::index_keys(const std::string&, const std::vector<std::string>&,
+                                              const std::string&, const std::string&,
+                                              std::uint32_t) {
+  return cannot().error();
 }
 result<void> node_view::cut(const std::string&, std::chrono::milliseconds) { return cannot(); }
 result<override_outcome> node_view::set_mode(const override_row&) { return cannot().error(); }

@@ -38,6 +38,8 @@
 ///   were given up; with `&number=17` that one, and its event.
 /// - `POST /api/queue` `{"queue":"hooks","action":"retry","number":"17"}`: puts a letter in again;
 ///   `drop` deletes it. Without a number: all. `pause` and `resume`: whether events are handed out.
+/// - `GET /api/waiting?queue=hooks&key=ann`: a page of waiting messages. `POST /api/waiting/retry`
+///   `{"queue":"hooks","key":"ann"}` retries those that have failed.
 /// - `GET /api/topics`: topics and their subscriptions. `POST /api/topic`
 ///   `{"topic":"bids","subscription":"mail","action":"unsubscribe"}`: one step of a removal.
 /// - `POST /api/state/list` `{"group":"pages","prefix":"a","after":"ab","limit":"100"}`: a page of
@@ -174,6 +176,22 @@ struct letter_row {
   std::uint32_t tries = 0;
   std::vector<cause> causes{};
   std::string event{};  ///< its fields as JSON, if it was asked for by its number
+  bool overtaken = false;  ///< a retry arrives after later messages of its sender or key
+};
+
+/// Some of a queue's waiting messages.
+struct waiting_selection {
+  std::string queue;
+  std::optional<std::string> key{};
+  std::uint64_t number = 0;  ///< 0: any
+  std::string after{};  ///< `next` of the previous page
+  std::uint64_t limit = 100;
+};
+/// The outcome of a command for a queue.
+struct queue_change {
+  std::uint64_t changed = 0;
+  std::uint64_t overtaken = 0;  ///< among the retried dead letters
+  bool paused = false;
 };
 
 struct topic_row {
@@ -327,6 +345,21 @@ class node_view {
   /// `only_reloads`: another node has erased the record.
   virtual result<void> erase_state(const std::string& group, const std::string& key,
                                    bool only_reloads);
+
+  /// As `change_queue`, with the details of the outcome.
+  virtual result<queue_change> apply_to_queue(const std::string& queue, const std::string& action,
+                                              std::uint64_t number);
+  /// A page of waiting messages. With a `number`, that message and its payload.
+  virtual result<std::string> waiting_json(const waiting_selection& chosen);
+  /// Ends the retry delay of the selected messages.
+  virtual result<queue_change> retry_waiting(const waiting_selection& chosen);
+  /// The reminders of a durable actor, and its incoming and outgoing messages.
+  virtual result<std::string> pending_json(const std::string& group, const std::string& key);
+  /// As `state_keys`, for the keys whose leading fields in the index have the values `equal`.
+  virtual result<state_keys_page> index_keys(const std::string& index,
+                                             const std::vector<std::string>& equal,
+                                             const std::string& prefix, const std::string& after,
+                                             std::uint32_t limit);
 };
 
 /// Of each attempt to change something.

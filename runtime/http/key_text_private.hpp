@@ -11,5 +11,9 @@ namespace coppice::http {
 /// would otherwise read as such an escape.
 std::string key_to_text(std::string_view key);
 std::string key_from_text(std::string_view text);
+/// The text form of a key on a command line, which may hold raw bytes as well as escapes.
+inline std::string key_argument(std::string_view given) {
+  return key_to_text(key_from_text(given));
+}
 
 }  // namespace coppice::http

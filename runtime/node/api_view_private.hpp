@@ -4,6 +4,7 @@
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/node/node_private.hpp>
 #include <coppice/runtime/queue/admin.hpp>
+#include <coppice/runtime/queue/inspection/message_listing_private.hpp>
 #include <coppice/runtime/queue/topic/topic_admin_private.hpp>
 
 namespace coppice {
@@ -33,8 +34,15 @@ class api_view final : public http::node_view {
   std::vector<http::queue_row> queues() override;
   result<std::vector<http::letter_row>> letters(const std::string& queue,
                                                 std::uint64_t number) override;
-  result<std::uint64_t> change_queue(const std::string& queue, const std::string& action,
-                                     std::uint64_t number) override;
+  result<http::queue_change> apply_to_queue(const std::string& queue, const std::string& action,
+                                            std::uint64_t number) override;
+  result<std::string> waiting_json(const http::waiting_selection& chosen) override;
+  result<http::queue_change> retry_waiting(const http::waiting_selection& chosen) override;
+  result<std::string> pending_json(const std::string& group, const std::string& key) override;
+  result<http::state_keys_page> index_keys(const std::string& index,
+                                           const std::vector<std::string>& equal,
+                                           const std::string& prefix, const std::string& after,
+                                           std::uint32_t limit) override;
   std::vector<std::string> queue_warnings() override { return of_.audit.findings().sentences(); }
   result<std::vector<http::topic_row>> topics() override;
   result<http::removal_step> unsubscribe(const std::string& topic,
@@ -67,6 +75,7 @@ class api_view final : public http::node_view {
   problem_list outages() const;
   void add_problems(http::node_status& to) const;
   void add_problems(std::vector<http::metric>& to) const;
+  problem_list failing_messages() const;
   void add_dependencies(problem_list& to) const;
   void add_crashes(problem_list& to) const;
   void add_build(problem_list& to) const;
@@ -89,6 +98,10 @@ class api_view final : public http::node_view {
   result<void> end(bool to_begin_anew);
   result<detail::queue_report> ask_queue(const std::string& queue, detail::queue_call::verb what,
                                          std::uint64_t number = 0);
+  /// Succeeds even if some partitions do not answer.
+  result<detail::queue_report> ask_partitions(queue_question question);
+  /// For one request, whose time begins now.
+  detail::inspection_access inspection();
 
   node::implementation& of_;
   const actor_count actor_count_;

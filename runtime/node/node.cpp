@@ -117,6 +117,7 @@ node::implementation::implementation(node_options given, children::builder to_bu
   const bool has_peers = part.nodes.size() > 1;
   if (has_peers) part.store = &*store;
   part.build = detail::build_id();
+  detail::context_of(detail::core_of(*home)).builds.set_own(part.build, has_peers);
   const auto files = detail::mode_file_path(store_file(options), part.cluster, part.node);
   nodes = cluster_shell_access::make(*home, std::move(part), std::move(carrier));
   if (has_peers) store->peers = &cluster_shell_access::of(*nodes).hosts();

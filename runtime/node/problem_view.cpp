@@ -40,6 +40,10 @@ void api_view::add_problems(http::node_status& to) const {
     to.warnings.push_back(text);
     to.problems.push_back({kind, {}, text});
   };
+  for (http::problem_row& one : failing_messages()) {
+    to.warnings.push_back(one.text);
+    to.problems.push_back(std::move(one));
+  }
   const std::vector<store::member_status> replicas = of_.store->members();
   if (const std::string loss = store::lost_redundancy(replicas); !loss.empty())
     warn("store_redundancy", loss);

@@ -59,26 +59,34 @@ void add_lag(const cluster_config& config, coppice::system& home, http::queue_ro
     to.lag = static_cast<std::uint64_t>(*lag);
 }
 
+bool only_reads(verb what) {
+  return what == verb::look || what == verb::letters || what == verb::letter ||
+         what == verb::locate;
+}
+
 }  // namespace
+
+result<detail::queue_report> api_view::ask_partitions(queue_question question) {
+  if (const auto named = check_inbox_name(*of_.home, question.queue); !named) return named.error();
+  const detail::cell_ptr to = queue_office_of(*of_.home, of_.queue_office_mutex);
+  const milliseconds time = only_reads(question.what) ? queue_timeout : change_timeout;
+  question.timeout = time;
+  // A change that is accepted now would take effect whenever the store is back.
+  if (question.what != verb::look)
+    if (const auto usable = check_store_answers(); !usable) return usable.error();
+  return outside{*of_.home}.ask(detail_ref::make<ref<queue_question>>(to.get()),
+                                std::move(question), time + queue_timeout);
+}
 
 result<detail::queue_report> api_view::ask_queue(const std::string& queue, verb what,
                                                  std::uint64_t number) {
-  if (const auto named = check_inbox_name(*of_.home, queue); !named) return named.error();
-  const detail::cell_ptr to = queue_office_of(*of_.home, of_.queue_office_mutex);
-  const bool read_only = what == verb::look || what == verb::letters || what == verb::letter;
-  const milliseconds time = read_only ? queue_timeout : change_timeout;
-  // A change that is accepted now would take effect whenever the store is back.
-  if (what != verb::look)
-    if (const auto usable = check_store_answers(); !usable) return usable.error();
-  auto report =
-      outside{*of_.home}.ask(detail_ref::make<ref<queue_question>>(to.get()),
-                             queue_question{queue, what, number, time}, time + queue_timeout);
+  auto report = ask_partitions({queue, what, number});
   const std::uint32_t asked = number == 0 ? queue_lanes : 1;
   if (!report || what == verb::look || report->lanes >= asked) return report;
   return error{errc::timeout, std::to_string(asked - report->lanes) + " of the queue's " +
                                   std::to_string(partitions_of_queue(*of_.home, queue)) +
                                   " partitions did not answer" +
-                                  (read_only ? "" : ", and may still apply the change") +
+                                  (only_reads(what) ? "" : ", and may still apply the change") +
                                   "; check `coppice status` and try again"};
 }
 
@@ -125,7 +133,7 @@ result<std::vector<http::letter_row>> api_view::letters(const std::string& queue
                                       "` shows them all"};
   std::vector<http::letter_row> all;
   for (detail::queue_letter& l : found->letters) {
-    http::letter_row row{l.number, l.put, l.died, l.tries, {}, std::move(l.event)};
+    http::letter_row row{l.number, l.put, l.died, l.tries, {}, std::move(l.event), l.is_overtaken};
     for (detail::queue_cause& c : l.causes)
       row.causes.push_back(
           {c.at, c.times, std::string{name(static_cast<errc>(c.code))}, c.begun, std::move(c.why)});
@@ -134,8 +142,9 @@ result<std::vector<http::letter_row>> api_view::letters(const std::string& queue
   return all;
 }
 
-result<std::uint64_t> api_view::change_queue(const std::string& queue, const std::string& action,
-                                             std::uint64_t number) {
+result<http::queue_change> api_view::apply_to_queue(const std::string& queue,
+                                                    const std::string& action,
+                                                    std::uint64_t number) {
   static const std::map<std::string, verb> verbs{{"retry", verb::retry},
                                                  {"drop", verb::drop},
                                                  {"pause", verb::pause},
@@ -144,8 +153,9 @@ result<std::uint64_t> api_view::change_queue(const std::string& queue, const std
   if (!r) return r.error();
   if (number && r->changed == 0)
     return error{errc::not_found,
-                 "the queue '" + queue + "' has no dead letter " + std::to_string(number)};
-  return r->changed;
+                 "the queue '" + queue + "' has no dead letter " + std::to_string(number) +
+                     (action == "retry" ? "; for a waiting message, add --waiting" : "")};
+  return http::queue_change{r->changed, r->overtaken, r->paused};
 }
 
 }  // namespace coppice

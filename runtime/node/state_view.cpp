@@ -8,13 +8,16 @@
 #include <coppice/runtime/durable/key_scan_private.hpp>
 #include <coppice/runtime/durable/removed_fields_private.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
+#include <coppice/runtime/durable/rows/group_rows_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/durable/rows/row_scan_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/http/detail/json.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
+#include <coppice/runtime/http/routes/index_values_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 
+#include <algorithm>
 #include <utility>
 
 namespace coppice {
@@ -34,6 +37,38 @@ result<std::string> value_json(const std::string& value, const detail::state_typ
 store::look record_with_catalog(const std::string& id, const std::string& key) {
   const std::string row = detail::removed_fields_key(id);
   return {detail::actor_record_key(detail::group_in_id(id), key), 1, row, row + '\0'};
+}
+
+result<std::vector<index_value>> index_values(const detail::group_rows& group,
+                                              const std::string& id,
+                                              const std::vector<std::string>& texts) {
+  const auto index = std::ranges::find(group.indexes, id, &detail::declared_index::id);
+  if (index == group.indexes.end())
+    return error{errc::restarting, "the index '" + id + "' is restarting"};
+  if (texts.size() > index->fields.size()) {
+    std::string names;
+    for (const detail::index_field& field : index->fields)
+      names.append(names.empty() ? "" : ", ").append(field.name);
+    return error{errc::invalid,
+                 "too many values for the index '" + id + "', whose fields are: " + names};
+  }
+  std::vector<index_value> values;
+  for (const std::string& text : texts) {
+    auto value = index_value_from_text(text, index->fields[values.size()]);
+    if (!value) return value.error();
+    values.push_back(std::move(*value));
+  }
+  return values;
+}
+
+/// A value that is not a struct is stored in a struct with one field, which the program never sees.
+result<std::string> without_box(result<std::string> json) {
+  constexpr std::string_view box = R"({"value":)";
+  if (!json || !json->starts_with(box)) return json;
+  std::string inner = json->substr(box.size(), json->size() - box.size() - 1);
+  // Another build may have stored a struct with further fields, which are then named by position.
+  if (inner.find(R"(,"#2":)") != std::string::npos) return json;
+  return inner;
 }
 
 void append_row_json(std::string& to, const store::piece& row, detail::collection_kind kind,
@@ -63,15 +98,7 @@ result<http::state_keys_page> api_view::state_keys(const std::string& group,
                                                    const std::string& prefix,
                                                    const std::string& after, std::uint32_t limit) {
   const auto& registry = detail::durable_registry::of(detail::core_of(*of_.home));
-  if (const ref<> at = registry.index_named(group)) {
-    auto page = outside{*of_.home}.ask(
-        detail_ref::make<ref<find_keys>>(detail_ref::get(at)),
-        find_keys{.after = after, .limit = std::min(limit, detail::row_scan::max_limit)},
-        state_read_timeout);
-    if (!page) return page.error();
-    std::erase_if(page->keys, [&prefix](const std::string& x) { return !x.starts_with(prefix); });
-    return http::state_keys_page{std::move(page->keys), std::move(page->next)};
-  }
+  if (registry.index_named(group)) return index_keys(group, {}, prefix, after, limit);
   if (const auto known = registry.state_type_of(group); !known) return known.error();
   auto scan = detail::key_scan::begin(detail::group_in_id(group), {prefix, after, limit});
   if (!scan) return scan.error();
@@ -82,6 +109,30 @@ result<http::state_keys_page> api_view::state_keys(const std::string& group,
   }
   key_page page = std::move(*scan).page();
   return http::state_keys_page{std::move(page.keys), std::move(page.next)};
+}
+
+result<http::state_keys_page> api_view::index_keys(const std::string& index,
+                                                   const std::vector<std::string>& equal,
+                                                   const std::string& prefix,
+                                                   const std::string& after, std::uint32_t limit) {
+  const auto& registry = detail::durable_registry::of(detail::core_of(*of_.home));
+  const ref<> at = registry.index_named(index);
+  if (!at) {
+    if (const auto known = registry.state_type_of(index); !known) return known.error();
+    return error{errc::invalid,
+                 "'" + index + "' is not an index; a search by value needs one, as GROUP/NAME"};
+  }
+  auto values = index_values(*registry.rows_of(detail::group_in_id(index)), index, equal);
+  if (!values) return values.error();
+  auto page =
+      outside{*of_.home}.ask(detail_ref::make<ref<find_keys>>(detail_ref::get(at)),
+                             find_keys{.equal = std::move(*values),
+                                       .after = after,
+                                       .limit = std::min(limit, detail::row_scan::max_limit)},
+                             state_read_timeout);
+  if (!page) return page.error();
+  std::erase_if(page->keys, [&prefix](const std::string& x) { return !x.starts_with(prefix); });
+  return http::state_keys_page{std::move(page->keys), std::move(page->next)};
 }
 
 result<std::string> api_view::state_json(const std::string& group, const std::string& key) {
@@ -116,9 +167,14 @@ result<std::string> api_view::rows_json(const std::string& id, const std::string
 
   std::string json = R"({"rows":[)";
   detail::json_list rows{json};
-  for (const store::piece& row : scan.rows())
-    append_row_json(rows.element() += '\n', row, head.kind,
-                    value_json(row.value, type, record.rows));
+  const auto group = registry.rows_of(detail::group_in_id(id));
+  const detail::declared_collection* const declared =
+      group->collection(id.substr(id.find('/') + 1));
+  for (const store::piece& row : scan.rows()) {
+    result<std::string> value = value_json(row.value, type, record.rows);
+    if (declared && declared->is_boxed) value = without_box(std::move(value));
+    append_row_json(rows.element() += '\n', row, head.kind, value);
+  }
   const std::string next{scan.has_more() ? detail::key_in_row(scan.rows().back().key) : ""};
   detail::write_json(json += "\n],\"next\":", http::key_to_text(next));
   return json + '}';

@@ -6,6 +6,7 @@
 #include <coppice/runtime/queue/detail/registry.hpp>
 
 #include <algorithm>
+#include <iterator>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -24,6 +25,7 @@ struct collected {
   ~collected() {
     std::sort(all.letters.begin(), all.letters.end(),
               [](const auto& a, const auto& b) { return a.died < b.died; });
+    std::ranges::sort(all.located, {}, &detail::message_location::at);
     if (denial) slot.answer(*denial);
     else slot.answer(std::move(all));
   }
@@ -39,6 +41,9 @@ struct collected {
     all.paused = all.paused || one.paused;
     if (one.oldest != 0) all.oldest = all.oldest ? std::min(all.oldest, one.oldest) : one.oldest;
     ++all.lanes;
+    all.current_lanes += one.current_lanes;
+    all.overtaken += one.overtaken;
+    std::ranges::move(one.located, std::back_inserter(all.located));
     for (detail::queue_letter& l : one.letters) {
       l.number = detail::letter_number(l.number, lane);
       all.letters.push_back(std::move(l));
@@ -57,17 +62,18 @@ void queue_office::on(const queue_question& q, reply_slot<detail::queue_report> 
   const detail::cell_ptr queue = registry.find(q.queue);
   if (!queue)
     return slot.answer(error{errc::not_found, "there is no queue '" + q.queue + "' on this node"});
-  if (q.number != 0 && q.number < queue_lanes) return slot.answer(detail::queue_report{.lanes = 1});
+  if (q.number != 0 && q.number < queue_lanes)
+    return slot.answer(detail::queue_report{.lanes = 1, .current_lanes = 1});
   const auto to = detail_ref::make<ref<detail::queue_call>>(queue.get());
   const auto sum = std::make_shared<collected>(std::move(slot));
   const std::uint32_t partitions = registry.partition_count(q.queue);
   for (std::uint32_t lane = 0; lane < queue_lanes; ++lane) {
     if (q.number != 0 && q.number % queue_lanes != lane) continue;
     if (lane >= partitions) {  // an inbox has fewer, and the others count as empty
-      sum->add({}, lane);
+      sum->add({.current_lanes = 1}, lane);
       continue;
     }
-    ask(to, detail::queue_call{lane, q.what, q.number / queue_lanes}, q.timeout)
+    ask(to, detail::queue_call{lane, q.what, q.number / queue_lanes, q.filter}, q.timeout)
         .then([sum, lane, what = q.what, queue](result<detail::queue_report> one) {
           if (one) sum->add(std::move(*one), lane);
           else if (one.error().code() == errc::denied && what != detail::queue_call::verb::look)

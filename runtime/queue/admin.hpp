@@ -15,10 +15,11 @@ namespace coppice {
 struct queue_question {
   std::string queue;
   detail::queue_call::verb what = detail::queue_call::verb::look;
-  /// A dead letter's number as operators see it; modulo 32 it gives the partition. 0: all.
+  /// A message's number as operators see it; modulo 32 it gives the partition. 0: all.
   std::uint64_t number = 0;
   /// Partitions that do not reply within this time are not counted in `lanes`.
   std::chrono::milliseconds timeout{1'500};
+  detail::message_filter filter{};
   static constexpr auto priority = detail::never_shed;
   using reply = detail::queue_report;  ///< the sum over all partitions
 };

@@ -7,6 +7,18 @@
 
 namespace coppice::detail {
 
+namespace {
+
+event_row index_entry_of(const event_row& e) noexcept {
+  return {.number = e.number,
+          .key = e.key,
+          .born = e.born,
+          .shape = e.shape,
+          .sender = static_cast<std::uint16_t>(e.sender)};
+}
+
+}  // namespace
+
 std::string block_log::key_of(char kind, std::uint64_t first) const {
   std::string key;
   key.reserve(folder_.size() + 18);
@@ -38,7 +50,7 @@ void block_log::enqueue(const event_row& e) {
   if (next_.count() == 0) block_first_ = e.number;
   block_last_ = e.number;
   next_.add(e);
-  next_index_.add({e.number, e.key, e.born, e.shape});
+  next_index_.add(index_entry_of(e));
   uncommitted_ += e.body.size();
   if (next_.size() > limits_.block_bytes) end_block();
 }
@@ -80,6 +92,11 @@ std::string block_log::where(std::uint64_t number) {
   return key_of('e', reads_ = block_of(number)->first);
 }
 
+std::string block_log::row_of(std::uint64_t number) const {
+  if (next_.count() != 0 && number >= block_first_) return key_of('e', block_first_);
+  return key_of('e', std::prev(blocks_.upper_bound(number))->first);
+}
+
 std::string block_log::with_gaps() {
   // The removal of a subscription deletes its blocks, and leaves their numbers in the record.
   if (blocks_.empty()) gone_ = {};
@@ -102,7 +119,7 @@ void block_log::has_read(std::string value, pieces& to) {
       continue;
     }
     rows.add(e);
-    index.add({e.number, e.key, e.born, e.shape});
+    index.add(index_entry_of(e));
   }
   if (!any_gone) return;
   gone_.remove(at->first, at->second.last);

@@ -29,7 +29,8 @@ std::shared_ptr<event_broker> open_publisher(const cell& parent, const std::stri
 
 /// The queue that holds outbox messages until a broker has them.
 queue_spec broker_inbox_of(const queue_spec& spec) {
-  return as_queue({.most = spec.most}, derived_id(spec.id, ".inbox"), {});
+  return as_queue({.most = spec.most, .report_after = spec.report_after},
+                  derived_id(spec.id, ".inbox"), {});
 }
 
 /// Makes a queue a receiver of outbox messages. `address`: the ref that producers hold.
@@ -56,7 +57,7 @@ ref<> add_registered_partitions(children& to, const group_spec& group, const que
                                 const std::shared_ptr<delivery_limiter>& queue) {
   ref<> made = type.add_partitions(to, group, queue);
   cell* const partitions = detail_ref::get(made);
-  queue_registry::of(partitions->home()).add(group.id, cell_ptr{partitions});
+  queue_registry::of(partitions->home()).add(*queue, cell_ptr{partitions});
   return made;
 }
 

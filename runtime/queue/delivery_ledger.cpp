@@ -16,7 +16,8 @@ constexpr std::size_t max_unreported_by_receiver = 16'384;
 void delivery_ledger::track(std::uint64_t number, letter_origin origin) {
   origins_[number] = origin;
   pinned_.insert(origin.number);
-  pinned_by_key_.emplace(origin.key, origin.number);
+  pinned_by_key_[{origin.key, origin.number}] = number;
+  if (origin.is_overtaken) overtaken_.emplace(origin.key, origin.number);
   unreported_.remove(origin.number, origin.number);
 }
 
@@ -30,6 +31,7 @@ void delivery_ledger::settle(std::uint64_t number, std::uint64_t receiver) {
     number = tracked.mapped().number;
     pinned_.erase(number);
     pinned_by_key_.erase({tracked.mapped().key, number});
+    overtaken_.erase({tracked.mapped().key, number});
   }
   if (receiver == 0) return report_around(number);
   unreported_by_receiver_.emplace(receiver, number);
@@ -40,6 +42,25 @@ void delivery_ledger::settle(std::uint64_t number, std::uint64_t receiver) {
     unreported_by_receiver_.erase(settled_by_age_.front());
     settled_by_age_.pop_front();
   }
+}
+
+/// Only the newest of them is marked, so that one success writes at most one row.
+std::uint64_t delivery_ledger::overtake(std::uint32_t key, std::uint64_t number) {
+  if (origins_.empty() || key == partition_schedule::no_key) return 0;
+  const auto after = pinned_by_key_.lower_bound({key, first_number(number)});
+  if (after == pinned_by_key_.begin()) return 0;
+  const auto& [letter, current] = *std::prev(after);
+  if (letter.first != key || !overtaken_.insert(letter).second) return 0;
+  origins_.at(current).is_overtaken = true;
+  return current;
+}
+
+bool delivery_ledger::is_overtaken(std::uint64_t number) const {
+  const letter_origin* const origin = origin_of(number);
+  if (!origin) return false;
+  const auto marked = overtaken_.lower_bound({origin->key, origin->number});
+  if (marked != overtaken_.end() && marked->first == origin->key) return true;
+  return first_number(schedule_.last_of(origin->key)) > origin->number;
 }
 
 /// An inbox has many consumers, and a report helps only the one that has applied the message.
@@ -85,7 +106,8 @@ delivery_progress delivery_ledger::progress_for(std::uint64_t number, std::uint6
     if (const letter_origin* const origin = origin_of(number)) told.origin = origin->number;
     const std::uint32_t key = schedule_.find(number)->key;
     auto pin = pinned_by_key_.lower_bound({key, number});
-    if (pin != pinned_by_key_.begin() && (--pin)->first == key) told.previous = pin->second;
+    if (pin != pinned_by_key_.begin() && (--pin)->first.first == key)
+      told.previous = pin->first.second;
   }
   if (receiver != 0) report_to(receiver, told);
   // Reports are lost in a failover, so all settled ranges are repeated in turn.

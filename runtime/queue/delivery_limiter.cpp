@@ -208,6 +208,11 @@ tick delivery_limiter::next_probe() {
   return breaker_->next_probe();
 }
 
+void delivery_limiter::allow_probe() {
+  std::lock_guard lock{mutex_};
+  breaker_->allow_probe();
+}
+
 void delivery_limiter::forget(waiter& s) {
   cell_ptr next;
   {

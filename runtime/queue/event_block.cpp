@@ -11,7 +11,7 @@ namespace coppice::detail {
 
 void block_writer::add(const event_row& e) {
   writer to{rows_};
-  const std::size_t fields = !e.trace.empty() ? 7 : e.born_ms != 0 ? 6 : 5;
+  const std::size_t fields = e.sender != 0 ? 8 : !e.trace.empty() ? 7 : e.born_ms != 0 ? 6 : 5;
   to.array(fields);
   to.unsigned_integer(e.number);
   to.unsigned_integer(e.key);
@@ -20,6 +20,7 @@ void block_writer::add(const event_row& e) {
   to.text(e.body);
   if (fields > 5) to.unsigned_integer(e.born_ms);
   if (fields > 6) to.text(e.trace);
+  if (fields > 7) to.unsigned_integer(e.sender);
   ++count_;
 }
 
@@ -41,9 +42,11 @@ bool block_reader::next(event_row& into) {
       !from.unsigned_integer(shape) || !from.text(into.body))
     return false;
   into.trace = {};
+  into.sender = 0;
   if (fields > 5 && !from.unsigned_integer(born_ms)) return false;
   if (fields > 6 && !from.text(into.trace)) return false;
-  for (; fields > 7; --fields)
+  if (fields > 7 && !from.unsigned_integer(into.sender)) return false;
+  for (; fields > 8; --fields)
     if (!from.skip()) return false;
   into.born_ms = static_cast<std::uint32_t>(born_ms % 1'000);
   into.key = static_cast<std::uint32_t>(key);

@@ -3,10 +3,8 @@
 // of dead letters, and the partition's health and gauges.
 #include <coppice/runtime/queue/partition_private.hpp>
 
-#include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/detail/core.hpp>
-#include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/queue/broker/stream_ledger_private.hpp>
@@ -41,6 +39,7 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
       schedule_(context_of(here_).rules.share_permits),
       engine_(names_.prefix(), state.gone, context_of(here_).limits),
       letters_(context_of(here_).limits.background_interval_ms),
+      failed_(std::make_unique<failed_messages>()),
       loader_(std::make_unique<partition_loader>(names_.prefix(), limiter_->spec, *policy_, engine_,
                                                  context_of(here_).limits.rows_per_load)),
       adoption_(policy_->rows_to_adopt()),
@@ -65,6 +64,7 @@ partition::~partition() {
   limiter_->messages -= schedule_.size();
   limiter_->dead_letters -= letters_.size();
   monitor_.set_active(false);
+  withdraw_failing_report();
   alarm_.forget();
   permits_.return_all(schedule_.in_flight());
 }
@@ -109,15 +109,18 @@ std::optional<store::look> partition::read(const queue_call& c, const store::rec
   for (const store::piece& row : found.rows) {
     dead_event l;
     if (!read_value(row.value, l)) continue;
+    l.what.is_overtaken = ledger_.is_overtaken(l.what.number);
     if (c.what == retry) {
       rekey_letter(l);
-      to.changed += requeue_letter(l);
+      if (!requeue_letter(l)) continue;
+      ++to.changed;
+      to.overtaken += l.what.is_overtaken;
       continue;
     }
     event_row e;
     if (block_reader event{std::make_shared<const std::string>(std::move(l.event))};
         c.what == letter && event.next(e))
-      l.what.event = policy_->to_json(e.body);
+      l.what.event = message_as_json(limiter_->message_type(), e.body);
     to.letters.push_back(std::move(l.what));
   }
   if (c.what != retry || c.number != 0 || found.rows.empty()) return std::nullopt;
@@ -142,7 +145,11 @@ void partition::answer(const queue_call& c, queue_report& to) {
     early_.on_other_change();
     ++to.changed;
   }
-  dispatch();
+  if (c.what == retry_waiting) to.changed = hasten_retries(c);
+  // The reply of a turn that changes something is stored in the record, and a listing is too large.
+  if (c.what == locate) to.located = locate_messages(c);
+  else dispatch();
+  to.current_lanes = 1;
   to.waiting = schedule_.size() - schedule_.in_flight();
   to.aside = schedule_.awaiting_retry();
   to.in_hand = schedule_.in_flight();
@@ -166,7 +173,7 @@ bool partition::requeue_letter(dead_event& letter) {
   if (const letter_origin* const known = ledger_.origin_of(dead)) origin = *known;
   remove_letter(dead);
   ++limiter_->messages;
-  const std::uint64_t number = append(e.key, e.shape, e.body, e.trace);
+  const std::uint64_t number = append(e.key, e.shape, e.body, e.trace, e.sender);
   if (origin) {
     ledger_.track(number, *origin);
     write(names_.row_key('o', number), *origin);
@@ -187,6 +194,8 @@ void partition::delete_letter(std::uint64_t number, const char* why) {
        {"number", letter_number(number, names_.index())},
        {"why", why}});
   limiter_->deleted.add(1);
+  if (const letter_origin* const origin = ledger_.origin_of(number); origin && origin->is_overtaken)
+    overtake_letters(origin->key, number);  // the key's older letters need the mark
   settle_position(number);
   remove_letter(number);
 }
@@ -208,20 +217,15 @@ void partition::expire_letters() {
 /// the messages of each partition separately.
 void partition::rekey_letter(dead_event& letter) {
   const std::uint64_t number = letter.what.number;
-  const schema::key_reader key_in = limiter_->event_schema.key_in;
-  if (!key_in || !letters_.contains(number) || !context_of(here_).rules.check_stored_key) return;
+  if (!letters_.contains(number) || !context_of(here_).rules.check_stored_key) return;
   block_reader stored{std::make_shared<const std::string>(letter.event)};
   event_row e;
   if (!stored.next(e) || !schemas_.contains(e.shape) ||
       !schemas_.verdict_on(e.shape).conflict.empty())
     return;
-  reader from = bounded_reader(e.body);
-  const trace_scope never_sent{nullptr};
-  const std::unique_ptr<node, void (*)(node*) noexcept> event{
-      limiter_->event.wire->decode_event(from), &destroy};
-  if (!event) return;
-  if (const std::uint32_t key = order_hash(key_in(*event)); std::exchange(e.key, key) == key)
-    return;
+  const auto key = event_key_in(limiter_->message_type(), e.body);
+  if (!key || order_hash(*key) == e.key) return;
+  e.key = order_hash(*key);
   block_writer rekeyed;
   rekeyed.add(e);
   letter.event = rekeyed.take();
@@ -246,7 +250,7 @@ void partition::update_health() {
     tick oldest = retry_due != 0 ? std::min(retry_due, now) : now;
     const auto consider = [&](std::uint64_t number) {
       const partition_schedule::event& e = *schedule_.find(number);
-      oldest = std::min(oldest, e.due != 0 ? e.due : now - (wall - ms_of(e.born)));
+      oldest = std::min(oldest, e.due != 0 ? tick{e.due} : now - (wall - ms_of(e.born)));
     };
     if (ready) consider(*ready);
     for (const pending_delivery* const p : in_flight_)

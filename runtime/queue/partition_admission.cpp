@@ -88,12 +88,12 @@ result<done> partition::admit(std::uint32_t key, std::optional<stored_schema> ot
 }
 
 std::uint64_t partition::append(std::uint32_t key, std::uint32_t shape, std::string_view body,
-                                std::string_view trace) {
+                                std::string_view trace, std::uint64_t sender) {
   record_.will_change();
   const std::int64_t now = wall_now();
   const auto milliseconds = static_cast<std::uint32_t>(now % 1'000);
-  const event_row e{++state_.last, key, seconds_of(now), shape, body, milliseconds, trace};
-  schedule_.add(e.number, key, 0, e.born, policy_->receiver_of(body));
+  const event_row e{++state_.last, key, seconds_of(now), shape, body, milliseconds, trace, sender};
+  schedule_.add(e.number, key, 0, e.born, policy_->receiver_of(body), policy_->sender_of(e));
   engine_.enqueue(e);
   limiter_->enqueued.add(1);
   return e.number;
@@ -199,13 +199,17 @@ void partition::adopt_row(const store::piece& row) {
     shape = schemas_.number_of(of);
   }
   const bool unwraps = policy_->must_unwrap(stored);
+  std::uint64_t sender = 0;  // the messages of an inbox name their sender themselves
+  if (!policy_->schedules_by_receiver())
+    if (const auto key = parse_outbox_key(row.key)) sender = sender_hash(key->sender);
   for (const outbox_row::message& message : stored.messages) {
     ++limiter_->messages;
     if (stored_message x; unwraps && read_value(message.body, x))
       append(order_hash(x.to), schemas_.number_of({x.shape, x.names, x.event}), x.fields,
-             message.trace);
+             message.trace, sender);
     else
-      append(message.order, unwraps ? schemas_.number_of({}) : shape, message.body, message.trace);
+      append(message.order, unwraps ? schemas_.number_of({}) : shape, message.body, message.trace,
+             sender);
   }
 }
 

@@ -48,6 +48,7 @@ void partition::dispatch() {
   watch_predecessor(now);
   scan_outbox(now);
   sweep_reminders();
+  report_failing(now);
   const bool gate_closed = is_gate_closed();
   if (gate_closed && schedule_.size() > 0) wake_at(now + gate_poll_ms);
   if (closed_ || state_.paused || !limiter_->consumer || gate_closed) {
@@ -55,6 +56,7 @@ void partition::dispatch() {
     if (reads_.contains(token_.holder())) token_.release(token_.holder());  // it is not read now
     return update_gauges();
   }
+  pace_extra_retries(now);
   start_deliveries(now);
   if (const tick due = schedule_.next_due()) wake_at(std::max(due, now + 1));
   read_next();
@@ -120,6 +122,7 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
   const partition_schedule::event& known = *schedule_.find(p.number);
   e.key = known.key;  // restores it for a damaged event
   e.born = known.born;
+  p.builds = context_of(here_).builds.id();
   const std::int64_t now = wall_now();
   if (ms_of(e.born) + limiter_->spec.life.count() < now && period_of(p) == 0) {
     const clock_trust clock = check_clock(here_.home());
@@ -136,10 +139,9 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
         std::to_string(poison_search::max_deaths) + " processes have died with the event in flight",
         true);
   if (!schemas_.contains(e.shape) || e.body.empty())
-    return make_dead_letter(p, errc::invalid, false, "the stored event is damaged");
+    return reject(p, "the stored event is damaged");
   const schema_table::verdict& verdict = schemas_.verdict_on(e.shape);
-  if (!verdict.conflict.empty())
-    return make_dead_letter(p, errc::invalid, false, "it cannot be read: " + verdict.conflict);
+  if (!verdict.conflict.empty()) return reject(p, "it cannot be read: " + verdict.conflict);
   // Without names an inserted field looks like an appended one.
   if (verdict.newer && schemas_.at(e.shape).names.empty())
     return retry_later(p, {retry_decision::kind::postpone, errc::later}, false,
@@ -147,15 +149,13 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
   reader from = bounded_reader(e.body);
   request* const what = decode_delivery(e, from);
   if (!what)
-    return make_dead_letter(
-        p, errc::invalid, false,
-        std::string{limiter_->event_schema.with_all_versions ? "it cannot be read: "
-                                                             : "it is damaged: "} +
-            from.failure());
+    return reject(p, std::string{limiter_->event_schema.with_all_versions ? "it cannot be read: "
+                                                                          : "it is damaged: "} +
+                         from.failure());
   p.route = policy_->route(*what, e.key);
   if (p.route.conflict) {
     destroy(what);
-    return make_dead_letter(p, errc::invalid, false, p.route.conflict);
+    return reject(p, p.route.conflict);
   }
   if (search_.is_active()) {
     touch();
@@ -208,7 +208,7 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
   if (outcome_memory& earlier = limiter_->outcomes;
       earlier.is_active(here_.now()) &&
       earlier.answer_or_watch(*ready, {names_.index(), p.number, route_hash(e.body) + e.born},
-                              p.past.failures, here_.now()))
+                              p.past.failures + p.past.extra_failures, here_.now()))
     return;
   if (waits) hold(new deferred_send{limiter_->consumer, ready});
   else limiter_->consumer->ask(ready);
@@ -313,6 +313,7 @@ partition::pending_delivery* partition::send_follower(pending_delivery& last) {
     return nullptr;
   }
   p->route = policy_->route(*what, e.key);
+  p->builds = last.builds;
   p->follows = last.number;
   last.follower = number;
   followers_.try_emplace(number);

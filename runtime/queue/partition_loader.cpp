@@ -43,7 +43,8 @@ void partition_loader::take(const store::record& page, tick now, std::int64_t wa
 }
 
 void partition_loader::add(const event_row& e, tick due) {
-  found_.messages[e.number] = {e.key, e.born, due, policy_.receiver_of(e.body)};
+  found_.messages[e.number] = {e.key, e.born, due, policy_.sender_of(e),
+                               policy_.receiver_of(e.body)};
 }
 
 void partition_loader::take_retry(std::uint64_t number, const std::string& value, tick now,
@@ -54,6 +55,7 @@ void partition_loader::take_retry(std::uint64_t number, const std::string& value
   if (event_row e; block.next(e)) {
     e.number = number;
     add(e, std::max<tick>(now + remaining_delay(spec_, record, wall_now), 1));
+    found_.failed.record(number, record, now, wall_now);
   }
 }
 

@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/queue/detail/block_log.hpp>
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
+#include <coppice/runtime/queue/failed_messages_private.hpp>
 #include <coppice/runtime/queue/partition_policy_private.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 #include <coppice/supervision/spec.hpp>
@@ -22,6 +23,7 @@ class partition_loader {
  public:
   struct contents {
     std::map<std::uint64_t, partition_schedule::event> messages;
+    failed_messages failed;
     std::map<std::uint64_t, std::uint32_t> dead_letters;  ///< with the time of death, in seconds
     std::vector<store::piece> notes;  ///< origins of dead letters, streams and release notes
   };

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/queue/detail/delivery_limiter.hpp>
+#include <coppice/runtime/queue/detail/event_block.hpp>
 #include <coppice/runtime/queue/detail/outbox_adoption.hpp>
 
 #include <cstddef>
@@ -37,8 +38,6 @@ class partition_policy {
   /// The number of messages at which the partition stops adopting outbox rows. None: the queue's
   /// partitions share its capacity.
   virtual std::optional<std::uint64_t> own_capacity() const noexcept = 0;
-  /// The message as `coppice queue` shows it in a dead letter.
-  virtual std::string to_json(std::string_view body) const = 0;
 
   // ---- outbox rows ----
 
@@ -54,6 +53,8 @@ class partition_policy {
   virtual bool schedules_by_receiver() const noexcept = 0;
   /// See `partition_schedule::event::receiver`.
   virtual std::uint32_t receiver_of(std::string_view body) const = 0;
+  /// See `partition_schedule::event::sender`.
+  virtual std::uint16_t sender_of(const event_row& e) const = 0;
   /// Tells the schedule how many deliveries each receiver may have in flight now.
   virtual void limit_receivers(partition_schedule& schedule) const = 0;
   /// Whether the consumer consists of actors that fail independently.

@@ -3,6 +3,8 @@
 
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/queue/detail/partition.hpp>
+#include <coppice/runtime/queue/failed_messages_private.hpp>
+#include <coppice/runtime/queue/message_content_private.hpp>
 #include <coppice/runtime/queue/partition_policy_private.hpp>
 
 #include <cstddef>
@@ -41,6 +43,7 @@ struct partition::pending_delivery : waiting {
   const bool probe;
   block_log::taken what;
   retry_record past;
+  std::uint64_t builds = 0;  ///< the `serving_builds::id` at its start
   attempt_timer timer;
   partition_policy::routing route;
   std::uint64_t follows = 0, follower = 0;  ///< its neighbours in a run; 0: there is none

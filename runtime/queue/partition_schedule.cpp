@@ -9,8 +9,8 @@ namespace coppice::detail {
 // ---- becoming deliverable -----------------------------------------------------------------------
 
 void partition_schedule::add(std::uint64_t number, std::uint32_t key, tick due, std::uint32_t born,
-                             std::uint32_t receiver) {
-  const auto added = all_.emplace_hint(all_.end(), number, event{key, born, due, receiver});
+                             std::uint32_t receiver, std::uint16_t sender) {
+  const auto added = all_.emplace_hint(all_.end(), number, event{key, born, due, sender, receiver});
   if (key != no_key) {
     const auto [last, is_first] = last_.try_emplace(key, number);
     if (!is_first) {
@@ -55,6 +55,16 @@ void partition_schedule::remove_ready(std::uint64_t number) {
 const partition_schedule::event* partition_schedule::find(std::uint64_t number) const noexcept {
   const auto found = all_.find(number);
   return found == all_.end() ? nullptr : &found->second;
+}
+
+std::uint64_t partition_schedule::last_of(std::uint32_t key) const noexcept {
+  const auto found = last_.find(key);
+  return found == last_.end() ? 0 : found->second;
+}
+
+bool partition_schedule::is_delayed(std::uint64_t number, tick now) const {
+  const tick due = all_.at(number).due;
+  return due > now && later_.contains({due, number});
 }
 
 std::uint64_t partition_schedule::before(std::uint64_t number) const noexcept {
@@ -160,6 +170,13 @@ void partition_schedule::retry_at(std::uint64_t number, tick due) {
   e.due = due;
   make_eligible(number, e);
   leave_flight(e);
+}
+
+void partition_schedule::end_delay(std::uint64_t number, tick now) {
+  event& e = all_.at(number);
+  later_.erase({tick{e.due}, number});
+  e.due = std::max<tick>(now, 1);
+  make_eligible(number, e);
 }
 
 void partition_schedule::on_shed(std::uint64_t number, tick now) {

@@ -80,8 +80,12 @@ void partition::answered(pending_delivery& p) {
 }
 
 void partition::settle(pending_delivery& p, errc code, bool begun, const cause_ptr& why) {
+  const bool is_extra = failed_->is_extra(p.number);
+  if (is_extra && begun && code != errc::crashed && may_crash_consumer(p.number))
+    limiter_->extra_retries.on_survived(here_.now());
   if (code == errc{}) {
     monitor_.on_handled(here_.now());
+    overtake_letters(p.what.event.key, p.number);
     finish(p);
     settle_position(p.number);
     return settle_permanently(p.number, p.route.receiver);
@@ -98,6 +102,7 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
                                             .executed = begun,
                                             .started = p.timer.get()->has_started(),
                                             .killed_nodes = killed_nodes});
+  if (is_extra) return fail_extra_retry(p, next, begun, std::move(text));
   using kind = retry_decision::kind;
   if (next.what == kind::retry || next.what == kind::dead_letter) limiter_->failures.add(1);
   if (next.what == kind::dead_letter)
@@ -147,6 +152,7 @@ void partition::finish(const pending_delivery& p) {
   else acknowledge(p.number);
   early_.on_outcome(schedule_.find(p.number)->key);
   schedule_.end(p.number);
+  failed_->erase(p.number);
   end_search(p.number, true);
   --limiter_->messages;
   if (quota_) quota_->shrink(schedule_.size());
@@ -160,26 +166,49 @@ void partition::settle_permanently(std::uint64_t number, std::uint64_t receiver)
 }
 
 void partition::retry_later(pending_delivery& p, retry_decision how, bool begun, std::string why) {
+  if (failed_->is_extra(p.number)) return fail_extra_retry(p, how, begun, std::move(why));
   retry_record& t = p.past;
+  t.builds = p.builds;
   const bool was_refused = is_polled_refusal(how.code) && !begun;
   const reminder_timing reminder{period_of(p), policy_->early_by(why)};
   const std::int64_t pause = schedule_retry(
       was_refused ? for_full_consumer(limiter_->spec, schedule_.awaiting_retry()) : limiter_->spec,
       t, how, {wall_now(), 1, static_cast<std::uint8_t>(how.code), begun, std::move(why)},
       ms_of(p.what.event.born) + p.what.event.born_ms, random_(), reminder);
+  store_retry(p, how, pause);
+}
+
+void partition::store_retry(pending_delivery& p, retry_decision how, tick delay) {
   block_writer own;
   own.add(p.what.event);
-  t.event = own.take();
+  p.past.event = own.take();
   touch();
   if (schedule_.find(p.number)->due == 0) acknowledge(p.number);
-  write(names_.row_key('t', p.number), t);
+  write(names_.row_key('t', p.number), p.past);
+  failed_->record(p.number, p.past, here_.now(), wall_now());
+  if (report_.number == p.number) report_.is_outdated = true;
   if (how.code == errc::overloaded) schedule_.on_shed(p.number, here_.now());
-  schedule_.retry_at(p.number, here_.now() + pause);
+  schedule_.retry_at(p.number, here_.now() + delay);
   end_search(p.number, false);
   limiter_->leave(here_.now(), outcome_for_limiter(how), p.probe, random_());
 }
 
 // ---- making dead letters ------------------------------------------------------------------------
+
+/// After an extra retry the message keeps waiting, because the build may be rolled back before the
+/// message is due.
+void partition::reject(pending_delivery& p, std::string why) {
+  if (!failed_->is_extra(p.number))
+    return make_dead_letter(p, errc::invalid, false, std::move(why));
+  fail_extra_retry(p, {retry_decision::kind::postpone, errc::invalid}, false, std::move(why));
+}
+
+void partition::overtake_letters(std::uint32_t key, std::uint64_t number) {
+  const std::uint64_t letter = ledger_.overtake(key, number);
+  if (letter == 0) return;
+  touch();
+  write(names_.row_key('o', letter), *ledger_.origin_of(letter));
+}
 
 void partition::make_dead_letter(pending_delivery& p, errc code, bool begun, std::string why) {
   store_letter(p.number, p, code, begun, std::move(why));

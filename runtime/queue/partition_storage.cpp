@@ -38,7 +38,8 @@ void partition::take_rows(const store::record& found) {
 void partition::open() {
   partition_loader::contents found = std::exchange(loader_, nullptr)->release();
   for (const auto& [number, e] : found.messages)
-    schedule_.add(number, e.key, e.due, e.born, e.receiver);
+    schedule_.add(number, e.key, e.due, e.born, e.receiver, e.sender);
+  *failed_ = std::move(found.failed);
   letters_.load(std::move(found.dead_letters));
   limiter_->dead_letters += letters_.size();
   limiter_->messages += schedule_.size();

@@ -5,7 +5,6 @@
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
-#include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
@@ -24,7 +23,6 @@ class queue_policy final : public partition_policy {
 
   bool gathers_commits() const noexcept override { return false; }
   std::optional<std::uint64_t> own_capacity() const noexcept override { return std::nullopt; }
-  std::string to_json(std::string_view body) const override { return as_json(body); }
 
   outbox_adoption::source rows_to_adopt() const override {
     if (queue_.source.receiver.empty()) return {};
@@ -38,6 +36,9 @@ class queue_policy final : public partition_policy {
   bool schedules_by_receiver() const noexcept override { return false; }
   std::uint32_t receiver_of(std::string_view) const override {
     return partition_schedule::no_receiver;
+  }
+  std::uint16_t sender_of(const event_row& e) const override {
+    return static_cast<std::uint16_t>(e.sender);
   }
   void limit_receivers(partition_schedule&) const override {}
   bool has_many_receivers() const noexcept override {

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/queue/detail/registry.hpp>
 
+#include <coppice/runtime/queue/detail/delivery_limiter.hpp>
 #include <coppice/runtime/queue/detail/topic_context.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
+#include <algorithm>
 #include <utility>
 
 namespace coppice::detail {
@@ -17,21 +19,34 @@ queue_registry::~queue_registry() {
   for (const auto& [id, topic] : topics_) topic->release_addresses();
 }
 
-void queue_registry::add(const std::string& id, cell_ptr partitions, std::uint32_t count) {
+void queue_registry::add(const delivery_limiter& queue, cell_ptr partitions, std::uint32_t count) {
   const std::lock_guard lock{mutex_};
-  queues_[id] = {std::move(partitions), count};
+  queues_[queue.spec.id] = {std::move(partitions), queue.message_type(), count,
+                            queue.consumer ? queue.consumer->path() : std::string{}};
+}
+
+std::string queue_registry::consumer_of(const std::string& id) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = queues_.find(id);
+  return found == queues_.end() ? std::string{} : found->second.consumer;
+}
+
+queued_type queue_registry::type_of(const std::string& id) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = queues_.find(id);
+  return found == queues_.end() ? queued_type{} : found->second.type;
 }
 
 std::uint32_t queue_registry::partition_count(const std::string& id) const {
   const std::lock_guard lock{mutex_};
   const auto found = queues_.find(id);
-  return found == queues_.end() ? 0 : found->second.second;
+  return found == queues_.end() ? 0 : found->second.partition_count;
 }
 
 cell_ptr queue_registry::find(const std::string& id) const {
   const std::lock_guard lock{mutex_};
   const auto found = queues_.find(id);
-  return found == queues_.end() ? cell_ptr{} : found->second.first;
+  return found == queues_.end() ? cell_ptr{} : found->second.partitions;
 }
 
 std::vector<std::string> queue_registry::ids() const {
@@ -56,6 +71,17 @@ std::map<std::string, std::string> queue_registry::stalled(tick now) const {
   for (const auto& [id, tracked] : progress_)
     if (const auto progress = tracked.lock())
       if (std::string why = progress->why_stalled(now); !why.empty()) found[id] = std::move(why);
+  return found;
+}
+
+std::map<std::string, std::vector<failing_message>> queue_registry::failing() const {
+  std::map<std::string, std::vector<failing_message>> found;
+  const std::lock_guard lock{mutex_};
+  for (const auto& [id, tracked] : progress_)
+    if (const auto progress = tracked.lock())
+      for (auto& [partition, message] : progress->failing())
+        found[id].push_back(std::move(message));
+  for (auto& [id, messages] : found) std::ranges::sort(messages, {}, &failing_message::since);
   return found;
 }
 

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/backoff.hpp>
 #include <coppice/actors/detail/clipped.hpp>
+#include <coppice/runtime/durable/early_reminder_private.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -30,6 +31,10 @@ bool is_refusal_when_full(const queue_cause& cause) {
 bool has_only_waited(const queue_cause& cause) {
   const auto code = static_cast<errc>(cause.code);
   return (code == errc::expired || code == errc::overloaded) && !cause.begun;
+}
+
+bool is_failure(const queue_cause& cause) {
+  return !has_only_waited(cause) && time_until_reminder(cause.why) == 0;
 }
 
 std::uint32_t refusals_in(const retry_record& record) {
@@ -76,6 +81,8 @@ void add_cause(retry_record& to, queue_cause cause) {
   cause.why =
       clipped(cause.why, static_cast<errc>(cause.code) == errc::quarantined ? max_bytes_with_stack
                                                                             : max_reason_bytes);
+  to.first_failure = failing_since(to);
+  if (to.first_failure == 0 && is_failure(cause)) to.first_failure = cause.at;
   if (!to.causes.empty() && to.causes.back().code == cause.code &&
       to.causes.back().why == cause.why) {
     queue_cause& last = to.causes.back();
@@ -115,6 +122,20 @@ std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_
       std::max<std::int64_t>(time_left > 0 ? std::min(backoff, time_left) : backoff, 1);
   record.due = now + delay;
   return delay;
+}
+
+std::int64_t record_extra_failure(const queue_spec& spec, retry_record& record, queue_cause cause) {
+  const std::int64_t delay = std::max<std::int64_t>(remaining_delay(spec, record, cause.at), 1);
+  record.due = cause.at + delay;  // differs only if the clock or the queue's options have changed
+  ++record.extra_failures;
+  add_cause(record, std::move(cause));
+  return delay;
+}
+
+std::int64_t failing_since(const retry_record& record) {
+  if (record.first_failure != 0) return record.first_failure;
+  const auto first = std::ranges::find_if(record.causes, &is_failure);
+  return first == record.causes.end() ? 0 : first->at;
 }
 
 std::int64_t remaining_delay(const queue_spec& spec, const retry_record& record, std::int64_t now) {

@@ -62,6 +62,8 @@ struct inbox_options {
   std::uint64_t capacity = spec_default(&inbox_spec::most);
   /// As `queue_options::attempt_timeout`.
   std::chrono::milliseconds attempt_timeout = spec_default(&inbox_spec::each);
+  /// As `queue_options::report_after`.
+  std::chrono::milliseconds report_after = spec_default(&inbox_spec::report_after);
 
   operator inbox_spec() const;
 };
@@ -138,6 +140,8 @@ struct queue_options {
   /// An older message becomes a dead letter, which is deleted after the same time again. 1 s to 10
   /// years.
   std::chrono::milliseconds time_to_live = spec_default(&queue_spec::life);
+  /// A message that has kept failing for this long is reported as a problem. 1 ms to 10 years.
+  std::chrono::milliseconds report_after = spec_default(&queue_spec::report_after);
 
   operator queue_spec() const;
 };

@@ -92,6 +92,8 @@ class guard_rules {
   std::uint32_t consecutive_failures() const noexcept { return consecutive_failures_; }
   /// While the breaker is open: when the next probe is allowed.
   tick next_probe() const noexcept { return next_probe_; }
+  /// Ends the wait for the next probe.
+  void allow_probe() noexcept { next_probe_ = 0; }
 
  private:
   const guard_spec spec_;

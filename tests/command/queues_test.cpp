@@ -17,9 +17,9 @@ TEST_CASE("queues are shown with what waits, and what an operator has to know") 
       R"("missing_lanes":0}]})");
   REQUIRE(table);
   CHECK(*table ==
-        "QUEUE  WAITING  ASIDE  IN HAND  DEAD  OLDEST     EVENTS/S\n"
-        "hooks  1200     1      64       3     1 min 1 s  2.5\n"
-        "mail   0        0      0        0     -          0.0\n"
+        "QUEUE  WAITING  AWAITING RETRY  IN FLIGHT  DEAD  OLDEST     EVENTS/S\n"
+        "hooks  1200     1               64         3     1 min 1 s  2.5\n"
+        "mail   0        0               0          0     -          0.0\n"
         "hooks IS PAUSED: run `coppice queue resume hooks` to resume it\n"
         "hooks: 2 of its 32 partitions did not answer and are not counted\n");
   CHECK(*queues_table(R"({"queues":[]})") == "no queues\n");
@@ -40,10 +40,10 @@ TEST_CASE("the table has a last column for the lag if a queue is on Kafka") {
       queues_table(R"({"queues":[{"queue":"a",)" + idle + R"(,{"queue":"b","lag":70,)" + idle +
                    R"(,{"queue":"c","lag":null,)" + idle + "]}");
   CHECK(table.value() ==
-        "QUEUE  WAITING  ASIDE  IN HAND  DEAD  OLDEST  EVENTS/S  LAG\n"
-        "a      0        0      0        0     -       0.0       -\n"
-        "b      0        0      0        0     -       0.0       70\n"
-        "c      0        0      0        0     -       0.0       unknown\n");
+        "QUEUE  WAITING  AWAITING RETRY  IN FLIGHT  DEAD  OLDEST  EVENTS/S  LAG\n"
+        "a      0        0               0          0     -       0.0       -\n"
+        "b      0        0               0          0     -       0.0       70\n"
+        "c      0        0               0          0     -       0.0       unknown\n");
 }
 
 TEST_CASE("dead letters are listed by a line each, and one is told whole") {

@@ -49,7 +49,7 @@ class Stock(Launched):
     def check_rows(self) -> None:
         for depot, count in enumerate(self.moves):
             require(self.column("depots/moves", depot, "sequence") == list(range(1, count + 1)), "wrong journal")
-            require(self.column("totals/articles", depot, "value") == [{"value": 1}] * count, "wrong projection")
+            require(self.column("totals/articles", depot, "value") == [1] * count, "wrong projection")
             page = self.get(f"/depots/d{depot}/moves?newest_first=true&limit=1")
             require(page["entries"][0]["value"]["article"] == str(count), str(page))
         require(self.coppice("state", "list", "depots/by-region") == "d0\nd1\n", "wrong index")

@@ -182,6 +182,9 @@ struct site {
                                       std::uint64_t number = 0) {
     return run.ask(office_, coppice::queue_question{id, what, number}).value();
   }
+  result<coppice::detail::queue_report> ask_queue(coppice::queue_question question) {
+    return run.ask(office_, std::move(question));
+  }
   std::size_t rows(std::string_view prefix) {
     const auto& all = store.records().all();
     return static_cast<std::size_t>(

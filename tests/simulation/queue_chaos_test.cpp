@@ -6,6 +6,7 @@
 #include "planted_fault.hpp"
 #include "seeds.hpp"
 
+#include <coppice/runtime/queue/admin.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 
 #include <map>
@@ -111,12 +112,34 @@ class payer : public actor<put_now> {
 };
 
 struct totals {
+  std::uint64_t extra_retries = 0;
   int put = 0, jobs = 0;
   int lost = 0, doubled = 0, disordered = 0, left_over = 0;
   std::string why{};
 };
 
-totals play(std::uint64_t seed) {
+struct hurry {};
+/// Keeps listing and retrying the waiting messages.
+class impatient_operator : public actor<hurry> {
+ public:
+  impatient_operator(ref<queue_question> office, totals* into)
+      : office_(std::move(office)), totals_(*into) {}
+  void started() { send_every(300ms, hurry{}); }
+  void on(const hurry&) {
+    using enum detail::queue_call::verb;
+    for (const auto what : {locate, retry_waiting})
+      ask(office_, queue_question{.queue = "payments", .what = what, .filter = {.limit = 10}}, 2s)
+          .then([this](const result<detail::queue_report>& report) {
+            if (report) totals_.extra_retries += report->changed;
+          });
+  }
+
+ private:
+  ref<queue_question> office_;
+  totals& totals_;
+};
+
+totals play(std::uint64_t seed, bool has_operator = false) {
   std::vector<std::set<int>> put(keys + 1);  // the last one's are jobs
   std::map<int, int> handled;
   int last = 0;
@@ -147,6 +170,9 @@ totals play(std::uint64_t seed) {
   // Only the first node puts, and it goes on: what it is told is known.
   const auto from = run->operator[](0).system().spawn<payer>({.id = "payer"}, payments[0], jobs[0],
                                                              &put, &last, &t.why);
+  if (coppice::system& first = (*run)[0].system(); has_operator)
+    first.spawn<impatient_operator>({.id = "operator"}, first.spawn<queue_office>({.id = "office"}),
+                                    &t);
   int left = 900;
   std::function<void()> ask = [&] {
     (*run)[0].run().send(from, put_now{static_cast<int>(run->any(keys))});
@@ -290,8 +316,10 @@ poison_outcome play_poison() {
 TEST_CASE("whatever befalls nodes and store, each event is handled once, in its key's order") {
   const seeds all{2, 1'000};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
-    const totals t = play(seed);
+    const bool has_operator = seed % 2 == 0;
+    const totals t = play(seed, has_operator);
     CAPTURE(seed);
+    CHECK((t.extra_retries > 0) == has_operator);
     CAPTURE(t.why);
     CHECK(t.put > 100);
     CHECK(t.jobs > 2'000);

@@ -17,6 +17,7 @@ struct collection_spec {
   state_type type{};  ///< of a row
   std::uint64_t max_entries = 0;
   std::chrono::milliseconds max_age{0};
+  bool is_boxed = false;  ///< a row is a `boxed_value`
 };
 
 /// Specialised with a static `spec_of` by journal.hpp and table.hpp.

@@ -2,6 +2,8 @@
 // Routes whose target is an index.
 #include <coppice/runtime/durable/index.hpp>
 #include <coppice/runtime/http/routes.hpp>
+#include <coppice/runtime/http/routes/index_values_private.hpp>
+#include <coppice/runtime/http/routes/json_document_private.hpp>
 
 namespace coppice::detail {
 
@@ -88,6 +90,16 @@ void describe_query(route& into, const index_address& of) {
 }
 
 }  // namespace
+
+result<index_value> index_value_from_text(const std::string& text, const index_field& field) try {
+  json_document document;
+  document.tree().emplace_string() = text;
+  return index_value_in(document.root(), field);
+} catch (const json_mistake& mistake) {
+  return error{errc::invalid,
+               "the value for the field '" + std::string{field.name} + "' " + mistake.what};
+}
+
 }  // namespace coppice::detail
 
 namespace coppice::http {

@@ -55,6 +55,8 @@ class block_log {
 
   /// The key of the block that contains the event.
   std::string where(std::uint64_t number);
+  /// The same for another reader, and also for an event that is not committed yet.
+  std::string row_of(std::uint64_t number) const;
   /// The key of a block to rewrite because there are too many gaps; empty: there is none.
   std::string with_gaps();
   /// Receives the value of the key that `where` or `with_gaps` returned last.

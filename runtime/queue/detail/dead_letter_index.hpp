@@ -30,6 +30,7 @@ class dead_letter_index {
   std::uint32_t remove(std::uint64_t number) { return died_.extract(number).mapped(); }
 
   bool contains(std::uint64_t number) const { return died_.contains(number); }
+  const std::map<std::uint64_t, std::uint32_t>& all() const noexcept { return died_; }
   bool empty() const noexcept { return died_.empty(); }
   std::size_t size() const noexcept { return died_.size(); }
   /// The lowest number. The index must not be empty.

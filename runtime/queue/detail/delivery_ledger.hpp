@@ -18,6 +18,9 @@ namespace coppice::detail {
 struct letter_origin {
   std::uint64_t number = 0;  ///< under which it was delivered first
   std::uint32_t key = 0;  ///< the hash of its key
+  /// A later message with its key has been handled. That also holds for the key's older dead
+  /// letters, which are not marked themselves.
+  bool is_overtaken = false;
 };
 
 /// Decides what a partition tells its consumers about settled messages. A number is *open* while
@@ -46,6 +49,12 @@ class delivery_ledger {
   /// `receiver`: in an inbox, the hash of the key of the actor that has applied it; otherwise 0.
   void settle(std::uint64_t number, std::uint64_t receiver = 0);
 
+  /// Notes that the dead letters of `key` before the message `number` have been overtaken. Returns
+  /// the number whose origin has changed and must be stored; 0: there is none.
+  std::uint64_t overtake(std::uint32_t key, std::uint64_t number);
+  /// Whether a retry of this dead letter would arrive after a later message with its key.
+  bool is_overtaken(std::uint64_t number) const;
+
   /// The lowest open number.
   std::uint64_t floor() const noexcept { return open_from(0); }
   /// The progress to attach to the next delivery of `number`, which must be in the schedule.
@@ -64,7 +73,9 @@ class delivery_ledger {
   const std::uint64_t& last_;
   std::map<std::uint64_t, letter_origin> origins_;  ///< by current number
   std::set<std::uint64_t> pinned_;  ///< their first numbers
-  std::set<std::pair<std::uint32_t, std::uint64_t>> pinned_by_key_;
+  /// Their current numbers, by key and first number.
+  std::map<std::pair<std::uint32_t, std::uint64_t>, std::uint64_t> pinned_by_key_;
+  std::set<std::pair<std::uint32_t, std::uint64_t>> overtaken_;  ///< likewise, the marked ones
   number_set unreported_;
   /// Settled numbers above the floor that their receivers have not been told about, and the same
   /// pairs in the order of settling.

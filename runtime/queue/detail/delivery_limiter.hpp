@@ -4,8 +4,10 @@
 #include <coppice/actors/detail/attempt_gate.hpp>
 #include <coppice/actors/detail/envelope.hpp>
 #include <coppice/runtime/queue/detail/delivery_window.hpp>
+#include <coppice/runtime/queue/detail/extra_retry_pace.hpp>
 #include <coppice/runtime/queue/detail/outcome_memory.hpp>
 #include <coppice/runtime/queue/detail/queue_progress.hpp>
+#include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
 #include <coppice/supervision/spec.hpp>
 
@@ -66,7 +68,10 @@ class delivery_limiter {
   const schema& event_schema;  ///< the event's schema in this build
   const std::uint64_t incarnation;  ///< the incarnation id of this process
   outcome_memory outcomes;
+  extra_retry_pace extra_retries;
   const outbox_source source;
+
+  queued_type message_type() const noexcept { return {&event, &event_schema}; }
 
   /// One partition's state in the limiter.
   struct waiter {
@@ -98,6 +103,8 @@ class delivery_limiter {
   bool release_stalled();
   void reclaim_stalled();
   tick next_probe();
+  /// If the circuit breaker is open, the next delivery may probe the consumer at once.
+  void allow_probe();
   void forget(waiter& s);
   /// A message is delivered for the first time, `ms` after it was enqueued.
   void observe_delay(std::int64_t ms) noexcept;

@@ -23,6 +23,9 @@ struct event_row {
   std::string_view body{};
   std::uint32_t born_ms = 0;  ///< the milliseconds of `born`; 0 in rows of release 6398330
   std::string_view trace{};  ///< see `pack_context`; empty: it has none
+  /// In a queue, the `sender_hash` of the actor that has delivered it; 0: it was enqueued directly.
+  /// A block's index has only the lowest 16 bits.
+  std::uint64_t sender = 0;
 };
 
 /// Builds a block's value, event by event.

@@ -37,7 +37,9 @@
 /// One partition of a queue: stores events, delivers them, and commits their outcomes.
 namespace coppice::detail {
 
+class failed_messages;
 class partition_loader;
+struct dead_event;
 struct stream_table;
 
 /// The partition's record; its events are in separate rows. Release 6398330 refuses a record with
@@ -98,10 +100,6 @@ class partition final : private persister::commit_hook {
   void answer(const queue_call& c, queue_report& to);
 
  private:
-  struct dead_event {  // stored: fields may only be appended
-    queue_letter what;
-    std::string event{};
-  };
   struct pending_delivery;
   class commit_end;
   struct delivery_outcome {
@@ -120,7 +118,7 @@ class partition final : private persister::commit_hook {
   bool is_congested() const noexcept;
   error refuse(error why);
   std::uint64_t append(std::uint32_t key, std::uint32_t shape, std::string_view body,
-                       std::string_view trace);
+                       std::string_view trace, std::uint64_t sender = 0);
   /// Runs `f` in the open turn, or in one of its own.
   template <class F>
   void in_turn(F f);
@@ -141,6 +139,19 @@ class partition final : private persister::commit_hook {
   void give_up(pending_delivery& p, errc code, bool begun, std::string why, bool kills_process);
   void sweep_reminders();
   void adopt_swept(const store::record& page);
+
+  // Waiting messages, their extra retries, and the report of a failing one: partition_waiting.cpp.
+  bool is_selected(const queue_call& c, std::uint64_t number,
+                   const partition_schedule::event& e) const;
+  std::vector<message_location> locate_messages(const queue_call& c) const;
+  /// Returns the number of selected messages that have failed.
+  std::uint64_t hasten_retries(const queue_call& c);
+  bool may_crash_consumer(std::uint64_t number) const;
+  void begin_extra_retry(std::uint64_t number);
+  void pace_extra_retries(tick now);
+  void fail_extra_retry(pending_delivery& p, retry_decision how, bool begun, std::string why);
+  void report_failing(tick now);
+  void withdraw_failing_report() noexcept;
 
   // Receivers that must not delay each other: partition_delivery.cpp.
   std::optional<std::uint64_t> next_message(tick now);
@@ -231,6 +242,11 @@ class partition final : private persister::commit_hook {
   /// Acts on the consumer's reply: finishes the event, schedules a retry, or dead-letters it.
   void settle(pending_delivery& p, errc code, bool begun, const cause_ptr& why);
   void retry_later(pending_delivery& p, retry_decision how, bool begun, std::string why);
+  /// Writes the retry record, and ends the delivery.
+  void store_retry(pending_delivery& p, retry_decision how, tick delay);
+  /// This build cannot deliver the event.
+  void reject(pending_delivery& p, std::string why);
+  void overtake_letters(std::uint32_t key, std::uint64_t number);
   /// Turns the event into a dead letter.
   void make_dead_letter(pending_delivery& p, errc code, bool begun, std::string why);
   void store_letter(std::uint64_t number, const pending_delivery& p, errc code, bool begun,
@@ -263,6 +279,7 @@ class partition final : private persister::commit_hook {
   block_log engine_;
   schema_table schemas_{state_.shapes, limiter_->event_schema};
   dead_letter_index letters_;
+  const std::unique_ptr<failed_messages> failed_;
   std::unique_ptr<partition_loader> loader_;  ///< until the partition is open
 
   // Their arrival.
@@ -288,6 +305,12 @@ class partition final : private persister::commit_hook {
   std::minstd_rand random_;
   wait alarm_;
   partition_monitor monitor_;
+  struct failing_report {
+    std::uint64_t number = 0;  ///< of the message that is reported or being read; 0: there is none
+    bool is_outdated = false;  ///< that message has failed again
+    tick next_read = 0;
+  };
+  failing_report report_;
 };
 
 }  // namespace coppice::detail

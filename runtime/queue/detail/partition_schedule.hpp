@@ -34,7 +34,8 @@ class partition_schedule {
   struct event {
     std::uint32_t key;
     std::uint32_t born = 0;  ///< in seconds since 1970
-    tick due = 0;  ///< the earliest time for a retry; 0: it has never failed
+    tick due : 48 = 0;  ///< the earliest time for a retry; 0: it has never failed
+    std::uint16_t sender = 0;  ///< the lowest bits of a `sender_hash`, for operators' searches
     std::uint32_t receiver = no_receiver;  ///< the hash of the receiving actor's key
     bool is_fresh = false;  ///< it has been deliverable since it was added, and was never taken
     bool is_following = false;  ///< it is in flight, although an earlier event has its key
@@ -49,7 +50,7 @@ class partition_schedule {
 
   /// Events must be added in ascending order.
   void add(std::uint64_t number, std::uint32_t key, tick due = 0, std::uint32_t born = 0,
-           std::uint32_t receiver = no_receiver);
+           std::uint32_t receiver = no_receiver, std::uint16_t sender = 0);
   /// A receiver with this many events in flight gets no further one. At least 1.
   void limit_receivers(std::uint32_t share) noexcept { share_ = share; }
   /// The event that `take` would return. At the time 0 it is the oldest deliverable one.
@@ -68,6 +69,9 @@ class partition_schedule {
   /// Null: there is none.
   const event* find(std::uint64_t number) const noexcept;
   const event* oldest() const noexcept { return all_.empty() ? nullptr : &all_.begin()->second; }
+  const std::map<std::uint64_t, event>& events() const noexcept { return all_; }
+  /// The newest event with this key; 0: there is none.
+  std::uint64_t last_of(std::uint32_t key) const noexcept;
   /// The highest number below `number`; 0: there is none.
   std::uint64_t before(std::uint64_t number) const noexcept;
   /// The lowest number that is not below `number`.
@@ -76,6 +80,10 @@ class partition_schedule {
   void end(std::uint64_t number);
   /// The delivery has failed, and the event awaits a retry at `due`.
   void retry_at(std::uint64_t number, tick due);
+  /// Whether the event awaits a retry that is due after `now`.
+  bool is_delayed(std::uint64_t number, tick now) const;
+  /// Makes an event that `is_delayed` due now.
+  void end_delay(std::uint64_t number, tick now);
   /// The receiver has shed this event, and gets only as many as it has accepted. Precedes
   /// `retry_at`.
   void on_shed(std::uint64_t number, tick now);

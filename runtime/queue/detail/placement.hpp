@@ -15,4 +15,9 @@ constexpr std::uint32_t partition_for(std::string_view key) noexcept {
   return static_cast<std::uint32_t>(route_hash(key) % queue_lanes);
 }
 
+/// `sender`: an actor's group and key, as in its record's key. The lowest bit is always set.
+constexpr std::uint64_t sender_hash(std::string_view sender) noexcept {
+  return route_hash(sender) | 1;
+}
+
 }  // namespace coppice::detail

@@ -5,14 +5,22 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cstdint>
+#include <map>
 #include <mutex>
 #include <string>
 #include <utility>
 
 namespace coppice::detail {
 
-/// Decides whether a queue is stalled on one node: it has had a backlog, and has handled nothing,
-/// for longer than an attempt may take. Pure and thread-safe.
+/// A message that has kept failing for longer than its queue's `report_after`.
+struct failing_message {
+  tick since = 0;
+  std::string key, event, cause;
+};
+
+/// The problems of a queue on one node. The queue is stalled if it has had a backlog, and has
+/// handled nothing, for longer than an attempt may take. Pure and thread-safe.
 class queue_progress {
  public:
   /// Longer than a failover, also one of a Kafka consumer.
@@ -46,6 +54,21 @@ class queue_progress {
            (broker_cause_.empty() ? "" : ": " + broker_cause_);
   }
 
+  /// Each partition reports the message that has been failing for longest.
+  void set_failing(std::uint32_t partition, failing_message message) {
+    const std::lock_guard lock{mutex_};
+    failing_[partition] = std::move(message);
+  }
+  void clear_failing(std::uint32_t partition) noexcept {
+    const std::lock_guard lock{mutex_};
+    failing_.erase(partition);
+  }
+  /// By partition.
+  std::map<std::uint32_t, failing_message> failing() const {
+    const std::lock_guard lock{mutex_};
+    return failing_;
+  }
+
  private:
   const tick limit_;
   std::atomic<int> backlogged_{0};
@@ -53,6 +76,7 @@ class queue_progress {
   mutable std::mutex mutex_;
   tick broker_stall_ = 0;
   std::string broker_cause_;
+  std::map<std::uint32_t, failing_message> failing_;
 };
 
 }  // namespace coppice::detail

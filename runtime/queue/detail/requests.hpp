@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/trace_scope.hpp>
 #include <coppice/supervision/calls.hpp>
 
+#include <compare>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -15,7 +16,7 @@ namespace coppice::detail {
 /// The number of partitions of a queue. It is part of the stored keys, so it must never change.
 inline constexpr std::uint32_t queue_lanes = 32;
 
-/// The number by which operators know a dead letter.
+/// The number by which operators know a waiting message or a dead letter.
 constexpr std::uint64_t letter_number(std::uint64_t in_lane, std::uint32_t lane) noexcept {
   return in_lane * queue_lanes + lane;
 }
@@ -36,6 +37,34 @@ struct queue_letter {
   std::uint32_t tries = 0;
   std::vector<queue_cause> causes{};
   std::string event{};  ///< its fields, as JSON; only if one letter was asked for
+  bool is_overtaken = false;  ///< see `delivery_ledger::is_overtaken`
+};
+
+/// A message's place in a listing.
+struct message_position {
+  enum class section : std::uint8_t { failed, untried, dead };
+  section in = section::failed;
+  std::uint64_t number = 0;  ///< see `letter_number`
+
+  auto operator<=>(const message_position&) const = default;
+};
+
+/// Selects messages by hashes, so a few others may be selected too.
+struct message_filter {
+  std::uint32_t key = 0;  ///< an `order_hash`, in an inbox that of the receiver's key; 0: any
+  std::uint64_t sender = 0;  ///< a `sender_hash`; 0: any
+  // For listings only.
+  message_position after{};
+  std::uint32_t limit = 0;
+  bool with_dead_letters = false;  ///< all of them, whatever their keys and senders
+};
+
+/// Where a partition keeps a message.
+struct message_location {
+  message_position at{};
+  std::string row{};  ///< its key in the store
+  bool is_in_flight = false;
+  std::int64_t due_in = 0;  ///< milliseconds until its retry; 0: it has no delay left
 };
 
 struct queue_report {
@@ -44,18 +73,33 @@ struct queue_report {
   bool paused = false;
   std::uint64_t handled = 0;  ///< since the partition was opened on this node
   std::uint64_t lately = 0;  ///< handled in the last ten-second interval
-  std::uint64_t changed = 0;  ///< dead letters that the call has retried or dropped
+  std::uint64_t changed = 0;  ///< messages that the call has retried or dropped
   std::vector<queue_letter> letters{};
   std::uint32_t lanes = 0;  ///< in a combined report, the partitions that have replied
+  std::uint64_t overtaken = 0;  ///< among the dead letters that the call has retried
+  std::vector<message_location> located{};  ///< in the order of their positions
+  /// The partitions that know `locate` and `retry_waiting`. Earlier releases take those for `look`.
+  std::uint32_t current_lanes = 0;
 };
 
 struct queue_call {
-  enum class verb : std::uint8_t { look, letters, letter, retry, drop, pause, resume };
+  enum class verb : std::uint8_t {
+    look,
+    letters,
+    letter,
+    retry,
+    drop,
+    pause,
+    resume,
+    locate,
+    retry_waiting
+  };
 
   static constexpr std::string_view name = "coppice.queue";
   std::uint32_t lane = 0;
   verb what = verb::look;
-  std::uint64_t number = 0;  ///< selects a dead letter; 0: all
+  std::uint64_t number = 0;  ///< selects a dead letter or a waiting message; 0: all
+  message_filter filter{};  ///< for `locate` and `retry_waiting`
   static constexpr auto priority = never_shed;
   using reply = queue_report;
   static constexpr auto key = &queue_call::lane;

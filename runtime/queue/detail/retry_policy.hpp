@@ -20,6 +20,11 @@ struct retry_record {
   std::uint32_t tries = 0;  ///< the failures that count as attempts
   std::vector<queue_cause> causes{};
   std::string event{};  ///< as a block of its own
+  /// The first failure, in milliseconds since 1970. 0: the message has only had to wait, or an
+  /// earlier release has written the row.
+  std::int64_t first_failure = 0;
+  std::uint64_t builds = 0;  ///< the `serving_builds::id` at the start of the last delivery
+  std::uint32_t extra_failures = 0;  ///< of extra retries, which `failures` does not count
 };
 
 struct failed_delivery {
@@ -65,6 +70,14 @@ void add_cause(retry_record& to, queue_cause cause);
 std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_decision how,
                             queue_cause cause, std::int64_t enqueued_at, std::uint64_t random,
                             reminder_timing reminder = {});
+
+/// Records the failure of an extra retry, which changes neither the attempts nor the due time.
+/// Returns the delay that is left, in milliseconds.
+std::int64_t record_extra_failure(const queue_spec& spec, retry_record& record, queue_cause cause);
+
+/// When the message began to fail, in milliseconds since 1970. 0: it has only waited for a busy
+/// consumer, or for a reminder's time.
+std::int64_t failing_since(const retry_record& record);
 
 /// The delay that is left of a stored retry, even if the wall clock has been set back.
 std::int64_t remaining_delay(const queue_spec& spec, const retry_record& record, std::int64_t now);

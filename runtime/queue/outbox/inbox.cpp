@@ -29,7 +29,7 @@ start_child_call start_inbox(const receiver_ptr& of) {
     const auto made =
         below.keyed<inbox_partition>(partition_group(parent, of->queue, true), limiter);
     queue_registry::of(parent.home())
-        .add(of->queue.id, cell_ptr{detail_ref::get(made)}, inbox_partitions);
+        .add(*limiter, cell_ptr{detail_ref::get(made)}, inbox_partitions);
   });
 }
 

@@ -23,6 +23,14 @@ inline std::uint32_t receiver_of_message(std::string_view body) {
   return order_hash(from.array(fields) && from.text(to) ? to : std::string_view{});
 }
 
+/// The `sender_hash` of the sending actor.
+inline std::uint64_t sender_of_message(std::string_view body) {
+  reader from{std::as_bytes(std::span{body}), 0};
+  std::size_t fields = 0;
+  std::string_view sender;
+  return from.array(fields) && from.skip() && from.text(sender) ? sender_hash(sender) : 0;
+}
+
 /// In milliseconds. 0: it is not a periodic reminder.
 inline std::int64_t period_of_message(std::string_view body) {
   stored_message message;

@@ -5,7 +5,6 @@
 #include <coppice/runtime/durable/early_reminder_private.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
-#include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
 #include <coppice/runtime/queue/outbox/inbox_message_private.hpp>
 #include <coppice/runtime/queue/outbox/outbox_polling_private.hpp>
@@ -31,15 +30,6 @@ class inbox_policy : public partition_policy {
   std::optional<std::uint64_t> own_capacity() const noexcept override {
     return std::numeric_limits<std::uint64_t>::max();
   }
-  std::string to_json(std::string_view body) const override {
-    stored_message x;
-    if (!read_value(body, x)) return as_json(body);
-    const auto quoted = [](const std::string& text) { return as_json(row_value(text)); };
-    return "{\"to\":" + quoted(x.to) +
-           (x.reminder.empty() ? ",\"from\":" + quoted(x.from)
-                               : ",\"reminder\":" + quoted(x.reminder)) +
-           ",\"event\":" + quoted(x.event) + ",\"fields\":" + as_json(x.fields) + '}';
-  }
 
   outbox_adoption::source rows_to_adopt() const override {
     return {outbox_prefix(inbox_.source.receiver, index_), context_.limits.message_rows_per_scan,
@@ -50,6 +40,9 @@ class inbox_policy : public partition_policy {
   bool schedules_by_receiver() const noexcept override { return true; }
   std::uint32_t receiver_of(std::string_view body) const override {
     return receiver_of_message(body);
+  }
+  std::uint16_t sender_of(const event_row& e) const override {
+    return static_cast<std::uint16_t>(sender_of_message(e.body));
   }
   void limit_receivers(partition_schedule& schedule) const override {
     schedule.limit_receivers(context_.rules.share_permits ? inbox_.receiver_share()

@@ -5,6 +5,7 @@
 #include <coppice/supervision/groups/detail/fault_switches.hpp>
 #include <coppice/supervision/groups/detail/index_witness.hpp>
 #include <coppice/supervision/groups/detail/internal_limits.hpp>
+#include <coppice/supervision/groups/detail/serving_builds.hpp>
 
 #include <atomic>
 #include <cstddef>
@@ -75,6 +76,7 @@ class node_context final : public core::extension {
   /// Gets the builders of nested supervisors, while a program only describes itself.
   std::vector<std::function<void(children&)>>* nested_builders = nullptr;
   index_witness index_peers;
+  serving_builds builds;
   fault_switches rules;
   internal_limits limits;
 

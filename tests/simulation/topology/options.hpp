@@ -69,7 +69,8 @@ inline auto options_of(const inbox_spec&) {
   return std::tuple{choose("retry", &s::retry, retry_choices()),
                     choose("each", &s::each, {1s, 5s, 15min}),
                     choose("in_hand", &s::in_hand, {1, 3, 8, 32, 60'000}),
-                    choose("most", &s::most, {32, 100, 100'000'000})};
+                    choose("most", &s::most, {32, 100, 100'000'000}),
+                    choose("report_after", &s::report_after, {1ms, 2s})};
 }
 
 inline auto options_of(const group_spec&) {
@@ -106,7 +107,8 @@ inline auto options_of(const queue_spec&) {
                     choose("each", &s::each, {1s, 5s, 15min}),
                     choose("life", &s::life, {20s, 1h, ten_years}),
                     choose("in_hand", &s::in_hand, {1, 3, 8, 32, 60'000}),
-                    choose("most", &s::most, {32, 100, 100'000'000})};
+                    choose("most", &s::most, {32, 100, 100'000'000}),
+                    choose("report_after", &s::report_after, {1ms, 2s})};
 }
 
 inline auto options_of(const detail::internal_limits&) {
