@@ -133,6 +133,39 @@ def a_retried_dead_letter_arrives(page: Browser, shop: Shop) -> None:
     eventually(has_arrived)
 
 
+def a_failing_message_is_found_and_retried(page: Browser, shop: Shop) -> None:
+    sender, cart, item = markup("sender"), markup("receiver"), markup("gift")
+    call(shop.nodes[0], "/lock", cart=cart)
+    for _ in range(26):  # one more than a page
+        call(shop.nodes[0], "/gift", cart=cart, item=item, **{"from": sender})
+    show(page, "Overview")
+    page.see(".problems", "carts.inbox", cart, "has been failing", f"cannot take {item}")
+
+    show(page, "State")
+    page.click(".keys button", sender)
+    page.see("[aria-label=Reminders] tr", item, "shop.set_lock", "in 2 h 59 min")
+    page.see("[aria-label='Outgoing messages'] tr", "carts.inbox", cart, f"cannot take {item}")
+    page.click(".keys button", cart)
+    page.see("[aria-label='Incoming messages'] tr", "carts/", "shop.add_item", "the cart is locked")
+
+    page.click("[aria-label='Incoming messages'] a", "carts.inbox")
+    waiting = "[aria-label='Waiting messages']"
+    page.see(f"{waiting} tr", cart, "shop.add_item", " min", f"cannot take {item}")
+    page.click(f"{waiting} button", "Next")
+    eventually(lambda: require(len(page.texts(f"{waiting} tbody")) == 1, "no second page"))
+    page.see(f"{waiting} tr", cart, "queued")
+    page.click(f"{waiting} button", "First")
+    page.see(f"{waiting} tr", "Retry now")
+    page.click(f"{waiting} .disclosure")
+    page.see("pre", cart, item)
+    page.see(".attempt", "the cart is locked", "1 attempt")
+
+    call(shop.nodes[0], "/unlock", cart=cart)
+    page.click("td button", "Retry now")
+    confirm(page, "Retry message", "Retrying 1 waiting message of carts.inbox")
+    page.see(".empty", "No waiting messages")
+
+
 def a_mode_is_set_and_a_queue_is_paused(page: Browser, _: Shop) -> None:
     show(page, "Overview")
     page.click("button", "Turn on")
@@ -252,6 +285,7 @@ STEPS = [
     a_retried_dead_letter_arrives,
     a_mode_is_set_and_a_queue_is_paused,
     the_lag_is_the_largest_that_a_node_reports,
+    a_failing_message_is_found_and_retried,
     a_waterfall_spans_two_nodes,
     groups_are_filtered_and_those_with_problems_come_first,
     a_hidden_tab_requests_nothing,

@@ -5,6 +5,7 @@
 //     /add?cart=C&item=I       adds an item to a durable cart, which publishes it to a topic
 //     /order?cart=C&item=I     does the same through a queue
 //     /lock?cart=C, /unlock    a locked cart refuses items, so its orders become dead letters
+//     /gift?from=F&cart=C&item=I  the cart F delivers the item to C, and sets a reminder
 //     /crash?cause=TEXT        crashes the worker
 //     /sessions?count=N        starts N actors
 //     /lag?records=N           reports a lag for the queue, as if it were on Kafka
@@ -12,6 +13,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/node/node.hpp>
+#include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/queue/topic.hpp>
 #include <coppice/supervision/mode.hpp>
 
@@ -38,6 +40,13 @@ struct set_lock {
   std::string cart;
   bool locked = false;
   static constexpr auto key = &set_lock::cart;
+  using reply = coppice::done;
+};
+struct give_item {
+  static constexpr std::string_view name = "shop.give_item";
+  std::string from;
+  add_item gift;
+  static constexpr auto key = &give_item::from;
   using reply = coppice::done;
 };
 struct item_added {
@@ -73,7 +82,7 @@ struct contents {
   bool locked = false;
 };
 
-class cart : public coppice::durable<contents, add_item, set_lock> {
+class cart : public coppice::durable<contents, add_item, set_lock, give_item> {
  public:
   explicit cart(coppice::ref<item_added> sales) : sales_(std::move(sales)) {}
 
@@ -83,6 +92,12 @@ class cart : public coppice::durable<contents, add_item, set_lock> {
     ++change().items;
     deliver(*this, sales_, item_added{a.item});
     return coppice::done{};
+  }
+  coppice::done on(const give_item& g) {
+    change().last_item = g.gift.item;
+    deliver(*this, coppice::own_group<add_item>(*this), g.gift);
+    remind_after(*this, g.gift.item, 3h, set_lock{g.from, false});
+    return {};
   }
   coppice::done on(const set_lock& s) {
     change().locked = s.locked;
@@ -102,7 +117,7 @@ class worker : public coppice::actor<crash> {
 
 struct shop_refs {
   coppice::ref<get_price> prices;
-  coppice::ref<add_item, set_lock> carts;
+  coppice::ref<add_item, set_lock, give_item> carts;
   coppice::ref<add_item> orders;
   coppice::ref<crash> fragile;
   coppice::ref<open_session> sessions;
@@ -130,6 +145,10 @@ class gate : public coppice::actor<coppice::interleaved<http::request>> {
       }
     } else if (r.path == "/lock" || r.path == "/unlock") {
       auto asked = ask(shop_.carts, set_lock{parameter(r, "cart"), r.path == "/lock"}, 10s);
+      outcome = co_await asked;
+    } else if (r.path == "/gift") {
+      const give_item giving{parameter(r, "from"), {parameter(r, "cart"), parameter(r, "item")}};
+      auto asked = ask(shop_.carts, giving, 10s);
       outcome = co_await asked;
     } else if (r.path == "/order") {
       auto asked = ask(shop_.orders, add_item{parameter(r, "cart"), parameter(r, "item")}, 10s);
@@ -168,7 +187,8 @@ int main(int argc, char** argv) {
     top.mode({.id = "basic", .when = {shop.prices}});
     auto sales = top.topic<item_added>("sales");
     top.subscribe("reports", sales, top.replicas<statistics>({.id = "statistics"}));
-    shop.carts = top.keyed<cart>("carts", sales);
+    shop.carts = top.keyed<cart>(
+        {.id = "carts", .inbox = {.retry = {1h, 1h, 3}, .report_after = 100ms}}, sales);
     shop.orders =
         top.queue({.id = "orders", .retry = {10ms, 20ms, 2}}, coppice::ref<add_item>{shop.carts});
     shop.fragile = top.add<worker>({.id = worker_id, .backoff = {}});

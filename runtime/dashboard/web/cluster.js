@@ -81,6 +81,7 @@ function disagreements(cluster) {
 
 /** Where to look next, by the kind of a problem. */
 const viewFor = {
+  message_failing: 'queues',
   broker: 'queues',
   queue_stalled: 'queues',
   quarantine: 'timeline',

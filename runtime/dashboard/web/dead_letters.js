@@ -5,6 +5,7 @@ import {actionButtons, linkToNode} from './actions.js';
 import {nodeUrl} from './api.js';
 import {h} from './dom.js';
 import {clock, count, json, plural} from './format.js';
+import {payloadAndCauses} from './messages.js';
 import {loadOnce, poll} from './poll.js';
 import {redraw, toggle} from './screen.js';
 import * as ui from './widgets.js';
@@ -23,7 +24,9 @@ function letterActions(cluster, host, queue, number) {
     route: 'queue',
     body: {queue, action: verb.toLowerCase(), ...(!all && {number: String(number)})},
     danger: verb === 'Drop',
-    done: ({changed}) => `${past} ${plural(changed, 'dead letter')} of ${queue}.`,
+    done: ({changed, overtaken}) =>
+      `${past} ${plural(changed, 'dead letter')} of ${queue}.` +
+      (overtaken ? ` Later messages have overtaken at least ${count(overtaken)}.` : ''),
   });
   const subject = all ? 'Each message' : 'The message';
   return actionButtons(cluster, host, [
@@ -42,29 +45,14 @@ function payload(host, queue, number) {
 }
 
 function details(host, queue, letter) {
-  return h(
-    'div.columns',
-    h('div', h('h3', 'Payload'), payload(host, queue, letter.number)),
-    h(
-      'div',
-      h('h3', 'Causes'),
-      letter.causes.map(cause =>
-        h(
-          'div.attempt',
-          h('div.cause', cause.why),
-          ui.note(
-            [
-              clock(cause.at_ms),
-              cause.code,
-              plural(cause.times, 'attempt'),
-              cause.may_be_handled ? 'may have been executed' : 'not executed',
-            ].join(' · '),
-          ),
-        ),
+  return [
+    letter.overtaken &&
+      ui.notice(
+        'warning',
+        'Later messages of the same sender or key have overtaken it, so a retry arrives out of order.',
       ),
-      ui.note(`Enqueued at ${clock(letter.put_ms)}`),
-    ),
-  );
+    payloadAndCauses(payload(host, queue, letter.number), letter),
+  ];
 }
 
 export function deadLetters(cluster, host, queue, total) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// Queues, topics and the outbox; with the parameter `queue`, one queue and its dead letters.
+// Queues, topics and the outbox; with the parameter `queue`, one queue and its messages.
 
 import {actionButtons} from './actions.js';
 import {nodeUrl} from './api.js';
@@ -9,6 +9,7 @@ import {h} from './dom.js';
 import {count, duration, short} from './format.js';
 import {poll} from './poll.js';
 import {href} from './route.js';
+import {waitingMessages} from './waiting.js';
 import * as ui from './widgets.js';
 
 const queueLink = (queue, content = queue) => h('a.name', {href: href('queues', {queue})}, content);
@@ -141,7 +142,8 @@ function outboxTable(responses) {
   );
 }
 
-function oneQueue(cluster, queue) {
+function oneQueue(cluster, params) {
+  const {queue} = params;
   const host = hostsOf(cluster, 'queues').get(queue);
   const back = h('a.back', {href: href('queues')}, '← All queues');
   const unknown = ui.empty('Unknown queue', 'No node that responds serves this queue.');
@@ -172,12 +174,13 @@ function oneQueue(cluster, queue) {
             ),
       ),
     ),
+    waitingMessages(cluster, host, params),
     deadLetters(cluster, host, queue, row?.dead),
   ];
 }
 
 export function queues({cluster, params}) {
-  if (params.queue) return oneQueue(cluster, params.queue);
+  if (params.queue) return oneQueue(cluster, params);
   const withStore = reportingNodes(cluster).filter(node => node.summary.store);
   const nearest = withStore.slice(0, 1);
   const hosts = [...new Set([...nearest, ...hostsOf(cluster, 'queues').values()])];

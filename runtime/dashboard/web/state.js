@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// The keys of a durable group, and one key's state or rows. Reads are audited, so none is polled.
+// The keys of a durable group, and one key's rows, or its state and pending work. Reads are
+// audited, so none is polled.
 
 import {linkToNode} from './actions.js';
 import {nodeUrl} from './api.js';
 import {hostsOf} from './cluster.js';
 import {h} from './dom.js';
 import {clock, json} from './format.js';
+import {attemptColumns, gapNotices, nameOrDash} from './messages.js';
 import {loadOnce, refresh} from './poll.js';
-import {setParams} from './route.js';
+import {href, setParams} from './route.js';
 import * as ui from './widgets.js';
 
 const pageSize = 25;
@@ -60,11 +62,38 @@ function keyList(host, group, {prefix = '', after = '', key: selected}) {
   );
 }
 
-function stateOfKey(host, group, {key = '', row = ''}) {
+function pendingWork(work) {
+  const queue = [
+    'Queue',
+    row => h('a.name', {href: href('queues', {queue: row.queue, key: row.key})}, row.queue),
+  ];
+  const list = (title, rows, ...leading) =>
+    rows.length > 0 &&
+    ui.card(
+      title,
+      null,
+      ui.table([...leading, ...attemptColumns(work.now_ms)], rows, row => rows.indexOf(row)),
+    );
+  return [
+    gapNotices(work.gaps),
+    list(
+      'Reminders',
+      work.reminders,
+      ['Name', row => ui.name(row.reminder)],
+      ['Due', row => clock(row.due_ms ?? 0), 'tight'],
+    ),
+    list('Incoming messages', work.incoming, queue, ['From', row => nameOrDash(row.from)]),
+    list('Outgoing messages', work.outgoing, queue, ['Key', row => nameOrDash(row.key)]),
+  ];
+}
+
+function stateOfKey(host, group, {key = '', row = ''}, pending) {
   const state = key && loadOnce(nodeUrl(host.name, 'state/get'), {group, key, after: row});
   const hasRows = group.includes('/') && state.data?.rows && 'next' in state.data;
   const show = values =>
-    state && values.key === key && !row ? refresh([state]) : setParams({...values, row: ''});
+    state && values.key === key && !row
+      ? refresh([state, pending].filter(Boolean))
+      : setParams({...values, row: ''});
   return ui.card(
     'Committed state',
     state.loadedAt && ui.muted(`read at ${clock(state.loadedAt)}`),
@@ -95,6 +124,9 @@ export function state({cluster, params}) {
   const names = [...hosts.keys()].sort();
   const group = hosts.has(params.group) ? params.group : names[0],
     host = hosts.get(group);
+  const isActor = host.may_act && params.key && !group.includes('/');
+  const pending =
+    isActor && loadOnce(nodeUrl(host.name, 'state/pending'), {group, key: params.key});
   return [
     ui.form(
       () => {},
@@ -106,7 +138,12 @@ export function state({cluster, params}) {
       ),
     ),
     host.may_act
-      ? h('div.columns.state', keyList(host, group, params), stateOfKey(host, group, params))
+      ? h(
+          'div.columns.state',
+          keyList(host, group, params),
+          stateOfKey(host, group, params, pending),
+        )
       : only(`This group does not run on ${cluster.node}`, linkToNode(host)),
+    pending && ui.loaded(pending, pendingWork),
   ];
 }
