@@ -118,6 +118,10 @@ add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/workers
                  ${PROJECT_BINARY_DIR}/tests/examples/workers)
 add_subdirectory(${PROJECT_SOURCE_DIR}/tests/command/lockers
                  ${PROJECT_BINARY_DIR}/tests/command/lockers)
+if(COPPICE_TESTS)
+  add_subdirectory(${PROJECT_SOURCE_DIR}/tests/command/bookings
+                   ${PROJECT_BINARY_DIR}/tests/command/bookings)
+endif()
 
 coppice_header_set(services PROGRAM <coppice/coppice.hpp> LINKS coppice_runtime)
 foreach(program auction auction_test bank catalog crashing_service decoder first fleet fleet_1

@@ -179,6 +179,15 @@ groups:
           summary: "Kafka has deleted records of queue {{ $labels.queue }} in {{ $labels.job }} before they were read."
           runbook_url: docs/operating/alerts.md#coppicekafkarecordslost
 
+      - alert: CoppiceMessageFailing
+        expr: max by (job, subject) (coppice_problem{kind="message_failing"}) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A message in the queue {{ $labels.subject }} of {{ $labels.job }} keeps failing."
+          runbook_url: docs/operating/workflows.md#coppicemessagefailing
+
       - alert: CoppiceDeadLetters
         expr: sum by (job, queue) (coppice_queue_dead) > 0
         for: 5m

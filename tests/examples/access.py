@@ -122,6 +122,28 @@ def token_and_audit() -> None:
         cluster.coppice("health", "node-0", "--live")
 
 
+def waiting_messages(cluster: Secured) -> None:
+    """A certificate suffices to list them. Their payloads and retries also need the token."""
+    cluster.coppice("queue", "pause", "wallets.inbox")
+    request(cluster.door, "GET", "/pay?eve")
+    query = "waiting?queue=wallets.inbox"
+    eventually(lambda: shows(cluster.expect(200, "/api/" + query), '"key":"eve"'))
+    for prefix in ("/api/", "/api/dashboard/nodes/node-0/"):
+        message, = json.loads(cluster.expect(200, prefix + query, token=""))["messages"]
+        require("payload" not in message, "a listing has a payload")
+        cluster.expect(400, f"{prefix}{query}&number={message['number']}", token="")
+        payload = f"{prefix}letters?queue=wallets.inbox&waiting=true&number={message['number']}"
+        shows(cluster.expect(200, payload), '"payload".*250')
+        cluster.expect(403, payload, token="")
+        for route, body in (("waiting/retry", '{"queue":"wallets.inbox","key":"eve"}'),
+                            ("state/pending", '{"group":"wallets","key":"eve"}')):
+            cluster.expect(200, prefix + route, body)
+            cluster.expect(403, prefix + route, body, token="")
+    cluster.coppice("queue", "resume", "wallets.inbox")
+    eventually(lambda: shows(cluster.log(), "warning.*audit: waiting/retry wallets.inbox key eve .*carol: done"))
+    eventually(lambda: shows(cluster.log(), "info.*audit: state/pending wallets eve .*carol: done"))
+
+
 def payloads() -> None:
     with Secured(WALLETS, 1, tls=True) as cluster:
         for path in ("/freeze?bob", "/pay?bob"):
@@ -132,9 +154,10 @@ def payloads() -> None:
         for prefix in ("/api/", "/api/dashboard/nodes/node-0/"):
             shows(cluster.expect(200, f"{prefix}{query}&number={number}"), '"event"')
             cluster.expect(403, f"{prefix}{query}&number={number}", token="")
+        waiting_messages(cluster)
         cluster.expect(403, "/api/stop", "{}", Origin="http://other.example")
         eventually(lambda: shows(cluster.log(), "audit: POST /api/stop .*not allowed.*another site"))
-        require(len(re.findall("audit: letters/get .*carol: done", cluster.log())) == 2, "a read is not audited")
+        require(len(re.findall("audit: letters/get .*carol: done", cluster.log())) == 4, "a read is not audited")
         for _ in range(5):  # a node that takes over 500 ms to answer is killed without a record
             cluster.coppice("kill", "node-0")
             eventually(cluster.check_healthy)

@@ -426,6 +426,23 @@ tests:
               runbook_url: docs/operating/crashes.md#coppicehandleroverdue
       - {eval_time: 22m, alertname: CoppiceHandlerOverdue, exp_alerts: []}
 
+  - name: a message keeps failing while its partition moves to another node
+    interval: 1m
+    input_series:
+      - {series: 'coppice_problem{job="shop",instance="a:1",kind="message_failing",subject="mail"}', values: _ 1 stale}
+      - {series: 'coppice_problem{job="shop",instance="b:1",kind="message_failing",subject="mail"}', values: _ _ 1 stale}
+      - {series: 'coppice_problem{job="shop",instance="b:1",kind="queue_stalled",subject="other"}', values: 1x5}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: CoppiceMessageFailing, exp_alerts: []}
+      - eval_time: 2m
+        alertname: CoppiceMessageFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, subject: mail}
+            exp_annotations:
+              summary: "A message in the queue mail of shop keeps failing."
+              runbook_url: docs/operating/workflows.md#coppicemessagefailing
+      - {eval_time: 4m, alertname: CoppiceMessageFailing, exp_alerts: []}
+
   - name: a constant lag of which nothing is handled, and a problem that a node reports
     interval: 1m
     input_series:

@@ -84,6 +84,21 @@ trouble_lone_wallets() {
   start_again
 }
 
+# For tests/command/bookings.
+book() { curl -sf "http://127.0.0.1:$door/bookings" --json "{\"customer\":\"$1\",\"id\":\"1\",\"language\":\"$2\"}"; }
+trouble_stuck_booking() {
+  book bob en && book ann 'fi' && until_so sh -c 'coppice state get bookings bob:1 | grep -q cancelled'
+}
+# The booking fails `--strict`, and no other check of the cluster.
+check_only_strict_fails() {
+  coppice status >/dev/null && ! coppice status --strict >/dev/null &&
+    [ "$(coppice state list bookings/by-status --equal settling)" = ann:1 ] &&
+    curl -s "http://127.0.0.1:"{"${ports[8101]}","${ports[8102]}"}/metrics |
+    grep -qx 'coppice_problem{kind="message_failing",subject="bookings.inbox"} 1'
+}
+check_fix_is_built() { sed -i 's/"bookings"/"bookings_fixed"/' cluster.toml; }
+check_no_problems() { until_so coppice status --strict; }
+
 visits_in() { grep -o '[0-9]* visits$' "$1" | cut -d' ' -f1 | sort -n; }
 # The count continues from where it was before the cluster was started again.
 check_visits() {

@@ -23,7 +23,7 @@ try() {
     "${within[@]}" bash -c "$command" >said.txt 2>&1
     local code=$?
     local looks=0
-    [[ ! $command =~ status|coppice\ state|groups|"coppice queue |"|journalctl|hits-etcd|curl ]] || looks=1
+    [[ ! $command =~ status|coppice\ state|coppice\ queue\ waiting|groups|"coppice queue |"|journalctl|hits-etcd|curl ]] || looks=1
     [ $code -eq 0 ] || [ $looks = 1 ] && says "$@" && return
     [ $looks = 1 ] && [ $SECONDS -lt $until ] || break
     sleep 0.1

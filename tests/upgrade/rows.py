@@ -48,7 +48,7 @@ class Meters(Cluster):
 
     def check_rows(self, name: str, key: str, expected: list[int]) -> None:
         rows = self.coppice("state", "get", f"meters/{name}", key)
-        values = [json.loads(row)["value"]["value"] for row in rows.splitlines()]
+        values = [json.loads(row)["value"] for row in rows.splitlines()]
         require(values == expected, f"the {name} of {key} are not {expected}: {rows}")
 
     @staticmethod
