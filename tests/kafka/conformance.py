@@ -23,6 +23,20 @@ def numbers(keys: int, first: int, last: int) -> list[str]:
     return [f"k{key} {number}" for number in range(first, last + 1) for key in range(keys)]
 
 
+def list_waiting_records(site: Site) -> None:
+    site.put("numbers", ["k1 16 wait-for-repair", "k1 17"])
+
+    def check() -> None:
+        listing = site.coppice("queue", "waiting", "numbers", "--event-key", "k1")
+        expected = r" k1 .*it is not repaired.*\n.* k1 .* queued .*\n.*still on the broker"
+        require(re.search(expected, listing) is not None, listing)
+    eventually(check)
+    outcome = site.coppice("queue", "retry", "numbers", "--waiting", "--event-key", "k1")
+    require("1 waiting message is retried" in outcome, outcome)
+    (site.folder / "repaired").touch()
+    site.await_entries("handled", ["k1 16", "k1 17"])
+
+
 def basics(build: Path) -> None:
     """Puts and `deliver` reach the consumers in order, also behind a record that has failed."""
     with Kafka(build) as kafka, Site(build, kafka) as site:
@@ -33,6 +47,7 @@ def basics(build: Path) -> None:
         site.await_entries("handled", numbers(20, 1, 15))
         check_first_deliveries(site.texts("handled"))
         require(site.texts("failed") == ["k0 1"], "the first attempt has not failed")
+        list_waiting_records(site)
         site.await_lag("numbers", 0)
         site.await_health("numbers", "available")
         site.stop()

@@ -27,7 +27,7 @@ struct numbered {
   static constexpr std::string_view name = "conformance.numbered";
   std::string of;
   std::int64_t number = 0;
-  std::string behaviour;  ///< "fail-once", "slow" or "poison"
+  std::string behaviour;  ///< "fail-once", "wait-for-repair", "slow" or "poison"
   static constexpr auto key = &numbered::of;
   using reply = done;
 };
@@ -69,6 +69,8 @@ class recorder : public coppice::actor<interleaved<numbered>, note, interleaved<
       record("failed " + id);
       co_return coppice::fail("the first attempt fails");
     }
+    if (n.behaviour == "wait-for-repair" && ::access("repaired", F_OK) != 0)
+      co_return coppice::not_now("it is not repaired");
     if (n.behaviour == "poison") {
       record("killed " + id);
       std::raise(SIGKILL);

@@ -231,10 +231,9 @@ TEST_CASE("a new build retries each waiting message once, at a bounded rate") {
   CHECK(s.runs["bad"] == 120);
 
   s.deploy(2);
-  REQUIRE(s.until([&s] { return s.runs["bad"] > 120; }, 2s));
-  s.run.advance(1s);
-  CHECK(s.runs["bad"] > 140);
-  CHECK(s.runs["bad"] <= 172);
+  s.run.advance(2s);
+  CHECK(s.runs["bad"] > 120 + 40);
+  CHECK(s.runs["bad"] <= 120 + 100);
   s.deploy(2);  // continues with the other messages
   s.run.advance(1min);
   CHECK(s.runs["bad"] == 240);

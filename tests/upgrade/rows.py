@@ -49,6 +49,7 @@ class Meters(Cluster):
     def check_rows(self, name: str, key: str, expected: list[int]) -> None:
         rows = self.coppice("state", "get", f"meters/{name}", key)
         values = [json.loads(row)["value"] for row in rows.splitlines()]
+        values = [x["value"] if isinstance(x, dict) else x for x in values]  # 0.4 wraps them
         require(values == expected, f"the {name} of {key} are not {expected}: {rows}")
 
     @staticmethod
