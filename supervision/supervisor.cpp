@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/supervision/children.hpp>
 #include <coppice/supervision/feed_private.hpp>
 
@@ -74,6 +75,7 @@ void supervision_scope::misses(const cell* child, const missing_entry& what) {
         health_signal::description{what.child.path,
                                    what.child.parked ? "is parked" : "is waiting for a restart"});
     at->second.health->raise();
+    at->second.failed_start = child->home().failures->pin_failed_start(*child);
   }
   if (watch && !told) watch->on_backoff(how, what.child);
 }
@@ -345,9 +347,26 @@ void supervisor::carry_out(action& a) {
   }
 }
 
+/// Enters a report about `child` into the account of failures.
+void supervisor::record_outcome(const action& a, const detail::cell& child) const {
+  using detail::failure_type;
+  detail::failure_account& account = *cell_->home().failures;
+  if (a.about == report_context::progress) {
+    account.on_started(child);
+  } else if (a.about == report_context::start_error) {
+    const cause_ptr& why = a.reason.why();
+    account.record({failure_type::start, child, why ? "" : name(a.reason.what()), why});
+  } else if (a.about == report_context::child_terminated && !a.reason.clean()) {
+    if (mind_->spec(a.child).restart != restart::temporary) account.count_restart();
+    if (!detail::is_own_crash(a.reason, child.path(), a.incarnation))
+      account.record({failure_type::crash, child, name(a.reason.what()), a.reason.why()});
+  }
+}
+
 void supervisor::report(const action& a) const {
-  if (!scope_->watch) return;
   const detail::cell* child = book_->at(a.child);
+  if (child) record_outcome(a, *child);
+  if (!scope_->watch) return;
   const child_spec* spec = child ? &mind_->spec(a.child) : nullptr;
   scope_->watch->on_report(
       supervisor_report{a.about, a.reason, *cell_, child, spec, a.incarnation});

@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/admission_control.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/failure_account_private.hpp>
 
 #include <chrono>
 #include <string>
@@ -46,6 +47,7 @@ bool admission_control::report_refusal(priority_level priority) {
   overload_log& overloads = receiver_.home().overloads;
   if (!entry_) entry_ = &overloads.entry_for(receiver_);
   overloads.count_refusal(*entry_, receiver_, priority);
+  record_failure({failure_type::refusal, receiver_, "it was shed because of overload"});
   return false;
 }
 

@@ -98,6 +98,11 @@ inline attempt* attempt_of(const request& x) noexcept {
   return mark ? mark->delivery.get() : nullptr;
 }
 
+/// Whether `x`, which may be null, is a delivery.
+inline bool has_attempt(const node* x) noexcept {
+  return x && x->type->kind == node_kind::request && attempt_of(*static_cast<const request*>(x));
+}
+
 /// The sender's side of an attempt: waits for the handler to start, and then for its timeout. Used
 /// by the sending actor only. Abandons the attempt when it is destroyed.
 class attempt_timer {

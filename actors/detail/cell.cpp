@@ -9,6 +9,7 @@
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/detail/failure_account_private.hpp>
 
 namespace coppice::detail {
 
@@ -166,7 +167,11 @@ void cell::refused(request* x, lane::outcome why) noexcept {
     lock.unlock();
     return answer_failed(x, errc::overloaded, std::move(because));
   }
-  answer_failed(x, as_error(as_dead_letter(why)), refusal(*this, why));
+  cause_ptr because = refusal(*this, why);
+  // Groups meet stopped actors whenever they passivate one, and then use its successor.
+  if (why != lane::outcome::gone && why != lane::outcome::stopped)
+    record_failure({failure_type::refusal, *this, because->what});
+  answer_failed(x, as_error(as_dead_letter(why)), std::move(because));
 }
 
 cause_ptr refusal(const cell& to, lane::outcome why) {
@@ -470,6 +475,7 @@ bool cell::begin_request(request& r) noexcept {
       return false;
     }
     deadline = a->deadline();
+    last_delivery = {home_, number(), handled() + 1};
   }
   if (this_worker.mark) this_worker.mark->set_deadline(deadline, handled() + 1);
   r.stage = request_stage::begun;
@@ -539,16 +545,17 @@ void cell::time_turn(traced_node& x) {
 
 [[gnu::always_inline]] inline void cell::call_handler(node* x) {
   handled_.store(handled_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
-  if (this_worker.mark) this_worker.mark->event.store(x->type->event, std::memory_order_relaxed);
+  const event_type* const event = x->type->event;  // a throw releases `x` with its reply slot
+  if (this_worker.mark) this_worker.mark->event.store(event, std::memory_order_relaxed);
   in_hand_ = x;
   dispatch_result outcome;
   try {
     outcome = type_->dispatch(object_, x, *this);
   } catch (const std::exception& e) {  // a rethrow to look at it would cost as much as the throw
-    crash(reason_of(e), x->type->event);
+    crash(reason_of(e), event, last_delivery.is_running_in(*this));
     return;
   } catch (...) {
-    crash(reason_of(caught()), x->type->event);
+    crash(reason_of(caught()), event, last_delivery.is_running_in(*this));
     return;
   }
   in_hand_ = nullptr;

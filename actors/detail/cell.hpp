@@ -573,7 +573,8 @@ class cell {
   [[gnu::always_inline]] inline void run_frames(turn& t);
   void run_continuation(waiting& w);
   void end_turn(turn& t) noexcept;
-  void crash(exit_reason why, const event_type* in_hand = nullptr) noexcept;
+  void crash(exit_reason why, const event_type* in_hand = nullptr,
+             bool is_in_delivery = false) noexcept;
   void mark_stop(exit_reason why, tick until) noexcept;
   void stop_if_idle() noexcept;
   void run_stopping() noexcept;

@@ -10,6 +10,7 @@
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/construction.hpp>
+#include <coppice/actors/detail/failure_account_private.hpp>
 
 namespace coppice::detail {
 
@@ -115,9 +116,9 @@ void cell::run_stopping() noexcept {
   if (!turns_ && state() == cell_state::stopping) finish_incarnation(why);
 }
 
-void cell::crash(exit_reason why, const event_type* in_hand) noexcept {
-  if (home().watch && state() != cell_state::starting && !type_->is_isolated)
-    home().watch->on_crash(crash_report{*this, in_hand, why});
+void cell::crash(exit_reason why, const event_type* in_hand, bool is_in_delivery) noexcept {
+  if (state() != cell_state::starting && !type_->is_isolated)
+    record_crash(*this, in_hand, why, is_in_delivery);
   leave_turns();
   if (state() == cell_state::starting) {
     finish_incarnation(exit_reason{exit_reason::kind::start_failed, why.why()});
@@ -210,9 +211,7 @@ void cell::finish_incarnation(exit_reason why) noexcept {
 
 bool cell::runs_delivery() const noexcept {
   for (const turn* t = turns_; t; t = t->next)
-    if (t->envelope && t->envelope->type->kind == node_kind::request &&
-        attempt_of(*static_cast<const request*>(t->envelope)))
-      return true;
+    if (has_attempt(t->envelope)) return true;
   return false;
 }
 

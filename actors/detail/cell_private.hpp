@@ -128,6 +128,19 @@ struct extras {
   bool was_start_refused = false;  ///< the last start, by the quarantine
 };
 
+/// The delivery that this thread has begun last. A handler with a reply slot has given up its
+/// envelope by the time it throws, so the envelope cannot tell whether it was a delivery.
+struct begun_delivery {
+  const core* home = nullptr;
+  std::uint64_t receiver = 0;  ///< its `number`
+  std::uint64_t message = 0;  ///< the receiver's `handled` while the handler runs
+
+  bool is_running_in(const cell& x) const noexcept {
+    return home == &x.home() && receiver == x.number() && message == x.handled();
+  }
+};
+inline thread_local constinit begun_delivery last_delivery{};
+
 /// Offers each waiting request to `take`, which returns whether it owns the request from now on.
 /// It also gets the request's arrival, if that was timed, and the number of messages that stay
 /// ahead of it.

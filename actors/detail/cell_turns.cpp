@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/cell_private.hpp>
 
+#include <coppice/actors/detail/attempt.hpp>
+#include <coppice/actors/detail/failure_account_private.hpp>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -100,6 +103,12 @@ class marked final : public answer_sink {
 
 void put_mark(request& x, const call_mark& which) { new marked{x, which}; }
 
+void request::note_error(const error& e) noexcept {
+  if (error_access::of(e) == execution::refused) stage = request_stage::waiting;
+  if (error_access::of(e) == execution::declined) stage = request_stage::declined;
+  if (const cell* const running = this_worker.running) record_error_reply(*running, *this, e);
+}
+
 void answer_failed(request* x, errc code, cause_ptr because) noexcept {
   if (answer_sink* const sink = x->sink(); sink && sink->takes_back(x, code, because)) return;
   x->type->fail(x, code, std::move(because));
@@ -167,7 +176,8 @@ inline void cell::run_frames(turn& t) {
     }
     turn_ = nullptr;
     if (f->failure) {
-      crash(reason_of(f->failure), t.envelope ? t.envelope->type->event : nullptr);
+      crash(reason_of(f->failure), t.envelope ? t.envelope->type->event : nullptr,
+            has_attempt(t.envelope));
       return;
     }
     if (t.finish) t.finish(t);

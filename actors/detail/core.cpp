@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/core.hpp>
 
+#include <coppice/actors/detail/failure_account_private.hpp>
+
 #include <unistd.h>
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 namespace coppice {
@@ -156,7 +159,11 @@ void overdue_work::run() {
 }
 
 core::core(tick (*reader)() noexcept, std::uint64_t bytes, std::uint32_t asks) noexcept
-    : clock(reader), mailbox_bytes(bytes), pending_asks(asks), process(::getpid()) {}
+    : clock(reader),
+      failures(std::make_unique<failure_account>()),
+      mailbox_bytes(bytes),
+      pending_asks(asks),
+      process(::getpid()) {}
 
 core::~core() { delete upper_layers.load(); }
 

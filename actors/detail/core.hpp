@@ -34,6 +34,8 @@ class abstract_coordinator;
 
 namespace coppice::detail {
 
+class failure_account;
+
 /// What a thread runs at the moment, written by the thread, read by the watchdog.
 struct slice_mark {
   std::atomic<cell*> running{nullptr};
@@ -233,6 +235,7 @@ struct core {
   attempt_gate attempts;
   health_board health;
   overload_log overloads;
+  const std::unique_ptr<failure_account> failures;
   const std::shared_ptr<tracer> traces = std::make_shared<tracer>(*this);
   /// The milliseconds in which all workers were running an actor.
   std::atomic<tick> saturated_time{0};

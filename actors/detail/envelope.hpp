@@ -264,11 +264,8 @@ struct request : traced_node {
     return std::exchange(to_, reinterpret_cast<std::uintptr_t>(sink) | 1);
   }
   void restore(std::uintptr_t asker) noexcept { to_ = asker; }
-  /// To be called before a handler's error becomes the answer.
-  void note_error(const error& e) noexcept {
-    if (error_access::of(e) == execution::refused) stage = request_stage::waiting;
-    if (error_access::of(e) == execution::declined) stage = request_stage::declined;
-  }
+  /// To be called before a handler's error becomes the answer. Records the failure.
+  void note_error(const error& e) noexcept;
   bool may_have_run() const noexcept {
     return stage != request_stage::waiting && stage != request_stage::declined;
   }

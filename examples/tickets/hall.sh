@@ -61,7 +61,10 @@ fail() {
 }
 
 # Every node is ready, and up in the opinion of all others.
-well() { coppice status >status.txt && ! grep -qE 'suspect|unreachable|unknown|left' status.txt; }
+well() {
+  coppice status >status.txt &&
+    ! grep -qE 'suspect|unreachable|unknown|left' <(grep -v '^failure: ' status.txt)
+}
 
 close_hall() {
   [ -n "$up" ] || return 0

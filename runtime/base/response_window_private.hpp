@@ -8,7 +8,7 @@
 
 namespace coppice::detail {
 
-/// Counts the responses of a node's HTTP listeners in the last half minute. Thread-safe.
+/// Counts a node's HTTP responses and answered frames in the last half minute. Thread-safe.
 class response_window {
  public:
   using time_point = std::chrono::steady_clock::time_point;

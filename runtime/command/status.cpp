@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/command/mode_text.hpp>
 #include <coppice/runtime/command/output.hpp>
 #include <coppice/runtime/command/status.hpp>
@@ -164,6 +165,10 @@ result<node_row> read_members(std::string_view text) {
       if (const auto* list = body.as_object().if_contains(name))
         for (const auto& line : list->as_array()) into->push_back(as_text(line));
     row.has_problems = body.as_object().contains("problems") || !row.degraded.empty();
+    if (const auto* failures = body.as_object().if_contains("failures"))
+      for (const json::value& f : failures->as_array())
+        row.failures.push_back({as_text(f.at("kind")), as_text(f.at("path")), as_text(f.at("text")),
+                                milliseconds{f.at("ago_ms").to_number<std::int64_t>()}});
     if (const auto* config = body.as_object().if_contains("config")) {
       row.program = as_text(config->at("program"));
       row.config_digest = as_text(config->at("digest"));
@@ -204,6 +209,21 @@ std::string duration_text(milliseconds time) {
     std::snprintf(text, sizeof text, "%lld d %lld h", static_cast<long long>(s / 86'400),
                   static_cast<long long>(s % 86'400 / 3'600));
   return text;
+}
+
+std::vector<std::string> latest_failures(const std::vector<node_row>& rows, milliseconds max_age) {
+  std::multimap<milliseconds, std::pair<std::string, std::string>> by_age;  // kind and text
+  for (const node_row& r : rows)
+    for (const http::recent_failure_row& f : r.failures)
+      if (f.ago <= max_age)
+        by_age.insert({f.ago, {f.kind, " ago at " + r.name + ':' + f.path + ", " + f.text}});
+  std::set<std::string> kinds;
+  std::vector<std::string> lines;
+  for (const auto& [age, failure] : by_age)
+    if (kinds.insert(failure.first).second)
+      lines.push_back(
+          detail::escaped(duration_text(age) + failure.second, detail::escape_style::line));
+  return lines;
 }
 
 std::string status_table(const std::vector<node_row>& rows) {
@@ -249,6 +269,8 @@ std::string status_table(const std::vector<node_row>& rows) {
     if (r.cut_from) warnings.insert("cluster.allow_faults is on, so `coppice chaos` can cut links");
   }
   for (const std::string& warning : warnings) out += "warning: " + warning + '\n';
+  for (const std::string& line : latest_failures(rows, milliseconds::max()))
+    out += "failure: " + line + '\n';
   return out;
 }
 

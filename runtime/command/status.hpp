@@ -41,6 +41,7 @@ struct node_row {
   std::vector<std::string> unreadable{}, incidents{};
   bool has_problems = false;
   std::string store_members{};  ///< a line for each
+  std::vector<http::recent_failure_row> failures{};  ///< empty from an older release
 };
 
 /// Whether any of these nodes has that opinion of the named one.
@@ -52,6 +53,11 @@ result<node_row> read_members(std::string_view json);
 
 /// For a terminal: as wide as need be, what is wrong below its node's line.
 std::string status_table(const std::vector<node_row>& rows);
+
+/// A line for the latest failure of each kind on any of these nodes, if it is at most `max_age`
+/// old.
+std::vector<std::string> latest_failures(const std::vector<node_row>& rows,
+                                         std::chrono::milliseconds max_age);
 
 /// `3 d 4 h`, `12 min`, `1.5 s`: two figures are enough for people.
 std::string duration_text(std::chrono::milliseconds time);

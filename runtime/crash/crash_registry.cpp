@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/crash/crash_registry_private.hpp>
 
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/runtime/crash/culprit_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -191,14 +192,20 @@ std::optional<error> crash_registry::refusal_of(const cell& receiver, running_me
   who.identify(receiver, x.event, false);
   if (who.group.view().empty()) return std::nullopt;
   who.payload = x.known_hash = x.hash();
-  return refusal_of(who.as_suspect(), true);
+  return screen(receiver, who.as_suspect(), true);
 }
 
 std::optional<error> crash_registry::refusal_of_start(const cell& actor, bool begins) {
   if (!may_refuse({})) return std::nullopt;
   culprit who;
   who.identify(actor, nullptr, true);
-  return refusal_of(who.as_suspect(), begins);
+  return screen(actor, who.as_suspect(), begins);
+}
+
+std::optional<error> crash_registry::screen(const cell& where, const suspect& x, bool begins) {
+  std::optional<error> why = refusal_of(x, begins);
+  if (why) record_failure({failure_type::quarantine, where, {}, why->why()});
+  return why;
 }
 
 std::optional<error> crash_registry::refusal_of(const suspect& x, bool begins) {
@@ -212,7 +219,6 @@ std::optional<error> crash_registry::refusal_of(const suspect& x, bool begins) {
                                        [&](const peer_state& p) { return has_it(p.blocking); });
   const quarantine::entry* const e = rules_.refusal_of(x, home_.clock.now(), begins && !blocks);
   if ((!e && !blocks) || !context_of(home_).rules.quarantine_suspects) return std::nullopt;
-  ++refusals_;
   if (e) return error_for(*e);
   return error{
       errc::quarantined,

@@ -61,7 +61,6 @@ class crash_registry final : public message_screen {
   snapshot read();
   /// Rises whenever a report changes.
   std::uint64_t version();
-  std::uint64_t refusals() const noexcept { return refusals_; }
 
   /// The peer has a new session, and may know nothing.
   void on_session(std::size_t peer);
@@ -90,6 +89,8 @@ class crash_registry final : public message_screen {
   std::int64_t wall_ms() const;
   void add_with_age(death_report report, tick age);
   bool may_refuse(std::string_view event) const noexcept;
+  /// Decides with `refusal_of`, and records a refusal.
+  std::optional<error> screen(const cell& where, const suspect& x, bool begins);
   std::optional<error> refusal_of(const suspect& x, bool begins);
   // These require the mutex.
   void advance();
@@ -102,7 +103,6 @@ class crash_registry final : public message_screen {
   const identity own_;
   std::atomic<tick> halted_until_{0};
   std::atomic<std::uint64_t> filter_{0};  ///< one bit for each event name that may be refused
-  std::atomic<std::uint64_t> refusals_{0};
 
   std::mutex mutex_;
   quarantine rules_;

@@ -2,6 +2,7 @@
 #include <coppice/runtime/dashboard/node_json_private.hpp>
 
 #include <coppice/actors/detail/clipped.hpp>
+#include <coppice/actors/detail/failure_type_private.hpp>
 #include <coppice/actors/detail/metric_registry.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
@@ -9,6 +10,7 @@
 #include <array>
 #include <cinttypes>
 #include <cstdio>
+#include <initializer_list>
 #include <string_view>
 #include <utility>
 
@@ -42,10 +44,12 @@ std::int64_t total_of(const metric_list& all, std::string_view metric) {
   return static_cast<std::int64_t>(sum);
 }
 
-std::int64_t server_errors(const metric_list& all) {
+std::int64_t failures_of(const metric_list& all,
+                         std::initializer_list<detail::failure_type> types) {
   double sum = 0;
-  for (const http::sample& s : samples_of(all, "coppice_http_responses_total"))
-    if (label_of(s, "code").starts_with('5')) sum += s.value;
+  for (const http::sample& s : samples_of(all, "coppice_failures_total"))
+    for (const detail::failure_type type : types)
+      if (label_of(s, "kind") == traits_of(type).name) sum += s.value;
   return static_cast<std::int64_t>(sum);
 }
 
@@ -70,12 +74,17 @@ json::object histogram_of(const metric_list& all, std::string_view metric) {
 }
 
 void add_metrics(const metric_list& all, json::object& to) {
+  using type = detail::failure_type;
+  const std::int64_t other_failures =
+      failures_of(all, {type::start, type::retry_later, type::delivery, type::reminder,
+                        type::postponed, type::refusal, type::quarantine});
   to["counters"] = json::object{{"http_responses", total_of(all, "coppice_http_responses_total")},
-                                {"http_errors", server_errors(all)},
+                                {"http_errors", failures_of(all, {type::response, type::frame})},
                                 {"deliveries", total_of(all, "coppice_queue_handled_total")},
                                 {"crashes", total_of(all, "coppice_crashes_total")},
                                 {"restarts", total_of(all, "coppice_restarts_total")},
-                                {"dead_letters", total_of(all, "coppice_dead_letters_total")}};
+                                {"dead_letters", total_of(all, "coppice_dead_letters_total")},
+                                {"other_failures", other_failures}};
   to["gauges"] = json::object{{"queue_waiting", total_of(all, "coppice_queue_waiting")},
                               {"queue_dead", total_of(all, "coppice_queue_dead")},
                               {"outbox_waiting", total_of(all, "coppice_outbox_waiting")},

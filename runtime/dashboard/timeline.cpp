@@ -25,8 +25,8 @@ std::string without_incarnations(std::string text) {
 
 std::string_view name_of(event_kind kind) noexcept {
   constexpr std::array<std::string_view, event_kinds> names{
-      "crash",    "restart", "parked", "gave_up",    "member",        "failover",
-      "overload", "mode",    "action", "dependency", "process_crash", "hang"};
+      "crash", "restart", "parked",     "gave_up",       "member", "failover", "overload",
+      "mode",  "action",  "dependency", "process_crash", "hang",   "failure",  "refusal"};
   return names[static_cast<std::size_t>(kind)];
 }
 

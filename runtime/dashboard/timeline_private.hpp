@@ -23,9 +23,11 @@ enum class event_kind : std::uint8_t {
   action,
   dependency,
   process_crash,
-  hang
+  hang,
+  failure,
+  refusal
 };
-inline constexpr std::size_t event_kinds = 12;
+inline constexpr std::size_t event_kinds = 14;
 std::string_view name_of(event_kind kind) noexcept;
 
 struct timeline_event {

@@ -50,6 +50,19 @@ void timeline_recorder::on_report(const supervisor_report& r) noexcept {
   }
 }
 
+void timeline_recorder::on_failure(const detail::failed_work& failure) noexcept {
+  using detail::failure_type;
+  if (failure.type == failure_type::error_reply) return;  // it concerns only its caller
+  // These come in floods during an overload, and must not push out the other failures.
+  const bool is_refusal =
+      failure.type == failure_type::refusal || failure.type == failure_type::quarantine ||
+      failure.type == failure_type::response || failure.type == failure_type::frame;
+  if (const event_kind kind = is_refusal ? event_kind::refusal : event_kind::failure; admit(kind))
+    keep({kind, failure.where.path(),
+          std::string{traits_of(failure.type).headline} + ": " + failure.cause_text(),
+          detail::current_trace_id()});
+}
+
 void timeline_recorder::on_parked(const missing_child& child) noexcept {
   add(event_kind::parked, child.path, child.reason);
 }

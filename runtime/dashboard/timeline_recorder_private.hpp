@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/crash/death_report_private.hpp>
 #include <coppice/runtime/dashboard/timeline_private.hpp>
@@ -25,6 +26,8 @@ class timeline_recorder {
   void on_crash(const crash_report& c) noexcept;
   /// Not for a termination that `on_crash` has covered.
   void on_report(const supervisor_report& r) noexcept;
+  /// Not for crashes and failed starts, which the two functions above cover.
+  void on_failure(const detail::failed_work& failure) noexcept;
   /// Keeps the report with its own time, if it is of this `node`.
   void on_death(const detail::death_report& r, const std::string& node) noexcept;
   void on_parked(const missing_child& child) noexcept;

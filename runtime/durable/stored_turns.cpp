@@ -2,6 +2,7 @@
 #include <coppice/runtime/durable/detail/stored_turns.hpp>
 
 #include <coppice/actors/detail/bounded_reader.hpp>
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/shape_versions_private.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/retry.hpp>
@@ -163,7 +164,8 @@ void stored_turns::fail(const event_type& event) {
   cell& here = owner_.here();
   const exit_reason why{exit_reason::kind::crashed,
                         cause_of_thrown(here.path(), here.incarnation())};
-  if (observer* const watch = here.home().watch) watch->on_crash(crash_report{here, &event, why});
+  record_crash(here, &event, why, true);
+  here.home().failures->count_restart();  // the supervisor sees only `renewed`
   owner_.refuse_turn(error{errc::crashed, why.why()});
 }
 

@@ -326,6 +326,13 @@ response api::implementation::members() {
     problems.push_back(json::object{
         {"kind", one.kind}, {"subject", to_utf8(one.subject)}, {"text", to_utf8(one.text)}});
   if (!problems.empty()) body["problems"] = std::move(problems);
+  json::array failures;
+  for (const recent_failure_row& one : me.failures)
+    failures.push_back(json::object{{"kind", one.kind},
+                                    {"path", to_utf8(one.path)},
+                                    {"text", to_utf8(one.text)},
+                                    {"ago_ms", one.ago.count()}});
+  if (!failures.empty()) body["failures"] = std::move(failures);
   if (const auto modes = node.modes()) add_modes(*modes, body);
   return as_json(body);
 }

@@ -86,6 +86,14 @@ struct problem_row {
   std::string text;
 };
 
+/// A recent failure. See docs/concepts/monitoring.md for the kinds.
+struct recent_failure_row {
+  std::string kind;
+  std::string path;
+  std::string text;
+  std::chrono::milliseconds ago{0};
+};
+
 struct node_status {
   std::string name;
   std::string cluster{};
@@ -108,6 +116,7 @@ struct node_status {
   std::string service{}, build{};  ///< the name of its tree, and a hash of its binary
   std::vector<std::string> unreadable{};  ///< the groups whose records it has lately failed to read
   std::vector<problem_row> problems{};
+  std::vector<recent_failure_row> failures{};
 };
 
 /// Another node as this one sees it.

@@ -5,13 +5,12 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
-#include <coppice/runtime/base/response_window_private.hpp>
+#include <coppice/runtime/http/answer_recorder_private.hpp>
 #include <coppice/runtime/http/door_metrics_private.hpp>
 #include <coppice/runtime/http/error_status_private.hpp>
 #include <coppice/runtime/http/http_spans_private.hpp>
 #include <coppice/runtime/http/slot_queue_private.hpp>
 #include <coppice/runtime/wire/tls_expiry_private.hpp>
-#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 #include <atomic>
@@ -118,12 +117,11 @@ door::door(const door_options& options, ref<request> to)
     incoming->arrived.clear();
   };
   server_options settings = for_anyone(options_);
-  detail::node_context& context = detail::context_of(*cell_);
   settings.on_response = [count = door_metrics{cell_->home().metrics, cell_->path()},
-                          &recent = context.get_or_create(context.responses)](
+                          answers = answer_recorder{*cell_, detail::failure_type::response}](
                              unsigned status, std::chrono::steady_clock::duration took) mutable {
     count(status, took);
-    recent.add(status >= 500, std::chrono::steady_clock::now());
+    answers.add(status);
   };
   settings.on_full = [incoming = request_inbox_, here = detail::cell_ptr{cell_}] {
     if (incoming->was_full.exchange(true)) return;

@@ -24,6 +24,12 @@ std::string code_label(unsigned status) {
 
 }  // namespace
 
+detail::metric_series& answered_frames(detail::metric_registry& registry, const char* outcome) {
+  return registry.own(detail::metric_kind::counter, "coppice_http_frames_total",
+                      "Frames from WebSockets that were answered, by outcome.",
+                      {{"outcome", outcome}});
+}
+
 door_metrics::door_metrics(detail::metric_registry& registry, std::string door_path)
     : registry_(registry),
       door_(std::move(door_path)),
@@ -35,6 +41,7 @@ door_metrics::door_metrics(detail::metric_registry& registry, std::string door_p
                               {{"door", door_}})) {
   // Prometheus sees no increase in a series that begins above zero.
   for (const unsigned status : {200U, 500U, 503U, 504U}) responses(status);
+  answered_frames(registry, "reply");
 }
 
 void door_metrics::operator()(unsigned status, std::chrono::steady_clock::duration took) {

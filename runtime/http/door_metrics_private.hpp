@@ -9,6 +9,9 @@
 
 namespace coppice::http {
 
+/// A series of `coppice_http_frames_total`.
+detail::metric_series& answered_frames(detail::metric_registry& registry, const char* outcome);
+
 /// Records a listener's latency and response counts. Each series is looked up once. Not
 /// thread-safe: only the server's I/O thread calls it.
 class door_metrics {

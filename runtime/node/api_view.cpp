@@ -197,6 +197,7 @@ http::node_status api_view::status() {
                           "` to resume it");
   add_dependencies(s);
   add_crashes(s);
+  add_failures(s);
   add_build(s);
   add_problems(s);
   s.allows_faults = of_.options.config->cluster.allow_faults;
@@ -263,6 +264,7 @@ std::vector<metric> api_view::metrics() {
   append(cluster_shell_access::of(*of_.nodes).hosts().views(timeout), all);
   add_dependencies(all);
   add_crashes(all);
+  add_failures(all);
   add_problems(all);
   of_.traces->add_metrics(all);
   std::vector<metric> process = process_metrics();

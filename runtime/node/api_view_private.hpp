@@ -71,6 +71,11 @@ class api_view final : public http::node_view {
   void add_crashes(problem_list& to) const;
   void add_build(problem_list& to) const;
 
+  // The account of failed work: failure_view.cpp.
+  void add_failures(http::node_status& to) const;
+  void add_failures(std::vector<http::metric>& to) const;
+  problem_list start_problems() const;
+
   void add_build(http::node_status& to) const;
   template <class E>
   result<typename E::reply> ask_editor(E request);

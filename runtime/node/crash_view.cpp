@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A node's crash reports, quarantine and overdue handlers, as its API and metrics show them.
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 
@@ -109,7 +110,8 @@ void api_view::add_crashes(std::vector<http::metric>& to) const {
                                 static_cast<double>(count_refusing(seen))));
   to.push_back(http::metric::of(
       "coppice_quarantine_refused_total", "Messages and starts that the quarantine has refused.",
-      http::metric_type::counter, static_cast<double>(crash_registry().refusals())));
+      http::metric_type::counter,
+      static_cast<double>(of_.failures().count(detail::failure_type::quarantine))));
   to.push_back(
       http::metric::of("coppice_overdue_handlers",
                        "Handlers that have outlived their requests and keep their threads.", gauge,

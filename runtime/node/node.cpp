@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/apart.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/replica_entry.hpp>
 #include <coppice/runtime/crash/stack_trace_private.hpp>
 #include <coppice/runtime/dashboard/service_private.hpp>
@@ -64,6 +65,9 @@ node::implementation::implementation(node_options given, children::builder to_bu
     stuck.given_up(path, std::chrono::steady_clock::now());
   };
   home.emplace(actors);
+  failures().listener = [this](const detail::failed_work& failure, bool is_due_for_log) {
+    log.on_failure(failure, is_due_for_log);
+  };
   if (options.config) start_tracing();
   std::optional<store::server_options> servers;
   if (options.config) servers = store_servers(*options.config, options.node);
@@ -207,8 +211,17 @@ result<void> node::implementation::plant() {
   return {};
 }
 
-node_metrics node::implementation::metrics() const {
+detail::failure_account& node::implementation::failures() {
+  return *detail::core_of(*home).failures;
+}
+
+node_metrics node::implementation::metrics() {
+  using detail::failure_type;
   node_metrics m = log.metrics();
+  const detail::failure_account& failed = failures();
+  m.crashes = failed.count(failure_type::crash) + failed.count(failure_type::delivery_crash);
+  m.start_errors = failed.count(failure_type::start);
+  m.restarts = failed.restarts();
   m.dead_letters = home->dead_letters();
   if (planted.load(std::memory_order_acquire))
     for (const missing_child& child : tree->missing()) m.parked += child.parked;

@@ -94,7 +94,7 @@ struct node_options {
 
 /// Counted since the node's start.
 struct node_metrics {
-  std::uint64_t crashes = 0;  ///< children that ended by themselves and not cleanly
+  std::uint64_t crashes = 0;  ///< exceptions in handlers, and other abnormal exits of children
   std::uint64_t start_errors = 0;
   std::uint64_t shutdown_errors = 0;
   std::uint64_t exhausted = 0;  ///< supervisors that gave up

@@ -95,12 +95,9 @@ std::string offender(const supervisor_report& r) {
 /// Whether the child has already logged its own termination in detail: an actor that threw
 /// (`on_crash`), or a supervisor that gave up.
 bool logged_by_child(const supervisor_report& r) {
-  const cause_ptr& why = r.reason.why();
   if (r.reason.what() == exit_reason::kind::exhausted)
     return r.spec && r.spec->kind == child_kind::supervisor;
-  // A link or a watch may have propagated another actor's crash.
-  return r.reason.what() == exit_reason::kind::crashed && why &&
-         why->incarnation == r.incarnation && why->where == r.child();
+  return detail::is_own_crash(r.reason, r.child(), r.incarnation);
 }
 
 }  // namespace
@@ -147,17 +144,13 @@ void node_log::on_report(const supervisor_report& r) noexcept {
         log_->debug("{} started{}", offender(r), left_out_text(*n));
       return;
     case report_context::child_terminated: {
-      if (r.reason.clean()) return;
-      count(&node_metrics::crashes);
-      if (r.spec && r.spec->restart != restart::temporary) count(&node_metrics::restarts);
-      if (logged_by_child(r)) return;
+      if (r.reason.clean() || logged_by_child(r)) return;
       timeline.on_report(r);
       if (const auto n = admit(topic::crash))
         log_->error("{} child terminated: {}{}", offender(r), r.reason.text(), left_out_text(*n));
       return;
     }
     case report_context::start_error:
-      count(&node_metrics::start_errors);
       if (const auto n = admit(topic::start_error))
         log_->error("{} start error: {}{}", offender(r), r.reason.text(), left_out_text(*n));
       return;
@@ -186,6 +179,16 @@ void node_log::on_crash(const crash_report& c) noexcept {
         c.path(), c.incarnation(), c.type(), c.event().empty() ? "-" : c.event(), c.waiting(),
         c.handled(), c.links(), c.watchers(), c.traps_exits(), trace_field(), c.reason.text(),
         left_out_text(*n));
+}
+
+void node_log::on_failure(const detail::failed_work& failure, bool is_due_for_log) noexcept {
+  const detail::failure_traits& traits = traits_of(failure.type);
+  if (traits.level == log_level::off) return;  // `on_crash` or `on_report` has the details
+  timeline.on_failure(failure);
+  if (!is_due_for_log || traits.level < options_.log.level) return;
+  if (const auto n = admit(topic::failure))
+    log_->log(as_spdlog(traits.level), "path={} failure={}{} {}: {}{}", failure.where.path(),
+              traits.name, trace_field(), traits.headline, failure.cause_text(), left_out_text(*n));
 }
 
 void node_log::on_end(const exit_reason& why) noexcept {
@@ -317,7 +320,8 @@ void node_log::close() noexcept {
                                    "warning of the cluster",
                                    "HTTP",
                                    "audit of what was not allowed",
-                                   "restart after a pause"};
+                                   "restart after a pause",
+                                   "failed work"};
   static_assert(std::size(kinds) == topics);
   {
     std::lock_guard lock{mutex_};

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/rate_limit.hpp>
 #include <coppice/actors/detail/unready.hpp>
 #include <coppice/actors/log.hpp>
@@ -30,7 +31,8 @@ inline constexpr int exit_stuck = 70;
 
 /// The exported names of the counters in `node_metrics`.
 inline constexpr http::counter_row<node_metrics> node_counters[] = {
-    {"coppice_crashes_total", "Children that terminated abnormally.", &node_metrics::crashes},
+    {"coppice_crashes_total", "Exceptions in handlers, and other abnormal exits of children.",
+     &node_metrics::crashes},
     {"coppice_start_errors_total", "Starts of children that failed.", &node_metrics::start_errors},
     {"coppice_shutdown_errors_total", "Children that did not stop as asked.",
      &node_metrics::shutdown_errors},
@@ -66,6 +68,8 @@ class node_log final : public observer, public supervision_observer {
   void on_log(const log_record& r) noexcept override;
   void on_readiness(const readiness& r) noexcept override;
 
+  /// Serves as `failure_account::listener`.
+  void on_failure(const detail::failed_work& failure, bool is_due_for_log) noexcept;
   /// Logs a cluster event. Warnings have their own rate limit.
   void remark(cluster_options::weight how, const std::string& text) noexcept;
   /// Logs an HTTP server event. It has its own rate limit, because clients can trigger it at will.
@@ -106,9 +110,10 @@ class node_log final : public observer, public supervision_observer {
     warning,
     http,
     refused_change,
-    backoff
+    backoff,
+    failure
   };
-  static constexpr std::size_t topics = 12;
+  static constexpr std::size_t topics = 13;
 
   std::optional<std::uint64_t> admit(topic about, std::uint64_t already_left_out = 0) noexcept;
   /// Each actor class has its own rate limit, so a noisy class does not suppress others.

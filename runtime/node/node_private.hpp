@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/node/crash_monitor_private.hpp>
@@ -41,7 +42,8 @@ struct node::implementation {
   void start_dashboard();
   /// Begins what `node::start` waits for.
   result<void> plant();
-  node_metrics metrics() const;
+  node_metrics metrics();
+  detail::failure_account& failures();
   /// Why the node does not live any more; empty: it does. Any thread, until `stop`.
   std::vector<std::string> why_stuck();
 

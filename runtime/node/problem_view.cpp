@@ -36,6 +36,10 @@ void api_view::add_problems(http::node_status& to) const {
   }
   to.warnings = detail::clock_monitor::of(detail::core_of(*of_.home)).warnings();
   for (const std::string& text : to.warnings) to.problems.push_back({"clock", {}, text});
+  for (http::problem_row& one : start_problems()) {
+    to.warnings.push_back(one.text);
+    to.problems.push_back(std::move(one));
+  }
   const auto warn = [&to](const char* kind, const std::string& text) {
     to.warnings.push_back(text);
     to.problems.push_back({kind, {}, text});

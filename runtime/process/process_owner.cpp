@@ -2,6 +2,7 @@
 #include <coppice/runtime/process/process_owner_private.hpp>
 
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/process/process_registry_private.hpp>
@@ -79,11 +80,11 @@ void process_owner::on_ready() {
   notify();
 }
 
-void process_owner::on_end(const exit_reason& why, const event_type* handling) {
+void process_owner::on_end(const exit_reason& why, const event_type* handling,
+                           bool is_in_delivery) {
   process_registry::of(cell_->home()).remove(*cell_);
-  observer* const watching = cell_->home().watch;
-  if (watching && is_ready_ && !is_killed_ && why.what() == exit_reason::kind::crashed)
-    watching->on_crash(crash_report{*cell_, handling, why});
+  if (is_ready_ && !is_killed_ && why.what() == exit_reason::kind::crashed)
+    record_crash(*cell_, handling, why, is_in_delivery);
   end_ = why;
   stop(why);
   notify();

@@ -28,8 +28,9 @@ class process_owner : public actor<> {
   virtual bool has_descendants() { return false; }
 
   void on_ready();
-  /// `handling`: for the crash record.
-  void on_end(const exit_reason& why, const event_type* handling = nullptr);
+  /// `handling` and `is_in_delivery`: for `record_crash`.
+  void on_end(const exit_reason& why, const event_type* handling = nullptr,
+              bool is_in_delivery = false);
   bool is_ready() const noexcept { return is_ready_; }
   /// A crash that has happened to this incarnation.
   exit_reason crash_reason(std::string what, cause_ptr because) const;

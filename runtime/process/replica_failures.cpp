@@ -96,7 +96,8 @@ void replica_host::on_exit(const process_exit& end) {
         crash_reason("its process " + (violation_.empty() ? end.how : "was killed: " + violation_),
                      with_stack(link_->status(), end.error_output));
   const auto last = in_flight_.find(link_->status().begun);
-  on_end(*reason_, last == in_flight_.end() ? thrown_in_ : last->second.envelope->type->event);
+  if (last == in_flight_.end()) return on_end(*reason_, thrown_in_, was_thrown_in_delivery_);
+  on_end(*reason_, last->second.envelope->type->event, has_attempt(last->second.envelope));
 }
 
 /// A message can also kill a process before its handler, by its size for example. So the first one

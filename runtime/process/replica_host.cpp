@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/runtime/process/process_registry_private.hpp>
 #include <coppice/runtime/process/ticket_private.hpp>
 
@@ -152,9 +153,13 @@ bool replica_host::take(const frames::outcome& head, reader& body) {
   if (has_turn_exceeded_memory()) return true;
   const auto [x, codec, from] = found->second;
   thrown_in_ = head.code == errc::crashed ? x->type->event : nullptr;
-  if (x->type->kind != node_kind::request ||
-      !apply_outcome(head, body, static_cast<request*>(x), codec))
-    return false;
+  was_thrown_in_delivery_ = thrown_in_ && has_attempt(x);
+  if (x->type->kind != node_kind::request) return false;
+  auto* const asked = static_cast<request*>(x);
+  // The node does not read the account of the replica's process.
+  if (head.code != errc{} && !thrown_in_ && head.stage == request_stage::begun)
+    record_error_reply(*cell_, *asked, error{head.code, chain_of(head.causes)});
+  if (!apply_outcome(head, body, asked, codec)) return false;
   if (head.id == last_id_) is_in_first_slice_ = false;
   in_flight_.erase(found);
   turns_.close(head.id);

@@ -81,6 +81,7 @@ class replica_host final : public process_owner {
   std::size_t open_asks_ = 0;  ///< of the process
   tick asking_until_ = 0;
   const event_type* thrown_in_ = nullptr;
+  bool was_thrown_in_delivery_ = false;
   open_turns turns_;
   alarm alarm_;
   std::string violation_;  ///< why the node has aborted the process

@@ -7,6 +7,7 @@
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/replaced_process_private.hpp>
+#include <coppice/runtime/queue/delivery_failure_private.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
 #include <coppice/runtime/queue/outbox/reminder_sweep_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
@@ -99,7 +100,8 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
                                             .started = p.timer.get()->has_started(),
                                             .killed_nodes = killed_nodes});
   using kind = retry_decision::kind;
-  if (next.what == kind::retry || next.what == kind::dead_letter) limiter_->failures.add(1);
+  if (next.code != errc::later || policy_->early_by(text) == 0)  // an early reminder only waits
+    record_delivery_failure(*limiter_, here_, {next, why, policy_->sweep() != nullptr});
   if (next.what == kind::dead_letter)
     return give_up(p, next.code, begun, std::move(text), killed_nodes);
   retry_later(p, next, begun && next.what == kind::retry, std::move(text));

@@ -49,6 +49,7 @@ struct supervision_scope {
     missing_child child;
     std::chrono::milliseconds next{0};  ///< when it is tried
     std::shared_ptr<health_signal> health{};
+    std::shared_ptr<const void> failed_start{};  ///< see `failure_account::pin_failed_start`
   };
   using missing_entries = std::unordered_map<const cell*, missing_entry>;
   /// Notes and reports that `child` is not there.
@@ -281,6 +282,7 @@ class supervisor
   void watch_deadlines();
   void deadlines_passed();
   void report(const action& a) const;
+  void record_outcome(const action& a, const detail::cell& child) const;
   void pause_or_retry(const action& a);
   void tell_changes();
   void tell_top(child_state state) const;

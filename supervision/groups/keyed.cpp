@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/hex_private.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/supervision/detail/event_key.hpp>
@@ -74,9 +75,12 @@ keyed_group::~keyed_group() {
 }
 
 void keyed_group::refuse(node* x, errc code, std::string why, std::uint8_t kind) const {
-  if (x->type->kind == node_kind::request)
+  if (x->type->kind == node_kind::request) {
+    if (code == errc::overloaded || code == errc::limit)
+      record_failure({failure_type::refusal, *cell_, why});
     return answer_failed(static_cast<request*>(x), code,
                          cause_of_kind(kind, std::move(why), path()));
+  }
   cell_->home().dead(dead_letter_reason::stopped, *x, cell_);
   destroy(x);
 }

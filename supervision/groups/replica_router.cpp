@@ -3,6 +3,7 @@
 
 #include <coppice/actors/backoff.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/system.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -48,6 +49,7 @@ group::router::~router() {
 }
 
 void group::router::refuse(request* x, errc code, std::string why) const {
+  if (code == errc::overloaded) record_failure({failure_type::refusal, *group_.cell_, why});
   answer_failed(x, code, make_cause(std::move(why), group_.path()));
 }
 

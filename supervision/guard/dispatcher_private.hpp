@@ -52,6 +52,7 @@ class guard::dispatcher {
   void serve();
   void on_queue_timer(guarded_ask& x);
   void shed_waiting();
+  void refuse(guarded_ask& x, errc code, std::string why);
   void shed(guarded_ask& x, const cause_ptr& why) { give_up(x, errc::overloaded, why->what); }
   /// The latest time at which an attempt for `x` can begin and be answered in time.
   tick start_by(const guarded_ask& x) const noexcept;

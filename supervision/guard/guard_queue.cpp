@@ -2,8 +2,11 @@
 // A guard's wait queue, for its concurrency limit and its rate limit.
 #include <coppice/supervision/guard/dispatcher_private.hpp>
 
+#include <coppice/actors/detail/failure_account_private.hpp>
+
 #include <algorithm>
 #include <string>
+#include <utility>
 
 namespace coppice::detail {
 
@@ -24,6 +27,11 @@ void guard::dispatcher::note_if_idle() {
     admission_.on_idle();
 }
 
+void guard::dispatcher::refuse(guarded_ask& x, errc code, std::string why) {
+  record_failure({failure_type::refusal, here(), why});
+  give_up(x, code, std::move(why));
+}
+
 void guard::dispatcher::enter(guarded_ask& x) {
   if (closed_) return give_up(x, errc::stopped, "the guard is stopping");
   x.entered = here().now();
@@ -35,10 +43,10 @@ void guard::dispatcher::enter(guarded_ask& x) {
     return shed(x, admission_.shed_cause());
   if (wait_queue_.empty() && admit(x, x.entered)) return note_if_idle();
   if (wait_queue_.size() >= max_guard_queue + (is_critical ? critical_guard_reserve : 0))
-    return give_up(x, errc::overloaded,
-                   std::to_string(max_guard_queue) + " requests are already waiting at the guard");
+    return refuse(x, errc::overloaded,
+                  std::to_string(max_guard_queue) + " requests are already waiting at the guard");
   if (!x.uncertain && !budget_.fits(*x.what))
-    return give_up(x, errc::overloaded, wait_budget::refusal);
+    return refuse(x, errc::overloaded, wait_budget::refusal);
   x.weight = budget_.take(weight_of(*x.what));
   if (x.priority() == priority_level::optional) admission_.on_backlog();
   admission_.on_wait();
@@ -90,10 +98,10 @@ bool guard::dispatcher::admit(guarded_ask& x, tick now) {
   switch (rules_.enter(now)) {
     case guard_rules::entry::wait: return false;
     case guard_rules::entry::breaker_open:
-      give_up(x, errc::parked,
-              "the breaker is open: " + std::to_string(rules_.consecutive_failures()) +
-                  " consecutive attempts have failed; the next probe is allowed in " +
-                  std::to_string(rules_.next_probe() - now) + " ms");
+      refuse(x, errc::parked,
+             "the breaker is open: " + std::to_string(rules_.consecutive_failures()) +
+                 " consecutive attempts have failed; the next probe is allowed in " +
+                 std::to_string(rules_.next_probe() - now) + " ms");
       return true;
     case guard_rules::entry::probe:
       x.probe = true;

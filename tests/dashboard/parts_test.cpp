@@ -142,7 +142,11 @@ TEST_CASE("a summary adds up series, and counts 5xx responses as errors") {
                    {"coppice_http_responses_total",
                     "",
                     http::metric_type::counter,
-                    {{{{"code", "200"}}, 7}, {{{"code", "503"}}, 2}}}}}));
+                    {{{{"code", "200"}}, 7}, {{{"code", "503"}}, 2}}},
+                   {"coppice_failures_total",
+                    "",
+                    http::metric_type::counter,
+                    {{{{"kind", "response"}}, 2}, {{{"kind", "error_reply"}}, 5}}}}}));
   CHECK(summary.at_pointer("/counters/http_responses") == 9);
   CHECK(summary.at_pointer("/counters/http_errors") == 2);
   CHECK(summary.at_pointer("/histograms/http/sum") == 1.0);

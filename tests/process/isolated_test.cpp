@@ -3,6 +3,7 @@
 #include "stage.hpp"
 #include "trace/spans.hpp"
 
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 
@@ -154,6 +155,7 @@ TEST_CASE("an isolated actor gets large messages without names, and its errors k
   const std::string large(3 << 20, 'x');
   CHECK((s.ask(s.pool, echo{large})->text == large + "/top/pool/1#1"));
   CHECK(failure_kind_of(s.ask(s.pool, job{"refuse"}).error()) == failure_kind::not_found);
+  CHECK(detail::core_of(s.system()).failures->count(detail::failure_type::error_reply) == 1);
 }
 
 TEST_CASE("refs work in both directions, survive a crash, and are released") {
@@ -345,6 +347,9 @@ TEST_CASE("behind a queue and a guard, only the poison message becomes a dead le
   CHECK(std::count(begun.begin(), begun.end(), '!') == 2);
   CHECK(std::count(begun.begin(), begun.end(), '+') == 20);
   CHECK(begun.ends_with("stopped stopped "));  // the pool has shrunk again
+  const detail::failure_account& failed = *detail::core_of(s.system()).failures;
+  CHECK(failed.count(detail::failure_type::delivery_crash) == 2);
+  CHECK(failed.count(detail::failure_type::crash) == 0);
 }
 
 TEST_CASE("wrong limits fail the start and say what is allowed") {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A queue in front of a broker that does what the test says.
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/metrics.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/queue.hpp>
@@ -146,6 +147,15 @@ TEST_CASE("what the broker hands out is confirmed when it is handled, or in the 
   s.run.advance(5s);
   CHECK(s.source->confirmed == std::vector<std::uint64_t>{3});
   CHECK_FALSE(s.handled.empty());
+}
+
+TEST_CASE("a delivery that fails straight from the broker is recorded like one from the store") {
+  queue_stage<job> s;
+  s.begin();
+  s.source->next.events = {{3, false, "\xa3{i}\x91\xff"}};
+  s.run.advance(5s);
+  CHECK(coppice::detail::core_of(s.run.system())
+            .failures->count(coppice::detail::failure_type::delivery) == 1);
 }
 
 TEST_CASE("a trace continues through the broker, and through the store if that is needed") {

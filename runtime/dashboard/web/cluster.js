@@ -87,6 +87,7 @@ const viewFor = {
   overdue_handler: 'timeline',
   unreadable: 'timeline',
   http_errors: 'timeline',
+  start_failing: 'timeline',
 };
 
 /** What needs an operator's attention, as `{tone, text, view}`. */

@@ -43,7 +43,7 @@ const isInternal = path => /\.(inbox|feed)$/.test(path);
 /** Groups with a problem come first, and the runtime's own last. */
 function rank(cluster, [path, rows]) {
   if (cluster.nodes.some(node => node.summary?.overloaded.includes(path))) return 0;
-  const isNamed = problem => path.endsWith(`/${problem.subject}`);
+  const isNamed = problem => path === problem.subject || path.endsWith(`/${problem.subject}`);
   if (cluster.nodes.some(node => node.summary?.problems?.some(isNamed))) return 0;
   if (rows.some(row => row.running < row.copies)) return 1;
   return isInternal(path) ? 3 : 2;

@@ -66,6 +66,7 @@ function charts(cluster, {samples}, chosen) {
       ['HTTP 5xx', 'http_errors'],
       ['Crashes', 'crashes'],
       ['Unhandled messages', 'dead_letters'],
+      ['Other failures', 'other_failures'],
     ]),
     counts('Backlog', 'messages', [
       ['Queues', 'queue_waiting'],

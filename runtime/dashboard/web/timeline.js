@@ -12,6 +12,8 @@ const kinds = new Map([
   ['crash', {label: 'crash', tone: 'bad', aboutActor: true}],
   ['process_crash', {label: 'process crash', tone: 'bad'}],
   ['hang', {label: 'overdue handler', tone: 'bad', aboutActor: true}],
+  ['failure', {label: 'failed work', tone: 'warning', aboutActor: true}],
+  ['refusal', {label: 'refusal or 5xx', tone: 'warning', aboutActor: true}],
   ['restart', {label: 'restart', tone: 'info', aboutActor: true}],
   ['parked', {label: 'parked', tone: 'bad', aboutActor: true}],
   ['gave_up', {label: 'restart limit', tone: 'bad', aboutActor: true}],

@@ -31,9 +31,10 @@ struct route_call {
   unsigned status;  ///< of a success
   std::string origin{};  ///< that may read the response
   bool is_event_source = false;
-  std::function<void(const http::response&)> to_socket{};
+  std::function<void(const http::response&, const cause_ptr&)> to_socket{};
 
-  void respond(http::response with);
+  /// `why`: the cause of an error, which the client is not told.
+  void respond(http::response with, const cause_ptr& why = nullptr);
   void succeed(std::string json);
   void fail(const error& why);
   /// The route's deadline, or the rest of the listener's if that is less. A receiver that had more

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/durable/rows/journal_feed_private.hpp>
 #include <coppice/runtime/http/client_link_private.hpp>
+#include <coppice/runtime/http/door_metrics_private.hpp>
 #include <coppice/runtime/http/routes/route_call_private.hpp>
 #include <coppice/runtime/queue/detail/topic_builder.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
@@ -50,15 +51,10 @@ bool live_clients::add_route(std::size_t number, const route_binding& bound) {
   const bool has_frames = all_[number].is == detail::route::kind::socket;
   if (has_frames) {
     detail::metric_registry& metrics = here_.home().metrics;
-    const auto frames = [&metrics](const char* outcome) {
-      return &metrics.own(detail::metric_kind::counter, "coppice_http_frames_total",
-                          "Frames from WebSockets that were answered, by outcome.",
-                          {{"outcome", outcome}});
-    };
     sockets_ =
         &metrics.own(detail::metric_kind::gauge, "coppice_http_sockets", "Open WebSockets.", {});
-    frames_ = frames("reply");
-    failed_frames_ = frames("error");
+    frames_ = &answered_frames(metrics, "reply");
+    failed_frames_ = &answered_frames(metrics, "error");
     timeouts_ =
         &metrics.own(detail::metric_kind::counter, "coppice_http_socket_timeouts_total",
                      "WebSockets that were closed because a ping or a write timed out.", {});
@@ -192,7 +188,8 @@ void live_clients::on_frame(client& c, const std::string& text) {
     return close(c);
   c.has_frame = true;
   detail::route_call call{&router_, std::nullopt, 200};
-  call.to_socket = [this, id = c.id](const response& with) {
+  call.to_socket = [this, id = c.id](const response& with, const cause_ptr& why) {
+    answers_.add(with.status, why);
     (with.status == 200 ? frames_ : failed_frames_)->add(1);
     client* const to = find(id);
     if (to) to->has_frame = false;

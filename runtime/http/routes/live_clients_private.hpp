@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/detail/metric_registry.hpp>
+#include <coppice/runtime/http/answer_recorder_private.hpp>
 #include <coppice/runtime/http/routes/event_streams_private.hpp>
 #include <coppice/runtime/http/routes/journal_cursor_private.hpp>
 #include <coppice/runtime/http/routes/route_rules_private.hpp>
@@ -102,6 +103,7 @@ class live_clients {
   bool is_ticking_ = false;
   detail::metric_series *sockets_ = nullptr, *frames_ = nullptr, *failed_frames_ = nullptr;
   detail::metric_series* timeouts_ = nullptr;
+  const answer_recorder answers_{here_, detail::failure_type::frame};
 
   const std::shared_ptr<event_streams> subscribers_;
   std::map<std::size_t, std::shared_ptr<detail::topic_context>> topics_;  ///< by route

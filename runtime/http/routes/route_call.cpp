@@ -118,8 +118,8 @@ std::vector<std::string> bound_key_parts(const detail::route_key& key,
 
 namespace coppice::detail {
 
-void route_call::respond(http::response with) {
-  if (!slot) return to_socket(with);
+void route_call::respond(http::response with, const cause_ptr& why) {
+  if (!slot) return to_socket(with, why);
   if (is_event_source && with.status >= 503) with = http::reconnect_later({});
   http::allow_origin(with, origin);
   slot->answer(std::move(with));
@@ -136,7 +136,9 @@ std::chrono::milliseconds route_call::timeout(std::chrono::milliseconds of_route
   return std::chrono::milliseconds{std::clamp<tick>(caller->until - now, 1, of_route.count())};
 }
 
-void route_call::fail(const error& why) { respond(http::problem(http::status_for(*router, why))); }
+void route_call::fail(const error& why) {
+  respond(http::problem(http::status_for(*router, why)), why.why());
+}
 
 void check_key_sizes(const route_key& key, std::string_view idempotency_key,
                      const json_value& input) {

@@ -3,8 +3,10 @@
 
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
+#include <coppice/runtime/queue/delivery_failure_private.hpp>
 #include <coppice/runtime/queue/detail/broker_bridge.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
@@ -21,12 +23,15 @@ namespace {
 constexpr tick broker_start_wait = 240'000;
 
 struct broker_delivery : waiting {
-  explicit broker_delivery(std::function<void(const result<void>&)> f) : then(std::move(f)) {
+  broker_delivery(delivery_limiter& of, std::function<void(const result<void>&)> f)
+      : queue(of), then(std::move(f)) {
     resume = [](waiting& w) {
       auto& self = static_cast<broker_delivery&>(w);
       if (self.timer.extend(self)) return;
       const std::unique_ptr<broker_delivery> owned{&self};
-      self.then(self.outcome());
+      const result<void> handled = self.outcome();
+      if (!handled) self.record(handled.error());
+      self.then(handled);
     };
     discard = [](waiting& w) noexcept { delete static_cast<broker_delivery*>(&w); };
   }
@@ -39,6 +44,17 @@ struct broker_delivery : waiting {
     return {};
   }
 
+  void record(const error& failure) const {
+    const retry_decision next =
+        decide_retry(queue.spec, {},
+                     {.code = failure.code(),
+                      .executed = answer ? answer->may_have_run() : !timer.expired_waiting(),
+                      .started = timer.get()->has_started()});
+    record_delivery_failure(queue, *here,
+                            {next, answer ? answer->type->event->wire->failure(answer) : nullptr});
+  }
+
+  delivery_limiter& queue;
   attempt_timer timer;
   const std::function<void(const result<void>&)> then;
 };
@@ -79,7 +95,7 @@ owned_span bridge_context::trace_origin(const event_broker::headers& with) const
 std::shared_ptr<attempt> bridge_context::deliver(request* event, call_mark mark,
                                                  delivery_progress told, tick timeout,
                                                  on_outcome then) const {
-  auto* const pending = new broker_delivery{std::move(then)};  // the bridge's cell owns it
+  auto* const pending = new broker_delivery{*queue, std::move(then)};  // the bridge's cell owns it
   if (!mark.lane.empty() && context_of(here).rules.check_stored_key) {
     const schema::key_reader key_in = queue->event_schema.key_in;
     told.key = route_hash(key_in ? key_in(*event) : std::string{});

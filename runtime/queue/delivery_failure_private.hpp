@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/runtime/queue/detail/delivery_limiter.hpp>
+#include <coppice/runtime/queue/detail/retry_policy.hpp>
+
+namespace coppice::detail {
+
+struct delivery_failure {
+  retry_decision next;
+  cause_ptr why;
+  bool is_reminder = false;
+};
+
+/// Records a delivery that has used an attempt, or was answered with `retry_later`. A delivery that
+/// no consumer has taken is at most the consumer's refusal. `where`: a partition or a broker
+/// bridge.
+inline void record_delivery_failure(delivery_limiter& queue, const cell& where,
+                                    const delivery_failure& x) {
+  using kind = retry_decision::kind;
+  if (x.next.what == kind::retry || x.next.what == kind::dead_letter) {
+    queue.failures.add(1);
+    record_failure({x.is_reminder ? failure_type::reminder : failure_type::delivery, where,
+                    name(x.next.code), x.why});
+  } else if (x.next.code == errc::later) {
+    record_failure({failure_type::postponed, where, {}, x.why});
+  }
+}
+
+}  // namespace coppice::detail
