@@ -28,7 +28,8 @@ batch(actors address ask mailbox metrics timer turn exit_order link watch event 
 batch(actors coroutine coroutines_page cycle failure probe ref weight)
 
 batch(supervision backoff_model budget choice decision guard_rules id_index plan spec verdict)
-batch(supervision address arguments auto_shutdown backoff call_order calls children dynamic feed)
+batch(supervision address arguments auto_shutdown backoff call_order calls children dynamic feed
+      failure_account)
 batch(supervision group guard ignore restart shutdown stuck subtree supervision_otp tree
       mode overload pending_asks pool_scaling)
 
@@ -52,7 +53,7 @@ batch(engines engines engine_records etcd etcd_large_change etcd_operation etcd_
       etcd_snapshot migration postgresql postgresql_snapshot rewind rows)
 
 batch(command chaos_plan cluster groups launcher missing output queues restart_plan rolling
-      watch_rules replicas
+      watch_rules replicas failure_views
       bring_up backup command_line modes pids remote store store_check store_faults up
       topics whole_nodes load load_hosts load_request load_schedule load_statistics)
 

@@ -5,6 +5,7 @@
 #include <doctest/doctest.h>
 
 #include <random>
+#include <string>
 
 using namespace coppice::command;
 
@@ -28,6 +29,46 @@ TEST_CASE("a node is blamed for clearly more failures, but not for an earlier ou
 
 TEST_CASE("failures at the listener of another node count") {
   CHECK_FALSE(judge_failures({}, {{"a", {3}}, {"b", {3, {90, 30}}}}, "a").empty());
+}
+
+TEST_CASE("frames are judged apart from requests, and an earlier release's errors only excuse") {
+  const std::string errors =
+      "coppice_http_frames_total{outcome=\"error\"} 30\n"
+      "coppice_http_responses_total{code=\"200\"} 9000\n";
+  const auto earlier_release = read_counters(errors),
+             sold_out = read_counters(errors + "coppice_failures_total{kind=\"frame\"} 0\n"),
+             broken = read_counters(errors + "coppice_failures_total{kind=\"frame\"} 30\n");
+  CHECK(is_worse(sold_out, broken));
+  CHECK_FALSE(is_worse({1}, sold_out));
+  CHECK_FALSE(is_worse({1}, earlier_release));
+  CHECK_FALSE(is_worse(earlier_release, broken));
+}
+
+TEST_CASE("crashes in deliveries do not count, unless an earlier release cannot tell them apart") {
+  const std::string crashes = "coppice_crashes_total 9\n";
+  CHECK(is_worse({1}, read_counters(crashes)));
+  CHECK(is_worse({1}, read_counters(crashes + "coppice_failures_total{kind=\"crash\"} 9\n")));
+  CHECK_FALSE(is_worse(
+      {1}, read_counters(crashes + "coppice_failures_total{kind=\"delivery_crash\"} 9\n")));
+}
+
+TEST_CASE("one failure is suspect only among few requests") {
+  CHECK_FALSE(is_worse({1}, {3, {1, 1}}));
+  CHECK_FALSE(judge_failures({}, {{"a", {3, {1, 1}}}}, "a", evidence_level::suspicion).empty());
+  CHECK(judge_failures({}, {{"a", {3, {50, 1}}}}, "a", evidence_level::suspicion).empty());
+}
+
+TEST_CASE("failing starts count unless the same group failed to start before the restart") {
+  const watched_counters now = read_counters(R"(coppice_failing_starts{group="/a \"b"} 3)");
+  CHECK(judge_starts({}, now) == "/a \"b has failed to start 3 times in a row");
+  CHECK(judge_starts({.lifetime = {{"other", now}}}, now).empty());
+  CHECK(judge_starts({.missing = {"/a \"b/0 is parked: start_failed"}}, now).empty());
+  CHECK_FALSE(judge_starts({.missing = {"/a \"b/0 is parked: crashed"}}, now).empty());
+  CHECK_FALSE(judge_starts({.missing = {"/a \"bc is parked: start_failed"}}, now).empty());
+
+  const watched_counters twice{.failing_starts = {{"/a", 2}}};
+  CHECK(judge_starts({}, twice).empty());
+  CHECK_FALSE(judge_starts({}, twice, evidence_level::suspicion).empty());
 }
 
 TEST_CASE("an unchanged share of failures rarely stops a restart") {

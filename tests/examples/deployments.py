@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Deploys the builds of tests/command/lockers on three nodes under load."""
 import argparse
+import asyncio
 import contextlib
 import http.client
 import itertools
@@ -19,6 +20,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 from unittest import mock
+
+import websockets
 
 from cluster import eventually, load, request, require, run_scenarios, shows
 from launched import Launched
@@ -90,6 +93,13 @@ class Lockers(Launched):
         else:
             self.last_failure = f"node-{node}: {text}"
         return status
+
+    async def send_frame(self) -> None:
+        url = f"ws://127.0.0.1:{self.door}/lockers/k{next(self.numbers) % 20}/socket"
+        with contextlib.suppress(OSError, TimeoutError, websockets.WebSocketException):
+            async with websockets.connect(url, close_timeout=1) as socket:
+                await socket.send('{"request":"","battery":7}')
+                await socket.recv()
 
     def succeed(self, key: str = "", battery: float = 7) -> None:
         status = self.report(key, battery)
@@ -186,6 +196,25 @@ def bad_builds() -> None:
         cluster.install("one-way")  # the outage does not block its fix
         cluster.coppice("restart", "node-0")
         cluster.restart()
+
+
+def failing_frames_and_starts() -> None:
+    """The only traffic is that of one sequential WebSocket client."""
+    cluster = Lockers(nodes=2)
+    cluster.install("planning", binary=OPTIONS.old)
+    with cluster, load([lambda: asyncio.run(cluster.send_frame())], 0.05):
+        for bug, evidence in (("postpones", "(?s)WebSocket frames .*have failed.*the depot is closed"),
+                              ("singleton", "(?s)planner has failed to start.*no such zone"),
+                              ("keys", "(?s)lockers has failed to start.*no such depot")):
+            cluster.install("planning", bug)
+            shows(cluster.coppice("restart", "--watch", "1s", code=1), evidence, "node-0: is rolled back")
+        cluster.install("planning", "singleton")
+        cluster.restart()
+        eventually(lambda: shows(cluster.coppice("status", "--strict", code=1), "in a row: .*no such zone"))
+        cluster.coppice("status")
+        cluster.install("planning")  # the problem does not block its fix
+        cluster.coppice("restart", "--watch", "1s")
+        cluster.coppice("status", "--strict")
 
 
 def held_back() -> None:
@@ -370,6 +399,6 @@ def many_records() -> None:
         shows(cluster.restart("--check"), "state of 'lockers' can be deleted")
 
 
-SCENARIOS = (there_and_back, bad_builds, held_back, dropped_event, moved_link, moved_release,
-             release_by_link, many_records, moved_members)
+SCENARIOS = (there_and_back, bad_builds, failing_frames_and_starts, held_back, dropped_event,
+             moved_link, moved_release, release_by_link, many_records, moved_members)
 sys.exit(run_scenarios({f.__name__: f for f in SCENARIOS}, OPTIONS.only))

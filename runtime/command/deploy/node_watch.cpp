@@ -19,8 +19,11 @@ node_watch::node_watch(const cluster_config& config, const up_client& up,
   const std::vector<node_row> rows = up_.survey().rows;
   baseline_.lifetime = sample(rows);
   baseline_.recent = increase(first, baseline_.lifetime);
-  for (const node_row& row : rows)
+  for (const node_row& row : rows) {
     baseline_.unreadable.insert(row.unreadable.begin(), row.unreadable.end());
+    baseline_.missing.insert(baseline_.missing.end(), row.missing.begin(), row.missing.end());
+    baseline_.missing.insert(baseline_.missing.end(), row.reasons.begin(), row.reasons.end());
+  }
 }
 
 cluster_counters node_watch::sample(const std::vector<node_row>& rows) const {
@@ -50,17 +53,15 @@ std::string node_watch::judge_process(const node_row& now, bool judges_data,
 /// The restart itself can overload the cluster for a moment, so failures without crashes have to
 /// go on for a second period.
 std::string node_watch::judge_traffic(const std::string& node, const std::vector<node_row>& rows,
-                                      cluster_counters& since) const {
+                                      period& current) const {
   const cluster_counters now = sample(rows);
-  cluster_counters watched = increase(since, now);
+  cluster_counters watched = increase(current.first, now);
   std::string failures = judge_failures(baseline_, watched, node);
-  if (!failures.empty() && watched[node].crashes == 0) {
+  if (!failures.empty() && watched[node].crashes == 0 && !current.follows_failures) {
     std::this_thread::sleep_for(shortest_verdict);
-    since = now;
     const cluster_counters further = increase(now, sample(rows));
-    const auto has_traffic = [](const auto& x) {
-      return x.second.responses.all + x.second.deliveries.all > 0;
-    };
+    current = {now, !judge_failures(baseline_, further, node, evidence_level::suspicion).empty()};
+    const auto has_traffic = [](const auto& x) { return x.second.traffic() > 0; };
     if (std::ranges::any_of(further, has_traffic))
       failures = judge_failures(baseline_, further, node);
   }
@@ -68,12 +69,31 @@ std::string node_watch::judge_traffic(const std::string& node, const std::vector
                           : "since " + node + " was restarted, " + failures + "; see its log";
 }
 
+/// A singleton may first reach the new build on a node that was restarted earlier.
+std::string node_watch::judge_restarted_starts(const cluster_counters& now,
+                                               evidence_level needed) const {
+  for (const auto& [node, counters] : now) {
+    if (!incarnations_.contains(node)) continue;
+    if (const std::string failures = judge_starts(baseline_, counters, needed); !failures.empty())
+      return ("since " + node).append(" was restarted, ").append(failures);
+  }
+  return {};
+}
+
+/// One sequential client causes few failures, especially if each is followed by a backoff.
+bool node_watch::is_suspect(const std::string& node, const cluster_counters& now,
+                            const period& current) const {
+  constexpr auto suspicion = evidence_level::suspicion;
+  return !judge_failures(baseline_, increase(current.first, now), node, suspicion).empty() ||
+         !judge_restarted_starts(now, suspicion).empty();
+}
+
 std::string node_watch::watch(const node_row& started, bool judges_data) {
   using clock = std::chrono::steady_clock;
   constexpr std::chrono::milliseconds interval{250};
   if (duration_.count() == 0) return {};
   incarnations_[started.name] = started.incarnation;
-  cluster_counters first = sample(up_.survey().rows);
+  period current{sample(up_.survey().rows)};
   const clock::time_point since = clock::now();
   for (bool is_last = false; !is_last;) {
     std::this_thread::sleep_for(std::min(interval, duration_));
@@ -84,12 +104,18 @@ std::string node_watch::watch(const node_row& started, bool judges_data) {
       if (!incarnations_.contains(row.name)) continue;
       std::string evidence = judge_process(row, judges_data, is_last);
       if (evidence.empty() && judges_data && row.name == started.name &&
-          (is_last || watched >= shortest_verdict))
-        evidence = judge_traffic(row.name, rows, first);
+          (is_last || watched >= shortest_verdict)) {
+        evidence = judge_restarted_starts(sample(rows), evidence_level::proof);
+        if (evidence.empty()) evidence = judge_traffic(row.name, rows, current);
+      }
       if (evidence.empty()) continue;
       for (const std::string& incident : row.incidents) evidence += "\n  " + incident;
+      const auto age = started.up + std::chrono::ceil<std::chrono::milliseconds>(watched);
+      for (const std::string& line : latest_failures(rows, age)) evidence += "\n  " + line;
       return evidence;
     }
+    if (is_last && judges_data && watched < duration_ + longest_extension)
+      is_last = !is_suspect(started.name, sample(rows), current);
   }
   return {};
 }

@@ -5,8 +5,10 @@
 #include <coppice/runtime/command/up_client.hpp>
 
 #include <chrono>
+#include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 namespace coppice::command {
 
@@ -24,9 +26,20 @@ class node_watch {
 
  private:
   static constexpr std::chrono::milliseconds shortest_verdict{3'000};
+  /// For how much longer a node is watched while its failures are too few for a verdict.
+  static constexpr std::chrono::milliseconds longest_extension{12'000};
+
+  /// The period in which failures are counted.
+  struct period {
+    cluster_counters first;
+    bool follows_failures = false;  ///< the previous period has failed, and this one is suspect
+  };
 
   std::string judge_traffic(const std::string& node, const std::vector<node_row>& rows,
-                            cluster_counters& since) const;
+                            period& current) const;
+  std::string judge_restarted_starts(const cluster_counters& now, evidence_level needed) const;
+  bool is_suspect(const std::string& node, const cluster_counters& now,
+                  const period& current) const;
   cluster_counters sample(const std::vector<node_row>& rows) const;
   std::string judge_process(const node_row& now, bool judges_data, bool is_last_look) const;
 

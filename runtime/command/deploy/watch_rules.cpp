@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/deploy/watch_rules.hpp>
 
+#include <coppice/actors/detail/failure_type_private.hpp>
+
 #include <algorithm>
 #include <cmath>
+#include <cstddef>
 #include <cstdlib>
 #include <sstream>
 
@@ -10,7 +13,7 @@ namespace coppice::command {
 
 namespace {
 
-constexpr double fewest_failures = 3;
+constexpr double fewest_failures(evidence_level x) { return x == evidence_level::proof ? 3 : 1; }
 /// By how much the share of one node's failures must rise, besides three standard errors.
 constexpr double share_margin = 0.1;
 
@@ -23,17 +26,24 @@ outcome_counts sum_of(const cluster_counters& all, counts_member what, const std
     if (!node.empty() && name != node) continue;
     sum.all += (counters.*what).all;
     sum.failed += (counters.*what).failed;
+    sum.unclassified += (counters.*what).unclassified;
   }
   return sum;
 }
 
 double share_of(outcome_counts x) { return x.all > 0 ? x.failed / x.all : 0; }
+double highest_share_of(outcome_counts x) { return share_of({x.all, x.failed + x.unclassified}); }
 std::string rounded(double x) { return std::to_string(std::llround(x)); }
 
+const char* unit_of(counts_member what) {
+  if (what == &watched_counters::frames) return " WebSocket frames";
+  return what == &watched_counters::responses ? " HTTP requests" : " deliveries";
+}
+
 std::string judge_share(const watch_baseline& before, const cluster_counters& watched,
-                        counts_member what, const std::string& node) {
+                        counts_member what, const std::string& node, evidence_level needed) {
   const outcome_counts now = sum_of(watched, what, node);
-  if (now.failed < fewest_failures) return {};
+  if (now.failed < fewest_failures(needed)) return {};
   const double margin = share_margin / static_cast<double>(node.empty() ? watched.size() : 1);
   // An outage that is over excuses nothing, but a few recent requests say too little.
   constexpr double enough_requests = 20;
@@ -43,16 +53,16 @@ std::string judge_share(const watch_baseline& before, const cluster_counters& wa
     for (const cluster_counters* const period :
          {&before.recent, needs_lifetime ? &before.lifetime : &before.recent}) {
       const outcome_counts then = sum_of(*period, what, of);
-      const double share = share_of(then),
+      const double share = highest_share_of(then),
                    usual = std::max(
-                       share, std::min(share_of(sum_of(before.lifetime, what, of)), share_margin));
+                       share,
+                       std::min(highest_share_of(sum_of(before.lifetime, what, of)), share_margin));
       const double variance =
           usual * (1 - usual) * (1 / now.all + (then.all > 0 ? 1 / then.all : 0));
       if (share_of(now) <= share + margin + 3 * std::sqrt(variance)) return {};
       worst = std::max(worst, share);
     }
-  return rounded(now.failed) + " of " + rounded(now.all) +
-         (what == &watched_counters::responses ? " HTTP requests" : " deliveries") +
+  return rounded(now.failed) + " of " + rounded(now.all) + unit_of(what) +
          (node.empty() ? " in the cluster" : "") + " have failed (" + rounded(100 * share_of(now)) +
          " %; before the restart " + rounded(100 * worst) + " %)";
 }
@@ -64,17 +74,40 @@ std::string judge_crashes(const watch_baseline& before, const watched_counters& 
     for (const auto& [name, then] : *period)
       if (then.seconds > 0) rate = std::max(rate, then.crashes / then.seconds);
   const double expected = rate * now.seconds;
-  if (now.crashes < 4 + 4 * expected ||
-      now.crashes < share_margin / 10 * (now.responses.all + now.deliveries.all))
-    return {};
+  if (now.crashes < 4 + 4 * expected || now.crashes < share_margin / 10 * now.traffic()) return {};
   return "its actors have crashed " + rounded(now.crashes) + " times (before the restart " +
          rounded(expected) + " in that time)";
+}
+
+bool has_failed_to_start(const watch_baseline& before, const std::string& group) {
+  const auto has_streak = [&group](const auto& node) {
+    return node.second.failing_starts.contains(group);
+  };
+  const auto names_group = [&group](const std::string& text) {
+    return (text.starts_with(group + ' ') || text.starts_with(group + '/')) &&
+           text.find("start_failed") != std::string::npos;
+  };
+  return std::ranges::any_of(before.lifetime, has_streak) ||
+         std::ranges::any_of(before.missing, names_group);
+}
+
+/// The value of the first label in a line of `/metrics`. Empty if it has none.
+std::string first_label(std::string_view line) {
+  std::string value;
+  const std::size_t quote = line.find('"');
+  if (quote == std::string_view::npos) return value;
+  for (std::size_t i = quote + 1; i + 1 < line.size() && line[i] != '"'; ++i) {
+    if (line[i] == '\\') ++i;
+    value += line[i];
+  }
+  return value;
 }
 
 }  // namespace
 
 watched_counters read_counters(std::string_view metrics) {
   watched_counters found;
+  std::map<std::string, double> failures;  // by kind
   std::istringstream lines{std::string{metrics}};
   for (std::string line; std::getline(lines, line);) {
     const std::string name = line.substr(0, line.find_first_of("{ "));
@@ -89,31 +122,51 @@ watched_counters read_counters(std::string_view metrics) {
       count(found.responses, line.find("code=\"5") != std::string::npos);
     if (name == "coppice_queue_handled_total") count(found.deliveries, false);
     if (name == "coppice_queue_failures_total") count(found.deliveries, true);
+    if (name == "coppice_http_frames_total") {
+      count(found.frames, false);
+      if (first_label(line) == "error") found.frames.unclassified = value;
+    }
+    if (name == "coppice_failures_total") failures[first_label(line)] = value;
+    if (name == "coppice_failing_starts") found.failing_starts[first_label(line)] = value;
   }
+  if (failures.empty()) return found;  // the node runs an earlier release
+  found.crashes = failures[std::string{traits_of(detail::failure_type::crash).name}];
+  found.frames = {found.frames.all,
+                  failures[std::string{traits_of(detail::failure_type::frame).name}]};
   return found;
 }
 
 cluster_counters increase(const cluster_counters& from, const cluster_counters& to) {
   const auto minus = [](outcome_counts a, outcome_counts b) {
-    return outcome_counts{a.all - b.all, a.failed - b.failed};
+    return outcome_counts{a.all - b.all, a.failed - b.failed, a.unclassified - b.unclassified};
   };
   cluster_counters all;
   for (const auto& [name, now] : to) {
     if (!from.contains(name) || now.seconds < from.at(name).seconds) continue;
     const watched_counters& then = from.at(name);
     all[name] = {now.seconds - then.seconds, minus(now.responses, then.responses),
-                 minus(now.deliveries, then.deliveries), now.crashes - then.crashes};
+                 minus(now.deliveries, then.deliveries), now.crashes - then.crashes,
+                 minus(now.frames, then.frames)};
   }
   return all;
 }
 
 std::string judge_failures(const watch_baseline& before, const cluster_counters& watched,
-                           const std::string& node) {
-  for (const counts_member what : {&watched_counters::responses, &watched_counters::deliveries})
+                           const std::string& node, evidence_level needed) {
+  for (const counts_member what :
+       {&watched_counters::responses, &watched_counters::frames, &watched_counters::deliveries})
     for (const std::string& of : {node, std::string{}})
-      if (std::string evidence = judge_share(before, watched, what, of); !evidence.empty())
+      if (std::string evidence = judge_share(before, watched, what, of, needed); !evidence.empty())
         return evidence;
   return watched.contains(node) ? judge_crashes(before, watched.at(node)) : std::string{};
+}
+
+std::string judge_starts(const watch_baseline& before, const watched_counters& now,
+                         evidence_level needed) {
+  for (const auto& [group, failures] : now.failing_starts)
+    if (failures >= fewest_failures(needed) && !has_failed_to_start(before, group))
+      return group + " has failed to start " + rounded(failures) + " times in a row";
+  return {};
 }
 
 }  // namespace coppice::command

@@ -1,16 +1,20 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 /// Decides whether a restarted node does clearly worse than the cluster did before. Pure.
 namespace coppice::command {
 
 struct outcome_counts {
   double all = 0, failed = 0;
+  /// Errors that may be the client's fault. They excuse later failures, but are no evidence.
+  double unclassified = 0;
 };
 
 /// A node's counters since it started, or their increase.
@@ -18,7 +22,12 @@ struct watched_counters {
   double seconds = 0;
   outcome_counts responses{};  ///< of its HTTP listeners; 5xx is a failure
   outcome_counts deliveries{};  ///< of its queues
-  double crashes = 0;  ///< of actors
+  double crashes = 0;  ///< of actors, except in deliveries, which only their queues judge
+  outcome_counts frames{};  ///< of its WebSockets; 5xx is a failure
+  /// Consecutive failed starts, by the path of an actor or a group. Not part of an increase.
+  std::map<std::string, double> failing_starts{};
+
+  double traffic() const noexcept { return responses.all + deliveries.all + frames.all; }
 };
 /// From the text of `/metrics`.
 watched_counters read_counters(std::string_view metrics);
@@ -32,11 +41,22 @@ cluster_counters increase(const cluster_counters& from, const cluster_counters& 
 struct watch_baseline {
   cluster_counters lifetime{}, recent{};
   std::set<std::string> unreadable{};  ///< groups
+  /// The nodes' texts about children that did not run, which begin with their paths. Earlier
+  /// releases report failing starts only in this form.
+  std::vector<std::string> missing{};
 };
+
+/// Three failures are `proof` against a build. One is a `suspicion`, and a reason to watch longer.
+enum class evidence_level : std::uint8_t { suspicion, proof };
 
 /// The evidence against `node`; empty if there is none. Requests for its keys may fail at any
 /// node's listener, so those of the whole cluster count too.
 std::string judge_failures(const watch_baseline& before, const cluster_counters& watched,
-                           const std::string& node);
+                           const std::string& node, evidence_level needed = evidence_level::proof);
+
+/// Names an actor or a group that fails to start on a restarted node, and did not fail anywhere
+/// before. Empty if there is none.
+std::string judge_starts(const watch_baseline& before, const watched_counters& now,
+                         evidence_level needed = evidence_level::proof);
 
 }  // namespace coppice::command

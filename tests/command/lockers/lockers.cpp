@@ -5,6 +5,7 @@
 #include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
+#include <coppice/runtime/single/single.hpp>
 
 #include <cstdlib>
 #include <stdexcept>
@@ -68,11 +69,14 @@ struct report {
 template <class State, class Report>
 class locker : public coppice::durable<State, Report> {
  public:
-  explicit locker(std::string bug) : bug_(std::move(bug)) {}
+  explicit locker(std::string bug) : bug_(std::move(bug)) {
+    if (bug_ == "keys") throw std::runtime_error{"no such depot"};
+  }
 
   coppice::result<typename Report::reply> on(const Report& r) {
     if (bug_ == "throws") throw std::runtime_error{"a bug"};
     if (bug_ == "exits") std::_Exit(3);
+    if (bug_ == "postpones") return coppice::not_now("the depot is closed");
     State& now = this->change();
     now.battery = r.battery;
     ++now.reports;
@@ -86,7 +90,11 @@ class locker : public coppice::durable<State, Report> {
 
 template <class State, class Report>
 void add_lockers(coppice::children& to, const std::string& bug, coppice::http::routes& api) {
-  api.post<Report>("/lockers/{id}", to.keyed<locker<State, Report>>("lockers", bug));
+  const auto lockers = to.keyed<locker<State, Report>>("lockers", bug);
+  api.post<Report>("/lockers/{id}", lockers);
+#if __has_include(<coppice/runtime/http/presence.hpp>)  // release 0.3 has no WebSockets
+  api.socket<Report>("/lockers/{id}/socket", lockers);
+#endif
 }
 
 struct inspection {
@@ -116,12 +124,22 @@ struct serviced_locker : coppice::durable<status_v1, report_v1, inspection, Repa
   coppice::done on(const repair&) { return {}; }
 };
 
+struct planner : coppice::durable<status_v1, inspection> {
+  explicit planner(bool is_broken) {
+    if (is_broken) throw std::runtime_error{"no such zone"};
+  }
+  coppice::done on(const inspection&) { return {}; }
+};
+
 int main(int argc, char** argv) {
   coppice::program program{"lockers", "Keeps the status of parcel lockers."};
   std::string release = "first", bug;
   coppice::http::door_options listener{.address = "127.0.0.1:0"};
-  program.option("--release", release, "first, edited, migrating, one-way, repairs or inspections");
-  program.option("--bug", bug, "none, or what the handler does: throws, exits or writes");
+  program.option("--release", release,
+                 "first, edited, migrating, one-way, planning, repairs or inspections");
+  program.option("--bug", bug,
+                 "none; what the handler does: throws, exits, writes or postpones; or what cannot "
+                 "start: keys or singleton");
   program.option("--door", listener.address, "where the API listens");
   return program.run(argc, argv, [&](coppice::children& top) {
     // The check has to find a group below a nested builder too.
@@ -135,6 +153,7 @@ int main(int argc, char** argv) {
       else if (release == "inspections")
         api.post<report_v1>("/lockers/{id}", service.keyed<serviced_locker<>>("lockers"));
       else add_lockers<status, report>(service, bug, api);
+      if (release == "planning") service.single<planner>("planner", bug == "singleton");
       service.add<coppice::http::door>({.id = "listener", .backoff = {}}, listener,
                                        service.add<coppice::http::router>("api", api));
     });
