@@ -66,6 +66,16 @@ groups:
           summary: "Actors on {{ $labels.instance }} of {{ $labels.job }} keep crashing or are parked."
           runbook_url: docs/operating/alerts.md#coppicecrashloop
 
+      # A singleton that cannot start moves between the nodes, so they are not told apart.
+      - alert: CoppiceStartFailing
+        expr: max by (job, subject) (coppice_problem{kind="start_failing"}) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.subject }} in {{ $labels.job }} keeps failing to start."
+          runbook_url: docs/operating/alerts.md#coppicestartfailing
+
       - alert: CoppiceClockSuspect
         expr: coppice_clock_suspect == 1
         for: 2m
@@ -208,13 +218,21 @@ groups:
           summary: "The degraded mode {{ $labels.mode }} is on in {{ $labels.job }}."
           runbook_url: docs/operating/alerts.md#coppicedegradedmode
 
-      # The minimum count keeps single errors of an idle service from firing the alert.
+      # The minimum count keeps single errors of an idle service from firing the alert. The second half
+      # applies the same rule to WebSocket frames.
       - alert: CoppiceHttpErrors
         expr: |
           sum by (job, door) (rate(coppice_http_responses_total{code=~"5.."}[5m]))
             / sum by (job, door) (rate(coppice_http_responses_total[5m])) > 0.05
           and
           sum by (job, door) (increase(coppice_http_responses_total{code=~"5.."}[5m])) >= 10
+          or
+          label_replace(
+            sum by (job) (rate(coppice_failures_total{kind="frame"}[5m]))
+              / sum by (job) (rate(coppice_http_frames_total[5m])) > 0.05
+            and
+            sum by (job) (increase(coppice_failures_total{kind="frame"}[5m])) >= 10,
+            "door", "WebSocket", "", "")
         for: 5m
         labels:
           severity: critical

@@ -372,6 +372,43 @@ tests:
               summary: "/bad in shop answers 10% of requests with 5xx."
               runbook_url: docs/operating/alerts.md#coppicehttperrors
 
+  - name: 10 % of frames with 5xx count; the errors of clients do not
+    interval: 1m
+    input_series:
+      - {series: 'coppice_http_frames_total{job="shop",instance="a:1",outcome="reply"}', values: 0+90x15}
+      - {series: 'coppice_http_frames_total{job="shop",instance="a:1",outcome="error"}', values: 0+10x15}
+      - {series: 'coppice_failures_total{job="shop",instance="a:1",kind="frame"}', values: 0+10x15}
+      - {series: 'coppice_http_frames_total{job="chat",instance="b:1",outcome="error"}', values: 0+90x15}
+      - {series: 'coppice_failures_total{job="chat",instance="b:1",kind="frame"}', values: 0x15}
+      - {series: 'coppice_failures_total{job="chat",instance="b:1",kind="error_reply"}', values: 0+90x15}
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: CoppiceHttpErrors
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, door: WebSocket}
+            exp_annotations:
+              summary: "WebSocket in shop answers 10% of requests with 5xx."
+              runbook_url: docs/operating/alerts.md#coppicehttperrors
+
+  - name: a singleton that fails to start on one node after another counts
+    interval: 1m
+    input_series:
+      - series: 'coppice_problem{job="shop",instance="a:1",kind="start_failing",subject="/shop/report"}'
+        values: 1 stale 1 stale
+      - series: 'coppice_problem{job="shop",instance="b:1",kind="start_failing",subject="/shop/report"}'
+        values: _ 1 stale 1 stale
+      - {series: 'coppice_problem{job="shop",instance="a:1",kind="index",subject="by-name"}', values: 1x5}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: CoppiceStartFailing, exp_alerts: []}
+      - eval_time: 3m
+        alertname: CoppiceStartFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, subject: /shop/report}
+            exp_annotations:
+              summary: "/shop/report in shop keeps failing to start."
+              runbook_url: docs/operating/alerts.md#coppicestartfailing
+      - {eval_time: 5m, alertname: CoppiceStartFailing, exp_alerts: []}
+
   - name: 10 % of slow responses count, and 1 % do not
     interval: 1m
     input_series:
