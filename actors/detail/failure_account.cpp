@@ -113,7 +113,8 @@ bool is_own_crash(const exit_reason& why, std::string_view path,
 }
 
 void record_error_reply(const cell& where, const request& x, const error& reply) noexcept {
-  if (attempt_of(x) || reply.code() == errc::quarantined) return;
+  // Queues, the quarantine and the host of an isolated replica record their own.
+  if (attempt_of(x) || reply.code() == errc::quarantined || where.type().is_isolated) return;
   if (error_access::of(reply) == execution::refused)
     return record_failure({failure_type::refusal, where, {}, reply.why()});
   // The other errors of the runtime's actors, such as the store's, are part of their protocols.

@@ -45,13 +45,13 @@ struct broker_delivery : waiting {
   }
 
   void record(const error& failure) const {
-    const retry_decision next =
+    const retry_decision decided =
         decide_retry(queue.spec, {},
                      {.code = failure.code(),
                       .executed = answer ? answer->may_have_run() : !timer.expired_waiting(),
                       .started = timer.get()->has_started()});
-    record_delivery_failure(queue, *here,
-                            {next, answer ? answer->type->event->wire->failure(answer) : nullptr});
+    record_delivery_failure(
+        queue, *here, {decided, answer ? answer->type->event->wire->failure(answer) : nullptr});
   }
 
   delivery_limiter& queue;
