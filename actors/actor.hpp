@@ -210,25 +210,59 @@ concept takes_slot = request_event<E> && requires(T& t, E e) {
 template <class T, class E>
 concept takes_event = requires(T& t, E e) { t.on(std::move(e)); };
 
+template <class Returned, class R>
+concept is_reply_of_type = one_of<Returned, R, result<R>, task<R>, task<result<R>>>;
+
 template <class T, class E>
-consteval void check_handler() {
-  static_assert(takes_event<T, E> || takes_slot<T, E>,
-                "coppice: this actor lists an event for which it has no public `on(const E&)`");
+consteval bool has_valid_handler() {
   if constexpr (takes_slot<T, E>) {
     using slot = reply_slot<typename E::reply>;
-    using returned = decltype(std::declval<T&>().on(std::declval<E>(), std::declval<slot>()));
-    static_assert(std::is_void_v<returned>,
-                  "coppice: a handler with a reply slot returns nothing: reply through the slot");
+    return std::is_void_v<decltype(std::declval<T&>().on(std::declval<E>(), std::declval<slot>()))>;
   } else if constexpr (takes_event<T, E>) {
     using returned = decltype(std::declval<T&>().on(std::declval<E>()));
-    if constexpr (request_event<E>) {
-      using reply = typename E::reply;
-      static_assert(one_of<returned, reply, result<reply>, task<reply>, task<result<reply>>>,
+    if constexpr (request_event<E>) return is_reply_of_type<returned, typename E::reply>;
+    else return one_of<returned, void, task<>>;
+  } else {
+    return false;
+  }
+}
+/// A variable, so that clang prints the actor and the event in the first line of the error.
+template <class T, class E>
+inline constexpr bool handler_is_valid = has_valid_handler<T, E>();
+
+template <class T>
+struct undefined_object {
+  static T value;
+};
+
+/// Fails to compile, and says what is wrong with the handler of `T` for `E`.
+template <class T, class E>
+constexpr void explain_handler() {
+  if constexpr (takes_slot<T, E>) {
+    static_assert(handler_is_valid<T, E>,
+                  "coppice: a handler with a reply slot returns nothing: reply through the slot");
+  } else if constexpr (!takes_event<T, E>) {
+    static_assert(handler_is_valid<T, E>,
+                  "coppice: this actor lists an event for which it has no public `on(const E&)`");
+  } else {
+    if constexpr (request_event<E>)
+      static_assert(handler_is_valid<T, E>,
                     "coppice: a request's handler returns its reply R, result<R>, task<R> or "
                     "task<result<R>>, or takes a reply_slot<R>");
-    } else {
-      static_assert(one_of<returned, void, task<>>,
+    else
+      static_assert(handler_is_valid<T, E>,
                     "coppice: a one-way event's handler returns nothing or task<>");
+    // An assertion cannot point at the handler, but a failed constant evaluation of a call does.
+    // g++ reaches a call that returns a class only inside `new`, and clang only outside it.
+    constexpr T& object = undefined_object<T>::value;
+    constexpr E& event = undefined_object<E>::value;
+#ifndef __clang__
+    if constexpr (std::is_class_v<decltype(object.on(std::move(event)))>) {
+      [[maybe_unused]] constexpr auto* see_handler_below = new auto(object.on(std::move(event)));
+    } else
+#endif
+    {
+      [[maybe_unused]] constexpr int see_handler_below = (void(object.on(std::move(event))), 0);
     }
   }
 }
@@ -318,7 +352,6 @@ dispatch_result handle(T& object, node* x, E& value, bool asked_for, cell& here)
 template <class T, class Listed>
 bool handle_if(T& object, node* x, cell& here, dispatch_result& outcome) {
   using E = bare_t<Listed>;
-  check_handler<T, E>();
   if constexpr (runtime_only<E>) {
     if (x->type == &notice_node<E>::type_record) {
       outcome = handle<T, E>(object, x, static_cast<notice_node<E>*>(x)->value, false, here);
@@ -335,6 +368,14 @@ bool handle_if(T& object, node* x, cell& here, dispatch_result& outcome) {
       return true;
     }
   }
+  return false;
+}
+
+/// Does not call an invalid handler, which would bury the explanation under further errors.
+template <class T, class Listed>
+  requires(!handler_is_valid<T, bare_t<Listed>>)
+bool handle_if(T&, node*, cell&, dispatch_result&) {
+  explain_handler<T, bare_t<Listed>>();
   return false;
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/actor.hpp>
+#include <coppice/actors/detail/any_argument.hpp>
 #include <coppice/supervision/calls.hpp>
 #include <coppice/supervision/detail/options.hpp>
 #include <coppice/supervision/detail/process_options.hpp>
@@ -592,6 +593,36 @@ class children {
             std::same_as<detail::guard_options> Options = detail::guard_options>
   ref<Es...> guard(const Options& options, const ref<Es...>& to, F is_failure) {
     return guard(static_cast<guard_spec>(options), to, std::move(is_failure));
+  }
+
+  // These overloads explain a queue or a topic with several events.
+  template <class E, class Second, class... More>
+  ref<E, Second, More...> queue(std::string_view, detail::any_argument) {
+    static_assert(std::is_void_v<E>,
+                  "coppice: a queue holds one event type: add a queue for each, or, to keep them "
+                  "in order, queue one event with a std::variant field");
+    return {};
+  }
+  template <class E, class Second, class... More>
+  ref<E, Second, More...> queue(const queue_spec& spec, detail::any_argument consumer) {
+    return queue<E, Second, More...>(spec.id, consumer);
+  }
+  template <class E, class Second, class... More,
+            std::same_as<detail::queue_options> Options = detail::queue_options>
+  ref<E, Second, More...> queue(const Options& options, detail::any_argument consumer) {
+    return queue<E, Second, More...>(options.id, consumer);
+  }
+  template <class E, class Second, class... More>
+  ref<E, Second, More...> topic(std::string_view) {
+    static_assert(std::is_void_v<E>,
+                  "coppice: a topic holds one event type: add a topic for each, or, to keep them "
+                  "in order, publish one event with a std::variant field");
+    return {};
+  }
+  template <class E, class Second, class... More>
+    requires(!std::same_as<Second, detail::group_options>)
+  ref<E, Second, More...> topic(const detail::group_options& options) {
+    return topic<E, Second, More...>(options.id);
   }
 
  private:

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/any_argument.hpp>
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/queue/detail/outgoing.hpp>
 
@@ -42,6 +43,14 @@ void deliver(durable<State, Es...>& from, const ref<Rs...>& to, const E& event) 
     [[maybe_unused]] const auto tagged = detail::tag_if_deferred(sender, event);
     detail::deliver_encoded(sender, detail_ref::get(to), detail::encoded_event::of(event));
   }
+}
+
+/// Explains a call without `*this`.
+template <bool HasActor = false>
+void deliver(detail::any_argument, detail::any_argument) {
+  static_assert(HasActor,
+                "coppice: `deliver` takes the durable actor first: write "
+                "`deliver(*this, to, event)`");
 }
 
 /// The ref of the durable group, singleton, queue or topic with this id on the actor's node. Groups

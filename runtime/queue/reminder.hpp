@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/any_argument.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/queue/detail/outgoing.hpp>
@@ -83,6 +84,46 @@ bool cancel_reminder(durable<State, Es...>& actor, std::string_view name) {
 template <class State, class... Es>
 bool has_reminder(durable<State, Es...>& actor, std::string_view name) {
   return detail::has_stored_reminder(detail::durable_turns::persister_of(actor), name);
+}
+
+// These overloads explain a call without `*this`.
+template <bool HasActor = false>
+void remind_at(detail::any_argument, detail::any_argument, detail::any_argument) {
+  static_assert(HasActor,
+                "coppice: `remind_at` takes the durable actor first: write "
+                "`remind_at(*this, name, when, event)`");
+}
+template <bool HasActor = false>
+void remind_after(detail::any_argument, detail::any_argument, detail::any_argument) {
+  static_assert(HasActor,
+                "coppice: `remind_after` takes the durable actor first: write "
+                "`remind_after(*this, name, delay, event)`");
+}
+template <bool HasActor = false>
+void remind_every(detail::any_argument, detail::any_argument, detail::any_argument) {
+  static_assert(HasActor,
+                "coppice: `remind_every` takes the durable actor first: write "
+                "`remind_every(*this, name, period, event)`");
+}
+template <bool HasActor = false>
+void remind_on(detail::any_argument, const detail::calendar_time&, detail::any_argument) {
+  static_assert(HasActor,
+                "coppice: `remind_on` takes the durable actor first: write "
+                "`remind_on(*this, name, when, event)`");
+}
+template <bool HasActor = false>
+bool cancel_reminder(detail::any_argument) {
+  static_assert(HasActor,
+                "coppice: `cancel_reminder` takes the durable actor first: write "
+                "`cancel_reminder(*this, name)`");
+  return false;
+}
+template <bool HasActor = false>
+bool has_reminder(detail::any_argument) {
+  static_assert(HasActor,
+                "coppice: `has_reminder` takes the durable actor first: write "
+                "`has_reminder(*this, name)`");
+  return false;
 }
 
 }  // namespace coppice

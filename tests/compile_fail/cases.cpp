@@ -70,6 +70,30 @@ inline void right(coppice::system& s) {
   (void)outside{s}.ask(both, reserve{"nails"}, 1s);
 }
 
+#if !CASE || CASE >= 77
+struct charge {
+  static constexpr std::string_view name = "shop.charge";
+  std::string card;
+  static constexpr auto key = &charge::card;
+  using reply = done;
+};
+struct refund {
+  static constexpr std::string_view name = "shop.refund";
+  using reply = done;
+};
+#endif
+
+#if !CASE
+// A program's own functions are chosen, even if all their arguments need conversions.
+int deliver(const ref<charge>&, const std::any&);
+template <class E>
+int remind_after(const std::string&, std::chrono::milliseconds, const E&);
+int cancel_reminder(const std::string&);
+int call_own_functions(const ref<charge, refund>& to) {
+  return deliver(to, charge{}) + remind_after("due", 1s, charge{}) + cancel_reminder("due");
+}
+#endif
+
 #if CASE == 1
 // expect: an event is a plain aggregate: no constructors, no private members
 struct wrong {
@@ -687,5 +711,50 @@ struct after {
   bool operator<(const after&) const;
 };
 const std::string shape = detail::shape_of<std::map<after, int>>();
+
+#elif CASE == 77
+// expect only: write `deliver(*this, to, event)`
+void mistake(const ref<charge>& to) { deliver(to, charge{}); }
+
+#elif CASE == 78
+// expect: write `remind_at(*this, name, when, event)`
+// expect also: write `remind_after(*this, name, delay, event)`
+// expect also: write `remind_every(*this, name, period, event)`
+// expect also: write `remind_on(*this, name, when, event)`
+// expect also: write `has_reminder(*this, name)`
+// expect also: write `cancel_reminder(*this, name)`
+void mistakes() {
+  remind_at("due", std::chrono::system_clock::now(), charge{});
+  remind_after("due", 1s, charge{});
+  remind_every("due", 1s, charge{});
+  remind_on("due", {.cron = "30 2 * * *"}, charge{});
+  if (has_reminder("due")) cancel_reminder("due");
+}
+
+#elif CASE == 79
+// expect only: a queue holds one event type: add a queue for each
+ref<charge, refund> mistakes(children& all, const ref<charge, refund>& bank) {
+  all.queue<charge, refund>({.id = "jobs"}, bank);
+  all.queue<charge, refund>({.id = "jobs", .max_in_flight = 1}, bank);
+  return all.queue<charge, refund>("jobs", bank);
+}
+
+#elif CASE == 80
+// expect only: a topic holds one event type: add a topic for each
+ref<charge, refund> mistakes(children& all) {
+  all.topic<charge, refund>({.id = "jobs"});
+  return all.topic<charge, refund>("jobs");
+}
+
+#elif CASE == 81
+// expect: a request's handler returns its reply R
+// expect also: handler_is_valid<wrong, charge>
+// expect also: // returns a class
+// expect also: // returns nothing
+struct wrong : durable<reserved, charge, refund> {
+  result<reserved> on(const charge&);  // returns a class
+  void on(const refund&);  // returns nothing
+};
+void mistake(children& all) { all.keyed<wrong>("wrong"); }
 
 #endif

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # run.sh COMPILER INCLUDE-DIRECTORY...: each mistake of cases.cpp is refused, and our sentence is
 # the first error, or with "expect only" the only one; case 0 compiles. Each preset asks its own compiler.
+# The text of each "expect also" must be somewhere in the output.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 cases=$here/cases.cpp
@@ -57,6 +58,9 @@ for ((i = 1; i <= last; ++i)); do
   elif [[ $heading == *"// expect only: "* && $(grep -c 'error: ' <<<"$said") != 1 ]]; then
     complain "$compiler: case $i: further errors follow ours" "$(grep 'error: ' <<<"$said")"
   fi
+  while read -r text; do
+    [[ $said == *"$text"* ]] || complain "$compiler: case $i: the output lacks: $text" "$said"
+  done < <(sed -nE "/^#(if|elif) CASE == $i\$/,/^#/s,^// expect also: ,,p" "$cases")
 done
 [ $failed = 0 ] && echo "$last mistakes explained by $compiler"
 exit $failed
