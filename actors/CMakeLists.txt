@@ -5,6 +5,8 @@ coppice_library(actors LAYER actors
                 SOURCES *.cpp codec/*.cpp detail/*.cpp caf/*.cpp
                 HEADERS *.hpp codec/*.hpp detail/*.hpp caf/interop.hpp
                 LINKS CAF::core Boost::headers Threads::Threads)
+# It defines a function of libstdc++ as weak, which must precede any use of that function.
+set_source_files_properties(detail/throw_stack.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # In a large unit g++ stops inlining, which costs each message 4 % more instructions.
 if(CMAKE_BUILD_TYPE STREQUAL "Release")
   set_source_files_properties(detail/cell.cpp caf/worker.cpp

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/cell_private.hpp>
 
+#include <coppice/actors/detail/throw_stack_private.hpp>
+
 #include <cxxabi.h>
 
 #include <cstdlib>
@@ -108,7 +110,7 @@ std::exception_ptr caught() noexcept {
 
 cause_ptr cause_of(const std::exception_ptr& thrown, std::string where,
                    std::uint32_t incarnation) noexcept {
-  return cause_at(thrown, std::move(where), incarnation, 0);
+  return with_stack(cause_at(thrown, std::move(where), incarnation, 0), stack_of(thrown));
 }
 
 exit_reason cell::reason_of(const std::exception_ptr& failure) const noexcept {
@@ -124,7 +126,8 @@ exit_reason cell::reason_of(const std::exception_ptr& failure) const noexcept {
 }
 
 exit_reason cell::reason_of(const std::exception& failure) const noexcept {
-  return exit_reason{exit_reason::kind::crashed, cause_at(failure, path(), incarnation(), 0)};
+  return exit_reason{exit_reason::kind::crashed,
+                     with_stack(cause_at(failure, path(), incarnation(), 0), stack_of(failure))};
 }
 
 }  // namespace coppice::detail

@@ -155,6 +155,14 @@ void raw_stack::capture(const void* return_address) noexcept {
   _Unwind_Backtrace(&visit_frame, &walk);
 }
 
+std::vector<stack_frame> frames_at(std::span<const std::uintptr_t> return_addresses) {
+  std::vector<stack_frame> frames;
+  for (const std::uintptr_t at : return_addresses)
+    if (const link_map* const in = module_at(at))
+      frames.push_back({std::string{module_name(in->l_name)}, at - in->l_addr - 1});
+  return frames;
+}
+
 std::vector<std::string> resolve_frames(const std::vector<stack_frame>& frames) {
   static std::mutex mutex;
   const std::lock_guard lock{mutex};

@@ -29,6 +29,9 @@ struct raw_stack {
   std::uint64_t place = 0;  ///< see `death_report`
 };
 
+/// The calls that return to these addresses of this process.
+std::vector<stack_frame> frames_at(std::span<const std::uintptr_t> return_addresses);
+
 /// Function names, and files and lines where the binary has them, for frames of this build. The
 /// first call reads the debug information, which then stays in memory.
 std::vector<std::string> resolve_frames(const std::vector<stack_frame>& frames);

@@ -48,6 +48,14 @@ add_test(NAME install.readme
                  ${prefix}/${CMAKE_INSTALL_LIBDIR}/pkgconfig ${PROJECT_SOURCE_DIR}/README.md
                  ${CMAKE_CURRENT_BINARY_DIR}/readme)
 
+# It chooses the sanitizers itself, so it needs a library without any.
+if(NOT COPPICE_SANITIZE)
+  add_test(NAME install.throw_stacks
+           COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/throw_stacks.sh ${CMAKE_CXX_COMPILER}
+                   ${PROJECT_BINARY_DIR}/include/actors $<TARGET_FILE:coppice_actors>)
+  set_tests_properties(install.throw_stacks PROPERTIES TIMEOUT 300 LABELS install)
+endif()
+
 add_test(NAME install.man_page
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/man_page.sh ${prefix}/${CMAKE_INSTALL_BINDIR}/coppice
                  ${prefix}/${CMAKE_INSTALL_MANDIR}/man1/coppice.1)
