@@ -5,6 +5,7 @@
 #include <coppice/runtime/durable/detail/idempotency.hpp>
 #include <coppice/runtime/durable/detail/receiver.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
+#include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/queue/detail/partition_actor.hpp>
 
 #include <algorithm>
@@ -45,6 +46,12 @@ std::string block_in(char kind, const std::string& value) {
 
 }  // namespace
 
+bool stored_schemas::has_records(const std::string& group) const {
+  return std::ranges::any_of(entries, [&group](const catalog_entry& x) {
+    return x.role == data_role::state && x.id == group;
+  });
+}
+
 bool belongs_to(const std::string& stored, const std::string& declared) {
   return stored == declared || stored == receiver_of_queue(declared) ||
          stored == receiver_of_queue(derived_id(declared, inbox_suffix));
@@ -63,6 +70,9 @@ void schema_census::add(const store::piece& row) {
     case 'u': return note({from_key_segment(rest), data_role::subscription, id});
     case 'k':
       if (row.key == removed_fields_key(id)) read_value(row.value, removed_[id]);
+      else if (recorded_keys keys;
+               row.key == recorded_keys::row_key(id) && read_value(row.value, keys))
+        keys_[id].recorded = std::move(keys);
       else if (catalog_entry x; read_value(row.value, x) && x.id == id)
         registered_[x.identity()] = x;
       return;
@@ -105,6 +115,7 @@ void schema_census::add_record(const std::string& id, std::string_view key,
     return;
   }
   note({id, data_role::state, {}, std::string{record->shape}, record->names});
+  if (!is_collection_id(id) && !has_overflowed_) keys_[id].add_record(from_key_segment(key));
   if (has_versions(record->shape) && has_outdated_forms(record->state) &&
       is_well_formed(record->shape)) {
     const schema_node first = first_version_of(parse_shape(record->shape));
@@ -176,7 +187,7 @@ stored_schemas schema_census::summary() const {
         std::ranges::any_of(skipped_, covers))
       all[identity] = entry;
   }
-  stored_schemas sum{{}, removed_, skipped_.empty() && !has_overflowed_};
+  stored_schemas sum{{}, removed_, skipped_.empty() && !has_overflowed_, keys_};
   for (auto& [identity, entry] : all) sum.entries.push_back(std::move(entry));
   return sum;
 }

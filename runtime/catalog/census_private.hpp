@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/catalog/key_rules_private.hpp>
 #include <coppice/runtime/durable/detail/catalog_entry.hpp>
 #include <coppice/runtime/durable/removed_fields_private.hpp>
 
@@ -20,6 +21,9 @@ struct stored_schemas {
   std::vector<catalog_entry> entries{};
   std::map<std::string, removed_fields> removed{};  ///< by group
   bool is_complete = false;
+  std::map<std::string, stored_keys> keys{};  ///< by group
+
+  bool has_records(const std::string& group) const;
 };
 
 /// Whether rows under the id `stored` belong to the group, queue or topic `declared`. The id of an
@@ -56,6 +60,7 @@ class schema_census {
 
   entry_map found_, registered_;
   std::map<std::string, removed_fields> removed_;
+  std::map<std::string, stored_keys> keys_;
   std::map<partition_id, std::vector<std::string>> schema_tables_;
   std::set<std::tuple<partition_id, std::uint32_t, data_role>> used_numbers_;
   std::set<std::pair<std::string, data_role>> skipped_;

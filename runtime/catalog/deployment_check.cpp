@@ -37,6 +37,33 @@ void check_stored(const planned_deployment& plan, const build_description& next,
   }
 }
 
+/// Where the catalog lacks a group's keys, those of the running nodes take their place.
+void add_running_keys(planned_deployment& plan) {
+  for (const catalog_entry& entry : plan.stored.entries) {
+    if (entry.role != data_role::state) continue;
+    key_definitions& recorded = plan.stored.keys[entry.id].recorded.events;
+    if (!recorded.empty()) continue;
+    for (const build_description& build : plan.running)
+      if (key_definitions keys = known_keys(build, entry.id); keys.size() > recorded.size())
+        recorded = std::move(keys);
+  }
+}
+
+/// Reports the groups with records for which neither the catalog nor a node has all previous keys.
+void list_unknown_keys(const planned_deployment& plan, const build_description& next,
+                       deployment_findings& found) {
+  for (const auto& declared : next.keys) {
+    const std::string& group = declared.first;
+    const bool is_recorded =
+        plan.stored.keys.contains(group) && !plan.stored.keys.at(group).recorded.events.empty();
+    const auto knows_all = [&](const build_description& x) { return x.keys.contains(group); };
+    if (plan.stored.has_records(group) && !is_recorded &&
+        std::ranges::none_of(plan.running, knows_all))
+      found.unchecked.insert("whether all events of '" + group +
+                             "' keep their `key`, which earlier releases do not record");
+  }
+}
+
 void check_coexistence(const build_description& running, const build_description& next,
                        deployment_findings& found) {
   for (const declared_type& type : next.types) {
@@ -143,8 +170,10 @@ void check_old_versions(const planned_deployment& plan, const build_description&
 
 }  // namespace
 
-deployment_findings check_deployment(const planned_deployment& plan) {
+deployment_findings check_deployment(planned_deployment plan) {
   deployment_findings found;
+  for (const build_description& next : plan.next) list_unknown_keys(plan, next, found);
+  add_running_keys(plan);
   for (const build_description& next : plan.next) {
     check_stored(plan, next, found);
     for (const build_description& running : plan.running) check_coexistence(running, next, found);

@@ -27,8 +27,9 @@ struct deployment_findings {
   std::set<std::string> unserved{};
   std::set<std::string> prevents_rollback{};
   std::set<std::string> old_versions{};  ///< whether their types can be deleted
+  std::set<std::string> unchecked{};
 };
-deployment_findings check_deployment(const planned_deployment& plan);
+deployment_findings check_deployment(planned_deployment plan);
 
 /// What has been stored since `before` that the `previous` build cannot read. Messages of events
 /// that it does not know at all are left out, because they wait or become dead letters.

@@ -13,6 +13,7 @@
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
+#include <sstream>
 
 namespace coppice::detail {
 
@@ -81,6 +82,27 @@ std::string changed_key(const catalog_entry& stored, const catalog_entry& own) {
          own.key_field + "`; let the queue or inbox run empty first";
 }
 
+std::string why_unreachable(const std::string& group, const build_description& build,
+                            const stored_schemas& stored) {
+  if (!build.keys.contains(group) || !stored.keys.contains(group)) return {};
+  const std::string change = key_change(stored.keys.at(group), build.keys.at(group));
+  if (change.empty()) return {};
+  return change +
+         ", so the event would not find the stored records; restore the key, or see \"Changing a "
+         "key\" in docs/concepts/migrations.md";
+}
+
+key_definition key_of_message(const declared_type& type) {
+  key_definition key{type.written.event};
+  std::istringstream names{type.written.key_field};
+  for (std::string name; std::getline(names >> std::ws, name, ',');) key.key_fields.push_back(name);
+  const schema own = schema_in(type);
+  const schema_node newest = forms_of(parse_shape(own.shape)).rbegin()->second;
+  for (const schema_node& field : newest.parts)
+    key.all_fields.emplace_back(own.fields[field.first_name - 1]);
+  return key;
+}
+
 /// An earlier release takes marks and forms for appended fields.
 std::string with_plain_marks(std::string shape) {
   for (std::size_t at = 0; (at = shape.find("t<v", at)) != std::string::npos;) shape[at + 2] = 'w';
@@ -125,6 +147,7 @@ build_description describe_build(core& home) {
           declare(id, {data_role::state, of.state.own, {}, of.rows_of}, of.is_served));
     if (const auto rows = durable_registry::of(home).rows_of(id))
       for (const declared_index& x : rows->indexes) build.indexes[x.id] = x.identity;
+    if (!of.keys.empty()) build.keys[id] = of.keys;
     for (const schema_use& use : of.events)
       if (!use.of->event.starts_with("coppice."))
         build.types.push_back(declare(id, use, of.is_served));
@@ -163,6 +186,16 @@ build_description infer_build(const stored_schemas& stored) {
   return build;
 }
 
+key_definitions known_keys(const build_description& build, const std::string& group) {
+  if (build.keys.contains(group)) return build.keys.at(group);
+  key_definitions keys;
+  for (const declared_type& type : build.types)
+    if (!build.is_inferred && type.written.id == group && !type.written.key_field.empty() &&
+        type.readable_shape.starts_with('{') && is_well_formed(type.readable_shape))
+      keys.push_back(key_of_message(type));
+  return keys;
+}
+
 std::uint64_t fingerprint_of(const build_description& build, std::string_view id) {
   std::uint64_t sum = 0;
   for (const declared_type& type : build.types)
@@ -170,6 +203,10 @@ std::uint64_t fingerprint_of(const build_description& build, std::string_view id
                    : type.written.id == id || group_in_id(type.written.id) == id)
       sum += route_hash(hex_of(type.written.identity()) + type.readable_shape +
                         type.written.key_field);
+  if (!id.empty()) return sum;
+  for (const auto& [group, keys] : build.keys)
+    for (const key_definition& key : keys)
+      sum += route_hash(group + '/' + key.event + row_value(key.key_fields));
   return sum;
 }
 
@@ -210,7 +247,9 @@ std::string subject_of(const catalog_entry& entry, const std::string& event) {
 std::string why_unreadable(const catalog_entry& entry, const build_description& build,
                            const stored_schemas& stored) {
   if (const declared_type* const type = reader_of(entry, build)) {
-    const std::string why = conflict_of(entry, *type, !build.is_inferred, stored);
+    std::string why = conflict_of(entry, *type, !build.is_inferred, stored);
+    if (why.empty() && entry.role == data_role::state)
+      why = why_unreachable(entry.id, build, stored);
     if (why.empty()) return {};
     return subject_of(entry, type->name) + ": " + why +
            (entry.role == data_role::broker_message

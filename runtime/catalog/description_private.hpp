@@ -28,6 +28,7 @@ struct build_description {
   /// It has been inferred from the data of an earlier release, which knows no versions.
   bool is_inferred = false;
   std::map<std::string, std::uint64_t> indexes{};  ///< their identities, by id
+  std::map<std::string, key_definitions> keys{};  ///< by keyed group; empty before release 0.5
 };
 
 /// The reply to `GET /api/catalog`, and a program's description of itself.
@@ -49,7 +50,11 @@ inline constexpr const char* description_file = "description";
 build_description describe_build(core& home);
 /// The readers that an earlier release must have for the data in its store.
 build_description infer_build(const stored_schemas& stored);
-/// Equal for two builds that store the same types under `id`, or under all ids.
+/// The keys of a group's events. Release 0.4 reveals only those of the events that an inbox can
+/// hold, and earlier releases none.
+key_definitions known_keys(const build_description& build, const std::string& group);
+/// Equal for two builds that store the same types under `id`. Without an id, they store the same
+/// types under all ids, and have the same keys.
 std::uint64_t fingerprint_of(const build_description& build, std::string_view id = {});
 
 /// The type that would read the entry; null if there is none.

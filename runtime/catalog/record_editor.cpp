@@ -246,6 +246,8 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
       if (type.written.id == request.id) written.push_back(type.written);
     std::vector<store::piece> rows = scan.unused_rows(written, request.is_broker_drained);
     for (store::piece& row : scan.missing_rows()) rows.push_back(std::move(row));
+    if (build.keys.contains(request.id))
+      rows.push_back(recorded_keys{build.keys.at(request.id)}.as_row(request.id));
     return rows;
   }
 

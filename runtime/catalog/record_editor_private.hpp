@@ -31,7 +31,7 @@ struct refresh_progress {
 };
 /// One step of a scan after which the catalog lists only the id's schemas that are stored, or that
 /// this build writes. All running nodes must write the same ones. If `id` is that of an index, it
-/// has the index filled again instead.
+/// has the index filled again instead. For a keyed group, it also records this build's keys.
 struct refresh_catalog {
   std::string id;
   bool is_first_step = false;

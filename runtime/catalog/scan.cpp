@@ -120,4 +120,13 @@ std::optional<store::piece> removed_fields_row(const stored_schemas& stored,
   return store::piece{removed_fields_key(group), row_value(now)};
 }
 
+bool should_record_keys(const stored_schemas& stored, const std::string& group,
+                        const key_definitions& own, bool has_written) {
+  const stored_keys keys = stored.keys.contains(group) ? stored.keys.at(group) : stored_keys{};
+  if (keys.recorded.events == own) return false;
+  if (stored.has_records(group)) return key_change(keys, own).empty();
+  // An unused group gets no row, because the next build may write before it has read the store.
+  return has_written || !keys.recorded.events.empty();
+}
+
 }  // namespace coppice::detail

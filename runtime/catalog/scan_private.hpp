@@ -51,4 +51,9 @@ class catalog_scan {
 std::optional<store::piece> removed_fields_row(const stored_schemas& stored,
                                                const std::string& group, const schema& state);
 
+/// Whether a serving build records `own` as the group's keys. It keeps the keys of records that it
+/// would not find. `has_written`: it has committed a record, perhaps after `stored` was read.
+bool should_record_keys(const stored_schemas& stored, const std::string& group,
+                        const key_definitions& own, bool has_written);
+
 }  // namespace coppice::detail

@@ -47,6 +47,11 @@ void durable_registry::add_event(const std::string& id, const schema& event) {
   groups_.at(id).types.events.push_back({data_role::message, &event});
 }
 
+void durable_registry::add_key(const std::string& id, key_definition key) {
+  const std::lock_guard lock{mutex_};
+  groups_.at(id).types.keys.push_back(std::move(key));
+}
+
 std::map<std::string, stored_types> durable_registry::all_types() const {
   const std::lock_guard lock{mutex_};
   std::map<std::string, stored_types> all;

@@ -54,6 +54,11 @@ schema::schema(std::string of_shape, std::vector<std::string_view> of_fields,
   hash = as_stored().hash();
 }
 
+std::string_view member_in_signature(std::string_view signature) {
+  signature = signature.substr(0, signature.find_last_not_of(")]") + 1);
+  return signature.substr(signature.rfind(':') + 1);
+}
+
 const schema* new_schema(const schema_source& from) {
   const auto make = [&from](const enclosing* around) {
     std::string shape;
@@ -64,10 +69,8 @@ const schema* new_schema(const schema_source& from) {
   };
   std::unique_ptr<schema> made = make(nullptr);
   if (has_versions(made->shape)) made->with_all_versions = make(&all_versions);
-  for (std::string_view key : from.key_signatures) {
-    key = key.substr(0, key.find_last_not_of(")]") + 1);
-    made->key_fields.push_back(key.substr(key.rfind(':') + 1));
-  }
+  for (const char* const signature : from.key_signatures)
+    made->key_fields.push_back(member_in_signature(signature));
   made->ignored_version = from.ignored_version;
   return made.release();
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/runtime/catalog/description_private.hpp>
+#include <coppice/runtime/catalog/key_rules_private.hpp>
 #include <coppice/runtime/catalog/rollout_gate_private.hpp>
 #include <coppice/runtime/catalog/scan_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
@@ -210,6 +211,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     const std::string why_not =
         gate_.decide(unreadable_, stored_.is_complete, peers_, cell_->now());
     if (why_not.empty() && !has_noted_build_) note_build();
+    if (why_not.empty() && !is_recording_keys_) record_keys();
     if (needs_survey() && !std::exchange(is_surveying_, true)) {
       survey_ = catalog_scan::everything();
       survey_stamp_.reset();
@@ -246,6 +248,28 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
           if (outcome) history_ = history;
           else has_noted_build_ = false;
         });
+  }
+
+  /// Records the keys of one group, and continues until no group needs that.
+  void record_keys() {
+    const registered_entries& committed = durable_registry::of(cell_->home()).registered;
+    for (const declared_type& type : build_.types) {
+      const std::string& group = type.written.id;
+      if (type.written.role != data_role::state || !build_.keys.contains(group)) continue;
+      const recorded_keys own{build_.keys.at(group)};
+      if (!should_record_keys(stored_, group, own.events,
+                              committed.contains(type.written.identity())))
+        continue;
+      is_recording_keys_ = true;
+      ask(of_.store->engine(), catalog_change({own.as_row(group)}), longest_wait)
+          .then([this, group, own](const result<store::written>& outcome) {
+            is_recording_keys_ = false;
+            if (!outcome) return;
+            stored_.keys[group].recorded = own;
+            record_keys();
+          });
+      return;
+    }
   }
 
   // ---- the scan of the whole store --------------------------------------------------------------
@@ -308,7 +332,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
 
   catalog_scan sample_ = catalog_scan::sample();
   bool is_sampling_ = false, is_sample_final_ = false, has_compared_ = false,
-       has_noted_build_ = false;
+       has_noted_build_ = false, is_recording_keys_ = false;
   tick sampling_since_ = 0, compare_again_at_ = 0;
   build_description build_;
   stored_schemas stored_;

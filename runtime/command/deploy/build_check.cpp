@@ -109,9 +109,10 @@ void build_check::print(const terminal& to, bool is_verbose) const {
   if (is_verbose && !plan_.next.empty()) {
     if (std::ranges::any_of(plan_.running, &detail::build_description::is_inferred))
       to.out << "not checked: the events and replies that nodes of an earlier release exchange\n";
+    list(to.out, "not checked: ", found_.unchecked);
     if (!plan_.on_brokers.empty())
       to.out << "not checked: what earlier releases and other programs have left on brokers\n";
-    if (found_.prevents_rollback.empty() && !has_failed_ && unchecked_.empty())
+    if (found_.prevents_rollback.empty() && !would_harm() && !has_failed_ && unchecked_.empty())
       to.out << "The new build can be rolled back.\n";
     list(to.out, "note: ", found_.old_versions);
     const char* const verdict = unchecked_.empty()

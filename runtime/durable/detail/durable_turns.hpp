@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/runtime/durable/detail/idempotency.hpp>
+#include <coppice/runtime/durable/detail/key_definition.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
 #include <coppice/supervision/children.hpp>
 
@@ -68,10 +69,12 @@ struct durable_turns {
     }
     check(parent, spec, state, events, collections_of<T>());
   }
-  /// Makes the group a receiver of outbox messages.
+  /// Makes the group a receiver of outbox messages, and registers the keys of its events.
   template <class T>
   static void declare(cell& group, const group_spec& spec, bool is_singleton) {
     declare(group, spec, is_singleton, is_topic_partition<T>);
+    if constexpr (!is_topic_partition<T>)
+      if (!is_singleton) T::template events<declared_keys>::add_to(group, spec.id);
   }
   template <class State, class... Es>
   static persister& persister_of(durable<State, Es...>& actor) noexcept {
@@ -279,7 +282,7 @@ struct durable_turns {
   template <class T, class E>
   static bool handle_stored([[maybe_unused]] T& object, [[maybe_unused]] stored_request* x,
                             [[maybe_unused]] cell& here) {
-    if constexpr (storable_event<E>) {
+    if constexpr (storable_event<E> && handler_is_valid<T, E>) {
       if (x->value.event != wire_name<E>()) return false;
       persister& k = object.keeper_;
       const running_message inner = k.stored().unpack(x, event_type_of<E>, schema_of<E>());

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/result.hpp>
 #include <coppice/runtime/durable/detail/catalog_entry.hpp>
+#include <coppice/runtime/durable/detail/key_definition.hpp>
 #include <coppice/runtime/durable/detail/receiver.hpp>
 #include <coppice/runtime/durable/detail/record_format.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
@@ -36,6 +37,7 @@ struct stored_types {
   std::vector<schema_use> events{};
   bool is_served = false;  ///< by this node
   std::optional<collection_kind> rows_of{};  ///< set for a journal or table
+  key_definitions keys{};  ///< of a keyed group
 };
 
 /// The last record of a group that an actor could not read.
@@ -86,6 +88,8 @@ class durable_registry {
   result<void> add(const std::string& id, const std::string& path, stored_types types);
   /// For a queue, after its partitions were added.
   void add_event(const std::string& id, const schema& event);
+  /// For a keyed group, after it was added.
+  void add_key(const std::string& id, key_definition key);
   /// By id.
   std::map<std::string, stored_types> all_types() const;
   /// The error lists the groups that can be inspected.

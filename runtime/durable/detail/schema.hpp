@@ -126,6 +126,21 @@ inline constexpr auto key_signatures_of = []<std::size_t... I>(std::index_sequen
   return std::array{signature_with_member<std::get<I>(T::key)>()...};
 }(std::make_index_sequence<std::tuple_size_v<decltype(T::key)>>{});
 
+/// One for each field of the event's key. Empty if the key is not a constant expression.
+template <class T>
+std::span<const char* const> key_signatures() noexcept {
+  if constexpr (requires { signature_with_member<std::get<0>(T::key)>(); }) {
+    return key_signatures_of<T>;
+  } else if constexpr (requires { signature_with_member<T::key>(); }) {
+    static constexpr const char* only = signature_with_member<T::key>();
+    return {&only, 1};
+  } else {
+    return {};
+  }
+}
+/// The field's name in a result of `signature_with_member`.
+std::string_view member_in_signature(std::string_view signature);
+
 /// What a schema is made of.
 struct schema_source {
   std::string_view event;
@@ -148,12 +163,7 @@ const schema& schema_of() {
     }
     if constexpr (event_with_stored_key<T>) {
       from.key_in = &key_in_envelope<T>;
-      if constexpr (has_compound_key<T>) {
-        from.key_signatures = key_signatures_of<T>;
-      } else if constexpr (requires { signature_with_member<T::key>(); }) {
-        static constexpr const char* only = signature_with_member<T::key>();
-        from.key_signatures = {&only, 1};
-      }
+      from.key_signatures = key_signatures<T>();
     }
     if constexpr (has_schema_version<T> && !versioned_type<T>)
       from.ignored_version = static_cast<std::uint32_t>(T::schema_version);
