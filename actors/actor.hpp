@@ -280,11 +280,21 @@ void answer_with(request_node<E>* x, R&& outcome) {
   answer(x);
 }
 
+/// The same for a request that was sent one-way, or by a timer.
+template <class E, class R>
+void discard_outcome([[maybe_unused]] const cell& here, [[maybe_unused]] const R& outcome) {
+  if constexpr (!std::is_same_v<R, typename E::reply>) {
+    if (!outcome) record_one_way_error(here, outcome.error());
+  }
+}
+
 /// The end of a coroutine turn: its value becomes the answer.
 template <class E, class R>
 void finish_turn(turn& t) {
   if constexpr (!std::is_void_v<R>) {
-    if (!t.envelope || t.envelope->type != &request_node<E>::as_request) return;
+    if (!t.envelope) return;
+    if (t.envelope->type != &request_node<E>::as_request)
+      return detail::discard_outcome<E>(*t.here, task<R>::take(*t.root));
     auto* x = static_cast<request_node<E>*>(std::exchange(t.envelope, nullptr));
     answer_with<E>(x, task<R>::take(*t.root));
   }
@@ -341,7 +351,10 @@ dispatch_result handle(T& object, node* x, E& value, bool asked_for, cell& here)
       return dispatch_result::done;
     } else {
       auto outcome = object.on(std::move(value));
-      if (!asked_for) return dispatch_result::done;
+      if (!asked_for) {
+        detail::discard_outcome<E>(here, outcome);
+        return dispatch_result::done;
+      }
       here.detach_in_hand();
       answer_with<E>(static_cast<request_node<E>*>(x), std::move(outcome));
       return dispatch_result::kept;

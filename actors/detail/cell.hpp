@@ -679,6 +679,8 @@ void answer(request* x) noexcept;
 
 /// Turns a request into a failed answer and sends it; or gives it back, see `answer_sink`.
 void answer_failed(request* x, errc code, cause_ptr because) noexcept;
+/// A handler has returned an error for a timer or a one-way message, so no caller gets it.
+void record_one_way_error(const cell& where, const error& why) noexcept;
 
 /// Why an event was refused, and what can be done about it.
 cause_ptr refusal(const cell& to, lane::outcome why);

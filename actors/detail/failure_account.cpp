@@ -124,4 +124,9 @@ void record_error_reply(const cell& where, const request& x, const error& reply)
   else record_failure({failure_type::error_reply, where, name(reply.code()), reply.why()});
 }
 
+void record_one_way_error(const cell& where, const error& why) noexcept {
+  if (is_library_type(where.type().name)) return;  // a full queue counts a dead letter instead
+  record_failure({failure_type::one_way_error, where, name(why.code()), why.why()});
+}
+
 }  // namespace coppice::detail

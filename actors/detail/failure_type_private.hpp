@@ -23,7 +23,8 @@ enum class failure_type : std::uint8_t {
   refusal,
   quarantine,
   response,  ///< with a 5xx status
-  frame  ///< answered with a 5xx status
+  frame,  ///< answered with a 5xx status
+  one_way_error  ///< returned for a timer or a one-way message
 };
 
 struct failure_traits {
@@ -33,7 +34,7 @@ struct failure_traits {
 };
 
 /// By `failure_type`.
-inline constexpr std::array<failure_traits, 12> failure_types{{
+inline constexpr std::array<failure_traits, 13> failure_types{{
     {"crash", "an actor has crashed", log_level::off},
     {"delivery_crash", "an actor has crashed in a delivery", log_level::off},
     {"start", "an actor has failed to start", log_level::off},
@@ -46,6 +47,7 @@ inline constexpr std::array<failure_traits, 12> failure_types{{
     {"quarantine", "the quarantine has refused work", log_level::warning},
     {"response", "an HTTP request was answered with a server error", log_level::info},
     {"frame", "a WebSocket frame was answered with a server error", log_level::info},
+    {"one_way_error", "a timer or one-way message has ended with an error", log_level::warning},
 }};
 
 constexpr const failure_traits& traits_of(failure_type type) noexcept {

@@ -77,7 +77,7 @@ void add_metrics(const metric_list& all, json::object& to) {
   using type = detail::failure_type;
   const std::int64_t other_failures =
       failures_of(all, {type::start, type::retry_later, type::delivery, type::reminder,
-                        type::postponed, type::refusal, type::quarantine});
+                        type::postponed, type::refusal, type::quarantine, type::one_way_error});
   to["counters"] = json::object{{"http_responses", total_of(all, "coppice_http_responses_total")},
                                 {"http_errors", failures_of(all, {type::response, type::frame})},
                                 {"deliveries", total_of(all, "coppice_queue_handled_total")},

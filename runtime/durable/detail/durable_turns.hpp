@@ -152,7 +152,10 @@ struct durable_turns {
       auto outcome = object.on(event);
       if constexpr (std::is_same_v<returned, result<done>>)
         if (!asked_for && !outcome) k.count_refused_send(*x, outcome.error());
-      if (!asked_for) return end(k, x, here);
+      if (!asked_for) {
+        detail::discard_outcome<E>(here, outcome);
+        return end(k, x, here);
+      }
       here.detach_in_hand();
       k.end(new deferred_reply<E>{static_cast<request_node<E>*>(x), std::move(outcome)});
       return dispatch_result::kept;
@@ -359,9 +362,10 @@ struct durable_turns {
       if (x && x->type->kind == node_kind::request)
         return k.end(
             new deferred_reply<E>{static_cast<request_node<E>*>(x), task<R>::take(*t.root)});
+      const R outcome = task<R>::take(*t.root);
       if constexpr (is_topic_partition<T>)
-        if (const R outcome = task<R>::take(*t.root); x && !outcome)
-          k.count_refused_send(*x, outcome.error());
+        if (x && !outcome) k.count_refused_send(*x, outcome.error());
+      if (x) detail::discard_outcome<E>(*t.here, outcome);
     }
     if (x && x->type->counted()) return k.end(new deferred_event{t.here->home(), x});
     if (x) destroy(x);
