@@ -58,7 +58,7 @@ batch(command chaos_plan cluster groups launcher missing output queues restart_p
       topics whole_nodes load load_hosts load_request load_schedule load_statistics)
 
 batch(runtime cluster_setup metrics mode_file node program service_manager signal_rules stuck_handlers
-      two_files log_file log_format log_writer node_settings strategies)
+      two_files log_file log_format log_writer node_settings strategies recorded_keys)
 
 batch(store batch_queue engine group_commit killed log outage rewind serving store tombstone_sweeper)
 
@@ -73,7 +73,7 @@ batch(single killed lease single)
 
 batch(outbox backlog calendar deferral deliver fairness idempotency record reminder runs topic
       reminder_verdict waiting)
-batch(outbox changed_build migration)
+batch(outbox changed_build changed_key migration)
 
 batch(collections format index journal sweep table write_marks)
 

@@ -63,10 +63,10 @@ void api_view::add_build(problem_list& to) const {
   detail::node_context& context = detail::context_of(core);
   if (const auto percentage = context.get_or_create(context.responses)
                                   .high_failure_percentage(std::chrono::steady_clock::now()))
-    to.push_back(
-        {"http_errors",
-         {},
-         here + std::to_string(percentage) + " % of the HTTP responses in the last 30 s were 5xx"});
+    to.push_back({"http_errors",
+                  {},
+                  here + std::to_string(percentage) +
+                      " % of the HTTP responses and frames in the last 30 s were 5xx"});
 }
 
 result<std::string> api_view::catalog(bool with_store) {

@@ -66,7 +66,7 @@ std::shared_ptr<spdlog::logger> make_logger(const node_options& options, detail:
   auto log = std::make_shared<spdlog::logger>(name_of(options),
                                               std::make_shared<writer_sink>(to, is_audit));
   log->set_formatter(detail::make_log_formatter(options.log.json));
-  log->set_level(is_audit ? spdlog::level::warn : as_spdlog(options.log.level));
+  log->set_level(is_audit ? spdlog::level::info : as_spdlog(options.log.level));
   log->set_error_handler([](const std::string&) {});  // out of memory: cannot be logged
   return log;
 }
@@ -100,6 +100,12 @@ bool logged_by_child(const supervisor_report& r) {
   return detail::is_own_crash(r.reason, r.child(), r.incarnation);
 }
 
+/// Actions through the dashboard of another node are named after their route.
+bool is_read(const http::audit_record& a) {
+  return a.action == "state/get" || a.action == "state/list" || a.action == "state/pending" ||
+         a.action.starts_with("letters");
+}
+
 }  // namespace
 
 node_log::node_log(const node_options& options)
@@ -107,7 +113,8 @@ node_log::node_log(const node_options& options)
       writer_(name_of(options), options.log.file),
       log_(make_logger(options, writer_, false)),
       audit_log_(make_logger(options, writer_, true)),
-      limits_(topics, detail::rate_limit{options.log.records_per_second}) {
+      limits_(topics, detail::rate_limit{options.log.records_per_second}),
+      throws_([this](const std::string& text) { log_->error("{}", text); }) {
   hear_from(std::min(options.log.level, log_level::info));  // the timeline needs these
 }
 
@@ -135,6 +142,10 @@ std::optional<std::uint64_t> node_log::admit(detail::rate_limit& limit,
   return left_out;
 }
 
+void node_log::log_exit(const exit_reason& why, const std::string& text) {
+  if (log_->should_log(spdlog::level::err)) throws_.report(why.why(), text);
+}
+
 void node_log::on_report(const supervisor_report& r) noexcept {
   if (r.about != report_context::child_terminated) timeline.on_report(r);
   switch (r.about) {
@@ -152,7 +163,7 @@ void node_log::on_report(const supervisor_report& r) noexcept {
     }
     case report_context::start_error:
       if (const auto n = admit(topic::start_error))
-        log_->error("{} start error: {}{}", offender(r), r.reason.text(), left_out_text(*n));
+        log_exit(r.reason, offender(r) + " start error: " + r.reason.text() + left_out_text(*n));
       return;
     case report_context::shutdown_error:
       count(&node_metrics::shutdown_errors);
@@ -173,12 +184,14 @@ void node_log::on_report(const supervisor_report& r) noexcept {
 void node_log::on_crash(const crash_report& c) noexcept {
   timeline.on_crash(c);
   if (const auto n = admit(topic::crash))
-    log_->error(
-        "path={} incarnation={} type={} event={} waiting={} handled={} links={} watchers={} "
-        "traps_exits={}{} crash report: {}{}",
-        c.path(), c.incarnation(), c.type(), c.event().empty() ? "-" : c.event(), c.waiting(),
-        c.handled(), c.links(), c.watchers(), c.traps_exits(), trace_field(), c.reason.text(),
-        left_out_text(*n));
+    log_exit(
+        c.reason,
+        fmt::format(
+            "path={} incarnation={} type={} event={} waiting={} handled={} links={} watchers={} "
+            "traps_exits={}{} crash report: {}{}",
+            c.path(), c.incarnation(), c.type(), c.event().empty() ? "-" : c.event(), c.waiting(),
+            c.handled(), c.links(), c.watchers(), c.traps_exits(), trace_field(), c.reason.text(),
+            left_out_text(*n)));
 }
 
 void node_log::on_failure(const detail::failed_work& failure, bool is_due_for_log) noexcept {
@@ -202,7 +215,7 @@ void node_log::on_stuck(const std::string& path) noexcept {
       "path={} is stuck: it was told to stop, or killed, and has not ended within the stuck "
       "limit; a C++ thread cannot be killed{}",
       path, options_.exit_when_stuck ? ": exiting with code 70" : "");
-  writer_.flush();
+  flush();
   if (options_.exit_when_stuck) std::_Exit(exit_stuck);
 }
 
@@ -291,7 +304,8 @@ void node_log::http(const std::string& text) noexcept {
 void node_log::audit(const http::audit_record& a) noexcept {
   timeline.on_audit(a);
   if (a.allowed) {
-    audit_log_->warn("audit: {} {} asked for by {}: {}", a.action, a.target, a.peer, a.outcome);
+    audit_log_->log(is_read(a) ? spdlog::level::info : spdlog::level::warn,
+                    "audit: {} {} asked for by {}: {}", a.action, a.target, a.peer, a.outcome);
     return writer_.flush();  // before the caller gets its reply
   }
   if (!log_->should_log(spdlog::level::warn)) return;
@@ -303,6 +317,11 @@ void node_log::audit(const http::audit_record& a) noexcept {
 void node_log::info(const std::string& text) { log_->info(text); }
 void node_log::critical(const std::string& text) {
   log_->critical(text);
+  flush();
+}
+
+void node_log::flush() noexcept {
+  throws_.flush(std::chrono::seconds{1});
   writer_.flush();
 }
 
@@ -333,7 +352,7 @@ void node_log::close() noexcept {
         log_->warn("{} more records from actors of the class {} were left out", n, actor_class);
   }
   unready_.close();
-  writer_.flush();
+  flush();
   if (const auto n = writer_.take_dropped()) {
     log_->warn("{} records were dropped: the log could not be written in time", n);
     writer_.flush();

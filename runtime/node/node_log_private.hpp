@@ -6,6 +6,7 @@
 #include <coppice/actors/detail/unready.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
+#include <coppice/runtime/crash/throw_sites_private.hpp>
 #include <coppice/runtime/dashboard/timeline_recorder_private.hpp>
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/node/log_writer_private.hpp>
@@ -83,7 +84,7 @@ class node_log final : public observer, public supervision_observer {
   /// Does not block, and does nothing without a file.
   void reopen() noexcept;
   /// Waits until all records are written, a second at most.
-  void flush() noexcept { writer_.flush(); }
+  void flush() noexcept;
   /// Why the node is not ready although its tree runs: the paths of actors with their reasons.
   std::vector<std::string> unready() { return unready_.reasons(); }
   /// Logs the counts of suppressed records that are still unreported. Call it before the actor
@@ -120,6 +121,8 @@ class node_log final : public observer, public supervision_observer {
   std::optional<std::uint64_t> admit(std::string_view actor_class) noexcept;
   std::optional<std::uint64_t> admit(detail::rate_limit& limit, std::uint64_t left_out) noexcept;
 
+  /// Logs an error, with the stack if `why` is the first exception from its throw site.
+  void log_exit(const exit_reason& why, const std::string& text);
   void count(std::uint64_t node_metrics::*which, std::uint64_t more = 1) noexcept;
 
   const node_options& options_;
@@ -130,6 +133,7 @@ class node_log final : public observer, public supervision_observer {
   std::vector<detail::rate_limit> limits_;  ///< by topic
   std::unordered_map<std::string_view, detail::rate_limit> class_limits_;
   detail::unready_actors unready_;
+  detail::throw_sites throws_;  ///< last, because its thread writes to the log
 };
 
 }  // namespace coppice

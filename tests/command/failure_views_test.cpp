@@ -78,6 +78,7 @@ class booking : public durable<total, order> {
   result<done> on(const order& x) {
     if (x.via.empty()) return outcome_of(x);
     if (x.via == "inbox") deliver(*this, group_, order{x.outcome});
+    else if (x.via == "timer") send_after(1ms, order{x.outcome});
     else remind_after(*this, "due", 1ms, order{x.outcome});
     return done{};
   }
@@ -96,7 +97,8 @@ struct failing_shop {
       constexpr backoff once{1h, 1h, 5};
       plain = top.add<teller>("teller");
       jobs = top.queue({.id = "jobs", .retry = once}, plain);
-      slow_jobs = top.queue({.id = "slow-jobs", .retry = once}, top.add<slow_teller>("slow"));
+      slow = top.add<slow_teller>("slow");
+      slow_jobs = top.queue({.id = "slow-jobs", .retry = once}, slow);
       bookings = top.keyed<booking>({.id = "bookings", .inbox = {.retry = once}}, &bookings);
       broken = top.keyed<teller>({.id = "broken", .child = {.backoff = once}}, &fails_to_start);
       fragile = top.keyed<teller>({.id = "fragile", .child = {.backoff = {1ms, 20ms, 100'000}}},
@@ -178,7 +180,7 @@ struct failing_shop {
   const std::string address = test_ports::free_address();
   tools::shop_cluster cluster;
   node* alpha = nullptr;
-  ref<order> plain, jobs, slow_jobs, bookings, broken, fragile, rejecting;
+  ref<order> plain, slow, jobs, slow_jobs, bookings, broken, fragile, rejecting;
 };
 
 struct failure_case {
@@ -216,6 +218,10 @@ std::vector<failure_case> failure_cases() {
        {{"delivery", 1}}, "sold out", 1},
       {"error in a reminder", [](shop& s) { s.ask(s.bookings, {"error", "reminder"}); },
        {{"reminder", 1}}, "sold out", 1},
+      {"error in a timer", [](shop& s) { s.ask(s.bookings, {"error", "timer"}); },
+       {{"one_way_error", 1}}, "sold out"},
+      {"error in a one-way message", [](shop& s) { s.activate(s.slow); },
+       {{"one_way_error", 1}}, "sold out"},
       {"retry_later in a request", [](shop& s) { s.ask(s.bookings, {"later"}); },
        {{"retry_later", 1}}, "is closed"},
       {"retry_later over HTTP", [](shop& s) { s.post("later"); },
@@ -249,7 +255,7 @@ void check_counters(const failing_shop& shop, kind_counts n) {
   CHECK(overview[counters + "http_errors"] == n["response"] + n["frame"]);
   CHECK(overview[counters + "other_failures"] == n["start"] + n["retry_later"] + n["delivery"] +
                                                      n["reminder"] + n["postponed"] + n["refusal"] +
-                                                     n["quarantine"]);
+                                                     n["quarantine"] + n["one_way_error"]);
 }
 
 double failures_seen_by_watch(const failing_shop& shop) {
@@ -275,7 +281,10 @@ TEST_CASE("all views agree on each kind of failure") {
     CHECK(failures_seen_by_watch(shop) == x.held_against_build);
     CHECK(shop.row().has_problems == x.counts.contains("quarantine"));
     CHECK(shop.counts() == x.counts);
-    CHECK(mentions(shop.final_log(), x.cause) == x.is_logged);
+    const std::string log = shop.final_log();
+    CHECK(mentions(log, x.cause) == x.is_logged);
+    if (x.name.starts_with("exception") || x.counts.contains("start"))
+      CHECK(mentions(log, "; stack: "));
     covered.insert(x.counts.begin(), x.counts.end());
   }
   CHECK(covered.size() == detail::failure_types.size());

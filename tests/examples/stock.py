@@ -5,6 +5,7 @@ import contextlib
 import http.client
 import json
 import os
+import re
 import signal
 import sys
 import tempfile
@@ -57,7 +58,8 @@ class Stock(Launched):
     def check_catalog_is_complete(self) -> None:
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.admin, DEADLINE)) as admin:
             admin.request("GET", "/api/catalog?store=true")
-            require(admin.getresponse().read().endswith(b"\xc3\xa0"), "the catalog is incomplete")
+            flag = re.search(rb"\x80\xc3[\x80-\x8f]", admin.getresponse().read())
+            require(flag is not None, "the catalog is incomplete")
 
     def kill_everything(self) -> None:
         assert self.up.child

@@ -166,8 +166,9 @@ TEST_CASE("one crash is one record, of the actor itself with its circumstances")
   CHECK_MESSAGE(log.find("error   node=shop path=/shop/fragile incarnation=1 "
                          "type=mill::fragile event=mill::slip waiting=") != std::string::npos,
                 log);
-  CHECK_MESSAGE(log.ends_with(" handled=1 links=0 watchers=0 traps_exits=false crash report: "
-                              "crashed: std::runtime_error: it slipped (at /shop/fragile#1)\n"),
+  CHECK_MESSAGE(log.find(" handled=1 links=0 watchers=0 traps_exits=false crash report: "
+                         "crashed: std::runtime_error: it slipped (at /shop/fragile#1); stack: ") !=
+                    std::string::npos,
                 log);
   CHECK(std::count(log.begin(), log.end(), '\n') == 1);
 }
