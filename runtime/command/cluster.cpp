@@ -134,6 +134,8 @@ std::string refusal_in(const http::response& answer) {
       return value && value->is_string() ? std::string{value->get_string()} : std::string{};
     };
     const std::string what = text("error"), hint = text("hint");
+    if (answer.status == 404 && what.starts_with("there is no /api/"))
+      return what + " on this node, which runs an earlier release; upgrade it";
     if (!what.empty()) return hint.empty() ? what : what + "; " + hint;
   }
   return "answered with status " + std::to_string(answer.status);

@@ -464,6 +464,13 @@ void command_line::queue_commands() {
   const auto letters = [this](const cluster_config& c) {
     return show_letters(c, o_.order.queue, o_.order.number, o_.json, to_);
   };
+  // An empty number, as from an unset variable, must not select all messages.
+  const auto check_number = [](const std::string& text) -> std::string {
+    if (!text.empty() && text.find_first_not_of("0123456789") == std::string::npos) return {};
+    return "'" + text +
+           "' is not a message's number; `waiting` and `retry --waiting` select a key with "
+           "--event-key";
+  };
   const auto takes_event_key = [this](CLI::App* on) {
     return on->add_option_function<std::string>(
         "--event-key", [this](const std::string& key) { o_.order.key = key; },
@@ -484,6 +491,7 @@ void command_line::queue_commands() {
             letters);
   show->add_option("number", o_.order.number,
                    "as listed by `coppice queue dead` or `coppice queue waiting`")
+      ->check(check_number)
       ->required();
   show->add_flag("--json", o_.json, "print JSON");
 
@@ -498,12 +506,15 @@ void command_line::queue_commands() {
   CLI::App* const drop = order("drop", "Deletes dead letters.");
   for (CLI::App* const one : {retry, drop}) {
     one->add_option("number", o_.order.number,
-                    "dead letter number, as listed by `coppice queue dead`");
+                    "dead letter number, as listed by `coppice queue dead`")
+        ->check(check_number);
     one->add_flag("--all", o_.order.all, "apply to all dead letters of the queue");
   }
   CLI::Option* const of_waiting = retry->add_flag(
       "--waiting", o_.order.waiting,
       "retry waiting messages now, or the one with that number; a failure uses no attempt");
+  retry->get_option("number")->description(
+      "of a dead letter, or with --waiting of a waiting message");
   of_waiting->excludes("--all");
   takes_event_key(retry)->needs(of_waiting);
   drop->add_flag("--yes", o_.order.yes, "confirm the deletion; required with --all");

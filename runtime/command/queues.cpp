@@ -212,6 +212,9 @@ result<std::string> letters_text(std::string_view text, bool whole) {
     std::string out;
     std::vector<std::vector<std::string>> cells{
         {"NUMBER", "TRIES", "SINCE", "MAYBE", "LAST CAUSE"}};
+    const auto is_overtaken = [](const json::value& l) {
+      return l.as_object().contains("overtaken");
+    };
     for (const json::value& l : all) {
       const json::array& causes = l.at("causes").as_array();
       bool maybe = false;
@@ -219,13 +222,14 @@ result<std::string> letters_text(std::string_view text, bool whole) {
       const std::string last = causes.empty() ? "" : in_one_line(as_text(causes.back().at("why")));
       cells.push_back({count_in(l, "number"), count_in(l, "tries"),
                        date_text(l.at("died_ms").to_number<std::int64_t>()),
-                       maybe ? "handled" : "-", detail::clipped(last, 120)});
+                       maybe ? "handled" : "-",
+                       (is_overtaken(l) ? "(OVERTAKEN) " : "") + detail::clipped(last, 120)});
       if (!whole) continue;
       out += "put      " + date_text(l.at("put_ms").to_number<std::int64_t>()) + "\ngiven up " +
              date_text(l.at("died_ms").to_number<std::int64_t>()) + " after " +
              count_in(l, "tries") + " tries\n";
       out += cause_lines(causes);
-      if (l.as_object().contains("overtaken"))
+      if (is_overtaken(l))
         out +=
             "warning: later messages of the same sender or key have overtaken it, so a retry "
             "arrives out of order\n";
@@ -304,6 +308,8 @@ int change_queue(const cluster_config& config, const queue_order& order, const t
     to.out << order.queue << ": " << count
            << (order.action == "retry" ? " dead letters are enqueued again\n"
                                        : " dead letters are deleted\n");
+  if (order.action == "retry" && count == "0")
+    to.err << "To retry waiting messages instead, use --waiting.\n";
   if (!overtaken.empty())
     to.out << "warning: later messages of the same sender or key have overtaken "
            << (overtaken == count ? "" : "at least ") << overtaken

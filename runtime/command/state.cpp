@@ -206,6 +206,7 @@ int list_state(const cluster_config& config, const std::string& group, const key
   // A node of an earlier release would ignore the values, but it lacks the second route.
   const char* const route = search.equal.empty() ? "/api/state/list" : "/api/state/find";
   std::string after;
+  bool has_keys = false;
   do {
     body["after"] = after;
     const auto answer = nodes.post(route, body);
@@ -216,11 +217,14 @@ int list_state(const cluster_config& config, const std::string& group, const key
       const boost::json::value page = boost::json::parse(*answer);
       for (const boost::json::value& key : page.at("keys").as_array())
         to.out << key.as_string().c_str() << '\n';
+      has_keys = has_keys || !page.at("keys").as_array().empty();
       after = page.at("next").as_string().c_str();
     } catch (const std::exception& e) {
       return state_failure(std::string{"the node's answer is not a page of keys: "} + e.what(), to);
     }
   } while (!after.empty() && to.out);
+  if (!has_keys && !search.prefix.empty() && group.find('/') != std::string::npos)
+    to.err << "No key has this prefix. To search an index by value, use --equal.\n";
   return flush_state(to);
 }
 

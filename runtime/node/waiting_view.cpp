@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <charconv>
 #include <chrono>
+#include <cmath>
 #include <utility>
 
 namespace coppice {
@@ -100,7 +101,7 @@ std::string failing_text(const std::string& queue, const detail::failing_message
           : " with the key '" + http::key_to_text(detail::clipped(x.key, max_key_bytes)) + "'";
   const std::string text = "a message " + x.event + key + " in the queue '" + queue +
                            "' has been failing for " + std::to_string((now - x.since) / 1'000) +
-                           " s: " + x.cause + "; see `coppice queue waiting " + queue + "`";
+                           " s: " + x.cause;
   return detail::escaped(text, detail::escape_style::line);
 }
 
@@ -190,13 +191,16 @@ result<std::string> api_view::pending_json(const std::string& group, const std::
 }
 
 api_view::problem_list api_view::failing_messages() const {
-  constexpr std::size_t max_per_queue = 3;
   detail::core& core = detail::core_of(*of_.home);
   problem_list all;
-  for (const auto& [queue, messages] : detail::queue_registry::of(core).failing())
-    for (std::size_t i = 0; i < std::min(messages.size(), max_per_queue); ++i)
-      all.push_back(
-          {"message_failing", queue, failing_text(queue, messages[i], core.clock.read())});
+  for (const auto& [queue, messages] : detail::queue_registry::of(core).failing()) {
+    std::string text = failing_text(queue, messages.front(), core.clock.read());
+    const double count = core.metrics.value("coppice_queue_aside", {{"queue", queue}}).value_or(0);
+    if (count > 1)
+      text += "; " + std::to_string(std::llround(count)) +
+              " of its messages await a retry on node " + of_.options.node;
+    all.push_back({"message_failing", queue, text + "; see `coppice queue waiting " + queue + "`"});
+  }
   return all;
 }
 

@@ -17,7 +17,8 @@ void failed_messages::record(std::uint64_t number, const retry_record& stored, t
     return static_cast<errc>(cause.code) == errc::crashed;
   });
   e.builds = stored.builds;
-  requested_.erase(number);
+  e.kills_process = stored.kills_process;
+  cancel_request(number);
   if (e.builds != settled_builds_ && e.extra_deliveries == 0) settled_builds_ = 0;
 }
 
@@ -26,7 +27,7 @@ void failed_messages::erase(std::uint64_t number) {
   if (!removed) return;
   if (const std::optional<tick> since = removed.mapped().failing_since)
     by_age_.erase({*since, number});
-  requested_.erase(number);
+  cancel_request(number);
 }
 
 std::optional<std::pair<tick, std::uint64_t>> failed_messages::oldest() const {
@@ -37,17 +38,32 @@ std::optional<std::pair<tick, std::uint64_t>> failed_messages::oldest() const {
 void failed_messages::on_settled_builds(std::uint64_t builds) {
   if (std::exchange(settled_builds_, builds) == builds) return;
   for (const auto& [number, e] : all_)
-    if (e.builds != builds && e.extra_deliveries == 0) requested_.insert(number);
+    if (e.builds != builds && e.extra_deliveries == 0 && !e.kills_process)
+      for_build_.insert(number);
 }
 
-std::optional<std::uint64_t> failed_messages::next_requested() const {
-  if (requested_.empty()) return std::nullopt;
-  return *requested_.begin();
+void failed_messages::request_for_operator(std::uint64_t number) { for_operator_.insert(number); }
+
+bool failed_messages::is_requested(std::uint64_t number) const {
+  return for_operator_.contains(number) || for_build_.contains(number);
 }
 
-void failed_messages::begin_extra(std::uint64_t number) {
-  requested_.erase(number);
-  all_.at(number).extra_deliveries = max_extra_deliveries;
+void failed_messages::cancel_request(std::uint64_t number) {
+  for_operator_.erase(number);
+  for_build_.erase(number);
+}
+
+std::optional<failed_messages::request> failed_messages::next_requested() const {
+  if (!for_operator_.empty()) return request{*for_operator_.begin(), true};
+  if (!for_build_.empty()) return request{*for_build_.begin(), false};
+  return std::nullopt;
+}
+
+void failed_messages::begin_extra(std::uint64_t number, extra_retry_pace::retry how) {
+  cancel_request(number);
+  entry& e = all_.at(number);
+  e.extra = how;
+  e.extra_deliveries = max_extra_deliveries;
 }
 
 bool failed_messages::is_extra(std::uint64_t number) const {
@@ -56,6 +72,7 @@ bool failed_messages::is_extra(std::uint64_t number) const {
 }
 
 bool failed_messages::continue_extra(std::uint64_t number, errc code, bool begun) {
+  all_.at(number).extra.is_trial = false;
   std::uint8_t& left = all_.at(number).extra_deliveries;
   if (!begun && is_consumer_unavailable(code)) --left;
   else left = 0;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/detail/wheel.hpp>
+#include <coppice/runtime/queue/detail/extra_retry_pace.hpp>
 #include <coppice/runtime/queue/detail/retry_policy.hpp>
 
 #include <cstdint>
@@ -24,8 +25,15 @@ class failed_messages {
   struct entry {
     std::optional<tick> failing_since{};
     std::uint64_t builds = 0;  ///< as in `retry_record`
+    bool kills_process = false;  ///< likewise
     bool has_crashed = false;  ///< its handler has thrown
+    extra_retry_pace::retry extra{};  ///< the latest one
     std::uint8_t extra_deliveries = 0;  ///< that are left; 0: its next delivery is a regular one
+  };
+
+  struct request {
+    std::uint64_t number = 0;
+    bool is_for_operator = false;
   };
 
   /// Adds or updates a message. `wall_now` is in milliseconds since 1970.
@@ -35,14 +43,16 @@ class failed_messages {
   /// The earliest `failing_since`, and the number of that message.
   std::optional<std::pair<tick, std::uint64_t>> oldest() const;
 
-  /// Requests an extra retry for all messages that have last failed under other builds.
+  /// Requests an extra retry for all messages that have last failed under other builds, except
+  /// those that have killed processes.
   void on_settled_builds(std::uint64_t builds);
-  void request_extra(std::uint64_t number) { requested_.insert(number); }
-  void cancel_request(std::uint64_t number) { requested_.erase(number); }
-  /// The oldest message whose extra retry is requested, and has not begun.
-  std::optional<std::uint64_t> next_requested() const;
+  void request_for_operator(std::uint64_t number);
+  bool is_requested(std::uint64_t number) const;
+  void cancel_request(std::uint64_t number);
+  /// The oldest message whose extra retry is requested and has not begun. Operators go first.
+  std::optional<request> next_requested() const;
 
-  void begin_extra(std::uint64_t number);
+  void begin_extra(std::uint64_t number, extra_retry_pace::retry how);
   bool is_extra(std::uint64_t number) const;
   /// A delivery of an extra retry has failed. Returns whether another one follows. `begun`: a
   /// handler may have run.
@@ -51,7 +61,7 @@ class failed_messages {
  private:
   std::map<std::uint64_t, entry> all_;
   std::set<std::pair<tick, std::uint64_t>> by_age_;
-  std::set<std::uint64_t> requested_;
+  std::set<std::uint64_t> for_operator_, for_build_;
   std::uint64_t settled_builds_ = 0;  ///< 0: a message may have failed under other ones since
 };
 

@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
@@ -123,6 +124,7 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
   e.key = known.key;  // restores it for a damaged event
   e.born = known.born;
   p.builds = context_of(here_).builds.id();
+  if (known.due != 0) p.crashes = here_.home().failures->count(failure_type::crash);
   const std::int64_t now = wall_now();
   if (ms_of(e.born) + limiter_->spec.life.count() < now && period_of(p) == 0) {
     const clock_trust clock = check_clock(here_.home());

@@ -44,6 +44,7 @@ struct partition::pending_delivery : waiting {
   block_log::taken what;
   retry_record past;
   std::uint64_t builds = 0;  ///< the `serving_builds::id` at its start
+  std::uint64_t crashes = 0;  ///< for an extra retry, the node's `failure_type::crash` at its start
   attempt_timer timer;
   partition_policy::routing route;
   std::uint64_t follows = 0, follower = 0;  ///< its neighbours in a run; 0: there is none

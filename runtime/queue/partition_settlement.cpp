@@ -82,9 +82,8 @@ void partition::answered(pending_delivery& p) {
 
 void partition::settle(pending_delivery& p, errc code, bool begun, const cause_ptr& why) {
   const bool is_extra = failed_->is_extra(p.number);
-  if (is_extra && begun && code != errc::crashed && may_crash_consumer(p.number))
-    limiter_->extra_retries.on_survived(here_.now());
   if (code == errc{}) {
+    if (is_extra) end_extra_delivery(p, code, true);
     monitor_.on_handled(here_.now());
     overtake_letters(p.what.event.key, p.number);
     finish(p);

@@ -3,6 +3,8 @@
 // before they are due, and reports one that keeps failing.
 #include <coppice/runtime/queue/partition_private.hpp>
 
+#include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/log.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
@@ -38,18 +40,25 @@ std::vector<message_location> partition::locate_messages(const queue_call& c) co
     if (in < c.filter.after.in) return;
     const std::uint64_t from = in == c.filter.after.in ? c.filter.after.number / queue_lanes : 0;
     for (auto at = by_number.lower_bound(std::max(from, c.number));
-         at != by_number.end() && found.size() < c.filter.limit; ++at)
+         at != by_number.end() && found.size() < c.filter.limit; ++at) {
       visit(at->first, at->second);
+      if (c.number != 0) return;
+    }
   };
 
   visit_section(section::failed, failed_->all(), [&](std::uint64_t number, const auto&) {
     const partition_schedule::event& e = *schedule_.find(number);
-    if (is_selected(c, number, e)) add(section::failed, number, names_.row_key('t', number), e.due);
+    if (!is_selected(c, number, e)) return;
+    add(section::failed, number, names_.row_key('t', number),
+        failed_->is_requested(number) ? 0 : tick{e.due});
   });
-  visit_section(section::untried, schedule_.events(), [&](std::uint64_t number, const auto& e) {
-    if (e.due == 0 && is_selected(c, number, e))
-      add(section::untried, number, engine_.row_of(number), 0);
-  });
+  const bool lacks_key = c.filter.key != 0 && !policy_->schedules_by_receiver() &&
+                         schedule_.last_of(c.filter.key) == 0;
+  if (!lacks_key)
+    visit_section(section::untried, schedule_.events(), [&](std::uint64_t number, const auto& e) {
+      if (e.due == 0 && is_selected(c, number, e))
+        add(section::untried, number, engine_.row_of(number), 0);
+    });
   if (c.filter.with_dead_letters)
     visit_section(section::dead, letters_.all(), [&](std::uint64_t number, std::uint32_t died) {
       add(section::dead, number, names_.letter_key(number, died), 0);
@@ -64,21 +73,10 @@ std::uint64_t partition::hasten_retries(const queue_call& c) {
   for (const auto& [number, history] : failed_->all()) {
     if (!is_selected(c, number, *schedule_.find(number))) continue;
     ++count;
-    if (!schedule_.is_delayed(number, here_.now())) continue;  // it is due or in flight
-    if (may_crash_consumer(number)) failed_->request_extra(number);
-    else begin_extra_retry(number);
+    if (schedule_.is_delayed(number, here_.now())) failed_->request_for_operator(number);
   }
   if (count > 0) limiter_->allow_probe();
   return count;
-}
-
-bool partition::may_crash_consumer(std::uint64_t number) const {
-  return failed_->all().at(number).has_crashed && !policy_->has_many_receivers();
-}
-
-void partition::begin_extra_retry(std::uint64_t number) {
-  failed_->begin_extra(number);
-  schedule_.end_delay(number, here_.now());
 }
 
 void partition::pace_extra_retries(tick now) {
@@ -90,16 +88,39 @@ void partition::pace_extra_retries(tick now) {
     if (context.builds.is_settled()) failed_->on_settled_builds(builds);
     if (context.nodes > 1) wake_at(now + build_poll_ms);
   }
-  while (const auto number = failed_->next_requested()) {
-    if (!schedule_.is_delayed(*number, now)) failed_->cancel_request(*number);
-    else if (limiter_->extra_retries.try_begin(now, may_crash_consumer(*number)))
-      begin_extra_retry(*number);
-    else return wake_at(now + extra_retry_pace::interval_ms);
+  while (const auto next = failed_->next_requested()) {
+    const std::uint64_t number = next->number;
+    if (!schedule_.is_delayed(number, now)) {  // it is due or in flight
+      failed_->cancel_request(number);
+      continue;
+    }
+    extra_retry_pace::retry how{.is_for_operator = next->is_for_operator,
+                                .has_shared_consumer = !policy_->has_many_receivers(),
+                                .has_crashed = failed_->all().at(number).has_crashed};
+    if (!limiter_->extra_retries.try_begin(limiter_->spec.id, how, now))
+      return wake_at(now + extra_retry_pace::interval_ms);
+    failed_->begin_extra(number, how);
+    schedule_.end_delay(number, now);
   }
+}
+
+void partition::end_extra_delivery(const pending_delivery& p, errc code, bool begun) {
+  using outcome = extra_retry_pace::outcome;
+  const extra_retry_pace::retry& which = failed_->all().at(p.number).extra;
+  // The handler may have asked an actor that has thrown.
+  const bool has_other_crashed = here_.home().failures->count(failure_type::crash) != p.crashes;
+  outcome how = outcome::failed;
+  if (code == errc{}) how = outcome::handled;
+  else if (!begun && code != errc::later) how = outcome::not_delivered;
+  else if (has_other_crashed || (code == errc::crashed && which.has_shared_consumer))
+    how = outcome::crashed;
+  limiter_->extra_retries.on_ended(limiter_->spec.id, which, how, here_.now());
 }
 
 void partition::fail_extra_retry(pending_delivery& p, retry_decision how, bool begun,
                                  std::string why) {
+  end_extra_delivery(p, how.code, begun);
+  record_failure({failure_type::extra_retry, here_, name(how.code), make_cause(why)});
   tick delay = record_extra_failure(
       limiter_->spec, p.past,
       {wall_now(), 1, static_cast<std::uint8_t>(how.code), begun, std::move(why)});
@@ -124,8 +145,9 @@ void partition::report_failing(tick now) {
   }
   if (report_.number == number && !report_.is_outdated) return;
   if (now < report_.next_read) return wake_at(report_.next_read);
+  const bool is_new = report_.number != number;
   report_ = {.number = number, .next_read = now + read_interval_ms};
-  look({names_.row_key('t', number)}, [this, number, since](const store::record& found) {
+  look({names_.row_key('t', number)}, [this, number, since, is_new](const store::record& found) {
     retry_record stored;
     if (report_.number != number || !read_value(found.value, stored) || stored.causes.empty())
       return;
@@ -133,6 +155,12 @@ void partition::report_failing(tick now) {
     event_row e;
     block.next(e);
     message_content content = content_of(limiter_->message_type(), e.body);
+    if (is_new)
+      log(actor_, log_level::warning, "a message keeps failing",
+          {{"queue", limiter_->spec.id},
+           {"key", content.key},
+           {"event", content.event},
+           {"why", stored.causes.back().why}});
     limiter_->progress->set_failing(names_.index(),
                                     {since, std::move(content.key), std::move(content.event),
                                      std::move(stored.causes.back().why)});

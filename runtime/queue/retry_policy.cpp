@@ -34,7 +34,9 @@ bool has_only_waited(const queue_cause& cause) {
 }
 
 bool is_failure(const queue_cause& cause) {
-  return !has_only_waited(cause) && time_until_reminder(cause.why) == 0;
+  const bool is_early_reminder =
+      static_cast<errc>(cause.code) == errc::later && cause.why.starts_with(early_reminder_prefix);
+  return !has_only_waited(cause) && !is_early_reminder;
 }
 
 std::uint32_t refusals_in(const retry_record& record) {
@@ -81,7 +83,7 @@ void add_cause(retry_record& to, queue_cause cause) {
   cause.why =
       clipped(cause.why, static_cast<errc>(cause.code) == errc::quarantined ? max_bytes_with_stack
                                                                             : max_reason_bytes);
-  to.first_failure = failing_since(to);
+  to.first_failure = std::min(failing_since(to), cause.at);  // its clock may have been ahead
   if (to.first_failure == 0 && is_failure(cause)) to.first_failure = cause.at;
   if (!to.causes.empty() && to.causes.back().code == cause.code &&
       to.causes.back().why == cause.why) {
@@ -106,6 +108,7 @@ std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_
   const bool was_refused = is_refusal_when_full(cause);
   record.failures += !only_waited && !was_refused && reminder.early_by <= 0;
   record.tries += how.what == retry_decision::kind::retry;
+  record.kills_process = record.kills_process || how.kills_process;
   add_cause(record, std::move(cause));
   const std::uint32_t failures = record.failures + (was_refused ? refusals_in(record) : 0);
   std::int64_t backoff = only_waited

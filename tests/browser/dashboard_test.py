@@ -151,6 +151,7 @@ def a_failing_message_is_found_and_retried(page: Browser, shop: Shop) -> None:
     page.click("[aria-label='Incoming messages'] a", "carts.inbox")
     waiting = "[aria-label='Waiting messages']"
     page.see(f"{waiting} tr", cart, "shop.add_item", " min", f"cannot take {item}")
+    page.see(".badge", "messages fail")
     page.click(f"{waiting} button", "Next")
     eventually(lambda: require(len(page.texts(f"{waiting} tbody")) == 1, "no second page"))
     page.see(f"{waiting} tr", cart, "queued")

@@ -141,6 +141,11 @@ struct failing_shop {
     REQUIRE(tools::eventually([this] { return alpha->metrics().restarts == 1; }));
     ask(rejecting, {"error"});
   }
+  void retry_failed_job() const {
+    ask(jobs, {"error"});
+    REQUIRE(tools::eventually([this] { return counts().contains("delivery"); }));
+    REQUIRE(http::post(cluster.call("alpha", "/api/waiting/retry"), R"({"queue":"jobs"})"));
+  }
   void ask_quarantined() const {
     const order poison{"error"};
     detail::crash_registry& crashes = cluster_shell_access::of(alpha->cluster()).crashes();
@@ -230,6 +235,8 @@ std::vector<failure_case> failure_cases() {
        {{"retry_later", 1}, {"frame", 1}}, "status 503: the bank", 1},
       {"retry_later in a delivery", [](shop& s) { s.ask(s.jobs, {"later"}); },
        {{"postponed", 1}}, "is closed"},
+      {"error in an extra retry", [](shop& s) { s.retry_failed_job(); },
+       {{"delivery", 1}, {"extra_retry", 1}}, "an extra retry has failed", 1},
       {"failed start", [](shop& s) { s.activate(s.broken); },
        {{"start", 1}}, "no such zone", 1},
       {"refusal", [](shop& s) { s.ask_during_restart(); },

@@ -52,6 +52,12 @@ TEST_CASE("crashes in deliveries do not count, unless an earlier release cannot 
       {1}, read_counters(crashes + "coppice_failures_total{kind=\"delivery_crash\"} 9\n")));
 }
 
+TEST_CASE("each failed extra retry, on any node, excuses one crash") {
+  const watched_counters retrying = read_counters("coppice_failures_total{kind=\"extra_retry\"} 9");
+  CHECK(judge_failures({}, {{"a", {.crashes = 9}}, {"b", retrying}}, "a").empty());
+  CHECK_FALSE(judge_failures({}, {{"a", {.crashes = 20}}, {"b", retrying}}, "a").empty());
+}
+
 TEST_CASE("one failure is suspect only among few requests") {
   CHECK_FALSE(is_worse({1}, {3, {1, 1}}));
   CHECK_FALSE(judge_failures({}, {{"a", {3, {1, 1}}}}, "a", evidence_level::suspicion).empty());

@@ -3,6 +3,8 @@
 #include "bank.hpp"
 #include "golden_rows.hpp"
 
+#include <coppice/runtime/durable/early_reminder_private.hpp>
+#include <coppice/runtime/queue/failed_messages_private.hpp>
 #include <coppice/runtime/queue/inspection/pending_work_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -91,20 +93,38 @@ struct failing_site : site {
   std::function<error()> failure = [] { return fail("it is broken"); };
   std::map<std::string, int> runs;
   bool is_fixed = false, is_out_of_time = false;
+  std::string fixed_text;
   int reads = 0;
 };
 
-class thrower : public actor<note> {
+error throw_boom() { throw std::runtime_error{"boom"}; }
+
+class plain_consumer : public actor<note> {
  public:
-  explicit thrower(failing_site* site) : site_(*site) {}
-  done on(const note& n) {
+  explicit plain_consumer(failing_site* site) : site_(*site) {}
+  result<done> on(const note& n) {
     ++site_.runs[n.text];
-    if (!site_.is_fixed) throw std::runtime_error{"boom"};
-    return {};
+    if (site_.is_fixed || n.text == site_.fixed_text) return done{};
+    return site_.failure();
   }
 
  private:
   failing_site& site_;
+};
+
+/// Turns the crash of the actor that it asks into an error.
+class asking_consumer : public actor<note> {
+ public:
+  explicit asking_consumer(ref<note> next) : next_(std::move(next)) {}
+  task<result<done>> on(const note& n) {
+    auto asked = ask(next_, n, 1s);
+    const auto outcome = co_await asked;
+    if (!outcome) co_return fail("the next actor has failed");
+    co_return done{};
+  }
+
+ private:
+  ref<note> next_;
 };
 
 /// Has the name of `note`, and cannot read it.
@@ -183,9 +203,7 @@ TEST_CASE("partitions that are silent or of an earlier release are named") {
 TEST_CASE("an operator's retry uses no attempt, keeps the due time, and delivers in order") {
   failing_site s;
   SUBCASE("an error") {}
-  SUBCASE("an exception") {
-    s.failure = []() -> error { throw std::runtime_error{"boom"}; };
-  }
+  SUBCASE("an exception") { s.failure = &throw_boom; }
   s.start();
   REQUIRE(s.tell("ann", "bob", {"bad", "second"}));
   REQUIRE(s.tell("ann", "eve", {"bad too"}));
@@ -266,25 +284,102 @@ TEST_CASE("a new build that cannot read a waiting message leaves it to the rollb
   CHECK(s.seen_by("bob") == texts{"bad", "second"});
 }
 
-TEST_CASE("extra retries do not use up the restarts of a consumer that throws") {
+TEST_CASE("the extra retries of several queues do not use up a supervisor's restarts") {
   failing_site s;
-  s.more = [&s](children& top) {
-    s.jobs = top.queue<note>({.id = "jobs", .retry = hourly}, top.add<thrower>("thrower", &s));
+  bool is_nested = false, is_for_operator = false;
+  SUBCASE("for a new build") {}
+  SUBCASE("for an operator") { is_for_operator = true; }
+  SUBCASE("if the messages have thrown before") { s.failure = &throw_boom; }
+  SUBCASE("if an actor behind the consumer throws") { is_nested = true; }
+  std::map<std::string, ref<note>> queues;
+  s.more = [&](children& top) {
+    ref<note> consumer = top.add<plain_consumer>("consumer", &s);
+    if (is_nested) consumer = top.add<asking_consumer>("asker", consumer);
+    for (const std::string& id : numbered(4, "q"))
+      queues[id] = top.queue<note>({.id = id, .retry = hourly}, consumer);
   };
   s.start();
-  for (const std::string& key : numbered(8)) {
-    s.enqueue(key, "bad");
-    s.run.advance(10s);
-  }
-  SUBCASE("for an operator") { s.retry_now({"jobs"}); }
-  SUBCASE("for a new build") { s.deploy(2); }
-  s.run.advance(1min);
-  CHECK(s.runs["bad"] == 16);
+  for (const auto& queue : queues)
+    for (const std::string& key : numbered(3)) {
+      REQUIRE(s.run.ask(queue.second, note{key, "bad"}));
+      s.run.advance(10s);
+    }
+  const auto retry_all = [&] {
+    for (const auto& queue : queues) s.retry_now({queue.first});
+  };
+
+  s.failure = &throw_boom;
+  if (is_for_operator) retry_all();
+  else s.deploy(2);
+  s.run.advance(90s);
+  CHECK(s.tree->up());
+  CHECK(s.runs["bad"] == 24);
 
   s.is_fixed = true;
-  s.retry_now({"jobs"});
+  retry_all();
   s.run.advance(1s);
-  CHECK(s.queue("jobs").waiting == 0);
+  CHECK(s.runs["bad"] == 36);
+}
+
+TEST_CASE("an operator's retry goes before those of a new build") {
+  failing_site s;
+  s.more = [&s](children& top) {
+    s.jobs =
+        top.queue<note>({.id = "jobs", .retry = hourly}, top.add<plain_consumer>("consumer", &s));
+  };
+  s.start();
+  for (const std::string& key : numbered(100)) s.enqueue(key, "bad");
+  s.enqueue("urgent", "urgent");
+  s.run.advance(1s);
+  s.failure = &throw_boom;
+  s.fixed_text = "urgent";
+  s.deploy(2);
+  s.run.advance(3s);
+
+  CHECK(s.retry_now({"jobs", "urgent"}) == 1);
+  const std::int64_t next_attempt = s.only({"jobs", "urgent"}).next_attempt;
+  CHECK(next_attempt <= s.wall_ms());
+  s.run.advance(5s);
+  CHECK(s.runs["urgent"] == 2);
+}
+
+TEST_CASE("an operator's retries speed up while they succeed") {
+  detail::extra_retry_pace pace;
+  detail::extra_retry_pace::retry next{.is_for_operator = true, .has_shared_consumer = true};
+  for (const int expected : {1, 2, 4, 8}) {
+    std::vector<detail::extra_retry_pace::retry> begun;
+    while (pace.try_begin("jobs", next, 1)) begun.push_back(next);
+    CHECK(begun.size() == expected);
+    for (const auto& each : begun)
+      pace.on_ended("jobs", each, detail::extra_retry_pace::outcome::handled, 1);
+  }
+}
+
+TEST_CASE("a new build does not retry a periodic reminder that has killed processes") {
+  detail::retry_record poison;
+  schedule_retry({}, poison, {.kills_process = true}, {}, 0, 0);
+  detail::failed_messages failed;
+  failed.record(1, poison, 0, 0);
+  failed.record(2, {}, 0, 0);
+  failed.on_settled_builds(7);
+  CHECK_FALSE(failed.is_requested(1));
+  CHECK(failed.is_requested(2));
+}
+
+TEST_CASE("the first failure ignores mere waiting, and survives a clock that was ahead") {
+  const auto cause = [](std::int64_t at, errc code) {
+    return detail::queue_cause{at, 1, static_cast<std::uint8_t>(code), false,
+                               detail::early_reminder_text(5, "alpha")};
+  };
+  detail::retry_record record;
+  add_cause(record, cause(100, errc::overloaded));
+  add_cause(record, cause(200, errc::later));
+  CHECK(failing_since(record) == 0);
+  add_cause(record, cause(9'000, errc::failed));
+  CHECK(failing_since(record) == 9'000);
+  add_cause(record, cause(300, errc::failed));
+  add_cause(record, cause(400, errc::failed));
+  CHECK(failing_since(record) == 300);
 }
 
 TEST_CASE("a message that keeps failing is a problem, unless its queue is paused") {
@@ -306,6 +401,7 @@ TEST_CASE("a message that keeps failing is a problem, unless its queue is paused
   CHECK(s.problems(inbox).at(0).key == "bob");
   CHECK(s.problems(inbox).at(0).cause.starts_with("it is broken"));
 
+  CHECK(s.logged("a message keeps failing") > 0);
   s.queue(inbox, site::verb::pause);
   CHECK(s.problems(inbox).empty());
   s.queue(inbox, site::verb::resume);

@@ -197,17 +197,23 @@ TEST_CASE("options have the defaults of their specs, and convert every field") {
                                                                  .max_in_flight = 2,
                                                                  .capacity = 3,
                                                                  .attempt_timeout = 4s,
-                                                                 .time_to_live = 5s},
+                                                                 .time_to_live = 5s,
+                                                                 .report_after = 6s},
                                                                 {.id = "a",
                                                                  .role = "b",
                                                                  .retry = {.tries = 1},
                                                                  .each = 4s,
                                                                  .life = 5s,
                                                                  .in_hand = 2,
-                                                                 .most = 3});
+                                                                 .most = 3,
+                                                                 .report_after = 6s});
   check_conversion<coppice::inbox_spec, coppice::inbox_options>(
-      {.retry = {.max_attempts = 1}, .max_in_flight = 2, .capacity = 3, .attempt_timeout = 4s},
-      {.retry = {.tries = 1}, .each = 4s, .in_hand = 2, .most = 3});
+      {.retry = {.max_attempts = 1},
+       .max_in_flight = 2,
+       .capacity = 3,
+       .attempt_timeout = 4s,
+       .report_after = 6s},
+      {.retry = {.tries = 1}, .each = 4s, .in_hand = 2, .most = 3, .report_after = 6s});
   check_conversion<coppice::group_spec, coppice::group_options>({.id = "a",
                                                                  .role = "b",
                                                                  .replicas = 2,

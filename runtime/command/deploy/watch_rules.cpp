@@ -131,6 +131,7 @@ watched_counters read_counters(std::string_view metrics) {
   }
   if (failures.empty()) return found;  // the node runs an earlier release
   found.crashes = failures[std::string{traits_of(detail::failure_type::crash).name}];
+  found.extra_retries = failures[std::string{traits_of(detail::failure_type::extra_retry).name}];
   found.frames = {found.frames.all,
                   failures[std::string{traits_of(detail::failure_type::frame).name}]};
   return found;
@@ -147,6 +148,7 @@ cluster_counters increase(const cluster_counters& from, const cluster_counters& 
     all[name] = {now.seconds - then.seconds, minus(now.responses, then.responses),
                  minus(now.deliveries, then.deliveries), now.crashes - then.crashes,
                  minus(now.frames, then.frames)};
+    all[name].extra_retries = now.extra_retries - then.extra_retries;
   }
   return all;
 }
@@ -158,7 +160,11 @@ std::string judge_failures(const watch_baseline& before, const cluster_counters&
     for (const std::string& of : {node, std::string{}})
       if (std::string evidence = judge_share(before, watched, what, of, needed); !evidence.empty())
         return evidence;
-  return watched.contains(node) ? judge_crashes(before, watched.at(node)) : std::string{};
+  if (!watched.contains(node)) return {};
+  // The handler of a failed extra retry may have asked an actor on this node, which has thrown.
+  watched_counters own = watched.at(node);
+  for (const auto& [name, counters] : watched) own.crashes -= counters.extra_retries;
+  return judge_crashes(before, own);
 }
 
 std::string judge_starts(const watch_baseline& before, const watched_counters& now,

@@ -26,6 +26,7 @@ struct watched_counters {
   outcome_counts frames{};  ///< of its WebSockets; 5xx is a failure
   /// Consecutive failed starts, by the path of an actor or a group. Not part of an increase.
   std::map<std::string, double> failing_starts{};
+  double extra_retries = 0;  ///< that have failed
 
   double traffic() const noexcept { return responses.all + deliveries.all + frames.all; }
 };

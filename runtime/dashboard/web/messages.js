@@ -5,7 +5,7 @@ import {h} from './dom.js';
 import {clock, count, duration, plural} from './format.js';
 import * as ui from './widgets.js';
 
-export const nameOrDash = text => (text ? ui.name(text) : ui.muted('–'));
+export const nameOrDash = text => (text ? h('span.name.roomy', text) : ui.muted('–'));
 
 function nextAttempt(message, nowMs) {
   if (message.next_attempt_ms === undefined) return message.status;
@@ -15,7 +15,7 @@ function nextAttempt(message, nowMs) {
 
 /** The columns that all lists of waiting messages have. `nowMs` is the node's time. */
 export const attemptColumns = nowMs => [
-  ['Event', message => nameOrDash(message.event)],
+  ['Event', message => nameOrDash(message.event), 'tight'],
   ['Attempts', message => count(message.attempts), 'number tight'],
   ['Next attempt', message => nextAttempt(message, nowMs), 'tight'],
   ['Last cause', message => h('div.cause.clamped', message.last_cause), 'wide'],

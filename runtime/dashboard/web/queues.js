@@ -24,8 +24,11 @@ function lag(lags, row) {
   return records === null ? ui.muted('unknown') : ui.number(records);
 }
 
-function status(row) {
+function status(cluster, row) {
   if (row.missing_lanes > 0) return ui.badge(`${row.missing_lanes} partitions unavailable`, 'bad');
+  const isFailing = problem => problem.kind === 'message_failing' && problem.subject === row.queue;
+  if (!row.paused && cluster.nodes.some(node => node.summary?.problems?.some(isFailing)))
+    return ui.badge('messages fail');
   return ui.badge(row.paused ? 'paused' : 'running');
 }
 
@@ -77,7 +80,7 @@ function queueTable(cluster, responses) {
       : ui.table(
           [
             ['Queue', row => queueLink(row.queue)],
-            ['Status', status],
+            ['Status', row => status(cluster, row)],
             ...(rows.some(row => isOnKafka(lags, row)) ? [lagColumn] : []),
             ['Waiting', row => ui.number(row.waiting), 'number'],
             ['In flight', row => ui.number(row.in_hand), 'number'],
@@ -155,7 +158,7 @@ function oneQueue(cluster, params) {
     back,
     ui.card(
       queue,
-      row && [status(row), pauseButton(cluster, {...row, host})],
+      row && [status(cluster, row), pauseButton(cluster, {...row, host})],
       ui.loaded(resource, () =>
         !row
           ? unknown

@@ -65,7 +65,7 @@ function keyList(host, group, {prefix = '', after = '', key: selected}) {
 function pendingWork(work) {
   const queue = [
     'Queue',
-    row => h('a.name', {href: href('queues', {queue: row.queue, key: row.key})}, row.queue),
+    row => h('a.name.roomy', {href: href('queues', {queue: row.queue, key: row.key})}, row.queue),
   ];
   const list = (title, rows, ...leading) =>
     rows.length > 0 &&
@@ -79,7 +79,7 @@ function pendingWork(work) {
     list(
       'Reminders',
       work.reminders,
-      ['Name', row => ui.name(row.reminder)],
+      ['Name', row => nameOrDash(row.reminder)],
       ['Due', row => clock(row.due_ms ?? 0), 'tight'],
     ),
     list('Incoming messages', work.incoming, queue, ['From', row => nameOrDash(row.from)]),
@@ -141,9 +141,12 @@ export function state({cluster, params}) {
       ? h(
           'div.columns.state',
           keyList(host, group, params),
-          stateOfKey(host, group, params, pending),
+          h(
+            'div.stacked',
+            stateOfKey(host, group, params, pending),
+            pending && ui.loaded(pending, pendingWork),
+          ),
         )
       : only(`This group does not run on ${cluster.node}`, linkToNode(host)),
-    pending && ui.loaded(pending, pendingWork),
   ];
 }

@@ -146,8 +146,7 @@ class partition final : private persister::commit_hook {
   std::vector<message_location> locate_messages(const queue_call& c) const;
   /// Returns the number of selected messages that have failed.
   std::uint64_t hasten_retries(const queue_call& c);
-  bool may_crash_consumer(std::uint64_t number) const;
-  void begin_extra_retry(std::uint64_t number);
+  void end_extra_delivery(const pending_delivery& p, errc code, bool begun);
   void pace_extra_retries(tick now);
   void fail_extra_retry(pending_delivery& p, retry_decision how, bool begun, std::string why);
   void report_failing(tick now);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/detail/cell.hpp>
+#include <coppice/runtime/queue/detail/extra_retry_pace.hpp>
 #include <coppice/runtime/queue/detail/queue_progress.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
 
@@ -60,6 +61,7 @@ class queue_registry {
   std::shared_ptr<topic_context> find_topic(const std::string& id) const;
   /// A suspect has its last chance in flight; see `partition::admit_suspect`.
   std::atomic<bool> is_blame_token_taken{false};
+  extra_retry_pace extra_retries;
 
  private:
   struct entry {

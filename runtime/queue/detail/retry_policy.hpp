@@ -25,6 +25,7 @@ struct retry_record {
   std::int64_t first_failure = 0;
   std::uint64_t builds = 0;  ///< the `serving_builds::id` at the start of the last delivery
   std::uint32_t extra_failures = 0;  ///< of extra retries, which `failures` does not count
+  bool kills_process = false;  ///< see `retry_decision`
 };
 
 struct failed_delivery {

@@ -32,7 +32,7 @@ class pending_work_search {
       if (leads_to_group(queue))
         search_queue({.queue = queue, .key = receiver_key()}, found_.incoming);
     for (const std::string& queue : all)
-      search_queue({.queue = queue, .sender = sender_}, found_.outgoing);
+      if (may_have_delivered_) search_queue({.queue = queue, .sender = sender_}, found_.outgoing);
     join_due_reminders();
     limit(found_.incoming, "incoming messages");
     limit(found_.outgoing, "outgoing messages");
@@ -65,6 +65,7 @@ class pending_work_search {
     dedup_table table;
     if (!parse_record(record.value, table))
       return add_gap("the reminders are missing, because the record cannot be read");
+    may_have_delivered_ = record.value.empty() || table.outbox.counter != 0;
     for (const auto& [name, reminder] : table.outbox.reminders)
       found_.reminders.push_back(
           {.is = listed_message::stage::scheduled,
@@ -153,6 +154,7 @@ class pending_work_search {
   const queue_registry& queues_ = queue_registry::of(cluster_.home);
   const receiver_ptr group_;
   const std::string key_, sender_;
+  bool may_have_delivered_ = true;
   pending_work found_;
 };
 
