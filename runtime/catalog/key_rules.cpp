@@ -76,8 +76,14 @@ std::string key_change(const stored_keys& stored, const key_definitions& next) {
       return "the `key` of the event '" + key.event + "' changes from " + key_fields_text(*before) +
              " to " + key_fields_text(key);
   const auto reaches = [&stored](const key_definition& x) { return may_reach_records(stored, x); };
-  if (next.empty() || std::ranges::any_of(next, reaches)) return {};
-  return "the `key` of the event '" + next.front().event + "' is " + key_fields_text(next.front()) +
+  const auto astray = std::ranges::find_if_not(next, reaches);
+  if (astray == next.end()) return {};
+  // An added event may have any key, unless it may be a renamed one.
+  const auto is_kept = [&next](const key_definition& before) {
+    return std::ranges::count(next, before.event, &key_definition::event) > 0;
+  };
+  if (std::ranges::all_of(recorded, is_kept) && std::ranges::any_of(next, reaches)) return {};
+  return "the `key` of the event '" + astray->event + "' is " + key_fields_text(*astray) +
          ", but the stored keys have another number of fields";
 }
 

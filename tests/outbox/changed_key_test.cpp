@@ -129,6 +129,13 @@ TEST_CASE("a key has changed only if other fields make it up") {
   }
 }
 
+TEST_CASE("an unchanged event does not excuse a renamed one with a further part") {
+  const detail::key_definition peek{"peek", {"id"}, {"id"}}, add{"add", {"id"}, {"tenant", "id"}};
+  const detail::key_definition renamed{"add_v2", add.all_fields, add.all_fields};
+  CHECK(detail::key_change({.recorded = {{peek, add}}}, {peek, renamed})
+            .starts_with("the `key` of the event 'add_v2'"));
+}
+
 TEST_CASE("a changed key is refused while its group has records, with or without running nodes") {
   meters s;
   CHECK(s.refusal({s.running}).starts_with(tenant_was_added));
