@@ -3,6 +3,7 @@
 #include "bank.hpp"
 #include "golden_rows.hpp"
 
+#include <coppice/actors/retry.hpp>
 #include <coppice/runtime/durable/early_reminder_private.hpp>
 #include <coppice/runtime/queue/failed_messages_private.hpp>
 #include <coppice/runtime/queue/inspection/pending_work_private.hpp>

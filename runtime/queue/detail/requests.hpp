@@ -46,7 +46,7 @@ struct message_position {
   section in = section::failed;
   std::uint64_t number = 0;  ///< see `letter_number`
 
-  auto operator<=>(const message_position&) const = default;
+  auto operator<=>(const message_position&) const = default;  // NOLINT(modernize-use-nullptr)
 };
 
 /// Selects messages by hashes, so a few others may be selected too.
