@@ -130,7 +130,9 @@ TEST_CASE("a reminder whose zone is missing is reported, and waits until the zon
   s.run.advance(72h);
   CHECK(s.seen_by("a").empty());
   CHECK(listed() == texts{"Old/Name"});
-  CHECK(s.logged("time zone 'Old/Name' is missing; install tzdata, and tzdata-legacy") == 1);
+  // The actor logs it once, and the report of the failing message quotes it.
+  CHECK(s.logged("a message keeps failing") == 1);
+  CHECK(s.logged("time zone 'Old/Name' is missing; install tzdata, and tzdata-legacy") == 2);
   CHECK(s.queue("accounts.inbox").dead == 0);
 
   zones.install();
