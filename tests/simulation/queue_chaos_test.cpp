@@ -119,14 +119,16 @@ struct totals {
 };
 
 struct hurry {};
-/// Keeps listing and retrying the waiting messages.
+/// Keeps listing and retrying the waiting messages for as long as the load lasts. Its requests slow
+/// the simulated store, and would keep the queues from draining in time.
 class impatient_operator : public actor<hurry> {
  public:
   impatient_operator(ref<queue_question> office, totals* into)
       : office_(std::move(office)), totals_(*into) {}
-  void started() { send_every(300ms, hurry{}); }
+  void started() { send_every("round", 300ms, hurry{}); }
   void on(const hurry&) {
     using enum detail::queue_call::verb;
+    if (--rounds_left_ == 0) cancel("round");
     for (const auto what : {locate, retry_waiting})
       ask(office_, queue_question{.queue = "payments", .what = what, .filter = {.limit = 10}}, 2s)
           .then([this](const result<detail::queue_report>& report) {
@@ -137,6 +139,7 @@ class impatient_operator : public actor<hurry> {
  private:
   ref<queue_question> office_;
   totals& totals_;
+  int rounds_left_ = 30;
 };
 
 totals play(std::uint64_t seed, bool has_operator = false) {
