@@ -4,6 +4,7 @@
 #include <coppice/runtime/command/steer_private.hpp>
 #include <coppice/runtime/command/up_client.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <ostream>
 #include <sstream>
@@ -50,6 +51,20 @@ result<bool> stop_and_wait(const node_config& node, up_client& up) {
                "has not stopped cleanly: " + end + " (see the output of `coppice up`)"};
 }
 
+/// Peers see a stopped node as `left` until they have told each other so. A `coppice restart` that
+/// follows recognises it as scaled in only once it is `absent`.
+void await_absence(const std::vector<std::string>& stopped, const up_client& up) {
+  const auto until = std::chrono::steady_clock::now() + std::chrono::seconds{3};
+  while (!stopped.empty() && std::chrono::steady_clock::now() < until) {
+    const std::vector<node_row> rows = up.survey().rows;
+    const auto is_absent = [&rows](const std::string& name) {
+      return is_seen_as(rows, name, "absent");
+    };
+    if (std::ranges::all_of(stopped, is_absent)) return;
+    std::this_thread::sleep_for(std::chrono::milliseconds{20});
+  }
+}
+
 }  // namespace
 
 int scale(const cluster_config& config, const std::string& config_path, const std::string& range,
@@ -79,6 +94,7 @@ int scale(const cluster_config& config, const std::string& config_path, const st
     if (const int code = start(config, config_path, nodes[n].name, {progress, to.err})) return code;
     report(nodes[n].name, "is ready");
   }
+  std::vector<std::string> drained;
   for (std::size_t n = nodes.size(); n-- > count;) {
     const node_config& node = nodes[n];
     if (!up.process_of(node.name).kept) continue;
@@ -90,7 +106,9 @@ int scale(const cluster_config& config, const std::string& config_path, const st
     if (!stopped) return failed(to, node.name, sentence(stopped.error()));
     if (*stopped) report(node.name, "has drained and stopped");
     else to.out << node.name << ": had already exited; its peers may report it as lost\n";
+    if (*stopped) drained.push_back(node.name);
   }
+  await_absence(drained, up);
   for (const node_row& row : up.survey().rows)
     for (std::size_t n = count; n < nodes.size(); ++n)
       if (row.name == nodes[n].name && row.trouble.empty())

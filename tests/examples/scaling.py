@@ -115,6 +115,9 @@ def raised_min() -> None:
     with Launched(BUILD, SERVICE, (2, 4)) as cluster:
         cluster.coppice("scale", "node", "3")
         cluster.coppice("scale", "node", "2")
+        require("node-2 left" not in cluster.coppice("status", "--node", "node-0")
+                or "node-2 left" not in cluster.coppice("status", "--node", "node-1"),
+                "scale has returned before any peer saw the node as absent")
         file = cluster.folder / "cluster.toml"
         file.write_text(file.read_text().replace("min = 2", "min = 4"))
         joined = re.findall(r"(\S+): has joined", cluster.coppice("restart", "--watch", "0"))
