@@ -139,6 +139,11 @@ bool scheduler::all_asleep() const noexcept {
   return awake == 0;
 }
 
+void scheduler::wait_until_idle(tick until) const {
+  while (!all_asleep() && home_.clock.read() < until)
+    std::this_thread::sleep_for(std::chrono::microseconds{100});
+}
+
 void scheduler::run_clock() {
   using namespace std::chrono_literals;
   while (!stopping_.load(std::memory_order_acquire)) {

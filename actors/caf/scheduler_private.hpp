@@ -99,6 +99,9 @@ class scheduler final : public caf::scheduler::abstract_coordinator {
   };
   const std::shared_ptr<guest_list>& guests() const noexcept { return guests_; }
   bool all_asleep() const noexcept;
+  /// Lets the workers finish their jobs. Proxies have no supervisor that waits for them, and use
+  /// parts of the node that are destroyed before the workers end.
+  void wait_until_idle(tick until) const;
 
   /// The handlers that have been running for longer than the stall limit.
   std::vector<stall> stalls();

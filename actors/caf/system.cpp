@@ -142,7 +142,12 @@ std::vector<std::string> system::implementation::stop_all(std::chrono::milliseco
       left = !roots.empty();
     }
     if (left) stuck = s->running();
-    if (stuck.empty()) at_stop.run();
+    if (stuck.empty()) {
+      at_stop.run();
+      // A program's CAF actors may keep the workers busy until the system is destroyed.
+      const detail::tick shortly = clock.read() + 1'000;
+      s->wait_until_idle(caf_system->registry().running() > 0 ? shortly : std::max(until, shortly));
+    }
     s->stop_within(std::chrono::milliseconds{
         std::max<detail::tick>(until - clock.read(), stuck.empty() ? 1'000 : 1)});
   }

@@ -81,7 +81,7 @@ class counterpart;
 class exchange {
  public:
   exchange(system& home, directory& here, exchange_options options);
-  /// The system must have been stopped, or `stop` called.
+  /// Call `stop` first, and then stop the system, which waits until the proxies have ended.
   ~exchange();
   exchange(const exchange&) = delete;
   exchange& operator=(const exchange&) = delete;

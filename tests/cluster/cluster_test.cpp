@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "local_cluster.hpp"
 
+#include <coppice/actors/detail/posted_call.hpp>
+
 #include <doctest/doctest.h>
 
 #include <atomic>
+#include <thread>
 
 using namespace coppice;
 using namespace std::chrono_literals;
@@ -176,6 +179,22 @@ TEST_CASE("a node that comes back is another incarnation, and refs by path lead 
     const auto r = c[0].outside().ask(far, take{1}, 2s);
     return r && r->pieces == 99;
   }));
+}
+
+TEST_CASE("all proxies have ended when a node has stopped, because its cluster is destroyed next") {
+  local::cluster c{2};
+  REQUIRE(c.all_up());
+  const ref<take> far = c[0].cluster->at<take>("beta:/store").value();
+  REQUIRE(!c[0].outside().ask(far, take{1}, 5s));  // the proxy has started
+  detail::cell& proxy = *detail_ref::get(far);
+  // It stays busy for longer than the node's own actors need to stop.
+  detail::incarnation_ref{proxy}.post([] {
+    const auto until = std::chrono::steady_clock::now() + 200ms;
+    while (std::chrono::steady_clock::now() < until) std::this_thread::yield();
+  });
+  c[0].shell().stop(0ms);
+  CHECK(c[0].system->stop(60s).empty());
+  CHECK(proxy.state() == detail::cell_state::ended);
 }
 
 TEST_CASE("a path leads to the actor of a node that stopped in order and was started again") {
