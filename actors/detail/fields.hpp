@@ -137,8 +137,11 @@ template <class E>
 concept has_base = requires { E{any_base_of<E>{}}; } && !requires { E{stranger{}}; };
 
 struct any_value {
+  /// Never called. clang needs a definition if a field is an optional of a type without linkage.
   template <class T>
-  operator T() const;
+  operator T() const {
+    __builtin_trap();
+  }
 };
 template <std::size_t>
 using any_at = any_value;
