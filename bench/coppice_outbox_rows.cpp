@@ -5,6 +5,7 @@
 #include "coppice_nodes.hpp"
 #include "scratch.hpp"
 
+#include <coppice/runtime/queue/activity.hpp>
 #include <coppice/runtime/queue/outbox.hpp>
 #include <coppice/runtime/queue/topic.hpp>
 
@@ -251,6 +252,68 @@ void measure_idempotent(std::string_view row, std::uint64_t accounts) {
   report_reference(row, deposits_per_second(accounts), "asks/s");
 }
 
+// ---- activities --------------------------------------------------------------------------------
+
+struct place_order {
+  std::uint64_t order = 0, caller = 0;
+  static constexpr auto key = &place_order::order;
+  using reply = done;
+};
+struct payment {
+  static constexpr std::string_view name = "bench.payment";
+  std::uint64_t order = 0, caller = 0;
+  static constexpr auto key = &payment::order;
+  using reply = done;
+};
+
+/// Pays with an activity, or else through a queue whose worker returns the payment with an ask.
+class order : public durable<balance, place_order, payment, activity_result<payment>> {
+ public:
+  order(caller_refs all, activity_ref<payment> activity)
+      : callers_(std::move(all)), activity_(std::move(activity)) {
+    if (!activity_) queue_ = find_group<payment>(*this, "payments");
+  }
+
+  done on(const place_order& p) {
+    if (activity_) start_activity(*this, activity_, payment{p.order, p.caller});
+    else deliver(*this, queue_, payment{p.order, p.caller});
+    --change().cents;
+    return {};
+  }
+  done on(const payment& p) {
+    send(callers_[p.caller], applied{steady_clock::now()});
+    ++change().cents;
+    return {};
+  }
+  done on(const activity_result<payment>& r) {
+    r.outcome.value();
+    return on(r.request);
+  }
+
+ private:
+  const caller_refs callers_;
+  const activity_ref<payment> activity_;
+  ref<payment> queue_;
+};
+
+struct idle_worker : actor<payment> {
+  static done on(const payment&) { return {}; }
+};
+
+class asking_worker : public actor<interleaved<payment>> {
+ public:
+  explicit asking_worker(ref<payment> orders) : orders_(std::move(orders)) {}
+
+  task<result<done>> on(const payment& p) {
+    auto asking = ask(orders_, p, 30s);
+    auto reply = co_await asking;
+    co_return reply;
+  }
+
+ private:
+  const ref<payment> orders_;
+};
+
 // ---- latency -----------------------------------------------------------------------------------
 
 struct latencies {
@@ -341,6 +404,23 @@ void topic_through(std::chrono::seconds) {
 
 void idempotent_64(std::chrono::seconds) { measure_idempotent("idempotent_64", callers); }
 void idempotent_hot(std::chrono::seconds) { measure_idempotent("idempotent_hot", 1); }
+
+void activities(std::chrono::seconds) {
+  const auto with_activity = [](children& top, const caller_refs& all) {
+    const auto payments = top.activity<payment>("payments", top.add<idle_worker>("worker"));
+    top.keyed<order>(receiver_id, all, payments);
+  };
+  const auto with_queue = [](children& top, const caller_refs& all) {
+    const ref<payment> orders = top.keyed<order>(receiver_id, all, activity_ref<payment>{});
+    top.queue<payment>("payments", top.add<asking_worker>("worker", orders));
+  };
+  const auto make = [](std::uint64_t caller, std::uint64_t sequence) {
+    return place_order{caller * window + sequence % window, caller};
+  };
+  report("activities", completed_per_second<place_order>({with_activity, make, 1}), "calls/s");
+  report_reference("activities", completed_per_second<place_order>({with_queue, make, 1}),
+                   "calls/s");
+}
 
 void deliver_p50(std::chrono::seconds) {
   const scratch folder;

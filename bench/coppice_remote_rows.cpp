@@ -357,6 +357,7 @@ constexpr row<std::chrono::seconds> rows[] = {
     {"queue_through", &queue_through},
     {"queue_backlog", &queue_backlog},
     {"transfers", &transfers},
+    {"activities", &activities},
     {"transfers_hot", &transfers_hot},
     {"transfers_pair", &transfers_pair},
     {"topic_through", &topic_through},

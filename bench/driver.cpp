@@ -97,6 +97,7 @@ constexpr target targets[] = {
     {"beside_large_cluster", {}, {}, 0.9},
     {"transfers", {}, {}, 0.2},
     {"transfers_hot", {}, {}, 0.2},
+    {"activities", {}, {}, 0.8},
     {"confirmed_read", {}, {}, 1 / 2.5},
     {"overload_5x", {}, {}, 0.9},
     {"overload_20x", {}, {}, 0.9},

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-/// Everything that a service needs: `#include <coppice/coppice.hpp>`. Headers for tests, engines
-/// and CAF are included separately.
+/// What most services need: `#include <coppice/coppice.hpp>`. Headers for activities, JSON, enum
+/// names, tests, engines and CAF are included separately.
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/ask.hpp>

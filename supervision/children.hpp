@@ -45,6 +45,8 @@ namespace detail {
 template <class E>
 struct queue_builder;
 template <class E>
+struct activity_builder;
+template <class E>
 struct topic_builder;
 template <class T, class... As>
 class single_group;
@@ -411,6 +413,27 @@ class children {
     return queue<E>(spec, consumer);
   }
 
+  /// Adds a queue of durable requests to `worker`, whose replies return to their callers as events.
+  /// On a node without the spec's `role`, `worker` may be `ref<E>{}`.
+  ///
+  ///     coppice::activity_ref<charge> payments = top.activity<charge>("payments", cashiers);
+  ///
+  /// Needs `#include <coppice/runtime/queue/activity.hpp>`.
+  template <class E, class... Es>
+  auto activity(const queue_spec& spec, const ref<Es...>& worker) {
+    static_assert(
+        requires { sizeof(detail::activity_builder<E>); },
+        "coppice: include <coppice/runtime/queue/activity.hpp> to use an activity");
+    detail::check_accepts<ref<Es...>, E>();
+    return detail::activity_builder<E>::add(*this, spec, worker);
+  }
+  template <class E, class... Es>
+  auto activity(std::string_view id, const ref<Es...>& worker) {
+    queue_spec spec;
+    spec.id = id;
+    return activity<E>(spec, worker);
+  }
+
   /// Adds a topic: each message that is published to its ref is stored once for every subscription.
   ///
   ///     coppice::ref<bid_placed> bids = top.topic<bid_placed>("bids");
@@ -575,6 +598,11 @@ class children {
     requires(sizeof...(Es) > 1)
   auto queue(const Options& options, const ref<Es...>& consumer) {
     return queue<E>(static_cast<queue_spec>(options), consumer);
+  }
+  template <class E, class... Es,
+            std::same_as<detail::queue_options> Options = detail::queue_options>
+  auto activity(const Options& options, const ref<Es...>& worker) {
+    return activity<E>(static_cast<queue_spec>(options), worker);
   }
   template <class E, std::same_as<detail::group_options> Options = detail::group_options>
   ref<E> topic(const Options& options) {

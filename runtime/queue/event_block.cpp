@@ -11,7 +11,11 @@ namespace coppice::detail {
 
 void block_writer::add(const event_row& e) {
   writer to{rows_};
-  const std::size_t fields = e.sender != 0 ? 8 : !e.trace.empty() ? 7 : e.born_ms != 0 ? 6 : 5;
+  std::size_t fields = 5;  // trailing fields are left out while they are empty
+  if (e.born_ms != 0) fields = 6;
+  if (!e.trace.empty()) fields = 7;
+  if (e.sender != 0) fields = 8;
+  if (!e.caller.empty()) fields = 9;
   to.array(fields);
   to.unsigned_integer(e.number);
   to.unsigned_integer(e.key);
@@ -21,6 +25,7 @@ void block_writer::add(const event_row& e) {
   if (fields > 5) to.unsigned_integer(e.born_ms);
   if (fields > 6) to.text(e.trace);
   if (fields > 7) to.unsigned_integer(e.sender);
+  if (fields > 8) to.text(e.caller);
   ++count_;
 }
 
@@ -41,12 +46,13 @@ bool block_reader::next(event_row& into) {
       !from.unsigned_integer(key) || !from.unsigned_integer(born) ||
       !from.unsigned_integer(shape) || !from.text(into.body))
     return false;
-  into.trace = {};
+  into.trace = into.caller = {};
   into.sender = 0;
   if (fields > 5 && !from.unsigned_integer(born_ms)) return false;
   if (fields > 6 && !from.text(into.trace)) return false;
   if (fields > 7 && !from.unsigned_integer(into.sender)) return false;
-  for (; fields > 8; --fields)
+  if (fields > 8 && !from.text(into.caller)) return false;
+  for (; fields > 9; --fields)
     if (!from.skip()) return false;
   into.born_ms = static_cast<std::uint32_t>(born_ms % 1'000);
   into.key = static_cast<std::uint32_t>(key);

@@ -5,6 +5,7 @@
 #include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/value_json_private.hpp>
+#include <coppice/runtime/queue/activity/caller_private.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 
 #include <memory>
@@ -40,6 +41,12 @@ message_content content_of(queued_type type, std::string_view body) {
     return {event_key_in(type, body).value_or(""), std::string{type.fields->event}};
   if (!x.reminder.empty()) x.from.clear();
   return {std::move(x.to), std::move(x.event), std::move(x.from), std::move(x.reminder), x.nonce};
+}
+
+message_content content_of(queued_type type, const event_row& e) {
+  const auto caller = activity_caller::in(e.caller);
+  if (!caller) return content_of(type, e.body);
+  return {caller->actor, std::string{type.fields->event}, caller->actor};
 }
 
 std::string message_as_json(queued_type type, std::string_view body) {

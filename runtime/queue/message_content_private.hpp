@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/queue/detail/event_block.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
 
@@ -19,7 +20,8 @@ struct dead_event {
 };
 
 struct message_content {
-  /// The event's key; in an inbox, the receiver's. Empty: it has none, or cannot be decoded.
+  /// The event's key; in an inbox, the receiver's; of an activity, its caller. Empty: it has none,
+  /// or cannot be decoded.
   std::string key{};
   std::string event{};  ///< its name
   // Only in an inbox; see `stored_message`.
@@ -34,6 +36,7 @@ queued_type inbox_message_type();
 /// None: the event has no key in this build, or cannot be decoded.
 std::optional<std::string> event_key_in(queued_type type, std::string_view body);
 message_content content_of(queued_type type, std::string_view body);
+message_content content_of(queued_type type, const event_row& e);
 std::string message_as_json(queued_type type, std::string_view body);
 
 }  // namespace coppice::detail

@@ -5,7 +5,9 @@
 #include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/actors/detail/cell.hpp>
 
+#include <cstddef>
 #include <utility>
+#include <vector>
 
 namespace coppice::detail {
 
@@ -15,6 +17,7 @@ struct outcome_memory::outcome {
   std::atomic<bool> has_run{false};  ///< publishes the members below
   errc code{};
   cause_ptr why;
+  std::vector<std::byte> reply;
 };
 
 /// Takes the partition's place as the caller, and deletes itself with the answer.
@@ -26,8 +29,10 @@ class outcome_memory::recorder final : public answer_sink {
   void answered(request* x) noexcept override {
     into_->code = x->status;
     if (x->failed()) into_->why = x->type->event->wire->failure(x);
+    else keep_reply(*x);
     // `later` may not count as a failure, and would then be taken for the next attempt's outcome.
-    into_->has_run = !x->failed() || (x->stage == request_stage::begun && x->status != errc::later);
+    into_->has_run = x->failed() ? x->stage == request_stage::begun && x->status != errc::later
+                                 : !into_->reply.empty();
     x->restore(asker_);
     delete this;
     answer(x);
@@ -35,6 +40,15 @@ class outcome_memory::recorder final : public answer_sink {
   const call_mark* mark() const noexcept override { return mark_; }
 
  private:
+  /// An activity with a larger reply runs again.
+  void keep_reply(const request& x) noexcept {
+    constexpr std::size_t max_reply_bytes = 4'096;
+    std::vector<std::byte> bytes;
+    writer to{bytes};
+    x.type->event->wire->encode_reply(&x, to);
+    if (to.ok() && bytes.size() <= max_reply_bytes) into_->reply = bytes;
+  }
+
   const std::shared_ptr<outcome> into_;
   const call_mark* const mark_;
   const std::uintptr_t asker_;
@@ -71,11 +85,11 @@ bool outcome_memory::answer_or_watch(request& x, const message_id& which, std::u
     return true;
   }
   x.stage = request_stage::begun;
-  reader no_fields = bounded_reader("\x90");
+  reader reply = has_run ? bounded_reader(known->reply) : bounded_reader("");
   if (!has_run)
     answer_failed(&x, errc::timeout,
                   make_cause("the consumer did not reply within the attempt timeout"));
-  else if (known->code == errc{} && x.type->event->wire->decode_reply(&x, no_fields)) answer(&x);
+  else if (known->code == errc{} && x.type->event->wire->decode_reply(&x, reply)) answer(&x);
   else answer_failed(&x, known->code == errc{} ? errc::unanswered : known->code, known->why);
   return true;
 }

@@ -173,7 +173,7 @@ bool partition::requeue_letter(dead_event& letter) {
   if (const letter_origin* const known = ledger_.origin_of(dead)) origin = *known;
   remove_letter(dead);
   ++limiter_->messages;
-  const std::uint64_t number = append(e.key, e.shape, e.body, e.trace, e.sender);
+  const std::uint64_t number = append(e.key, e.shape, e.body, e.trace, e.sender, e.caller);
   if (origin) {
     ledger_.track(number, *origin);
     write(names_.row_key('o', number), *origin);
@@ -220,7 +220,7 @@ void partition::rekey_letter(dead_event& letter) {
   if (!letters_.contains(number) || !context_of(here_).rules.check_stored_key) return;
   block_reader stored{std::make_shared<const std::string>(letter.event)};
   event_row e;
-  if (!stored.next(e) || !schemas_.contains(e.shape) ||
+  if (!stored.next(e) || !e.caller.empty() || !schemas_.contains(e.shape) ||
       !schemas_.verdict_on(e.shape).conflict.empty())
     return;
   const auto key = event_key_in(limiter_->message_type(), e.body);

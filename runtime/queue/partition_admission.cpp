@@ -7,6 +7,7 @@
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
+#include <coppice/runtime/queue/activity/caller_private.hpp>
 #include <coppice/runtime/queue/admission_private.hpp>
 #include <coppice/runtime/queue/broker/stream_ledger_private.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
@@ -31,6 +32,11 @@ constexpr tick room_poll_ms = 250;
 struct partition_size {
   std::uint64_t messages = 0;
 };
+
+/// For `event_row::caller`.
+std::string caller_of_activity(const stored_message& x) {
+  return x.nonce == 0 ? std::string{} : row_value(activity_caller{x.from, x.nonce});
+}
 
 }  // namespace
 
@@ -88,11 +94,13 @@ result<done> partition::admit(std::uint32_t key, std::optional<stored_schema> ot
 }
 
 std::uint64_t partition::append(std::uint32_t key, std::uint32_t shape, std::string_view body,
-                                std::string_view trace, std::uint64_t sender) {
+                                std::string_view trace, std::uint64_t sender,
+                                std::string_view caller) {
   record_.will_change();
   const std::int64_t now = wall_now();
   const auto milliseconds = static_cast<std::uint32_t>(now % 1'000);
-  const event_row e{++state_.last, key, seconds_of(now), shape, body, milliseconds, trace, sender};
+  const event_row e{++state_.last, key,   seconds_of(now), shape, body,
+                    milliseconds,  trace, sender,          caller};
   schedule_.add(e.number, key, 0, e.born, policy_->receiver_of(body), policy_->sender_of(e));
   engine_.enqueue(e);
   limiter_->enqueued.add(1);
@@ -206,7 +214,7 @@ void partition::adopt_row(const store::piece& row) {
     ++limiter_->messages;
     if (stored_message x; unwraps && read_value(message.body, x))
       append(order_hash(x.to), schemas_.number_of({x.shape, x.names, x.event}), x.fields,
-             message.trace, sender);
+             message.trace, sender, caller_of_activity(x));
     else
       append(message.order, unwraps ? schemas_.number_of({}) : shape, message.body, message.trace,
              sender);

@@ -142,6 +142,10 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
         true);
   if (!schemas_.contains(e.shape) || e.body.empty())
     return reject(p, "the stored event is damaged");
+  if (!e.caller.empty() && !policy_->results())
+    return reject(p,
+                  "it is an activity, but this build has a queue with its id; retry it with a "
+                  "build that has the activity");
   const schema_table::verdict& verdict = schemas_.verdict_on(e.shape);
   if (!verdict.conflict.empty()) return reject(p, "it cannot be read: " + verdict.conflict);
   // Without names an inserted field looks like an appended one.
@@ -187,6 +191,7 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
   const event_row& e = p.what.event;
   const tick timeout = limiter_->spec.each.count();
   call_mark mark{.from = {}, .lane = names_.name(), .event = p.number};
+  if (!policy_->identifies_deliveries()) mark.lane = {};
   delivery_progress told = ledger_.progress_for(p.number, p.route.receiver);
   const bool waits = !make_early(p, told) && context_of(here_).rules.settle_first;
   mark_position(mark, told);

@@ -13,13 +13,15 @@
 
 namespace coppice::detail {
 
+class activity_results;
 class partition_schedule;
 class reminder_sweep;
 struct outbox_row;
 
-/// The rules in which the partitions of a queue and of an inbox differ. Each partition creates its
-/// policy with `outbox_source::make_policy`. The implementations are in queue_policy.cpp and
-/// outbox/inbox_policy.cpp. A `body` is an encoded message.
+/// The rules in which the partitions of a queue, an inbox and an activity differ. Each partition
+/// creates its policy with `outbox_source::make_policy`. The implementations are in
+/// queue_policy.cpp, outbox/inbox_policy.cpp and activity/activity_queue.cpp. A `body` is an
+/// encoded message.
 class partition_policy {
  public:
   struct routing {
@@ -69,6 +71,12 @@ class partition_policy {
   virtual routing route(const request& message, std::uint32_t stored_key) const = 0;
   /// The error that decides on the retry of a failed delivery. `begun`: a handler may have run.
   virtual errc classify_failure(errc code, bool begun) const noexcept = 0;
+  /// Whether the error says that no retry can succeed.
+  virtual bool is_permanent(std::string_view /*error*/) const noexcept { return false; }
+  /// Whether a durable consumer is to recognise a repeated delivery by its partition and number.
+  virtual bool identifies_deliveries() const noexcept { return true; }
+  /// Null: the messages are not activities.
+  virtual activity_results* results() noexcept { return nullptr; }
 
   // ---- reminders: the defaults are for partitions without them; times are in milliseconds ----
 

@@ -72,6 +72,7 @@ void partition::answered(pending_delivery& p) {
   } else {
     why = make_cause("the consumer did not reply within the attempt timeout");
   }
+  if (code != errc{}) note_failed_attempt(p);
   if (code != errc{} && !has_position(p.number)) ledger_.report_again(p.timer.get()->progress);
   in_turn([&] {
     if (is_gate_closed()) hold(new deferred_outcome{here_.home().attempts, limiter_->gate_slot});
@@ -86,6 +87,7 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
     if (is_extra) end_extra_delivery(p, code, true);
     monitor_.on_handled(here_.now());
     overtake_letters(p.what.event.key, p.number);
+    return_reply(p);
     finish(p);
     settle_position(p.number);
     return settle_permanently(p.number, p.route.receiver);
@@ -101,7 +103,8 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
                                            {.code = code,
                                             .executed = begun,
                                             .started = p.timer.get()->has_started(),
-                                            .killed_nodes = killed_nodes});
+                                            .killed_nodes = killed_nodes,
+                                            .is_permanent = policy_->is_permanent(text)});
   if (is_extra) return fail_extra_retry(p, next, begun, std::move(text));
   using kind = retry_decision::kind;
   if (next.code != errc::later || policy_->early_by(text) == 0)  // an early reminder only waits
@@ -212,6 +215,10 @@ void partition::overtake_letters(std::uint32_t key, std::uint64_t number) {
 }
 
 void partition::make_dead_letter(pending_delivery& p, errc code, bool begun, std::string why) {
+  if (return_failure(p, code, why)) {
+    finish(p);
+    return settle_permanently(p.number);
+  }
   store_letter(p.number, p, code, begun, std::move(why));
   finish(p);
   limit_letters();

@@ -3,6 +3,7 @@
 #include <coppice/runtime/queue/partition_private.hpp>
 
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/queue/activity/results_private.hpp>
 #include <coppice/runtime/queue/partition_loader_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -47,6 +48,7 @@ void partition::open() {
   schemas_.open();
   state_.last = std::max(state_.last, limiter_->last_numbers[names_.index()].load());
   take_over();
+  if (activity_results* const results = policy_->results()) results->on_open(state_.last);
   for (store::piece& row : found.notes) {
     const char kind = names_.kind_in(row.key);
     const std::uint64_t number = names_.number_in(row.key);
@@ -111,13 +113,17 @@ class partition::commit_end final : public deferred_output {
   partition& of_;
 };
 
-/// The count spans commits, so that it needs no knowledge of which commit a row joins. That costs
-/// one wait for a commit each time it reaches the limit.
 void partition::change_row(store::piece row) {
   early_.on_other_change();
-  const bool was_full = is_commit_full();
-  changed_row_bytes_ += row.key.size() + row.value.size() + bytes_per_changed_row;
+  count_changed_bytes(row.key.size() + row.value.size());
   record_.add_row(std::move(row));
+}
+
+/// The count spans commits, so that it needs no knowledge of which commit a row joins. That costs
+/// one wait for a commit each time it reaches the limit.
+void partition::count_changed_bytes(std::size_t bytes) {
+  const bool was_full = is_commit_full();
+  changed_row_bytes_ += bytes + bytes_per_changed_row;
   if (!was_full && is_commit_full()) hold(new commit_end{*this});
 }
 
@@ -127,7 +133,8 @@ bool partition::is_commit_full() const noexcept {
 
 void partition::settle_or_postpone(std::unique_ptr<pending_delivery> p, errc code, bool begun,
                                    cause_ptr why) {
-  if (code == errc{} || !is_commit_full()) settle(*p, code, begun, why);
+  const bool writes_row = code != errc{} || !p->what.event.caller.empty();
+  if (!writes_row || !is_commit_full()) settle(*p, code, begun, why);
   else postponed_.push_back({std::move(p), code, begun, std::move(why)});
 }
 

@@ -154,7 +154,7 @@ void partition::report_failing(tick now) {
     block_reader block{std::make_shared<const std::string>(std::move(stored.event))};
     event_row e;
     block.next(e);
-    message_content content = content_of(limiter_->message_type(), e.body);
+    message_content content = content_of(limiter_->message_type(), e);
     if (is_new)
       log(actor_, log_level::warning, "a message keeps failing",
           {{"queue", limiter_->spec.id},

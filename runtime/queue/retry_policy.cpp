@@ -74,7 +74,8 @@ retry_decision decide_retry(const queue_spec& spec, const retry_record& past,
     return {kind::postpone, code};
   // It is set aside, so that the next probe uses another message: its key alone may be at fault.
   if (!failure.executed && is_consumer_unavailable(code)) return {kind::consumer_unavailable, code};
-  const bool exhausted = failure.killed_nodes || past.tries + 1 >= spec.retry.tries;
+  const bool exhausted =
+      failure.killed_nodes || failure.is_permanent || past.tries + 1 >= spec.retry.tries;
   return {exhausted ? kind::dead_letter : kind::retry, code};
 }
 

@@ -757,4 +757,22 @@ struct wrong : durable<reserved, charge, refund> {
 };
 void mistake(children& all) { all.keyed<wrong>("wrong"); }
 
+#elif CASE == 82
+// expect only: an actor that starts an activity must handle its result
+struct payer : durable<reserved, opened> {
+  void on(const opened&) { start_activity(*this, payments, charge{}); }
+  activity_ref<charge> payments;
+};
+
+#elif CASE == 83
+// expect only: an activity outlives this program
+struct unnamed {
+  using reply = done;
+};
+void mistake(children& all, const ref<unnamed>& worker) { all.activity<unnamed>("jobs", worker); }
+
+#elif CASE == 84
+// expect only: `start_activity` takes the durable actor first
+void mistake(const activity_ref<charge>& payments) { start_activity(payments, charge{}); }
+
 #endif

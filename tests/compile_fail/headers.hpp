@@ -19,6 +19,7 @@
 #include <coppice/actors/system.hpp>
 #include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/process/isolated.hpp>
+#include <coppice/runtime/queue/activity.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/queue/topic.hpp>
 #include <coppice/supervision/children.hpp>

@@ -9,6 +9,7 @@
 // environment.hpp and faults.hpp, and a new option into options.hpp.
 #include "planted_fault.hpp"
 #include "seeds.hpp"
+#include "topology/activities.hpp"
 #include "topology/faults.hpp"
 #include "topology/generator.hpp"
 #include "topology/liveness.hpp"
@@ -94,6 +95,25 @@ TEST_CASE("every generated topology keeps its guarantees and recovers from fault
     const violations found = play(p, seeds::replaying()).found;
     CHECK_MESSAGE(found.empty(), failure_report(p, found));
   }
+}
+
+TEST_CASE("in every generated environment, each activity has exactly one result") {
+  const seeds all{12, 2'000};
+  for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
+    CAPTURE(seed);
+    const plan p = generator::generate(seed);
+    const violations found = activities::scenario{p, seeds::replaying()}.play();
+    CHECK_MESSAGE(found.empty(), failure_report(p, found));
+  }
+}
+
+TEST_CASE("without deduplication, the caller of an activity commits a second result" *
+          doctest::skip(seeds::replaying())) {
+  const auto fails = [](std::uint64_t seed) {
+    const plan p = generator::generate(seed);
+    return p.has_abrupt_faults() && !activities::scenario{p, false}.play().empty();
+  };
+  CHECK(some_seed_fails_without(&detail::fault_switches::deduplicate_deliveries, fails, 1));
 }
 
 TEST_CASE("a topology's seed replays the same run" * doctest::skip(seeds::replaying())) {

@@ -10,7 +10,12 @@
 namespace coppice::detail {
 
 /// Stored.
-enum class collection_kind : char { journal = 'j', text_table = 's', integer_table = 'i' };
+enum class collection_kind : char {
+  journal = 'j',
+  text_table = 's',
+  integer_table = 'i',
+  activities = 'a'  ///< has no name and no rows; results must match its generation
+};
 
 struct collection_head {
   std::string name;

@@ -56,6 +56,12 @@ inline constexpr bool is_partition_state = false;
 template <class E>
 struct handler_wrapper {};
 
+/// The type in which an inbox holds the event `E`. Any other than `E` needs a `handler_wrapper`.
+template <class E>
+struct stored_form {
+  using type = E;
+};
+
 /// How the turns of a durable actor run; see `handle` and `describe` in actor.hpp.
 struct durable_turns {
   /// Registers a group of `T`. Throws unless there is a store.
@@ -271,7 +277,8 @@ struct durable_turns {
 
   template <class T, class E>
   static void list_uses([[maybe_unused]] std::vector<schema_use>& to) {
-    if constexpr (storable_event<E>) add_use(to, {data_role::message, &schema_of<E>()});
+    using stored = typename stored_form<E>::type;
+    if constexpr (storable_event<stored>) add_use(to, {data_role::message, &schema_of<stored>()});
     if constexpr (runs_once<T, E> && request_event<E>) {
       if constexpr (encodable<E> && encodable<typename E::reply>) {
         const std::string_view request = name_of_event(event_type_of<E>);
@@ -285,15 +292,17 @@ struct durable_turns {
   template <class T, class E>
   static bool handle_stored([[maybe_unused]] T& object, [[maybe_unused]] stored_request* x,
                             [[maybe_unused]] cell& here) {
-    if constexpr (storable_event<E> && handler_is_valid<T, E>) {
-      if (x->value.event != wire_name<E>()) return false;
+    using stored = typename stored_form<E>::type;
+    if constexpr (storable_event<stored> && handler_is_valid<T, E>) {
+      if (x->value.event != wire_name<stored>()) return false;
       persister& k = object.keeper_;
-      const running_message inner = k.stored().unpack(x, event_type_of<E>, schema_of<E>());
+      const running_message inner =
+          k.stored().unpack(x, event_type_of<stored>, schema_of<stored>());
       const message_scope blamed{inner};
       if (inner.envelope)
-        run_stored(object, static_cast<const event_node<E>*>(inner.envelope)->value, x, here);
+        run_stored(object, static_cast<const event_node<stored>*>(inner.envelope)->value, x, here);
     }
-    return storable_event<E>;
+    return storable_event<stored>;
   }
 
   template <class T, class E>
@@ -308,7 +317,7 @@ struct durable_turns {
       result<done> outcome = done{};
       try {
         if constexpr (std::is_void_v<returned>) object.on(event);
-        else outcome = object.on(event);
+        else outcome = run(object, event);
       } catch (...) {
         k.stored().fail(event_type_of<E>);
       }

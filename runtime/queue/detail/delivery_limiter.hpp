@@ -30,6 +30,7 @@ class delivery_limiter;
 class guard_rules;
 class metric_series;
 class partition_policy;
+struct activity_type;
 struct schema;
 
 /// Tells a partition to continue delivering.
@@ -50,6 +51,7 @@ std::unique_ptr<partition_policy> make_queue_policy(delivery_limiter& queue, con
 struct outbox_source {
   std::string receiver{};  ///< empty: none
   decltype(&make_queue_policy) make_policy = &make_queue_policy;
+  const activity_type* activity = nullptr;  ///< null: the messages are not activities
 };
 
 class delivery_limiter {

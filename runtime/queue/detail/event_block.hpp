@@ -26,6 +26,7 @@ struct event_row {
   /// In a queue, the `sender_hash` of the actor that has delivered it; 0: it was enqueued directly.
   /// A block's index has only the lowest 16 bits.
   std::uint64_t sender = 0;
+  std::string_view caller{};  ///< an encoded `activity_caller`; empty: it is no activity
 };
 
 /// Builds a block's value, event by event.

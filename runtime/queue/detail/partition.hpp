@@ -118,7 +118,8 @@ class partition final : private persister::commit_hook {
   bool is_congested() const noexcept;
   error refuse(error why);
   std::uint64_t append(std::uint32_t key, std::uint32_t shape, std::string_view body,
-                       std::string_view trace, std::uint64_t sender = 0);
+                       std::string_view trace, std::uint64_t sender = 0,
+                       std::string_view caller = {});
   /// Runs `f` in the open turn, or in one of its own.
   template <class F>
   void in_turn(F f);
@@ -139,6 +140,12 @@ class partition final : private persister::commit_hook {
   void give_up(pending_delivery& p, errc code, bool begun, std::string why, bool kills_process);
   void sweep_reminders();
   void adopt_swept(const store::record& page);
+
+  // Activities: partition_activities.cpp.
+  void note_failed_attempt(const pending_delivery& p);
+  void return_reply(const pending_delivery& p);
+  /// False: the message has no caller that could take the failure.
+  bool return_failure(const pending_delivery& p, errc code, const std::string& why);
 
   // Waiting messages, their extra retries, and the report of a failing one: partition_waiting.cpp.
   bool is_selected(const queue_call& c, std::uint64_t number,
@@ -181,9 +188,10 @@ class partition final : private persister::commit_hook {
 
   // The size of a commit: partition_storage.cpp.
   void change_row(store::piece row);
+  void count_changed_bytes(std::size_t bytes);
   /// Whether further retry records and dead letters have to wait for the next commit.
   bool is_commit_full() const noexcept;
-  /// As `settle`, but a failure may wait until the commit has room.
+  /// As `settle`, but a failure or the reply of an activity may wait until the commit has room.
   void settle_or_postpone(std::unique_ptr<pending_delivery> p, errc code, bool begun,
                           cause_ptr why);
   void settle_postponed();
@@ -246,7 +254,7 @@ class partition final : private persister::commit_hook {
   /// This build cannot deliver the event.
   void reject(pending_delivery& p, std::string why);
   void overtake_letters(std::uint32_t key, std::uint64_t number);
-  /// Turns the event into a dead letter.
+  /// Turns the event into a dead letter, or an activity into a failure for its caller.
   void make_dead_letter(pending_delivery& p, errc code, bool begun, std::string why);
   void store_letter(std::uint64_t number, const pending_delivery& p, errc code, bool begun,
                     std::string why);

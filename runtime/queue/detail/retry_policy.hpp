@@ -33,6 +33,7 @@ struct failed_delivery {
   bool executed = false;  ///< a handler may have run
   bool started = false;  ///< the consumer has reported the start of the attempt
   bool killed_nodes = false;  ///< several nodes were lost while they had it in flight
+  bool is_permanent = false;  ///< no retry can succeed
 };
 
 struct retry_decision {

@@ -96,7 +96,7 @@ std::optional<listed_message> message_in_row(const inspection_access& cluster,
   if (!is_found) return std::nullopt;
 
   const queued_type type = queue_registry::of(cluster.home).type_of(query.queue);
-  message.content = content_of(type, e.body);
+  message.content = content_of(type, e);
   if (!matches_query(query, e, message.content, type.event == inbox_message_type().event))
     return std::nullopt;
   message.enqueued = ms_of(e.born) + e.born_ms;

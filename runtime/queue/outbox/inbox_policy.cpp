@@ -5,6 +5,7 @@
 #include <coppice/runtime/durable/early_reminder_private.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
+#include <coppice/runtime/queue/activity/caller_private.hpp>
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
 #include <coppice/runtime/queue/outbox/inbox_message_private.hpp>
 #include <coppice/runtime/queue/outbox/outbox_polling_private.hpp>
@@ -61,6 +62,9 @@ class inbox_policy : public partition_policy {
   /// A receiver that does not know `stored_message` is on a node of an earlier release.
   errc classify_failure(errc code, bool begun) const noexcept override {
     return code == errc::unknown_event && !begun ? errc::later : code;
+  }
+  bool is_permanent(std::string_view why) const noexcept override {
+    return why.find(erased_caller_text) != std::string_view::npos;
   }
 
  protected:

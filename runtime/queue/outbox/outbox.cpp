@@ -24,17 +24,6 @@ bool replaces_own_message(persister& from, const receiver& to) {
          (!stored || stored->reminder.empty()) && !from.outbox().has_turn_messages_for(*to.backlog);
 }
 
-/// A turn that works off a backlog may exceed the limit. Otherwise groups that deliver to each
-/// other would stop for good once they are full.
-result<void> check_backlog(persister& from, const receiver& to) {
-  const std::uint64_t size = to.backlog->size(), most = to.queue.most;
-  if (size < most || replaces_own_message(from, to)) return {};
-  const bool has_caller = from.turn_trigger() == persister::trigger::event;
-  const bool is_delivery = from.mark() && from.mark()->delivery;
-  if ((is_delivery || !has_caller) && size < 2 * most) return {};
-  return backlog_is_full(*to.backlog, most);
-}
-
 outgoing_message wrap_for_inbox(const receiver& to, const std::string& sender,
                                 const encoded_event& event) {
   stored_message wrapped{"0",
@@ -75,6 +64,17 @@ result<void> check_turn_size(const outbox_buffer& outbox, std::size_t bytes) {
   return exceeded(lasting_limit::request,
                   "one turn can store at most 8 MiB of messages and reminders: "
                   "call `commit` (`save_so_far`) in between, or send references to large data");
+}
+
+/// A turn that works off a backlog may exceed the limit. Otherwise groups that deliver to each
+/// other would stop for good once they are full.
+result<void> check_backlog(persister& from, const receiver& to) {
+  const std::uint64_t size = to.backlog->size(), most = to.queue.most;
+  if (size < most || replaces_own_message(from, to)) return {};
+  const bool has_caller = from.turn_trigger() == persister::trigger::event;
+  const bool is_delivery = from.mark() && from.mark()->delivery;
+  if ((is_delivery || !has_caller) && size < 2 * most) return {};
+  return backlog_is_full(*to.backlog, most);
 }
 
 error backlog_is_full(receiver_backlog& of, std::uint64_t most) {

@@ -8,11 +8,14 @@
 #include <cstdint>
 #include <string>
 
-/// What `deliver`, reminders and topics share.
+/// What `deliver`, reminders, activities and topics share.
 namespace coppice::detail {
 
 /// Fails if the turn may not add `bytes` more to its outbox.
 result<void> check_turn_size(const outbox_buffer& outbox, std::size_t bytes);
+
+/// Fails if the turn may not add a message to the receiver's backlog.
+result<void> check_backlog(persister& from, const receiver& to);
 
 /// The error for a receiver whose backlog has reached `most`. Counts the refusal.
 error backlog_is_full(receiver_backlog& of, std::uint64_t most);

@@ -21,7 +21,8 @@ struct stored_message {
   std::string shape, names;  ///< its schema
   std::string fields;
   std::string reminder{};  ///< its name; empty: this is not a reminder
-  std::uint64_t nonce = 0;  ///< tells a reminder from earlier ones with its name
+  /// Tells a reminder from earlier ones with its name. Of an activity: its caller's generation.
+  std::uint64_t nonce = 0;
   std::int64_t period = 0;  ///< of a reminder, in milliseconds; 0: it fires once
   using reply = done;
 };

@@ -1,0 +1,424 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// Activities on one node, in virtual time. topology/activities.hpp runs them in faulty clusters.
+#include "golden_rows.hpp"
+#include "shop.hpp"
+
+#include <coppice/actors/failure_kind.hpp>
+#include <coppice/actors/retry.hpp>
+#include <coppice/runtime/catalog/record_editor_private.hpp>
+#include <coppice/runtime/queue/activity.hpp>
+#include <coppice/runtime/queue/inspection/pending_work_private.hpp>
+#include <coppice/runtime/single/singleton.hpp>
+#include <coppice/supervision/options.hpp>
+
+#include <algorithm>
+#include <stdexcept>
+#include <vector>
+
+using namespace coppice;
+using namespace std::chrono_literals;
+using doctest::Contains;
+using shop::verb;
+
+namespace {
+
+struct receipt {
+  std::string text{};
+};
+struct charge {
+  static constexpr std::string_view name = "test.charge";
+  std::string card{}, request{};
+  static constexpr auto key = &charge::card;
+  static constexpr auto idempotency_key = &charge::request;
+  using reply = receipt;
+};
+/// The same event in a later build.
+struct charge_v2 {
+  static constexpr std::string_view name = charge::name;
+  int cents = 0;
+  std::string card{}, request{};
+  using reply = receipt;
+
+  static constexpr int schema_version = 2;
+  using previous_version = charge;
+  static charge_v2 upgrade(const charge& old) { return {1, "upgraded " + old.card, old.request}; }
+};
+
+struct order_log {
+  std::string results{};
+};
+struct command {
+  static constexpr std::string_view name = "test.command";
+  std::string order{};
+  std::vector<std::string> cards{};
+  bool erases_first = false, throws = false;
+  std::string request{};
+  static constexpr auto key = &command::order;
+  using reply = order_log;
+};
+
+/// What the actors have seen and are to do. It survives their node.
+struct world {
+  std::vector<charge> attempts;
+  std::vector<error> failures;
+  std::string returned_key;
+  std::chrono::milliseconds work{0};
+  std::function<result<receipt>(const std::string&)> answer = [](const std::string& card) {
+    return receipt{"paid " + card};
+  };
+  bool takes_results = true;
+};
+
+template <class E>
+class order : public durable<order_log, command, activity_result<E>> {
+ public:
+  explicit order(world* outside) : world_(*outside) {}
+
+  order_log on(const command& c) {
+    if (c.erases_first) this->erase();
+    for (const std::string& card : c.cards)
+      start_activity(*this, find_activity<E>(*this, "payments"),
+                     {.card = card, .request = c.request});
+    if (c.throws) throw std::runtime_error{"after the start"};
+    return this->state();
+  }
+  result<done> on(const activity_result<E>& r) {
+    if (!world_.takes_results) return retry_later("not yet");
+    world_.returned_key = r.request.request;
+    if (!r.outcome) world_.failures.push_back(r.outcome.error());
+    this->change().results +=
+        r.request.card + ": " + (r.outcome ? r.outcome->text.substr(0, 20) : "failed") + ';';
+    return done{};
+  }
+
+ private:
+  world& world_;
+};
+
+template <class E>
+class cashier : public actor<interleaved<E>> {
+ public:
+  explicit cashier(world* outside) : world_(*outside) {}
+
+  task<result<receipt>> on(const E& c) {
+    world_.attempts.push_back({c.card, c.request});
+    auto working = this->pause(world_.work);
+    co_await working;
+    co_return world_.answer(c.card);
+  }
+
+ private:
+  world& world_;
+};
+
+struct checkout : shop::site, world {
+  template <class E = charge>
+  void start() {
+    deploy([this](children& top) {
+      world* const outside = this;
+      const auto worker = top.add<cashier<E>>({.id = "cashier", .backoff = {}}, outside);
+      top.activity<E>(options, worker);
+      if (is_singleton) orders = top.singleton<order<E>>(callers, outside);
+      else orders = top.keyed<order<E>>(callers, outside);
+    });
+  }
+  void crash_and_start() {
+    store.crash(run, *tree);
+    tree.reset();
+    start();
+  }
+  void stop_cashier() { REQUIRE(run.ask(tree->root(), terminate_child{"cashier"})); }
+  void pay(const std::string& who, std::vector<std::string> cards) {
+    REQUIRE(run.ask(orders, command{who, std::move(cards)}));
+  }
+  doctest::String results_after(std::chrono::milliseconds time, const std::string& who = "ann") {
+    run.advance(time);
+    return run.ask(orders, command{who}).value().results.c_str();
+  }
+  const error& only_failure() const {
+    REQUIRE(failures.size() == 1);
+    return failures.front();
+  }
+
+  queue_options options{.id = "payments",
+                        .retry = {.initial_delay = 1s, .max_delay = 1s, .max_attempts = 3},
+                        .attempt_timeout = 10s,
+                        .time_to_live = 10min};
+  group_spec callers{.id = "orders"};
+  bool is_singleton = false;
+  ref<command> orders;
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(checkout, "a caller serves requests during its activity, and gets the reply") {
+  SUBCASE("a keyed actor") {}
+  SUBCASE("a singleton") { is_singleton = true; }
+  work = 8s;
+  start();
+  pay("a/b%", {"visa"});
+  CHECK(results_after(1s, "a/b%") == "");
+  CHECK(attempts.size() == 1);
+  CHECK(results_after(8s, "a/b%") == "visa: paid visa;");
+  CHECK(queue("payments").waiting == 0);
+}
+
+TEST_CASE_FIXTURE(checkout, "an activity of a turn that throws never starts") {
+  start();
+  CHECK(!run.ask(orders, command{.order = "ann", .cards = {"visa"}, .throws = true}));
+  CHECK(results_after(1min) == "");
+  CHECK(attempts.empty());
+}
+
+TEST_CASE_FIXTURE(checkout, "all attempts share an idempotency key, even after a crash") {
+  answer = [this](const std::string&) {
+    return attempts.size() < 3 ? fail("busy") : result<receipt>{receipt{"paid"}};
+  };
+  start();
+  pay("ann", {"visa", "visa"});
+  run.advance(100ms);
+  crash_and_start();
+  CHECK(results_after(10s) == "visa: paid;visa: paid;");
+  REQUIRE(attempts.size() == 4);
+  CHECK(attempts[0].request.size() == 32);
+  CHECK(attempts[2].request == attempts[0].request);
+  CHECK(attempts[3].request != attempts[0].request);
+  CHECK(returned_key == attempts[3].request);
+
+  REQUIRE(run.ask(orders, command{.order = "ann", .cards = {"visa"}, .request = "mine"}));
+  run.advance(1s);
+  CHECK(attempts.back().request == "mine");
+}
+
+TEST_CASE_FIXTURE(checkout, "a failing activity delays only the later ones of its own caller") {
+  answer = [](const std::string& card) {
+    return card == "bad" ? fail(failure_kind::conflict, "it is locked")
+                         : result<receipt>{receipt{"paid"}};
+  };
+  start();
+  pay("ann", {"bad", "visa"});
+  pay("bo", {"visa"});
+  CHECK(results_after(400ms, "bo") == "visa: paid;");
+  CHECK(attempts.size() == 2);
+
+  CHECK(results_after(5s) == "bad: failed;visa: paid;");
+  CHECK(failure_kind_of(only_failure()) == failure_kind::conflict);
+  CHECK(only_failure().message().c_str() == Contains("it is locked"));
+  CHECK(std::ranges::count(attempts, "bad", &charge::card) == 3);
+}
+
+TEST_CASE_FIXTURE(checkout, "after an attempt that may have run, a failure is not `not_executed`") {
+  errc expected = errc::expired;
+  start();
+  pay("ann", {"visa"});
+  SUBCASE("the worker passes a refusal on") {
+    expected = errc::unreachable;
+    answer = [](const std::string&) { return error{errc::unreachable, "no connection"}; };
+  }
+  SUBCASE("it throws") {
+    expected = errc::crashed;
+    answer = [](const std::string&) -> receipt { throw std::runtime_error{"a bug"}; };
+  }
+  SUBCASE("it replies too late") {
+    expected = errc::timeout;
+    work = 15s;
+  }
+  SUBCASE("it asks for retries until the time to live has passed") {
+    answer = [](const std::string&) { return retry_later("no response"); };
+  }
+  SUBCASE("its reply is too large") {
+    expected = errc::unanswered;
+    answer = [](const std::string&) { return receipt{std::string(600'000, 'x')}; };
+  }
+  SUBCASE("the node dies during the only attempt, and returns after the time to live") {
+    work = 5s;
+    run.advance(1s);
+    store.crash(run, *tree);
+    tree.reset();
+    run.advance(11min);
+    start();
+  }
+  CHECK(results_after(12min) == "visa: failed;");
+  CHECK(only_failure().code() == expected);
+  CHECK(!only_failure().not_executed());
+
+  // It is finished: neither an operator nor a restart starts it again.
+  const std::size_t before = attempts.size();
+  CHECK(before > 0);
+  CHECK(queue("payments", verb::retry).changed == 0);
+  crash_and_start();
+  CHECK(results_after(1min) == "visa: failed;");
+  CHECK(attempts.size() == before);
+}
+
+TEST_CASE_FIXTURE(checkout, "an activity that has never reached its worker is `not_executed`") {
+  start();
+  stop_cashier();
+  pay("ann", {"visa", "amex"});
+  CHECK(results_after(9min) == "");
+  CHECK(results_after(3min) == "visa: failed;amex: failed;");
+  CHECK(std::ranges::all_of(failures, &error::not_executed));
+  CHECK(failures.at(0).message().c_str() == Contains("time to live"));
+}
+
+TEST_CASE("a crash at any moment leaves exactly one result") {
+  for (auto moment = 0ms; moment < 30ms; moment += 2ms) {
+    CAPTURE(moment.count());
+    checkout s;
+    s.start();
+    s.pay("bo", {"visa"});  // adds the inbox
+    s.run.advance(1s);
+    s.pay("ann", {"visa", "amex"});
+    s.run.advance(moment);
+    s.crash_and_start();
+    CHECK(s.results_after(5s) == "visa: paid visa;amex: paid amex;");
+  }
+}
+
+TEST_CASE_FIXTURE(checkout,
+                  "the result for an erased actor is a dead letter, and delays no other") {
+  work = 5s;
+  start();
+  pay("ann", {"old"});
+  SUBCASE("it erases itself, and starts another activity in the same turn") {
+    REQUIRE(run.ask(orders, command{.order = "ann", .cards = {"new"}, .erases_first = true}));
+  }
+  SUBCASE("it exists again only after the result has arrived") {
+    REQUIRE(run.ask(orders, command{.order = "ann", .erases_first = true}));
+    run.advance(6s);
+    pay("ann", {"new"});
+  }
+  SUBCASE("an operator erases it") {
+    REQUIRE(
+        run.ask(detail::start_record_editor(run.system()), detail::erase_record{"orders", "ann"}));
+    pay("ann", {"new"});
+  }
+  CHECK(results_after(11s) == "new: paid new;");
+  CHECK(letters_say("orders.inbox", "has been erased since"));
+  CHECK(queue("orders.inbox", verb::retry).changed == 1);
+  CHECK(results_after(1s) == "new: paid new;");
+  CHECK(queue("orders.inbox").dead == 1);
+}
+
+TEST_CASE_FIXTURE(checkout,
+                  "a caller that has never changed its state gets its result days later") {
+  options.time_to_live = 100h;
+  start();
+  queue("payments", verb::pause);
+  pay("ann", {"visa"});
+  run.advance(50h);
+  CHECK(!store.records().read({"s/orders/ann"}).value.starts_with(store::tombstone_format));
+  queue("payments", verb::resume);
+  CHECK(results_after(1s) == "visa: paid visa;");
+}
+
+TEST_CASE_FIXTURE(checkout, "a start is refused if its request or a backlog is too large") {
+  std::string card = "visa";
+  const char* expected = "256 KiB";
+  SUBCASE("the request") { card.resize(300'000); }
+  SUBCASE("the activities") {
+    expected = "the backlog of 'payments'";
+    options.capacity = 32;
+    work = 9s;
+  }
+  SUBCASE("their results") {
+    expected = "the backlog of 'orders'";
+    callers.inbox.most = 32;
+    takes_results = false;
+  }
+  start();
+  pay("ann", std::vector<std::string>(39, "amex"));
+  run.advance(1s);
+  // The node learns a partition's size when it announces further rows.
+  const std::size_t started = run.ask(orders, command{"ann", {"amex"}}) ? 40 : 39;
+  run.advance(3s);
+  const auto refused = run.ask(orders, command{"bo", {card}});
+  REQUIRE(!refused);
+  CHECK(refused.error().code() == errc::limit);
+  CHECK(refused.error().message().c_str() == Contains(expected));
+
+  takes_results = true;
+  CHECK(results_after(9min).size() == started * std::string_view{"amex: paid amex;"}.size());
+  CHECK(results_after(0s, "bo") == "");
+}
+
+TEST_CASE_FIXTURE(checkout, "large replies that fill several commits of one partition all arrive") {
+  work = 1s;
+  answer = [](const std::string&) { return receipt{std::string(400'000, 'x')}; };
+  start();
+  std::vector<std::string> all;
+  for (int i = 0; all.size() < 24; ++i)
+    if (detail::partition_for("orders/" + std::to_string(i)) == 0) all.push_back(std::to_string(i));
+  for (const std::string& who : all) run.send(orders, command{who, {"visa"}});
+  run.advance(3s);
+  for (const std::string& who : all) CHECK(results_after(0s, who) == "visa: xxxxxxxxxxxxxxxxxxxx;");
+}
+
+TEST_CASE_FIXTURE(checkout, "an operator finds a waiting activity by its caller") {
+  answer = [](const std::string&) { return retry_later("the provider is down"); };
+  start();
+  pay("ann", {"visa"});
+  pay("bo", {"visa"});
+  run.advance(61s);
+  const auto office = run.system().spawn<queue_office>({.id = "inspector"});
+  const detail::inspection_access access{
+      .home = detail::core_of(run.system()),
+      .read = [this](const store::look& question) { return store.records().read(question); },
+      .ask = [&](queue_question question) { return run.ask(office, std::move(question)); },
+      .is_out_of_time = [] { return false; }};
+
+  const auto listed = list_messages(access, {.queue = "payments", .key = "orders/ann"}).value();
+  const auto pending = find_pending_work(access, "orders", "ann").value();
+  for (const auto& found : {listed.messages, pending.outgoing}) {
+    REQUIRE(found.size() == 1);
+    CHECK(found[0].content.key == "orders/ann");
+    CHECK(found[0].content.event == "test.charge");
+    CHECK(found[0].causes.back().why.c_str() == Contains("the provider is down"));
+  }
+  CHECK(detail::queue_registry::of(access.home).failing()["payments"].at(0).key.c_str() ==
+        Contains("orders/"));
+}
+
+TEST_CASE_FIXTURE(checkout, "a build that cannot read an activity fails it for one that can") {
+  work = 5s;
+  start<charge_v2>();
+  pay("ann", {"visa"});
+  crash_and_start();
+  CHECK(results_after(10s) == "");
+  CHECK(queue("orders.inbox").aside == 1);
+  start<charge_v2>();
+  CHECK(results_after(1min) == "visa: failed;");
+  CHECK(only_failure().message().c_str() == Contains("it cannot be read"));
+}
+
+TEST_CASE("the stored activities and results of release 0.5 are finished") {
+  if (golden_rows::is_regenerating()) {
+    checkout writer;
+    writer.takes_results = false;
+    writer.answer = [](const std::string& card) -> result<receipt> {
+      if (card == "a") return receipt{"stored"};
+      return card == "b" ? fail("stored") : retry_later("not yet");
+    };
+    writer.start();
+    writer.pay("ann", {"a", "b", "c", "d"});
+    writer.run.advance(5s);
+    REQUIRE(writer.run.ask(writer.tree->root(), terminate_child{"payments"}));
+    writer.pay("ann", {"e"});  // stays in the outbox
+    writer.stop();
+    golden_rows::save(writer.store.records(), "activity-rows.txt", {"o/", "q/", "s/"});
+  }
+  checkout s;
+  s.run.advance(1min);
+  golden_rows::load(s.store.records(), "activity-rows.txt");
+  SUBCASE("by the same build") {
+    s.start();
+    CHECK(s.results_after(1min) == "a: stored;b: failed;c: paid c;d: paid d;e: paid e;");
+  }
+  SUBCASE("by a build with a new version of the event") {
+    s.start<charge_v2>();
+    CHECK(s.results_after(1min) ==
+          "upgraded a: stored;upgraded b: failed;upgraded c: paid upgraded c;"
+          "upgraded d: paid upgraded d;upgraded e: paid upgraded e;");
+  }
+  CHECK(s.only_failure().message().c_str() == Contains("stored"));
+}
