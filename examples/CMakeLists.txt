@@ -22,6 +22,13 @@ if(TARGET fleet_test)
   coppice_instrument(fleet_test)
 endif()
 
+# booking: a workflow with activities, a webhook and route groups.
+add_subdirectory(booking)
+coppice_instrument(booking)
+if(TARGET booking_test)
+  coppice_instrument(booking_test)
+endif()
+
 # sensor: roles, permissions, and a ref to an actor on another node.
 add_executable(sensor sensor/sensor.cpp)
 target_link_libraries(sensor PRIVATE coppice_runtime_core)
@@ -124,9 +131,9 @@ if(COPPICE_TESTS)
 endif()
 
 coppice_header_set(services PROGRAM <coppice/coppice.hpp> LINKS coppice_runtime)
-foreach(program auction auction_test bank catalog crashing_service decoder first fleet fleet_1
-                fleet_test hits hooks hooks_world https_service lockers orders sensor starter stock
-                supervision tickets workers_service)
+foreach(program auction auction_test bank booking booking_test catalog crashing_service decoder first
+                fleet fleet_1 fleet_test hits hooks hooks_world https_service lockers orders sensor
+                starter stock supervision tickets workers_service)
   if(TARGET ${program})
     coppice_use_headers(services ${program})
   endif()

@@ -51,9 +51,10 @@ def shows(text: str, *patterns: str) -> None:
         require(re.search(pattern, text), f"'{pattern}' is missing in:\n{text}")
 
 
-def request(port: int, method: str, path: str, body: str | None = None) -> tuple[int, str]:
+def request(port: int, method: str, path: str, body: str | None = None,
+            headers: dict[str, str] | None = None) -> tuple[int, str]:
     """Returns status and body. Status 0 means that no response arrived."""
-    headers = {"Content-Type": "application/json"} if body else {}
+    headers = ({"Content-Type": "application/json"} if body else {}) | (headers or {})
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, DEADLINE)) as connection:
         try:
             connection.request(method, path, body, headers)

@@ -1,0 +1,27 @@
+# SPDX-License-Identifier: BSD-3-Clause
+cmake_minimum_required(VERSION 3.25)
+project(booking LANGUAGES CXX)
+
+set(COPPICE_GIT_URL "" CACHE STRING "Build Coppice from this repository; empty: use the installed one")
+set(COPPICE_GIT_TAG main CACHE STRING "Its branch, tag or commit")
+if(COPPICE_GIT_URL)
+  include(FetchContent)
+  FetchContent_Declare(coppice GIT_REPOSITORY ${COPPICE_GIT_URL} GIT_TAG ${COPPICE_GIT_TAG})
+  FetchContent_MakeAvailable(coppice)
+elseif(NOT TARGET coppice::runtime)  # it exists in Coppice's own tree
+  find_package(coppice 0.5 REQUIRED COMPONENTS runtime runtime_testing)
+endif()
+find_package(OpenSSL REQUIRED)  # for signatures
+
+add_executable(booking main.cpp)
+target_link_libraries(booking PRIVATE coppice::runtime OpenSSL::Crypto)
+coppice_check_coroutines(booking)
+
+find_package(doctest QUIET)
+if(doctest_FOUND AND (PROJECT_IS_TOP_LEVEL OR COPPICE_TESTS))
+  enable_testing()
+  add_executable(booking_test booking_test.cpp)
+  target_link_libraries(booking_test PRIVATE coppice::runtime_testing doctest::doctest OpenSSL::Crypto)
+  add_test(NAME booking_test COMMAND booking_test)
+  set_tests_properties(booking_test PROPERTIES LABELS long)  # it takes long to compile
+endif()
