@@ -66,6 +66,7 @@ struct route_options {
   std::string_view lacks_caller_fields{};
   bool ignore_unknown_fields = false;  ///< in bodies and frames, at any depth
   bool presence = false;  ///< of a socket: see presence.hpp
+  bool with_state = false;  ///< of a route to an index: it returns each key's state too
 };
 
 /// A list of routes, to be copied into a `router`, which checks them when it starts.

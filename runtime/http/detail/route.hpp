@@ -8,6 +8,7 @@
 #include <coppice/supervision/modes/detail/mode_flag.hpp>
 
 #include <chrono>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -19,6 +20,7 @@ namespace coppice::detail {
 
 struct index_address;
 struct index_route;
+struct route_authentication;
 class journal_feed;
 
 /// Values of fields as in a query, by name. They override the input, the last one first.
@@ -110,6 +112,10 @@ struct route {
   std::vector<json_member> further_inputs{};
   json_type_source output = nullptr;  ///< null: it is an `http::response`
   std::vector<mode_flag> disabled_in{};
+  bool with_state = false;  ///< see `http::route_options`
+  /// The check that all routes of its group share; null outside a group. `http::route_binding` says
+  /// whether any check applies to the route, and has the caller's fields.
+  std::shared_ptr<const route_authentication> group{};
 
   bool has_body() const noexcept {
     return is == kind::socket || (method != "GET" && method != "DELETE");
@@ -122,6 +128,8 @@ struct route_authentication {
   std::span<const std::string_view> fields{};
   /// Null: all routes are public. It is done with the request when it calls the continuation.
   std::function<void(cell& asker, const http::request&, std::int64_t ms, continuation)> check{};
+  /// False if the check returns `result<void>`, as one that verifies a webhook's signature does.
+  bool has_caller = true;
 };
 
 template <class Caller>

@@ -124,11 +124,13 @@ routes::~routes() = default;
 
 detail::route& routes::append(const char* method, std::string_view pattern, const ref<>& to,
                               route_options options, detail::route::kind is) {
-  return all_.emplace_back(
+  detail::route& made = all_.emplace_back(
       detail::route{method, std::string{pattern}, options.status,
                     options.deadline.count() == 0 ? options_.deadline : options.deadline,
                     options.is_public, std::string{options.lacks_caller_fields},
                     options.ignore_unknown_fields, options.presence, to, is});
+  made.with_state = options.with_state;
+  return made;
 }
 
 void routes::allow_origin(std::string origin) { origins_.push_back(std::move(origin)); }
