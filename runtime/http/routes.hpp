@@ -2,13 +2,17 @@
 #pragma once
 
 #include <coppice/actors/failure_kind.hpp>
+#include <coppice/runtime/http/detail/route_check.hpp>
 #include <coppice/runtime/http/detail/route_feed.hpp>
 #include <coppice/runtime/http/door.hpp>
 
 #include <chrono>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <type_traits>
 #include <utility>
@@ -23,6 +27,14 @@ struct client_notice {
   kind what = kind::timer;
   std::uint64_t client = 0;
   std::string text{};
+};
+
+/// What `http::routes` and its groups have declared.
+struct route_list {
+  std::vector<route> all{};
+  route_authentication authentication{};  ///< of the routes outside groups
+  std::vector<std::string> origins{};
+  bool has_groups = false;
 };
 }  // namespace coppice::detail
 
@@ -68,6 +80,8 @@ struct route_options {
   bool presence = false;  ///< of a socket: see presence.hpp
   bool with_state = false;  ///< of a route to an index: it returns each key's state too
 };
+
+class route_group;
 
 /// A list of routes, to be copied into a `router`, which checks them when it starts.
 ///
@@ -134,39 +148,43 @@ class routes {
   template <class E, class... Es>
   void socket(std::string_view pattern, const ref<Es...>& to, route_options options = {}) {
     add<E>("GET", pattern, to, options);
-    all_.back().is = detail::route::kind::socket;
-    all_.back().key.parts_in = &detail::key_parts_in<E>;
+    list().all.back().is = detail::route::kind::socket;
+    list().all.back().key.parts_in = &detail::key_parts_in<E>;
   }
   /// The same, and it follows a topic or a journal's reader, as `events` does.
   template <class E, class... Es, std::convertible_to<ref<>> Source>
   void socket(std::string_view pattern, const ref<Es...>& to, const Source& out,
               route_options options = {}) {
     socket<E>(pattern, to, options);
-    all_.back().feed = detail::feed_of(out);
+    list().all.back().feed = detail::feed_of(out);
   }
 
-  /// Requires a caller for every route that is not public. The fields of the struct `Caller`
-  /// override those of the same names in each request and frame. `check` must not block.
+  /// Requires a caller for every route that is neither public nor in a group. The fields of the
+  /// struct `Caller` override those of the same names in each request and frame. `check` must not
+  /// block.
   template <class Caller>
   void authenticate(std::function<result<Caller>(const request&)> check) {
-    authentication_ = {detail::json_names<Caller>,
-                       [check = std::move(check)](detail::cell&, const request& asked, std::int64_t,
-                                                  const auto& then) {
-                         then(detail::checked_caller(check, asked));
-                       }};
+    list().authentication = detail::check_by_function<Caller>(std::move(check));
   }
   /// The same with an actor, for `struct E { http::request request; using reply = Caller; };`.
   template <class Caller, class E>
   void authenticate(const ref<E>& checker) {
-    authentication_ = {
-        detail::json_names<Caller>,
-        [checker](detail::cell& asker, const request& asked, std::int64_t ms, auto then) {
-          detail_asked::make<E>(asker, detail_ref::get(checker), E{asked}, ms)
-              .then([then = std::move(then)](const result<Caller>& caller) {
-                then(detail::fields_of_caller(caller));
-              });
-        }};
+    list().authentication = detail::check_by_actor<Caller>(checker);
   }
+
+  /// Begins a group of routes that use `check` instead of the one given to `authenticate`. It
+  /// returns a `result<Caller>`, or without `Caller` a `result<void>`, and must not block.
+  ///
+  ///     auto staff = api.group<employee>(check_staff);
+  ///     staff.put<open_flight>("/flights/{flight}", flights);
+  ///     api.group(check_signature).post<webhook>("/webhook", bookings);
+  ///
+  /// Once there is a group, the router fails to start if a route has no check and is not public.
+  template <class Caller = void, std::invocable<const request&> Check>
+  [[nodiscard]] route_group group(Check check);
+  /// The same with an actor, as for `authenticate`. Without `Caller`, the reply of `E` is `done`.
+  template <class Caller = void, class E>
+  [[nodiscard]] route_group group(const ref<E>& checker);
 
   /// Lets the pages of an origin, such as `https://app.example.com`, use all routes (CORS).
   void allow_origin(std::string origin);
@@ -196,11 +214,52 @@ class routes {
   detail::route& append(const char* method, std::string_view pattern, const ref<>& to,
                         route_options options, detail::route::kind is = {});
 
+  route_group add_group(detail::route_authentication check);
+  /// Its own list, or in a group that of the group's `routes`.
+  detail::route_list& list();
+
   routes_options options_;
-  std::vector<detail::route> all_;
-  detail::route_authentication authentication_;
-  std::vector<std::string> origins_;
+  std::shared_ptr<detail::route_list> own_;  ///< null until its first use, and in a group
+  // In a group:
+  std::weak_ptr<detail::route_list> parent_;
+  std::shared_ptr<const detail::route_authentication> check_;
 };
+
+/// Adds routes with a common check to the `routes` that made it. Its copies are the same group, and
+/// the routes remain when it is destroyed.
+///
+/// A group follows its `routes` through a move, and adds nothing to copies of them. Its members
+/// throw `bad_result` once those `routes` have been destroyed or assigned to.
+class route_group : private routes {
+ public:
+  route_group(const route_group& other) = default;
+  route_group& operator=(const route_group& other) = default;
+
+  using routes::events, routes::socket, routes::describe, routes::disable_in;
+  using routes::get, routes::post, routes::put, routes::patch, routes::remove, routes::count;
+
+ private:
+  friend class routes;
+  explicit route_group(routes_options options) : routes(options) {}
+};
+
+template <class Caller, std::invocable<const request&> Check>
+route_group routes::group(Check check) {
+  static_assert(!std::is_void_v<Caller> ||
+                    std::is_same_v<std::invoke_result_t<Check&, const request&>, result<void>>,
+                "coppice: name the caller that the check returns, as in group<employee>(check), or "
+                "let the check return result<void>");
+  return add_group(detail::check_by_function<Caller>(std::move(check)));
+}
+
+template <class Caller, class E>
+route_group routes::group(const ref<E>& checker) {
+  static_assert(
+      std::is_same_v<typename E::reply, std::conditional_t<std::is_void_v<Caller>, done, Caller>>,
+      "coppice: name the caller that the actor replies with, as in group<employee>(checker), or "
+      "let it reply with coppice::done");
+  return add_group(detail::check_by_actor<Caller>(checker));
+}
 
 /// Serves `routes`, for a `door` or for an actor in front of it. It handles any number of requests
 /// at a time. Its streams and sockets end when it does.

@@ -34,11 +34,14 @@ struct route_call {
   std::string origin{};  ///< that may read the response
   bool is_event_source = false;
   std::function<void(const http::response&, const cause_ptr&)> to_socket{};
+  std::span<const std::string_view> caller_fields{};
 
   /// `why`: the cause of an error, which the client is not told.
   void respond(http::response with, const cause_ptr& why = nullptr);
   void succeed(std::string json);
   void fail(const error& why);
+  /// Responds with 400. Only `fields` can have taken a value from the caller.
+  void reject(const json_mistake& wrong, std::span<const std::string_view> fields);
   /// The route's deadline, or the rest of the listener's if that is less. A receiver that had more
   /// time than the client would keep executing requests that have got a 504.
   std::chrono::milliseconds timeout(std::chrono::milliseconds of_route, tick now);
@@ -131,29 +134,6 @@ struct route_authentication {
   /// False if the check returns `result<void>`, as one that verifies a webhook's signature does.
   bool has_caller = true;
 };
-
-template <class Caller>
-result<bound_fields> fields_of_caller(const result<Caller>& caller) {
-  if (!caller) return caller.error();
-  bound_fields all;
-  const auto add = [&all]<class F>(const F& x) {
-    static_assert(std::is_same_v<F, std::string> || std::is_integral_v<F> || std::is_enum_v<F>,
-                  "coppice: the fields of a caller must be strings, integers, enums or bools");
-    std::string& text = all.emplace_back(json_names<Caller>[all.size()], "").second;
-    if constexpr (std::is_same_v<F, std::string>) text = x;
-    else write_json(text, x);
-  };
-  with_fields(*caller, [&](const auto&... each) { (add(each), ...); });
-  return all;
-}
-
-/// A crash would end all of the router's sockets, and log a message that may hold the credentials.
-template <class Check>
-result<bound_fields> checked_caller(const Check& check, const http::request& asked) try {
-  return fields_of_caller(check(asked));
-} catch (const std::exception&) {
-  return error{errc::crashed, "the function given to `authenticate` has thrown an exception"};
-}
 
 template <class E, class Field>
 std::string_view name_of_member(Field E::*member) {

@@ -123,11 +123,11 @@ response live_clients::response_for(client& c) const {
 
 void live_clients::open(std::size_t route, const request& asked, detail::bound_fields bound,
                         detail::route_call call) {
-  client made{++last_id_, route, std::move(bound), here_.now()};
+  client made{++last_id_, route, std::move(bound), here_.now(), call.caller_fields};
   try {
     select(made, asked);
   } catch (const detail::json_mistake& wrong) {
-    return call.respond(wrong_field(wrong));
+    return call.reject(wrong, call.caller_fields);
   }
   if (clients_.size() >= options_.streams)
     return call.respond(problem({503, "too many event streams are open", "try again later"}));
@@ -188,6 +188,7 @@ void live_clients::on_frame(client& c, const std::string& text) {
     return close(c);
   c.has_frame = true;
   detail::route_call call{&router_, std::nullopt, 200};
+  call.caller_fields = c.caller_fields;
   call.to_socket = [this, id = c.id](const response& with, const cause_ptr& why) {
     answers_.add(with.status, why);
     (with.status == 200 ? frames_ : failed_frames_)->add(1);

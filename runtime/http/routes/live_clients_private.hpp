@@ -10,6 +10,8 @@
 #include <deque>
 #include <map>
 #include <set>
+#include <span>
+#include <string_view>
 
 namespace coppice::detail {
 class topic_context;
@@ -42,6 +44,7 @@ class live_clients {
     std::size_t route;
     detail::bound_fields bound;
     detail::tick opened_at;
+    std::span<const std::string_view> caller_fields;
     std::weak_ptr<stream> output{};
     /// Until it has its position and the actor has accepted it.
     std::optional<std::pair<detail::route_call, response>> opening{};

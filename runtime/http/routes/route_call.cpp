@@ -72,10 +72,6 @@ response problem(const error_status& what, std::string_view field) {
       {.status = what.status, .content_type = "application/problem+json", .body = body + "}\n"});
 }
 
-response wrong_field(const detail::json_mistake& wrong) {
-  return problem({400, "field '" + wrong.field + "' " + wrong.what}, wrong.field);
-}
-
 void forward_input(const detail::route& to, detail::cell& asker, const route_input& from,
                    detail::route_call& call) {
   detail::json_document input;
@@ -97,7 +93,7 @@ void forward_input(const detail::route& to, detail::cell& asker, const route_inp
       if (std::ranges::count(to.fields, name) > 0) fields[name] = value;
     to.forward(to, asker, input.root(), call);
   } catch (const detail::json_mistake& wrong) {
-    call.respond(wrong_field(wrong));
+    call.reject(wrong, to.fields);
   }
 }
 
@@ -138,6 +134,14 @@ std::chrono::milliseconds route_call::timeout(std::chrono::milliseconds of_route
 
 void route_call::fail(const error& why) {
   respond(http::problem(http::status_for(*router, why)), why.why());
+}
+
+void route_call::reject(const json_mistake& wrong, std::span<const std::string_view> fields) {
+  http::error_status told{400, "field '" + wrong.field + "' " + wrong.what};
+  if (std::ranges::count(caller_fields, wrong.field) > 0 &&
+      std::ranges::count(fields, wrong.field) > 0)
+    told.hint = "its value came from the authenticated caller, which overrides the request";
+  respond(http::problem(told, wrong.field));
 }
 
 void check_key_sizes(const route_key& key, std::string_view idempotency_key,

@@ -9,7 +9,6 @@ namespace coppice::http {
 
 /// RFC 9457. `field` is an extension.
 response problem(const error_status& what, std::string_view field = {});
-response wrong_field(const detail::json_mistake& wrong);
 
 struct route_input {
   std::string_view body;

@@ -19,15 +19,26 @@ bool is_between(std::chrono::milliseconds x, std::int64_t shortest_ms) {
   return x.count() >= shortest_ms && x <= std::chrono::hours{24};
 }
 
+bool is_declared_lacking(const detail::route& route, std::string_view name) {
+  return (' ' + route.lacks_caller_fields + ' ').find(' ' + std::string{name} + ' ') !=
+         std::string::npos;
+}
+
+bool is_missing_in_feed(const detail::route& route, std::string_view name) {
+  return route.feed.type && !has_name(route.feed.key.names, name);
+}
+
+/// The fields of a route's target, or those of a stream's key.
+const std::vector<std::string_view>& settable_fields(const detail::route& route) {
+  return route.is == detail::route::kind::events ? route.feed.key.names : route.fields;
+}
+
 std::string why_unprotected(const detail::route& route, const route_binding& bound) {
-  using kind = detail::route::kind;
-  if (route.is == kind::description) return {};
+  if (route.is == detail::route::kind::description) return {};
   for (const std::string_view name : bound.of_caller) {
-    if ((' ' + route.lacks_caller_fields + ' ').find(' ' + std::string{name} + ' ') !=
-        std::string::npos)
-      continue;
-    const bool is_in_feed = !route.feed.type || has_name(route.feed.key.names, name);
-    if (is_in_feed && (route.is == kind::events || has_name(route.fields, name))) continue;
+    if (is_declared_lacking(route, name)) continue;
+    const bool is_in_feed = !is_missing_in_feed(route, name);
+    if (is_in_feed && has_name(settable_fields(route), name)) continue;
     return (is_in_feed ? "its target" : "the key of its topic or journal") +
            (" lacks the caller's field '" + std::string{name}) +
            "'; add it, name it in the option `lacks_caller_fields`, or set `is_public`";
@@ -92,6 +103,17 @@ std::string why_invalid(const detail::route& route, const route_binding& bound) 
   if (why.empty() && route.feed.read) why = why_unbound(route.feed.key, bound);
   if (why.empty() && route.presence) why = why_no_presence(route, bound);
   return why;
+}
+
+std::string why_misleading(const detail::route& route, const route_binding& bound) {
+  if (!bound.is_authenticated) return {};
+  for (const std::string_view name : settable_fields(route))
+    if (is_declared_lacking(route, name) && !is_missing_in_feed(route, name))
+      return "`lacks_caller_fields` names '" + std::string{name} +
+             "', but the target has that field, and the option does not keep a caller from "
+             "overriding it; remove it from the option, and if the client must set the field, use "
+             "a group whose caller does not have it";
+  return {};
 }
 
 /// The scheme is not compared, because a proxy in front may have ended TLS.

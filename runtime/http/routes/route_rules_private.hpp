@@ -19,6 +19,8 @@ struct route_binding {
 // These return why it cannot work, or empty text.
 std::string why_invalid(const routes_options& options, const std::vector<std::string>& origins);
 std::string why_invalid(const detail::route& route, const route_binding& bound);
+/// Why a valid route does not do what its options say, or empty text.
+std::string why_misleading(const detail::route& route, const route_binding& bound);
 
 /// Whether a page of another origin than the service's own has sent it.
 bool is_cross_origin(const request& asked);

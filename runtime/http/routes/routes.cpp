@@ -1,143 +1,63 @@
 // SPDX-License-Identifier: BSD-3-Clause
+// Declaring routes and groups. router.cpp serves them.
 #include <coppice/runtime/http/routes.hpp>
 
-#include <coppice/actors/detail/clipped.hpp>
-#include <coppice/runtime/http/routes/live_clients_private.hpp>
-#include <coppice/runtime/http/routes/openapi_private.hpp>
-#include <coppice/runtime/http/routes/route_call_private.hpp>
-#include <coppice/runtime/http/routes/route_table_private.hpp>
-
-#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
 
 namespace coppice::http {
 
-namespace {
-
-response no_route(const request& asked, const std::string& allowed) {
-  const std::string path = detail::clipped(asked.path, 256);
-  if (allowed.empty()) return problem({404, "there is no " + path});
-  response refused = problem({405, path + " does not support this method", "use " + allowed});
-  refused.headers.emplace_back("Allow", allowed);
-  return refused;
-}
-
-}  // namespace
-
-struct router::implementation {
-  using kind = detail::route::kind;
-  /// A request that has found its route.
-  struct matched {
-    std::size_t route;
-    request asked;
-    detail::bound_fields bound;
-    detail::route_call call;
-  };
-
-  implementation(routes given, const router& self, detail::cell& owner)
-      : api(std::move(given)), here(owner), clients(self, owner, api.options_, api.all_) {}
-
-  void add(std::size_t number);
-  std::optional<response> refusal_of(const matched& x) const;
-  void authenticate(matched x);
-  void serve(matched& x);
-
-  const routes api;
-  detail::cell& here;
-  route_table table;
-  std::vector<route_binding> bindings;
-  std::string description;  ///< empty until it is requested
-  live_clients clients;
-};
-
-void router::implementation::add(std::size_t number) {
-  const detail::route& route = api.all_[number];
-  const auto refuse = [&route](const std::string& why) {
-    throw bad_result{
-        error{errc::invalid, "route " + route.method + ' ' + route.pattern + ": " + why}};
-  };
-  const auto parameters = table.add(route.method, route.pattern);
-  if (!parameters) refuse(parameters.error().why()->what);
-  route_binding bound{*parameters, {}, api.authentication_.check && !route.is_public};
-  if (bound.is_authenticated) bound.of_caller = api.authentication_.fields;
-  if (const std::string why = why_invalid(route, bound); !why.empty()) refuse(why);
-  if (!clients.add_route(number, bound))
-    refuse("an event stream needs the ref that `children::topic` or `journal_reader` has returned");
-  bindings.push_back(std::move(bound));
-}
-
-std::optional<response> router::implementation::refusal_of(const matched& x) const {
-  const bool is_socket = api.all_[x.route].is == kind::socket;
-  if (const std::size_t limit = api.options_.body_bytes; x.asked.body.size() > limit)
-    return problem(
-        {413, "the body is too large", "send at most " + std::to_string(limit) + " bytes"});
-  // Without asking first, a browser sends its cookies with the forms and sockets of any page.
-  if ((is_socket || bindings[x.route].is_authenticated) && x.call.origin.empty() &&
-      is_cross_origin(x.asked))
-    return problem({403, "the request's Origin is not allowed",
-                    "the service must list it with `allow_origin`"});
-  return is_socket ? handshake_refusal(x.asked) : std::nullopt;
-}
-
-void router::implementation::authenticate(matched x) {
-  const auto timeout = x.call.timeout(api.all_[x.route].deadline, here.now());
-  const auto waiting = std::make_shared<matched>(std::move(x));
-  api.authentication_.check(
-      here, waiting->asked, timeout.count(), [this, waiting](result<detail::bound_fields> caller) {
-        if (!caller) return waiting->call.fail(caller.error());
-        waiting->bound.insert(waiting->bound.end(), caller->begin(), caller->end());
-        serve(*waiting);
-      });
-}
-
-void router::implementation::serve(matched& x) {
-  const detail::route& route = api.all_[x.route];
-  for (const detail::mode_flag& degraded : route.disabled_in)
-    if (degraded)
-      return x.call.respond(mark_disabled(problem(
-          {503, "this route is disabled while the service is degraded", "try again later"})));
-  if (route.is == kind::description) {
-    if (description.empty()) description = openapi_of(here.path(), api.all_, bindings);
-    return x.call.succeed(description);
-  }
-  if (route.is != kind::request)
-    return clients.open(x.route, x.asked, std::move(x.bound), std::move(x.call));
-  if (route.forward)
-    return forward_input(route, here, {x.asked.body, &x.asked, x.bound, api.options_.depth},
-                         x.call);
-
-  for (auto& [name, value] : x.bound) x.asked.query[std::string{name}] = std::move(value);
-  const auto timeout = x.call.timeout(route.deadline, here.now());
-  detail_asked::make<request>(here, detail_ref::get(route.target), std::move(x.asked),
-                              timeout.count())
-      .then([call = std::move(x.call)](result<response> reply) mutable {
-        if (reply) call.respond(std::move(*reply));
-        else call.fail(reply.error());
-      });
-}
-
 routes::routes(routes_options options) : options_(options) {}
-routes::routes(const routes& other) = default;
+routes::routes(const routes& other)
+    : options_(other.options_),
+      own_(other.own_ ? std::make_shared<detail::route_list>(*other.own_) : nullptr),
+      parent_(other.parent_),
+      check_(other.check_) {}
 routes::routes(routes&& other) noexcept = default;
-routes& routes::operator=(const routes& other) = default;
+routes& routes::operator=(const routes& other) {
+  if (this != &other) *this = routes{other};
+  return *this;
+}
 routes& routes::operator=(routes&& other) noexcept = default;
 routes::~routes() = default;
 
+detail::route_list& routes::list() {
+  if (!check_) {
+    if (!own_) own_ = std::make_shared<detail::route_list>();
+    return *own_;
+  }
+  if (const auto parent = parent_.lock()) return *parent;
+  throw bad_result{error{errc::invalid,
+                         "a route group is used after its `routes` were destroyed or assigned to; "
+                         "add the group's routes before that"}};
+}
+
+route_group routes::add_group(detail::route_authentication check) {
+  list().has_groups = true;
+  route_group made{options_};
+  made.parent_ = own_;
+  made.check_ = std::make_shared<const detail::route_authentication>(std::move(check));
+  return made;
+}
+
 detail::route& routes::append(const char* method, std::string_view pattern, const ref<>& to,
                               route_options options, detail::route::kind is) {
-  detail::route& made = all_.emplace_back(
+  detail::route& made = list().all.emplace_back(
       detail::route{method, std::string{pattern}, options.status,
                     options.deadline.count() == 0 ? options_.deadline : options.deadline,
                     options.is_public, std::string{options.lacks_caller_fields},
                     options.ignore_unknown_fields, options.presence, to, is});
   made.with_state = options.with_state;
+  made.group = check_;
   return made;
 }
 
-void routes::allow_origin(std::string origin) { origins_.push_back(std::move(origin)); }
+void routes::allow_origin(std::string origin) { list().origins.push_back(std::move(origin)); }
 
 void routes::disable_in(const detail::mode_flag& degraded, std::string_view method,
                         std::string_view pattern) {
-  for (detail::route& route : all_)
+  for (detail::route& route : list().all)
     if (route.method == method && route.pattern == pattern)
       return route.disabled_in.push_back(degraded);
   throw bad_result{error{errc::invalid, "disable_in: there is no route " + std::string{method} +
@@ -146,47 +66,6 @@ void routes::disable_in(const detail::mode_flag& degraded, std::string_view meth
 
 void routes::describe(std::string_view pattern, route_options options) {
   append("GET", pattern, {}, options, detail::route::kind::description);
-}
-
-router::router(const routes& api) : impl_(std::make_unique<implementation>(api, *this, *cell_)) {
-  if (const std::string why = why_invalid(api.options_, api.origins_); !why.empty())
-    throw bad_result{error{errc::invalid, "the routes' " + why}};
-  for (std::size_t number = 0; number < api.all_.size(); ++number) impl_->add(number);
-}
-
-router::~router() = default;
-
-void router::on(request asked, reply_slot<response> slot) {
-  const routes& api = impl_->api;
-  detail::route_call call{this, std::move(slot), 200};
-  if (!api.origins_.empty() && std::ranges::count(api.origins_, header_in(asked, "origin")) > 0)
-    call.origin = header_in(asked, "origin");
-  route_table::match found = impl_->table.find(asked.method, path_segments(asked));
-  if (asked.method == "OPTIONS" && !call.origin.empty())
-    return call.respond(preflight_response(asked, found.allowed));
-  if (!found.route) return call.respond(no_route(asked, found.allowed));
-
-  const detail::route& route = api.all_[*found.route];
-  call.status = route.status;
-  call.is_event_source = route.is == detail::route::kind::events && is_event_source(asked);
-  implementation::matched x{*found.route, std::move(asked), std::move(found.parameters),
-                            std::move(call)};
-  if (auto refused = impl_->refusal_of(x)) x.call.respond(std::move(*refused));
-  else if (impl_->bindings[x.route].is_authenticated) impl_->authenticate(std::move(x));
-  else impl_->serve(x);
-}
-
-void router::on(const detail::client_notice& notice) { impl_->clients.on(notice); }
-
-task<> router::stopping(const exit_reason& why) {
-  constexpr milliseconds longest{2'000}, interval{5};
-  if (!why.clean()) co_return;
-  impl_->clients.close_all();
-  for (milliseconds waited{0}; waited < longest && !impl_->clients.is_settled();
-       waited += interval) {
-    auto waiting = pause(interval);
-    co_await waiting;
-  }
 }
 
 }  // namespace coppice::http
