@@ -2,6 +2,8 @@
 #include <coppice/runtime/http/api_authorisation_private.hpp>
 
 #include <coppice/actors/detail/clipped.hpp>
+#include <coppice/runtime/http/detail/request_traits.hpp>
+#include <coppice/runtime/http/message_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
 #include <utility>
@@ -20,7 +22,8 @@ response not_allowed(const request& asked) {
         "use the certificate of a node with the admin role, or also send this node's HTTP token");
   response no =
       refusal(401, "this needs the node's HTTP token", "send Authorization: Bearer <token>");
-  no.headers.emplace_back("WWW-Authenticate", "Bearer");
+  no.headers.emplace_back("WWW-Authenticate",
+                          bearer_challenge(detail::request_traits::of(asked).has_bearer_token));
   return no;
 }
 

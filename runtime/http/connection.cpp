@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/connection_private.hpp>
+#include <coppice/runtime/http/detail/request_traits.hpp>
 #include <coppice/runtime/http/error_status_private.hpp>
 #include <coppice/runtime/http/message_private.hpp>
+#include <coppice/runtime/http/origin_policy_private.hpp>
 #include <coppice/runtime/http/target_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 #include <coppice/runtime/wire/handshake.hpp>
@@ -35,6 +37,8 @@ constexpr std::size_t most_read = std::size_t{16} * 1024;
 /// unread bytes resets the connection, and the peer may lose unread data.
 constexpr std::size_t most_drained = std::size_t{1024} * 1024;
 constexpr milliseconds drain_time{1'000};
+/// How long a client above the connection limit may take to send its header.
+constexpr milliseconds surplus_time{250};
 /// The maximum size of one write. Each write has its own deadline.
 constexpr std::size_t most_written = std::size_t{256} * 1024;
 
@@ -46,9 +50,10 @@ std::string_view view_of(const beast::flat_buffer& buffer) {
 
 }  // namespace
 
-connection::connection(server::implementation& home, tcp::socket socket)
+connection::connection(server::implementation& home, tcp::socket socket, bool is_surplus)
     : home_(home),
       channel_(std::make_shared<channel>(std::move(socket))),
+      is_surplus_(is_surplus),
       buffer_(buffer_bytes(home.options.limits)) {
   error_code ignored;
   const auto peer = channel_->socket().remote_endpoint(ignored);
@@ -57,7 +62,8 @@ connection::connection(server::implementation& home, tcp::socket socket)
 }
 
 void connection::begin() {
-  expect_request(limits().request_deadline);
+  expect_request(is_surplus_ ? surplus_time : limits().request_deadline);
+  if (is_surplus_) phase_ = phase::reading;  // so that a silent client gets a response too
   if (home_.tls) secure();
   else read();
 }
@@ -68,6 +74,7 @@ void connection::close() {
   at_work(false);
   if (records_) records_->detach();
   channel_->close();
+  home_.surplus.erase(this);
   home_.open.erase(shared_from_this());
   if (auto f = std::exchange(afterwards_, nullptr)) f();
 }
@@ -91,9 +98,9 @@ void connection::on_tick(clock::time_point now) {
   if (phase_ == phase::draining) return close();
   if (phase_ == phase::handling) {
     home_.counted.timeouts.fetch_add(1, std::memory_order_relaxed);
-    return respond(refusal(504, "there was no answer in time"), keep_, with_body_);
+    return respond(adapted(refusal(504, "there was no answer in time")), keep_, with_body_);
   }
-  if (!std::exchange(timed_out_, true))
+  if (!std::exchange(timed_out_, true) && !is_surplus_)
     home_.counted.timeouts.fetch_add(1, std::memory_order_relaxed);
   if (phase_ == phase::reading) {
     error_code ignored;
@@ -108,6 +115,7 @@ void connection::on_tick(clock::time_point now) {
 }
 
 bool connection::is_replaceable(clock::time_point recently) const noexcept {
+  if (is_surplus_) return false;
   // Clients that replace each other between requests would spend all their time on handshakes.
   if (home_.options.for_anyone && home_.tls)
     return waiting() && std::max(since_, channel_->last_received()) < recently;
@@ -242,6 +250,7 @@ void connection::parse() {
       return refuse(400, "invalid HTTP/1.1 request: " + failed.message(),
                     home_.tls ? "" : "this port speaks plain HTTP");
     if (!header_ && parser_->is_header_done() && !accept_header()) return;
+    if (header_ && is_surplus_) return refuse_surplus();
   }
   if (parser_->is_done()) handle_request();
   else continue_reading();
@@ -325,13 +334,27 @@ bool connection::may_post() const {
          });
 }
 
+request connection::request_head() const {
+  const auto& message = header_ ? *header_ : parser_->get().base();
+  request asked;
+  asked.method = with_body_ ? std::string{message.method_string()} : "GET";
+  asked.accept = std::string{message[bhttp::field::accept]};
+  for (const auto& field : message) {
+    const auto& name = field.name_string();
+    std::string& value = asked.headers[small_letters({name.data(), name.size()})];
+    if (!value.empty()) value += field.name() == bhttp::field::cookie ? "; " : ", ";
+    value.append(field.value().data(), field.value().size());
+  }
+  return asked;
+}
+
 void connection::handle_request() {
   std::string body = std::move(parser_->release().body());
   const auto& message = *header_;
   const bool keep = keep_, with_body = with_body_;
   const auto refuse_this = [&](response no) {
     count_refusal(no);
-    respond(std::move(no), keep, with_body);
+    respond(adapted(std::move(no)), keep, with_body);
   };
   if (auto no = validate_request()) return refuse_this(std::move(*no));
   // RFC 9110, 9.3.7: this asks about the server, not about any resource of the handler.
@@ -343,25 +366,18 @@ void connection::handle_request() {
   auto where = parse_target(text, why, home_.options.for_anyone);
   if (!where) return refuse_this(refusal(400, why, "see RFC 3986"));
 
-  request asked;
+  request asked = request_head();
   asked.target = text;
-  asked.method = with_body ? std::string{message.method_string()} : "GET";
   asked.path = std::move(where->path);
   asked.query = std::move(where->query);
   asked.body = std::move(body);
-  asked.accept = std::string{message[bhttp::field::accept]};
   asked.peer = peer_;
   asked.certificate = certificate_;
+  asked.is_encrypted = channel_->is_encrypted();
   if (!home_.options.for_anyone) {
     is_privileged_ = may_post();
     asked.read_only = !is_privileged_ && home_.tls && asked.method != "POST";
     asked.authorised = is_privileged_ || asked.read_only;
-  }
-  for (const auto& field : message) {
-    const auto& name = field.name_string();
-    std::string& value = asked.headers[small_letters({name.data(), name.size()})];
-    if (!value.empty()) value += field.name() == bhttp::field::cookie ? "; " : ", ";
-    value.append(field.value().data(), field.value().size());
   }
 
   home_.counted.requests.fetch_add(1, std::memory_order_relaxed);
@@ -373,9 +389,12 @@ void connection::handle_request() {
 
 void connection::hand_over_for_later(request asked) {
   at_work(true);
-  if (home_.ending && is_event_source(asked))
-    return respond(reconnect_later(header_in(asked, "origin")), false, with_body_);
-  if (home_.ending) return refuse(503, "the service is stopping", {});
+  if (home_.ending) {
+    const auto traits = detail::request_traits::of(asked);
+    if (!traits.is_event_source) return refuse(503, "the service is stopping", {});
+    return respond(origin_policy{}.finish_refusal(traits, {.status = 503}, false), false,
+                   with_body_);
+  }
   phase_ = phase::handling;
   deadline_ = clock::now() + home_.options.answer_within;
   way_back back;
@@ -419,9 +438,17 @@ void connection::hand_over(request asked, bool keep, bool with_body) {
 }
 
 void connection::refuse(unsigned status, std::string_view error, std::string_view hint) {
+  if (is_surplus_) return refuse_surplus();
   response refused = refusal(status, error, hint);
   count_refusal(refused);
-  respond(std::move(refused), false, with_body_);
+  respond(adapted(std::move(refused)), false, with_body_);
+}
+
+void connection::refuse_surplus() { respond(adapted(too_many_connections()), false, with_body_); }
+
+response connection::adapted(response refused) const {
+  if (!home_.options.adapt_refusal) return refused;
+  return home_.options.adapt_refusal(request_head(), std::move(refused));
 }
 
 void connection::count_refusal(const response& with) const {
@@ -449,8 +476,8 @@ void connection::respond(response answer, bool keep, bool with_body) {
     return upgrade(std::move(answer.records));
   if (answer.status < 200 || answer.status > 999) {
     if (answer.records) answer.records->end();
-    answer =
-        refusal(500, "the handler returned the invalid status " + std::to_string(answer.status));
+    answer = adapted(
+        refusal(500, "the handler returned the invalid status " + std::to_string(answer.status)));
   }
   report_response(reported_status(answer));
   const bool has_content = allows_content(answer.status), streamed = has_content && answer.records;
@@ -470,7 +497,8 @@ void connection::respond(response answer, bool keep, bool with_body) {
 }
 
 void connection::report_response(unsigned status) const {
-  if (home_.options.on_response) home_.options.on_response(status, clock::now() - request_began_);
+  if (home_.options.on_response && !is_surplus_)
+    home_.options.on_response(status, clock::now() - request_began_);
 }
 
 template <class Then>

@@ -23,7 +23,9 @@ class connection : public std::enable_shared_from_this<connection> {
  public:
   using clock = std::chrono::steady_clock;
 
-  connection(server::implementation& home, boost::asio::ip::tcp::socket socket);
+  /// `is_surplus`: it is above the limit, and the server has counted it as refused. It only reads
+  /// one header, because a browser needs a refusal that fits its request.
+  connection(server::implementation& home, boost::asio::ip::tcp::socket socket, bool is_surplus);
 
   void begin();
   void close();
@@ -31,6 +33,7 @@ class connection : public std::enable_shared_from_this<connection> {
   void end_stream();
   void on_tick(clock::time_point now);
   bool waiting() const noexcept { return phase_ == phase::waiting; }
+  bool is_draining() const noexcept { return phase_ == phase::draining; }
   /// When it became idle, or began its response.
   clock::time_point since() const noexcept { return since_; }
   /// Whether a new connection may take its place. A response is slow if it began before `recently`.
@@ -70,6 +73,10 @@ class connection : public std::enable_shared_from_this<connection> {
   std::optional<response> check_method() const;
   std::optional<response> validate_request();
   bool may_post() const;
+  /// The method and the headers of the current request, as far as they have been read.
+  request request_head() const;
+  response adapted(response refused) const;
+  void refuse_surplus();
   void count_refusal(const response& with) const;
   void refuse(unsigned status, std::string_view error, std::string_view hint);
   void respond(response answer, bool keep, bool with_body = true);
@@ -89,6 +96,7 @@ class connection : public std::enable_shared_from_this<connection> {
 
   server::implementation& home_;
   const std::shared_ptr<channel> channel_;
+  const bool is_surplus_;
   std::string peer_;
   std::string certificate_;  ///< the client's name; empty until a TLS handshake completes
   bool from_this_machine_ = false;

@@ -6,9 +6,11 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/http/answer_recorder_private.hpp>
+#include <coppice/runtime/http/detail/request_traits.hpp>
 #include <coppice/runtime/http/door_metrics_private.hpp>
 #include <coppice/runtime/http/error_status_private.hpp>
 #include <coppice/runtime/http/http_spans_private.hpp>
+#include <coppice/runtime/http/origin_registry_private.hpp>
 #include <coppice/runtime/http/slot_queue_private.hpp>
 #include <coppice/runtime/wire/tls_expiry_private.hpp>
 
@@ -70,6 +72,8 @@ constexpr milliseconds drain_poll_interval{5};
 constexpr milliseconds departure_poll_interval{50};
 /// For how long connections are kept free after they have run out.
 constexpr milliseconds crowded_time{10'000};
+/// How many preflights of allowed origins may be in flight beyond `max_in_flight`.
+constexpr std::uint32_t extra_preflights = 32;
 
 }  // namespace
 
@@ -79,10 +83,31 @@ struct door::arrival {
   steady_clock::time_point until;
   detail::owned_span trace{};
   std::uint16_t flow = slot_queue<request>::flow_of(what.path);
+  detail::request_traits traits = detail::request_traits::of(what);
 
   milliseconds time_left() const {
     return std::chrono::duration_cast<milliseconds>(until - steady_clock::now());
   }
+};
+
+/// The current origin policy of the routers behind the listener. Thread-safe.
+class door::handler_origins {
+ public:
+  handler_origins(const detail::cell& listener, const detail::cell* handler)
+      : registry_(detail::origin_registry::of(listener)),
+        handler_(handler ? handler->path() : "") {}
+
+  bool is_allowed_preflight(const detail::request_traits& asked) const {
+    return !asked.preflight_method.empty() && registry_.find(handler_).policy.allows(asked.origin);
+  }
+  response finish_refusal(const detail::request_traits& asked, response refused) const {
+    const auto found = registry_.find(handler_);
+    return found.policy.finish_refusal(asked, std::move(refused), found.is_router);
+  }
+
+ private:
+  const detail::origin_registry& registry_;
+  const std::string handler_;
 };
 
 /// Holds incoming requests. The mailbox is not used, because its messages are lost when the actor
@@ -100,10 +125,12 @@ struct door::wait_queue : slot_queue<arrival> {
 door::door(const door_options& options, ref<request> to)
     : options_(checked(options)),
       to_(std::move(to)),
+      origins_(std::make_unique<handler_origins>(*cell_, detail_ref::get(to_))),
       request_inbox_(std::make_shared<request_inbox>()),
       waiting_requests_(std::make_unique<wait_queue>(options_.in_hand)),
       admission_(std::make_unique<detail::admission_control>(*cell_, options_.max_wait.count())) {
-  const auto take = [incoming = request_inbox_, here = detail::cell_ptr{cell_},
+  const auto take = [origins = origins_.get(), incoming = request_inbox_,
+                     here = detail::cell_ptr{cell_},
                      within = options_.deadline](request r, way_back back) {
     detail::owned_span trace = server_span(*here, r);
     std::lock_guard lock{incoming->mutex};
@@ -113,7 +140,9 @@ door::door(const door_options& options, ref<request> to)
     auto* const bell = new detail::event_node<door_bell>({});
     if (here->push(bell) == detail::lane::outcome::put) return;
     detail::destroy(bell);
-    incoming->arrived.back().answer(refusal(503, "the service is temporarily unavailable"));
+    const arrival& refused = incoming->arrived.back();
+    refused.answer(origins->finish_refusal(refused.traits,
+                                           refusal(503, "the service is temporarily unavailable")));
     incoming->arrived.clear();
   };
   server_options settings = for_anyone(options_);
@@ -127,6 +156,9 @@ door::door(const door_options& options, ref<request> to)
     if (incoming->was_full.exchange(true)) return;
     auto* const bell = new detail::event_node<door_bell>({});
     if (here->push(bell) != detail::lane::outcome::put) detail::destroy(bell);
+  };
+  settings.adapt_refusal = [origins = origins_.get()](const request& asked, response refused) {
+    return origins->finish_refusal(detail::request_traits::of(asked), std::move(refused));
   };
   settings.report = [this](const std::string& what) { log(*this, log_level::warning, what); };
   settings.on_certificate_expiry = [&to = cell_->home().metrics,
@@ -196,6 +228,8 @@ void door::admit(arrival a) {
   const auto flow = a.flow;
   const std::size_t present = in_hand_ + waiting_requests_->size();
   if (present < options_.in_hand) return waiting_requests_->add(flow, std::move(a));
+  if (preflights_ < extra_preflights && origins_->is_allowed_preflight(a.traits))
+    return forward_preflight(std::move(a));
   // The waiting requests of one path must not use up the connections.
   if (cell_->now() < crowded_until_ && waiting_requests_->is_heavy(flow) &&
       2 * present >= options_.connections + options_.in_hand) {
@@ -251,27 +285,42 @@ bool door::start(arrival a) {
     shed(a);
     return false;
   }
-  const bool is_stream = is_event_source(a.what);
-  std::string origin{is_stream ? header_in(a.what, "origin") : ""};
   admission_->on_start(++in_hand_);
   const bool starts_late = 2 * left < options_.deadline;
   if (a.trace) detail::begin_span(a.trace, *cell_);
   const detail::trace_scope scope{a.trace};
-  ask(to_, std::move(a.what), left)
-      .then([this, starts_late, is_stream, origin = std::move(origin), flow = a.flow,
-             to = std::move(a.answer), trace = std::move(a.trace)](result<response> r) mutable {
-        --in_hand_;
-        waiting_requests_->finish(flow);
-        if (starts_late && !r && r.error().code() == errc::timeout) note_late_timeout();
-        response with = r ? std::move(*r) : refuse(r.error());
-        if (trace && !r && with.status >= 500) fail_span(*trace, r.error().code(), r.error().why());
-        note_status(trace.get(), with.status, 500);
-        trace.end();
-        answered(to,
-                 !r && is_stream && with.status == 503 ? reconnect_later(origin) : std::move(with));
-        serve();
-      });
+  auto asking = ask(to_, std::exchange(a.what, {}), left);
+  std::move(asking).then([this, starts_late, a = std::move(a)](result<response> r) mutable {
+    --in_hand_;
+    waiting_requests_->finish(a.flow);
+    if (starts_late && !r && r.error().code() == errc::timeout) note_late_timeout();
+    respond(a, std::move(r));
+    serve();
+  });
   return true;
+}
+
+/// A router answers a preflight without asking another actor, so the preflight needs no slot.
+void door::forward_preflight(arrival a) {
+  ++preflights_;
+  if (a.trace) detail::begin_span(a.trace, *cell_);
+  const detail::trace_scope scope{a.trace};
+  auto asking = ask(to_, std::exchange(a.what, {}), options_.deadline);
+  std::move(asking).then([this, a = std::move(a)](result<response> r) mutable {
+    --preflights_;
+    respond(a, std::move(r));
+  });
+}
+
+void door::respond(arrival& a, result<response> outcome) {
+  response with = outcome ? std::move(*outcome) : refuse(outcome.error(), a.traits);
+  // A lower status has a message from the handler, which the listener must not share with pages.
+  const bool is_own_error = !outcome && with.status >= 500;
+  if (a.trace && is_own_error) fail_span(*a.trace, outcome.error().code(), outcome.error().why());
+  note_status(a.trace.get(), with.status, 500);
+  a.trace.end();
+  if (is_own_error) with = origins_->finish_refusal(a.traits, std::move(with));
+  answered(a.answer, std::move(with));
 }
 
 /// A request has timed out after spending most of its time here. Few expire while they wait,
@@ -283,11 +332,10 @@ void door::note_late_timeout() {
 }
 
 void door::shed(const arrival& a) {
-  response busy = refuse(error{errc::overloaded});
+  response busy = refuse(error{errc::overloaded}, a.traits);
   note_refused(a.trace, *cell_, errc::overloaded);
   note_status(a.trace.get(), busy.status, 500);
-  answered(a.answer, is_event_source(a.what) ? reconnect_later(header_in(a.what, "origin"))
-                                             : std::move(busy));
+  answered(a.answer, origins_->finish_refusal(a.traits, std::move(busy)));
 }
 
 void door::answered(const way_back& to, response with) {
@@ -302,8 +350,9 @@ void door::answered(const way_back& to, response with) {
   to(std::move(with));
 }
 
-response door::refuse(const error& why) {
-  const error_status told = status_for(*this, why);
+response door::refuse(const error& why, const detail::request_traits& asked) {
+  error_status told = status_for(*this, why);
+  told.had_token = asked.has_bearer_token;
   return told.complete(refusal(told.status, told.message, told.hint));
 }
 

@@ -42,6 +42,7 @@
 namespace coppice::detail {
 class admission_control;
 class metric_series;
+struct request_traits;
 }  // namespace coppice::detail
 
 namespace coppice::http {
@@ -90,6 +91,7 @@ class door : public actor<look_at_door, door_bell> {
 
  private:
   struct arrival;
+  class handler_origins;
   struct request_inbox;
   struct wait_queue;
 
@@ -99,13 +101,16 @@ class door : public actor<look_at_door, door_bell> {
   void admit(arrival a);
   void review_waiting(bool is_stricter);
   bool start(arrival a);
+  void forward_preflight(arrival a);
   void note_late_timeout();
   void shed(const arrival& a);
+  void respond(arrival& a, result<response> outcome);
   void answered(const way_back& to, response with);
-  response refuse(const error& why);
+  response refuse(const error& why, const detail::request_traits& asked);
 
   const door_options options_;
   const ref<request> to_;
+  const std::unique_ptr<const handler_origins> origins_;
   const std::shared_ptr<request_inbox> request_inbox_;
   const std::unique_ptr<wait_queue> waiting_requests_;
   const std::unique_ptr<detail::admission_control> admission_;
@@ -114,6 +119,7 @@ class door : public actor<look_at_door, door_bell> {
   detail::tick crowded_until_ = 0;  ///< clients were lately refused for lack of connections
   std::optional<detail::tick> timing_out_since_;  ///< see `note_late_timeout`
   std::uint32_t in_hand_ = 0;
+  std::uint32_t preflights_ = 0;  ///< in flight without a slot
   std::array<detail::metric_series*, 5> answers_{};  ///< by the first digit of the status
   std::unique_ptr<server> server_;
 };

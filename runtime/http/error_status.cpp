@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/actors/log.hpp>
+#include <coppice/runtime/http/message_private.hpp>
 
 #include <random>
 
@@ -28,7 +29,7 @@ unsigned status_of_kind(failure_kind kind) noexcept {
 }  // namespace
 
 response error_status::complete(response with) const {
-  if (status == 401) with.headers.emplace_back("WWW-Authenticate", "Bearer");
+  if (status == 401) with.headers.emplace_back("WWW-Authenticate", bearer_challenge(had_token));
   if (status == 503) with.headers.emplace_back("Retry-After", "1");
   return with;
 }
@@ -43,30 +44,6 @@ unsigned reported_status(const response& sent) {
     for (const auto& header : sent.headers)
       if (header.first == disabled_header) return route_disabled;
   return sent.status;
-}
-
-bool is_event_source(const request& asked) {
-  return asked.accept == "text/event-stream" && asked.method == "GET";
-}
-
-std::string_view header_in(const request& asked, const char* name) {
-  const auto found = asked.headers.find(name);
-  return found == asked.headers.end() ? std::string_view{} : found->second;
-}
-
-void allow_origin(response& to, std::string_view origin) {
-  if (origin.empty()) return;
-  to.headers.insert(to.headers.end(), {{"Access-Control-Allow-Origin", std::string{origin}},
-                                       {"Access-Control-Allow-Credentials", "true"},
-                                       {"Access-Control-Expose-Headers", "Retry-After"},
-                                       {"Vary", "Origin"}});
-}
-
-response reconnect_later(std::string_view origin) {
-  response busy{.content_type = "text/event-stream",
-                .body = ": the service is busy\nretry: 3000\n\n"};
-  allow_origin(busy, origin);
-  return busy;
 }
 
 error_status status_for(const actor_base& reporter, const error& why) {

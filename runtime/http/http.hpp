@@ -53,6 +53,7 @@ struct request {
   std::map<std::string, std::string> headers{};
   std::string target{};  ///< path and query as they were sent
   bool read_only = false;  ///< it is `authorised`, but a POST would not be
+  bool is_encrypted = false;  ///< it has reached this server over TLS
   using reply = response;
 
   /// For the quarantine: a client's retry has another port, and may have other headers.
@@ -145,6 +146,11 @@ struct server_options {
   /// Called by `start`, and then on the server's thread whenever the files have been checked, with
   /// the Unix time at which the certificate in use expires. It must not block.
   std::function<void(std::int64_t)> on_certificate_expiry{};
+  /// Called on the server's thread with each error response of the server's own, and returns what
+  /// to send. The request has only its `method`, `accept` and `headers`, as far as they were read.
+  /// With this, and without TLS, a client above `limits.connections` gets 250 ms to send its header
+  /// before it is refused. It must not block.
+  std::function<response(const request&, response)> adapt_refusal{};
 };
 
 /// Counted since the start.

@@ -86,6 +86,15 @@ std::optional<absolute_target> split_absolute_target(std::string_view text) {
   return parts;
 }
 
+std::string_view header_in(const request& asked, const char* name) {
+  const auto found = asked.headers.find(name);
+  return found == asked.headers.end() ? std::string_view{} : found->second;
+}
+
+std::string bearer_challenge(bool had_token) {
+  return std::string{R"(Bearer realm="coppice")"} + (had_token ? R"(, error="invalid_token")" : "");
+}
+
 std::string format_date(std::time_t time) {
   static constexpr std::array days{"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
   static constexpr std::array months{"Jan", "Feb", "Mar", "Apr", "May", "Jun",

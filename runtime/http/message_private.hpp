@@ -28,6 +28,12 @@ struct absolute_target {
 /// Splits `http://host/path?query`. Empty if `text` is not an HTTP URL, or if it names a user.
 std::optional<absolute_target> split_absolute_target(std::string_view text);
 
+/// Empty if it is missing. `name` is in small letters.
+std::string_view header_in(const request& asked, const char* name);
+
+/// The value of WWW-Authenticate in a 401 (RFC 6750, 3).
+std::string bearer_challenge(bool had_token);
+
 /// Formats the value of a Date header, independently of the locale.
 std::string format_date(std::time_t time);
 

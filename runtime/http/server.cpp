@@ -7,6 +7,7 @@
 
 #include <signal.h>
 
+#include <algorithm>
 #include <chrono>
 #include <vector>
 
@@ -22,6 +23,7 @@ using boost::system::error_code;
 namespace {
 
 constexpr std::chrono::milliseconds tick{50};
+constexpr std::size_t max_surplus_connections = 64;
 
 }  // namespace
 
@@ -32,6 +34,12 @@ std::string as_text(const tcp::endpoint& at) {
 
 response refusal(unsigned status, std::string_view error, std::string_view hint) {
   return {.status = status, .body = error_body(error, hint)};
+}
+
+response too_many_connections() {
+  response busy = refusal(503, "too many connections", "try again later");
+  busy.headers.emplace_back("Retry-After", "1");
+  return busy;
 }
 
 response server::implementation::answer(const request& asked) const {
@@ -87,34 +95,55 @@ bool server::implementation::accepts_token(std::string_view authorization) {
 }
 
 void server::implementation::accept() {
+  if (!make_room_to_refuse()) {
+    is_accept_paused = true;
+    return keep_time();
+  }
   acceptor.async_accept([this](error_code failed, tcp::socket socket) {
     if (stopping || !acceptor.is_open()) return;
     if (failed) {
       // Out of descriptors, most likely: again with the next tick, not at once.
-      accept_failed = true;
+      is_accept_paused = true;
       return keep_time();
     }
-    counted.connections.fetch_add(1, std::memory_order_relaxed);
-    error_code ignored;
-    socket.set_option(tcp::no_delay{true}, ignored);
-    if (open.size() >= options.limits.connections && !make_room()) {
-      counted.refused.fetch_add(1, std::memory_order_relaxed);
-      response busy = refusal(503, "too many connections", "try again later");
-      busy.headers.emplace_back("Retry-After", "1");
-      const std::string all = format_head(busy, {}, std::time(nullptr)) + busy.body;
-      if (options.on_response && !options.tls) options.on_response(busy.status, {});
-      if (options.on_full) options.on_full();
-      socket.non_blocking(true, ignored);
-      if (!tls) socket.write_some(asio::buffer(all), ignored);
-      socket.shutdown(tcp::socket::shutdown_send, ignored);
-    } else {
-      const auto client = std::make_shared<connection>(*this, std::move(socket));
-      open.insert(client);
-      client->begin();
-      keep_time();
-    }
+    admit(std::move(socket));
     accept();
   });
+}
+
+void server::implementation::admit(tcp::socket socket) {
+  counted.connections.fetch_add(1, std::memory_order_relaxed);
+  error_code ignored;
+  socket.set_option(tcp::no_delay{true}, ignored);
+  const bool is_surplus =
+      open.size() - surplus.size() >= options.limits.connections && !make_room();
+  if (is_surplus) {
+    counted.refused.fetch_add(1, std::memory_order_relaxed);
+    if (options.on_response && !options.tls) options.on_response(503, {});
+    if (options.on_full) options.on_full();
+  }
+  if (is_surplus && (tls || !options.adapt_refusal)) {
+    const response busy = too_many_connections();
+    const std::string all = format_head(busy, {}, std::time(nullptr)) + busy.body;
+    socket.non_blocking(true, ignored);
+    if (!tls) socket.write_some(asio::buffer(all), ignored);
+    socket.shutdown(tcp::socket::shutdown_send, ignored);
+    return;
+  }
+  const auto client = std::make_shared<connection>(*this, std::move(socket), is_surplus);
+  open.insert(client);
+  if (is_surplus) surplus.insert(client.get());
+  client->begin();
+  keep_time();
+}
+
+/// False: new clients must wait in the kernel's backlog until a surplus connection is answered.
+bool server::implementation::make_room_to_refuse() {
+  if (surplus.size() < max_surplus_connections) return true;
+  const auto answered = std::ranges::find_if(surplus, &connection::is_draining);
+  if (answered == surplus.end()) return false;
+  (*answered)->shared_from_this()->close();
+  return true;
 }
 
 /// A client that waits for nothing loses its place: a client that keeps connections open, or opens
@@ -149,7 +178,7 @@ void server::implementation::keep_time() {
       const auto current = tls ? tls_now() : nullptr;
       for (const auto& client : all) client->check_credentials(current);
     }
-    if (std::exchange(accept_failed, false)) accept();
+    if (std::exchange(is_accept_paused, false)) accept();
     if (!open.empty()) keep_time();
   });
 }

@@ -34,6 +34,9 @@ struct way_back::office {
 /// `address:port`, as in a URL.
 std::string as_text(const boost::asio::ip::tcp::endpoint& at);
 
+/// The response to a client above `limits::connections`.
+response too_many_connections();
+
 /// State shared by a server and its connections. Only atomic and constant members may be used
 /// outside the I/O thread.
 struct server::implementation {
@@ -60,7 +63,9 @@ struct server::implementation {
   result<tcp::endpoint> where_to_listen();
   response answer(const request& asked) const;
   void accept();
+  void admit(tcp::socket socket);
   bool make_room();
+  bool make_room_to_refuse();
   void keep_time();
   void close_all();
   void tell(const std::string& what) const {
@@ -81,11 +86,12 @@ struct server::implementation {
   tcp::acceptor acceptor{context};
   boost::asio::steady_timer timer{context};
   bool keeping_time = false;
-  bool accept_failed = false;
+  bool is_accept_paused = false;  ///< until the next tick
   bool stopping = false;
   bool is_token_unreadable = false;
   std::chrono::steady_clock::time_point next_credential_check{};
   std::set<std::shared_ptr<connection>> open;
+  std::set<connection*> surplus;  ///< those of `open` that are above the limit, and will be refused
   counts_now counted;
   std::thread thread;
   std::unique_ptr<boost::asio::thread_pool> handling;  ///< one thread, which runs the handler

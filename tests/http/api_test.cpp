@@ -381,7 +381,7 @@ TEST_CASE_FIXTURE(fixture, "who is not authorised is told the health and nothing
     CHECK(ask("GET", path, {}, {}, false).status == 401);
   const auto kill = ask("POST", "/api/kill", R"({"path":"/shop/stock"})", {}, false);
   CHECK(kill.status == 401);
-  CHECK(kill.headers == decltype(kill.headers){{"WWW-Authenticate", "Bearer"}});
+  CHECK(kill.headers == decltype(kill.headers){{"WWW-Authenticate", R"(Bearer realm="coppice")"}});
   CHECK(ask("POST", "/api/stop", "{}", {}, false).status == 401);
   CHECK(node.killed.empty());
   CHECK(node.stops == 0);

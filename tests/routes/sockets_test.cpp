@@ -143,7 +143,7 @@ TEST_CASE_FIXTURE(site, "a mode disables its routes, and keeps their open socket
   const http::response refused = call(post);
   CHECK(refused.status == 503);
   CHECK(has(refused.body, "route is disabled"));
-  CHECK(refused.headers.back().first == "Coppice-Disabled");
+  CHECK(refused.headers.at(1).first == "Coppice-Disabled");
   CHECK(call(handshake("/news")).status == 503);
   CHECK(call({"POST", "/1"}).status == 401);
   CHECK(has(call(handshake("/1", "0")).body, "[]"));

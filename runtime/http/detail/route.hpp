@@ -3,6 +3,7 @@
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/runtime/http/detail/json_type.hpp>
+#include <coppice/runtime/http/detail/request_traits.hpp>
 #include <coppice/runtime/http/http.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
 #include <coppice/supervision/modes/detail/mode_flag.hpp>
@@ -14,6 +15,10 @@
 #include <string_view>
 #include <type_traits>
 #include <utility>
+
+namespace coppice::http {
+class origin_policy;
+}
 
 /// A route with its event's type erased.
 namespace coppice::detail {
@@ -31,8 +36,8 @@ struct route_call {
   const actor_base* router;
   std::optional<reply_slot<http::response>> slot;  ///< none for a frame
   unsigned status;  ///< of a success
-  std::string origin{};  ///< that may read the response
-  bool is_event_source = false;
+  const http::origin_policy* origins = nullptr;  ///< the router's; null for a frame
+  request_traits traits{};
   std::function<void(const http::response&, const cause_ptr&)> to_socket{};
   std::span<const std::string_view> caller_fields{};
 

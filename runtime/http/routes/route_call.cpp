@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/routes/route_call_private.hpp>
 
+#include <coppice/runtime/http/origin_policy_private.hpp>
 #include <coppice/runtime/http/routes/json_document_private.hpp>
 
 #include <boost/beast/http/status.hpp>
@@ -116,9 +117,7 @@ namespace coppice::detail {
 
 void route_call::respond(http::response with, const cause_ptr& why) {
   if (!slot) return to_socket(with, why);
-  if (is_event_source && with.status >= 503) with = http::reconnect_later({});
-  http::allow_origin(with, origin);
-  slot->answer(std::move(with));
+  slot->answer(origins->finish(traits, std::move(with)));
 }
 
 void route_call::succeed(std::string json) {
@@ -133,7 +132,9 @@ std::chrono::milliseconds route_call::timeout(std::chrono::milliseconds of_route
 }
 
 void route_call::fail(const error& why) {
-  respond(http::problem(http::status_for(*router, why)), why.why());
+  http::error_status told = http::status_for(*router, why);
+  told.had_token = traits.has_bearer_token;
+  respond(http::problem(told), why.why());
 }
 
 void route_call::reject(const json_mistake& wrong, std::span<const std::string_view> fields) {

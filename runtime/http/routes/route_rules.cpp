@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/routes/route_rules_private.hpp>
 
+#include <coppice/runtime/http/message_private.hpp>
+#include <coppice/runtime/http/origin_policy_private.hpp>
 #include <coppice/runtime/http/presence.hpp>
 #include <coppice/runtime/http/routes/route_call_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
@@ -76,11 +78,7 @@ std::string why_invalid(const routes_options& options, const std::vector<std::st
     return "presence_timeout must be from 1 s to 24 h";
   if (options.max_lifetime.count() < 0) return "max_lifetime must not be negative";
   for (const std::string& origin : origins)
-    if (const std::size_t at = origin.find("://");
-        at == std::string::npos || origin.find_first_of("/*", at + 3) != std::string::npos ||
-        origin != small_letters(origin))
-      return "origin '" + origin +
-             "' must be written like https://app.example.com, in small letters and without a path";
+    if (std::string why = origin_policy::why_invalid(origin); !why.empty()) return why;
   return {};
 }
 
@@ -114,21 +112,6 @@ std::string why_misleading(const detail::route& route, const route_binding& boun
              "overriding it; remove it from the option, and if the client must set the field, use "
              "a group whose caller does not have it";
   return {};
-}
-
-/// The scheme is not compared, because a proxy in front may have ended TLS.
-bool is_cross_origin(const request& asked) {
-  const std::string_view origin = header_in(asked, "origin");
-  return !origin.empty() &&
-         !small_letters(origin).ends_with("://" + small_letters(header_in(asked, "host")));
-}
-
-response preflight_response(const request& asked, const std::string& methods) {
-  return {.status = 204,
-          .headers = {{"Access-Control-Allow-Methods", methods},
-                      {"Access-Control-Allow-Headers",
-                       std::string{header_in(asked, "access-control-request-headers")}},
-                      {"Access-Control-Max-Age", "600"}}};
 }
 
 std::optional<response> handshake_refusal(const request& asked) {

@@ -22,10 +22,6 @@ std::string why_invalid(const detail::route& route, const route_binding& bound);
 /// Why a valid route does not do what its options say, or empty text.
 std::string why_misleading(const detail::route& route, const route_binding& bound);
 
-/// Whether a page of another origin than the service's own has sent it.
-bool is_cross_origin(const request& asked);
-/// The answer to a browser that asks whether it may send a request.
-response preflight_response(const request& asked, const std::string& methods);
 /// RFC 6455, 4.2.1. Nothing: it is a valid handshake.
 std::optional<response> handshake_refusal(const request& asked);
 

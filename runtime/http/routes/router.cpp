@@ -3,13 +3,15 @@
 
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/log.hpp>
+#include <coppice/runtime/http/origin_policy_private.hpp>
+#include <coppice/runtime/http/origin_registry_private.hpp>
 #include <coppice/runtime/http/routes/live_clients_private.hpp>
 #include <coppice/runtime/http/routes/openapi_private.hpp>
 #include <coppice/runtime/http/routes/route_call_private.hpp>
 #include <coppice/runtime/http/routes/route_table_private.hpp>
 
-#include <algorithm>
 #include <map>
+#include <memory>
 
 namespace coppice::http {
 
@@ -49,6 +51,7 @@ struct router::implementation {
 
   const routes_options options;
   const detail::route_list api;
+  const std::shared_ptr<const origin_policy> origins = std::make_shared<origin_policy>(api.origins);
   /// This router's copies of the groups' checks, which may have state. Other routers run in
 /// parallel.
   std::map<const detail::route_authentication*, detail::route_authentication> group_checks;
@@ -97,8 +100,7 @@ std::optional<response> router::implementation::refusal_of(const matched& x) con
     return problem(
         {413, "the body is too large", "send at most " + std::to_string(limit) + " bytes"});
   // Without asking first, a browser sends its cookies with the forms and sockets of any page.
-  if ((is_socket || bindings[x.route].is_authenticated) && x.call.origin.empty() &&
-      is_cross_origin(x.asked))
+  if ((is_socket || bindings[x.route].is_authenticated) && !origins->trusts(x.asked))
     return problem({403, "the request's Origin is not allowed",
                     "the service must list it with `allow_origin`"});
   return is_socket ? handshake_refusal(x.asked) : std::nullopt;
@@ -146,23 +148,23 @@ router::router(const routes& api) : impl_(std::make_unique<implementation>(api, 
   if (const std::string why = why_invalid(impl_->options, impl_->api.origins); !why.empty())
     throw bad_result{error{errc::invalid, "the routes' " + why}};
   for (std::size_t number = 0; number < impl_->api.all.size(); ++number) impl_->add(*this, number);
+  detail::origin_registry::of(*cell_).publish(cell_->path(), impl_->origins);
 }
 
 router::~router() = default;
 
 void router::on(request asked, reply_slot<response> slot) {
   const detail::route_list& api = impl_->api;
-  detail::route_call call{this, std::move(slot), 200};
-  if (!api.origins.empty() && std::ranges::count(api.origins, header_in(asked, "origin")) > 0)
-    call.origin = header_in(asked, "origin");
+  detail::route_call call{this, std::move(slot), 200, impl_->origins.get(),
+                          detail::request_traits::of(asked)};
   route_table::match found = impl_->table.find(asked.method, path_segments(asked));
-  if (asked.method == "OPTIONS" && !call.origin.empty())
-    return call.respond(preflight_response(asked, found.allowed));
+  if (asked.method == "OPTIONS" && impl_->origins->allows(call.traits.origin))
+    return call.respond(origin_policy::preflight(call.traits, found.allowed));
   if (!found.route) return call.respond(no_route(asked, found.allowed));
 
   const detail::route& route = api.all[*found.route];
   call.status = route.status;
-  call.is_event_source = route.is == detail::route::kind::events && is_event_source(asked);
+  if (route.is != detail::route::kind::events) call.traits.is_event_source = false;
   implementation::matched x{*found.route, std::move(asked), std::move(found.parameters),
                             std::move(call)};
   if (auto refused = impl_->refusal_of(x)) x.call.respond(std::move(*refused));

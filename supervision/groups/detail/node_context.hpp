@@ -28,6 +28,7 @@ namespace coppice::detail {
 class clock_monitor;
 class durable_registry;
 class mode_registry;
+class origin_registry;
 class process_registry;
 class queue_registry;
 class response_window;
@@ -94,6 +95,7 @@ class node_context final : public core::extension {
   std::shared_ptr<clock_monitor> clocks;
   std::shared_ptr<process_registry> processes;
   std::shared_ptr<response_window> responses;
+  std::shared_ptr<origin_registry> origins;
 };
 
 node_context& create_context(core& home);
