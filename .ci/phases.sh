@@ -74,7 +74,7 @@ ci_phases() {
   start background when_idle all_pass background_checks
   phase "ASan and UBSan, clang" sanitized
   phase "etcd, PostgreSQL, RabbitMQ, Prometheus" smoke_tests
-  phase "dashboard in Chromium" browser_test
+  phase "tests in Chromium" browser_test
   phase "g++" shipped
   phase "ThreadSanitizer, clang" concurrent
   phase "the rest of clang-tidy, changed sources with g++, and simulations" collect background

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-# The dashboard in Chromium: `./dev check browser`. `./dev test` neither builds nor runs it.
+# Tests in Chromium: `./dev check browser`. `./dev test` neither builds nor runs them.
 add_executable(browser_service EXCLUDE_FROM_ALL service.cpp)
 target_link_libraries(browser_service PRIVATE coppice_runtime)
 add_dependencies(browser_service coppice_command)
@@ -26,3 +26,17 @@ if(COPPICE_EXAMPLES)
                        TIMEOUT 600 LABELS "servers;browser" FIXTURES_REQUIRED browser_service
                        SKIP_RETURN_CODE 77 ENVIRONMENT "${sanitizer_options}")
 endif()
+
+add_executable(origins_service EXCLUDE_FROM_ALL origins_service.cpp)
+target_link_libraries(origins_service PRIVATE coppice_runtime)
+coppice_instrument(origins_service)
+add_dependencies(browser_service origins_service)
+
+foreach(scenario cross_origin nginx)
+  add_test(NAME browser.${scenario}
+           COMMAND python3 -B -u ${CMAKE_CURRENT_SOURCE_DIR}/origins_test.py ${PROJECT_BINARY_DIR}
+                   ${scenario})
+  set_tests_properties(browser.${scenario} PROPERTIES
+                       TIMEOUT 600 LABELS "servers;browser" FIXTURES_REQUIRED browser_service
+                       SKIP_RETURN_CODE 77 ENVIRONMENT "${sanitizer_options}")
+endforeach()
