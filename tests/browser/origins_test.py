@@ -85,14 +85,15 @@ def use_cross_origin(folder: Path, page: Browser, home: Service) -> None:
         expect(page, "call('/news', {method: 'POST', body: 'x'.repeat(1.1e6)})", "network error")
 
     with service(folder, "--origin", home.url) as api:
+        page.open(f"{api.url}/page")  # caches a response to a request without an Origin
+        page.open(f"{home.url}/page")
         page.run(CLIENT, api.url)
+        expect(page, "call('/page')", "200")
         expect(page, "fromSocketToStream('rain')", "rain")
         expect(page, "publish('x'.repeat(1.1e6))", "413")
         expect(page, "publish('x'.repeat(20e6))", "413")
         expect(page, "call('/news', {headers: {Authorization: 'Bearer old'}})",
                '401 Bearer realm="coppice", error="invalid_token"')
-        # The first request has no Origin, and its response is cached.
-        expect(page, "call('/page', {mode: 'no-cors'}).then(() => call('/page'))", "200")
 
     with service(folder, "--origin", home.url, "--deadline", "1000") as api:
         page.run(CLIENT, api.url)
