@@ -5,11 +5,14 @@
 #include <coppice/runtime/durable/detail/ordered_bytes.hpp>
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/durable/key_listing.hpp>
+#include <coppice/runtime/http/detail/json_type.hpp>
 
 #include <algorithm>
 #include <array>
 #include <chrono>
 #include <optional>
+#include <string>
+#include <vector>
 
 /// Finds the keys of a durable group by fields of their state. See docs/concepts/collections.md.
 ///
@@ -68,6 +71,7 @@ class index_value {
 /// index is incomplete, and with `invalid` if a value does not fit its field.
 struct find_keys {
   static constexpr bool idempotent = true;
+  static constexpr std::uint32_t max_limit = 1'000;
   std::vector<index_value> equal{};  ///< the leading fields
   index_value from{}, to{};  ///< the next field is at least `from`, and less than `to`
   std::string after{};  ///< `next` of the previous page
@@ -84,6 +88,7 @@ struct key_count {
 /// Counts what `find_keys` would find.
 struct count_keys {
   static constexpr bool idempotent = true;
+  static constexpr std::uint32_t max_limit = 1'000'000;
   std::vector<index_value> equal{};
   index_value from{}, to{};
   std::uint32_t limit = 10'000;  ///< 1 to 1,000,000
@@ -91,6 +96,20 @@ struct count_keys {
 };
 
 namespace detail {
+
+/// A `key_page` with the state of each key, as JSON.
+struct state_page {
+  std::vector<std::string> keys{};
+  std::string next{};
+  std::vector<std::string> states{};
+};
+
+/// From a route to an index whose state has a JSON form.
+struct find_states {
+  static constexpr bool idempotent = true;
+  find_keys query;
+  using reply = state_page;
+};
 
 struct index_access {
   static const std::string& bytes_of(const index_value& x) noexcept { return x.bytes_; }
@@ -103,6 +122,7 @@ struct index_access {
 
 struct index_address : ref<find_keys, count_keys> {
   std::vector<index_field> fields{};
+  json_type_source state_json = nullptr;  ///< null: the state has no JSON form
 };
 
 /// Throws `bad_result` if the arguments do not fit together.
@@ -115,6 +135,8 @@ void describe_index_field(index_field& into) {
   if constexpr (kind == wire_kind::optional) {
     into.is_optional = true;
     describe_index_field<typename F::value_type>(into);
+  } else if constexpr (named_enum<F>) {
+    into.enum_type = &json_type_of<F, false>;
   } else if constexpr (kind == wire_kind::duration) {
     into.is = index_field::kind::duration;
     into.from_count = [](std::int64_t n) {
@@ -147,6 +169,7 @@ struct index_builder {
     index_spec spec{&schema_of<state>(),      1,          {field_at_member(*initial, Fields)...},
                     values_in(initial.get()), &values_in, &decode_values};
     if constexpr (versioned_type<state>) spec.version = state::schema_version;
+    if constexpr (has_json_form<state>()) spec.state_json = &json_type_of<state, false>;
     return add_index(to, options, group, std::move(spec));
   }
   template <class F>
@@ -164,10 +187,13 @@ struct index_builder {
     ((all += index_access::bytes_of(static_cast<const state*>(x)->*Fields)), ...);
     return all;
   }
-  static bool decode_values(void* values, reader& from) {
+  static bool decode_values(void* into, reader& from) {
     const auto decoded = std::make_unique<state>();
     if (!detail::decode(from, *decoded)) return false;
-    *static_cast<std::string*>(values) = values_in(decoded.get());
+    indexed_state& found = *static_cast<indexed_state*>(into);
+    found.values = values_in(decoded.get());
+    if constexpr (has_json_form<state>())
+      if (found.json) detail::write_json(found.json->erase(), *decoded);
     return true;
   }
 };

@@ -45,6 +45,7 @@ struct journal_page {
 template <class Entry>
 struct read_journal {
   static constexpr bool idempotent = true;
+  static constexpr std::uint32_t runtime_max_limit = 1'000;  ///< for OpenAPI
   std::string id;  ///< the actor's key; that of a singleton is "0"
   std::uint64_t after = 0, before = 0;
   std::uint32_t limit = 100;

@@ -29,6 +29,7 @@ struct list_keys {
   static constexpr std::string_view name = "keys.list";
   static constexpr bool idempotent = true;
   static constexpr std::uint32_t max_limit = 10'000;
+  static constexpr std::uint32_t runtime_max_limit = max_limit;  ///< for OpenAPI
   std::string prefix{};
   std::string after{};
   std::uint32_t limit = 1'000;  ///< 1 to `max_limit`

@@ -62,10 +62,13 @@ std::string_view member_in_signature(std::string_view signature) {
 const schema* new_schema(const schema_source& from) {
   const auto make = [&from](const enclosing* around) {
     std::string shape;
-    std::vector<std::string_view> fields;
+    collected_names found;
     from.shape(shape, around);
-    from.names(fields, around);
-    return std::make_unique<schema>(std::move(shape), std::move(fields), from.event, from.key_in);
+    from.names(found, around);
+    auto one = std::make_unique<schema>(std::move(shape), std::move(found.fields), from.event,
+                                        from.key_in);
+    one->enums = std::move(found.enums);
+    return one;
   };
   std::unique_ptr<schema> made = make(nullptr);
   if (has_versions(made->shape)) made->with_all_versions = make(&all_versions);

@@ -8,6 +8,7 @@
 #include <array>
 #include <charconv>
 #include <cmath>
+#include <map>
 #include <vector>
 
 #include <boost/json.hpp>
@@ -30,6 +31,29 @@ kind kind_of(unsigned tag) noexcept {
   return kind::nil;
 }
 
+/// The enums with names in a schema. It takes the nodes of any tree that was parsed from the
+/// schema's own `shape`, and recognises them by their position in that text.
+class enum_positions {
+ public:
+  enum_positions() = default;
+  explicit enum_positions(const schema& of) { add(of, parse_shape(of.shape)); }
+
+  /// Empty if the value has no name.
+  std::string_view name_of(const schema_node& at, std::uint64_t bits) const {
+    const auto found = integers_.find(at.text.data());
+    return found != integers_.end() && found->second ? found->second->name_of(bits) : "";
+  }
+
+ private:
+  void add(const schema& of, const schema_node& at) {
+    if (at.text == "i" && integers_.size() < of.enums.size())
+      integers_.emplace(at.text.data(), of.enums[integers_.size()]);
+    for (const schema_node& part : at.parts) add(of, part);
+  }
+
+  std::map<const char*, const enum_table*> integers_;
+};
+
 /// Prints MessagePack as JSON, guided by a schema if there is one. The reader's first failure ends
 /// all loops.
 class json_printer {
@@ -42,14 +66,41 @@ class json_printer {
     return std::move(out_);
   }
 
+  /// The same with the names of enums. `form` is the part of `own` that the value was written as.
+  std::string print(const schema& own, const schema_node& form) && {
+    follow(own, form);
+    any_value(0, &form);
+    return std::move(out_);
+  }
+
   result<std::string> print(const schema& own) && {
-    own_ = &own;
-    value(parse_shape(own.shape));
+    const schema_node root = parse_shape(own.shape);
+    follow(own, root);
+    value(root);
     if (!from_.at_end()) return error{errc::invalid, "it is damaged"};
     return std::move(out_);
   }
 
  private:
+  void follow(const schema& own, const schema_node& root) {
+    own_ = &own;
+    enums_ = enum_positions{own};
+    std::vector<const schema_node*> around;
+    resolve_references(root, around);
+  }
+
+  /// `^n` counts the structs around it in the schema, not in the data.
+  void resolve_references(const schema_node& of, std::vector<const schema_node*>& around) {
+    if (of.text.front() == '^') {
+      std::size_t up = 0;
+      std::from_chars(of.text.data() + 1, of.text.data() + of.text.size(), up);
+      referenced_[&of] = up < around.size() ? around[around.size() - 1 - up] : nullptr;
+    }
+    if (of.is_struct()) around.push_back(&of);
+    for (const schema_node& part : of.parts) resolve_references(part, around);
+    if (of.is_struct()) around.pop_back();
+  }
+
   /// Calls `element(i)` for each element, between the two characters of `brackets`.
   template <class F>
   void list(std::string_view brackets, std::size_t count, F element) {
@@ -74,18 +125,45 @@ class json_printer {
     for (std::size_t left = take(&reader::array); left > 1; --left) from_.skip();
   }
 
-  /// Without a schema, a map is a flat array of its keys and values.
-  void any_value(unsigned level) {
+  template <class Integer>
+  void integer(Integer n, const schema_node* of) {
+    const std::string_view name = of ? enums_.name_of(*of, static_cast<std::uint64_t>(n)) : "";
+    if (name.empty()) scalar(n);
+    else scalar(boost::json::string_view{name});
+  }
+
+  /// Skips the nodes that the data does not show: references, and optionals outside an array.
+  const schema_node* visible_node(const schema_node* of) const {
+    if (of && of->text.starts_with('?') && !of->text.starts_with("??")) of = &of->parts.front();
+    return of && of->text.starts_with('^') ? referenced_.at(of) : of;
+  }
+
+  void any_elements(unsigned level, const schema_node* of, std::size_t count) {
+    const char opening = of ? of->text.front() : '\0';
+    std::uint64_t alternative = 0;
+    list("[]", count, [&](std::size_t i) {
+      if (opening == '|' && i == 0) {
+        alternative = take(&reader::unsigned_integer);
+        return scalar(alternative);
+      }
+      const std::uint64_t part = opening == '{' ? i : opening == '<' ? i % 2 : alternative;
+      any_value(level + 1, of && part < of->parts.size() ? &of->parts[part] : nullptr);
+    });
+  }
+
+  /// Prints a struct as an array, and a map as a flat array of its keys and values. `of` may be
+  /// null, and only supplies the names of enums.
+  void any_value(unsigned level, const schema_node* of = nullptr) {
     constexpr unsigned max_level = 32;
     constexpr unsigned nil_tag = 0xc0;
     const bool is_shown = from_.left() > 0 && level <= max_level;
     const unsigned tag = is_shown ? std::to_integer<unsigned>(from_.rest().front()) : nil_tag;
-    const auto element = [&](std::size_t) { any_value(level + 1); };
+    of = visible_node(of);
     switch (kind_of(tag)) {
       case kind::boolean: return scalar(take(&reader::boolean));
       case kind::integer:
-        return tag == 0xcf ? scalar(take(&reader::unsigned_integer))
-                           : scalar(take(&reader::integer));
+        return tag == 0xcf ? integer(take(&reader::unsigned_integer), of)
+                           : integer(take(&reader::integer), of);
       case kind::real: {
         const double x = take(&reader::real);
         return std::isfinite(x) ? scalar(x)
@@ -103,18 +181,18 @@ class json_printer {
       case kind::array:
         if (!layout_of(from_).later_versions.empty()) {
           skip_to_newest_form();
-          return any_value(level + 1);
+          return any_value(level + 1, of);
         }
-        return list("[]", take(&reader::array), element);
-      case kind::map: return list("[]", 2 * take(&reader::map), element);
+        return any_elements(level, of, take(&reader::array));
+      case kind::map: return any_elements(level, of, 2 * take(&reader::map));
       case kind::nil: from_.skip(); return scalar(nullptr);
     }
   }
 
   void value(const schema_node& of) {
-    if (of.text.front() == '^') return recurse(of);
+    if (of.text.front() == '^' && referenced_.at(&of)) return value(*referenced_.at(&of));
     if (of.text.front() == 'f' || (of.parts.empty() && of.text.ends_with(",f>"))) return real();
-    if (of.parts.empty() && !of.is_struct()) return any_value(0);
+    if (of.parts.empty() && !of.is_struct()) return any_value(0, &of);
     if (!from_.enter()) return;
     switch (of.text.front()) {
       case '{': fields(of); break;
@@ -146,7 +224,6 @@ class json_printer {
       return fields(of.parts.back());
     }
     const bool named = of.parts.empty() || !name_of(of.parts.front()).empty();
-    around_.push_back(&of);
     list(named ? "{}" : "[]", take(&reader::array), [&](std::size_t i) {
       const bool known = i < of.parts.size();
       if (named)
@@ -155,18 +232,6 @@ class json_printer {
       if (known) value(of.parts[i]);
       else any_value(0);
     });
-    around_.pop_back();
-  }
-
-  /// `^n` counts the structs around it in the schema, not in the data.
-  void recurse(const schema_node& reference) {
-    std::size_t up = 0;
-    std::from_chars(reference.text.data() + 1, reference.text.data() + reference.text.size(), up);
-    if (up >= around_.size()) return any_value(0);
-    const std::vector<const schema_node*> before = around_;
-    around_.resize(before.size() - 1 - up);
-    value(*before[around_.size()]);
-    around_ = before;
   }
 
   void sequence(const schema_node& element) {
@@ -176,9 +241,11 @@ class json_printer {
   void map(const schema_node& of) {
     const bool numbers = of.parts[0].text == "i", object = numbers || of.parts[0].text == "s";
     list(object ? "{}" : "[]", take(&reader::map), [&](std::size_t) {
-      out_ += numbers ? "\"" : object ? "" : "[";
+      if (!object) out_ += '[';
+      const std::size_t key_at = out_.size();
       value(of.parts[0]);
-      out_ += numbers ? "\":" : object ? ":" : ",";
+      if (numbers && out_[key_at] != '"') out_.insert(key_at, 1, '"') += '"';
+      out_ += object ? ':' : ',';
       value(of.parts[1]);
       if (!object) out_ += ']';
     });
@@ -206,7 +273,8 @@ class json_printer {
 
   reader from_;
   const schema* own_ = nullptr;
-  std::vector<const schema_node*> around_;
+  enum_positions enums_;
+  std::map<const schema_node*, const schema_node*> referenced_;  ///< by each `^n`
   std::string out_;
 };
 
@@ -214,6 +282,13 @@ class json_printer {
 
 std::string as_json(std::string_view value) {
   return json_printer{std::as_bytes(std::span{value})}.print();
+}
+
+std::string as_json(std::string_view value, stored_schema stored, const schema& own) {
+  if (!schema_conflict(stored, own).empty()) return as_json(value);
+  const shape_match match = match_versions(own.readable().shape, stored.shape);
+  if (match.has_newer_version) return as_json(value);  // only the newest version is printed
+  return json_printer{std::as_bytes(std::span{value})}.print(own.readable(), match.reading);
 }
 
 result<std::string> state_as_json(std::string_view value, const state_type& type) {

@@ -9,6 +9,8 @@
 /// An index with the type of its state erased.
 namespace coppice::detail {
 
+struct json_type;
+
 struct index_field {
   /// Part of an index's identity.
   enum class kind : char {
@@ -26,6 +28,13 @@ struct index_field {
   bool is_optional = false;
   /// Of a duration: encodes a number of its units.
   std::string (*from_count)(std::int64_t) = nullptr;
+  json_type (*enum_type)() = nullptr;  ///< of an enum that has names
+};
+
+/// What an index takes from a stored state.
+struct indexed_state {
+  std::string values{};  ///< of its fields, encoded
+  std::string* json = nullptr;  ///< receives the whole state, unless it is null
 };
 
 struct index_spec {
@@ -35,8 +44,9 @@ struct index_spec {
   std::string default_values{};
   /// The encoded values of the fields.
   std::string (*values_in)(const void* state) = nullptr;
-  /// Decodes a state, and puts those values into a `std::string`.
-  bool (*decode_values)(void* values, reader& from) = nullptr;
+  /// Decodes a state, and fills an `indexed_state`.
+  bool (*decode_values)(void* into, reader& from) = nullptr;
+  json_type (*state_json)() = nullptr;  ///< null: the state has no JSON form
 };
 
 }  // namespace coppice::detail

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/codec/codec.hpp>
+#include <coppice/actors/detail/enum_table.hpp>
 #include <coppice/actors/detail/field_names.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
 
@@ -56,6 +57,8 @@ struct schema {
   /// A `schema_version` that does not count, because the type has no `previous_version`.
   std::uint32_t ignored_version = 0;
   std::shared_ptr<const schema> with_all_versions{};  ///< null: no part has versions
+  /// For each integer in the shape, in its order, the names of its enum or null. Never stored.
+  std::vector<const enum_table*> enums{};
 };
 
 /// Why data with the stored schema cannot be read: it is another event or version, a type differs,
@@ -64,31 +67,37 @@ std::string schema_conflict(stored_schema stored, const schema& own);
 /// `own` must outlive the result.
 field_name_check name_check_for(const schema& own);
 
+/// See `schema`.
+struct collected_names {
+  std::vector<std::string_view> fields;
+  std::vector<const enum_table*> enums;
+};
+
 /// Walks a type in the same order as `shape_of`.
 template <class T>
-void collect_names(std::vector<std::string_view>& to, const enclosing* around);
+void collect_names(collected_names& to, const enclosing* around);
 
 template <class T, class... Fs, std::size_t... I>
-void collect_field_names([[maybe_unused]] std::vector<std::string_view>& to,
+void collect_field_names([[maybe_unused]] collected_names& to,
                          [[maybe_unused]] const enclosing& here, types<Fs...>,
                          std::index_sequence<I...>) {
-  ((to.push_back(field_name_of<I, T>), collect_names<Fs>(to, &here)), ...);
+  ((to.fields.push_back(field_name_of<I, T>), collect_names<Fs>(to, &here)), ...);
 }
 /// The parts of a tuple count as fields without a name.
 template <bool AreFields, class... Parts>
-void collect_part_names([[maybe_unused]] std::vector<std::string_view>& to,
+void collect_part_names([[maybe_unused]] collected_names& to,
                         [[maybe_unused]] const enclosing* around, types<Parts...>) {
-  if constexpr (AreFields) ((to.emplace_back(), collect_names<Parts>(to, around)), ...);
+  if constexpr (AreFields) ((to.fields.emplace_back(), collect_names<Parts>(to, around)), ...);
   else (collect_names<Parts>(to, around), ...);
 }
 
 template <class T>
-void collect_names(std::vector<std::string_view>& to, const enclosing* around) {
+void collect_names(collected_names& to, const enclosing* around) {
   constexpr wire_kind kind = kind_of<T>();
   if constexpr (kind == wire_kind::aggregate && versioned_type<T>) {
     const bool readable = wants_all_versions(around);
     wire<T>::chain::for_each(readable, [&]<class V>(std::type_identity<V>, std::uint32_t mark) {
-      if (mark != 0) to.resize(to.size() + 2);  // the mark and the form have no names
+      if (mark != 0) to.fields.resize(to.fields.size() + 2);  // the mark and the form have no names
       collect_field_names<V>(to, {&type_mark<V>, readable ? &all_versions : nullptr},
                              field_types<V>{}, std::make_index_sequence<field_count<V>>{});
     });
@@ -97,7 +106,11 @@ void collect_names(std::vector<std::string_view>& to, const enclosing* around) {
       if (x->type == &type_mark<T>) return;
     collect_field_names<T>(to, {&type_mark<T>, around}, field_types<T>{},
                            std::make_index_sequence<field_count<T>>{});
-  } else {
+  } else if constexpr (named_enum<T>) {
+    to.enums.push_back(&checked_enum<T>::table);
+  } else if constexpr (kind == wire_kind::integer || kind == wire_kind::enumeration) {
+    to.enums.push_back(nullptr);
+  } else if constexpr (kind != wire_kind::duration) {  // its count is no integer of the shape
     collect_part_names<kind == wire_kind::tuple>(to, around, typename parts<T>::type{});
   }
 }
@@ -145,7 +158,7 @@ std::string_view member_in_signature(std::string_view signature);
 struct schema_source {
   std::string_view event;
   shape_writer shape = nullptr;
-  void (*names)(std::vector<std::string_view>& to, const enclosing* around) = nullptr;
+  void (*names)(collected_names& to, const enclosing* around) = nullptr;
   schema::key_reader key_in = nullptr;
   std::span<const char* const> key_signatures{};
   std::uint32_t ignored_version = 0;

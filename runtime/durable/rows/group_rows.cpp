@@ -21,19 +21,19 @@ bool is_collection_name(std::string_view name) {
 
 }  // namespace
 
-result<std::string> declared_index::row_key_in(std::string_view record,
-                                               std::string_view actor) const {
+result<std::string> declared_index::row_key_in(std::string_view record, std::string_view actor,
+                                               std::string* json) const {
   dedup_table unused;
   const auto parsed = parse_record(record, unused);
   if (!parsed) return parsed.error();
   if (parsed->erased) return std::string{};
-  std::string values;
+  indexed_state found{.json = json};
   const auto never_written = [](const void*, writer&) {};
   if (const auto decoded =
-          decode_state(*parsed, {&values, never_written, decode_values, nullptr, *own, false});
+          decode_state(*parsed, {&found, never_written, decode_values, nullptr, *own, false});
       !decoded)
     return decoded.error();
-  return (prefix + values).append(actor);
+  return (prefix + found.values).append(actor);
 }
 
 result<std::shared_ptr<const group_rows>> group_rows::of(const std::string& group,

@@ -28,7 +28,9 @@ struct declared_index : index_spec {
     return (prefix + values_in(state)).append(actor);
   }
   /// The same for the state in a record. Empty: it has none. Fails if it is unreadable.
-  result<std::string> row_key_in(std::string_view record, std::string_view actor) const;
+  /// `json` receives the state, unless it is null.
+  result<std::string> row_key_in(std::string_view record, std::string_view actor,
+                                 std::string* json = nullptr) const;
 };
 
 /// The rows that this build commits with the records of one durable group.

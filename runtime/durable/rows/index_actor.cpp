@@ -9,6 +9,7 @@
 #include <coppice/runtime/durable/rows/index_fill_private.hpp>
 #include <coppice/runtime/durable/rows/index_query_private.hpp>
 #include <coppice/runtime/durable/rows/index_rules_private.hpp>
+#include <coppice/runtime/durable/rows/index_states_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
 #include <coppice/runtime/durable/rows/store_session_private.hpp>
@@ -16,6 +17,7 @@
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <random>
 
@@ -25,33 +27,54 @@ struct index_check_due {
   static constexpr auto priority = never_shed;
 };
 
-class index_actor final
-    : public actor<interleaved<find_keys>, interleaved<count_keys>, interleaved<index_check_due>> {
+class index_actor final : public actor<interleaved<find_keys>, interleaved<count_keys>,
+                                       interleaved<index_check_due>, interleaved<find_states>> {
  public:
   explicit index_actor(declared_index of) : index_(std::move(of)) {}
   void started() { send_after("check", milliseconds{0}, index_check_due{}); }
 
   task<result<key_page>> on(const find_keys& query) {
     try {
-      check_page_limit(query.limit).value();
-      const auto range = rows_for_query(index_, query);
+      row_scan scan = scan_for(query);
       const store_session session{*cell_, store_session::request_timeout};
-      row_scan scan{range.first, range.second, query.limit};
       auto reading = read_if_complete(session, scan);
       co_await reading;
       key_page page;
       for (store::piece& row : scan.rows()) page.keys.push_back(std::move(row.value));
-      if (scan.has_more())
-        page.next = page_token(index_, scan.rows().back().key, witness_.needs_plain_tokens);
+      page.next = token_after(scan, page.keys.size());
       co_return page;
     } catch (const bad_result& failure) {
       co_return failure.error();
     }
   }
 
+  task<result<state_page>> on(const find_states& request) {
+    try {
+      row_scan scan = scan_for(request.query);
+      const store_session session{*cell_, store_session::request_timeout};
+      auto scanning = read_if_complete(session, scan);
+      co_await scanning;
+      auto opening = read_removed_fields(session);
+      removed_fields removed = co_await opening;
+      index_states states{index_, request.query, scan.rows(), std::move(removed)};
+      const std::function take = [&](std::size_t, const std::string& record) {
+        if (const auto taken = states.take(record); !taken)
+          throw_unreadable(scan.rows()[states.rows_taken()].value, taken.error().why()->what);
+      };
+      for (auto keys = states.records_to_read(); !keys.empty(); keys = states.records_to_read()) {
+        auto reading = session.read_each(keys, take);
+        co_await reading;
+      }
+      states.page().next = token_after(scan, states.rows_taken());
+      co_return std::move(states.page());
+    } catch (const bad_result& failure) {
+      co_return failure.error();
+    }
+  }
+
   task<result<key_count>> on(const count_keys& query) {
-    constexpr std::uint32_t max_count = 1'000'000, rows_per_read = 10'000;
-    if (query.limit < 1 || query.limit > max_count)
+    constexpr std::uint32_t rows_per_read = 10'000;
+    if (query.limit < 1 || query.limit > count_keys::max_limit)
       co_return invalid_request("`limit` must be from 1 to 1000000");
     try {
       auto range = rows_for_query(index_, {query.equal, query.from, query.to});
@@ -99,6 +122,33 @@ class index_actor final
   index_witness::view peers() const { return witness_.view_of(index_.group, index_.identity); }
   store::look status_question() const {
     return index_view::question(index_.group, index_.identity);
+  }
+
+  row_scan scan_for(const find_keys& query) const {
+    static_assert(find_keys::max_limit == row_scan::max_limit);
+    check_page_limit(query.limit).value();
+    auto [from, to] = rows_for_query(index_, query);
+    return {std::move(from), std::move(to), query.limit};
+  }
+
+  /// The `next` of a page that covers the first `count` rows of the scan.
+  std::string token_after(row_scan& scan, std::size_t count) const {
+    if (!scan.has_more() && count == scan.rows().size()) return {};
+    return page_token(index_, scan.rows()[count - 1].key, witness_.needs_plain_tokens);
+  }
+
+  task<removed_fields> read_removed_fields(const store_session& session) {
+    auto reading = session.read({removed_fields_key(index_.group)});
+    const auto catalog = co_await reading;
+    removed_fields removed;
+    read_value(catalog.value, removed);
+    co_return removed;
+  }
+
+  [[noreturn]] void throw_unreadable(const std::string& key, const std::string& why) {
+    const std::string text = "the record of '" + key + "' cannot be read: " + why;
+    registry_.note_unreadable(cell_->home(), index_.group, {key, text, cell_->now()});
+    throw bad_result{error{errc::invalid, text, cell_->path()}};
   }
 
   /// The same fill must be valid before and after the scan.
@@ -250,10 +300,8 @@ class index_actor final
     log_progress_at_ = cell_->now() + index_rules::heartbeat_ms;
     auto stamping = read_stamps(session);
     const epoch_stamps stamps = co_await stamping;
-    auto opening = session.read({removed_fields_key(index_.group)});
-    const auto catalog = co_await opening;
-    removed_fields removed;
-    read_value(catalog.value, removed);
+    auto opening = read_removed_fields(session);
+    removed_fields removed = co_await opening;
     const node_context& node = context_of(*cell_);
     index_fill work{index_, std::move(removed), node.limits.background_rows,
                     node.rules.recheck_filled_rows};
@@ -368,7 +416,7 @@ index_address add_index(children& to, const index_options& options, const ref<>&
       before->group, before->state, before->writer, before->collections, std::move(all)}});
   registry.declare_index(added.id, at);
   start_row_sweeper(parent.home());
-  return {at, added.fields};
+  return {at, added.fields, added.state_json};
 }
 
 }  // namespace coppice::detail

@@ -2,12 +2,15 @@
 #pragma once
 
 #include <coppice/actors/codec/encodable.hpp>
+#include <coppice/actors/detail/enum_table.hpp>
 #include <coppice/actors/detail/field_names.hpp>
 #include <coppice/runtime/http/detail/json_value.hpp>
 
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cstddef>
+#include <cstdint>
 #include <limits>
 #include <span>
 #include <string>
@@ -27,12 +30,39 @@ inline constexpr auto json_names = []<std::size_t... I>(std::index_sequence<I...
   return std::array<std::string_view, sizeof...(I)>{field_name_of<I, T>...};
 }(std::make_index_sequence<field_count<T>>{});
 
+constexpr bool is_json_kind(wire_kind kind) noexcept {
+  return kind != wire_kind::none && kind != wire_kind::variant && kind != wire_kind::address &&
+         kind != wire_kind::bytes && kind != wire_kind::array_of_bytes;
+}
+
+/// Whether `write_json` compiles for an encodable `T`. `Above` are the types around it.
+template <class T, class... Above>
+consteval bool has_json_form();
+template <class... Above, class... Parts>
+consteval bool have_json_forms(types<Parts...>) {
+  return (has_json_form<Parts, Above...>() && ...);
+}
+template <class T, std::size_t... I>
+consteval bool has_field_names(std::index_sequence<I...>) {
+  return (!field_name_of<I, T>.empty() && ...);
+}
+template <class T, class... Above>
+consteval bool has_json_form() {
+  if constexpr ((std::is_same_v<T, Above> || ...)) {
+    return true;
+  } else if constexpr (kind_of<T>() == wire_kind::time) {
+    return std::is_integral_v<typename T::rep>;
+  } else {
+    if constexpr (kind_of<T>() == wire_kind::aggregate)
+      if (!has_field_names<T>(std::make_index_sequence<field_count<T>>{})) return false;
+    return is_json_kind(kind_of<T>()) && have_json_forms<T, Above...>(typename parts<T>::type{});
+  }
+}
+
 template <class T>
 consteval wire_kind json_kind() {
   constexpr wire_kind kind = kind_of<T>();
-  static_assert(kind != wire_kind::none && kind != wire_kind::variant &&
-                    kind != wire_kind::address && kind != wire_kind::bytes &&
-                    kind != wire_kind::array_of_bytes,
+  static_assert(is_json_kind(kind),
                 "coppice: this field has no JSON form. A route takes numbers, enums, std::string, "
                 "containers, optional, pair, tuple, chrono, and plain aggregates of these");
   return kind;
@@ -40,6 +70,8 @@ consteval wire_kind json_kind() {
 
 template <class T>
 concept map_of_texts = map_container<T> && std::is_same_v<typename T::key_type, std::string>;
+template <class T>
+concept map_of_named_enums = map_container<T> && named_enum<typename T::key_type>;
 
 /// Appends `x` to `to`.
 template <class T>
@@ -63,7 +95,7 @@ struct write_json_members {
 
   template <class... Fs>
   void operator()(const Fs&... each) {
-    (write_json(list.member(*name++), each), ...);
+    (detail::write_json(list.member(*name++), each), ...);
   }
 };
 
@@ -76,14 +108,16 @@ void write_json(std::string& to, const T& x) {
     to += x ? "true" : "false";
   } else if constexpr (kind == integer) {
     to += std::to_string(+x);
+  } else if constexpr (named_enum<T>) {
+    append_json_enumerator(to, checked_enum<T>::table, detail::enum_bits(x));
   } else if constexpr (kind == enumeration) {
-    write_json(to, static_cast<std::underlying_type_t<T>>(x));
+    detail::write_json(to, static_cast<std::underlying_type_t<T>>(x));
   } else if constexpr (kind == real) {
     append_json_real(to, x);
   } else if constexpr (kind == text) {
     append_json_text(to, x);
   } else if constexpr (kind == duration) {
-    write_json(to, x.count());
+    detail::write_json(to, x.count());
   } else if constexpr (kind == time) {
     const auto whole = std::chrono::floor<std::chrono::seconds>(x);
     // In this unit, `whole` may lie just below the range of `x`.
@@ -91,7 +125,7 @@ void write_json(std::string& to, const T& x) {
                                                                            std::chrono::seconds{1});
     append_json_time(to, {whole, rest.count() < 0 ? rest + std::chrono::seconds{1} : rest});
   } else if constexpr (kind == optional) {
-    if (x) write_json(to, *x);
+    if (x) detail::write_json(to, *x);
     else to += "null";
   } else if constexpr (kind == aggregate) {
     to += '{';
@@ -99,15 +133,24 @@ void write_json(std::string& to, const T& x) {
     to += '}';
   } else if constexpr (map_of_texts<T>) {
     to += '{';
-    for (const auto& [name, item] : x) write_json(list.member(name), item);
+    for (const auto& [name, item] : x) detail::write_json(list.member(name), item);
+    to += '}';
+  } else if constexpr (map_of_named_enums<T>) {
+    to += '{';
+    for (const auto& [key, item] : x) {
+      append_json_enumerator(list.element(), checked_enum<typename T::key_type>::table,
+                             detail::enum_bits(key), true);
+      detail::write_json(to += ':', item);
+    }
     to += '}';
   } else if constexpr (kind == tuple) {
     to += '[';
-    std::apply([&](const auto&... part) { (write_json(list.element(), part), ...); }, x);
+    std::apply([&](const auto&... part) { (detail::write_json(list.element(), part), ...); }, x);
     to += ']';
   } else {
     to += '[';
-    for (const auto& element : x) write_json<typename T::value_type>(list.element(), element);
+    for (const auto& element : x)
+      detail::write_json<typename T::value_type>(list.element(), element);
     to += ']';
   }
 }
@@ -122,8 +165,8 @@ template <class Field>
 bool has_json_default(const Field& field) {
   if constexpr (kind_of<Field>() == wire_kind::optional) return true;
   std::string initial, zero;
-  write_json(initial, field);
-  write_json(zero, Field{});
+  detail::write_json(initial, field);
+  detail::write_json(zero, Field{});
   return initial != zero;
 }
 
@@ -144,7 +187,7 @@ struct read_json_members {
   }
   template <class Field>
   void read(std::string_view name, Field& field) const {
-    if (const auto given = from.member(name)) read_json(*given, field);
+    if (const auto given = from.member(name)) detail::read_json(*given, field);
     else if (!may_omit(name) && !has_json_default(field)) from.reject_member(name, "is missing");
   }
   bool may_omit(std::string_view name) const noexcept {
@@ -164,19 +207,41 @@ void read_json_time(const json_value& from, std::chrono::sys_time<Duration>& int
   into = std::chrono::floor<Duration>(given.seconds) + std::chrono::floor<Duration>(given.fraction);
 }
 
+/// The braces refuse an enum without a fixed underlying type, which cannot hold every number.
+template <class Enum>
+Enum enum_from_bits(std::uint64_t bits) noexcept {
+  return Enum{static_cast<std::underlying_type_t<Enum>>(bits)};
+}
+
+template <class T>
+void read_json_enum_map(const json_value& from, T& into) {
+  using key = typename T::key_type;
+  for (const std::string_view name : from.names()) {
+    const json_value item = from.member(name).value();
+    const auto [at, is_new] = into.insert(typename T::value_type{
+        enum_from_bits<key>(item.enumerator_in_name(checked_enum<key>::table)),
+        typename T::mapped_type{}});
+    if (!is_new) item.reject("is a duplicate");
+    detail::read_json(item, at->second);
+  }
+}
+
 template <class T>
 void read_json_collection(const json_value& from, T& into) {
   into.clear();
+  // The array of pairs stays accepted, which clients have sent before the enum had names.
+  if constexpr (map_of_named_enums<T>)
+    if (!from.is_array()) return read_json_enum_map(from, into);
   if constexpr (map_of_texts<T>) {
     for (const std::string_view name : from.names())
-      read_json(from.member(name).value(), into[std::string{name}]);
+      detail::read_json(from.member(name).value(), into[std::string{name}]);
   } else {
     for (std::size_t i = 0, size = from.size(); i < size; ++i) {
       auto element = [] {
         if constexpr (!map_container<T>) return typename T::value_type{};
         else return std::pair<typename T::key_type, typename T::mapped_type>{};
       }();
-      read_json(from.element(i), element);
+      detail::read_json(from.element(i), element);
       if constexpr (!keyed_container<T>) into.emplace_back(std::move(element));
       else if (!into.insert(std::move(element)).second) from.element(i).reject("is a duplicate");
     }
@@ -194,9 +259,11 @@ void read_json(const json_value& from, T& into) {
         static_cast<T>(from.integer(std::numeric_limits<T>::min(), std::numeric_limits<T>::max()));
   } else if constexpr (kind == integer) {
     into = static_cast<T>(from.natural(std::numeric_limits<T>::max()));
+  } else if constexpr (named_enum<T>) {
+    into = enum_from_bits<T>(from.enumerator(checked_enum<T>::table));
   } else if constexpr (kind == enumeration) {
     std::underlying_type_t<T> number{};
-    read_json(from, number);
+    detail::read_json(from, number);
     into = T{number};
   } else if constexpr (kind == real) {
     from.read_real(into);
@@ -204,19 +271,19 @@ void read_json(const json_value& from, T& into) {
     into = from.text();
   } else if constexpr (kind == duration) {
     typename T::rep count{};
-    read_json(from, count);
+    detail::read_json(from, count);
     into = T{count};
   } else if constexpr (kind == time) {
     read_json_time(from, into);
   } else if constexpr (kind == optional) {
     if (from.is_null()) into.reset();
-    else read_json(from, into.emplace());
+    else detail::read_json(from, into.emplace());
   } else if constexpr (kind == aggregate) {
     with_fields(into, read_json_members{from, json_names<T>});
   } else if constexpr (kind == tuple || kind == array) {
     from.require_size(std::tuple_size_v<T>);
     std::size_t next = 0;
-    std::apply([&](auto&... part) { (read_json(from.element(next++), part), ...); }, into);
+    std::apply([&](auto&... part) { (detail::read_json(from.element(next++), part), ...); }, into);
   } else {
     read_json_collection(from, into);
   }

@@ -15,6 +15,7 @@
 namespace coppice::detail {
 
 class json_document;
+struct enum_table;
 
 /// Thrown for a value that does not fit its field.
 struct json_mistake {
@@ -37,6 +38,7 @@ class json_value {
 
   bool is_null() const noexcept;
   bool is_text() const noexcept;
+  bool is_array() const noexcept;
   bool boolean() const;
   /// Any spelling of a whole number is read exactly, such as 5.0 or 1e3.
   std::int64_t integer(std::int64_t min, std::int64_t max) const;
@@ -46,6 +48,10 @@ class json_value {
   void read_real(double& into) const;
   std::string_view text() const;
   json_time time() const;
+  /// The `enum_bits` of a name or a number.
+  std::uint64_t enumerator(const enum_table& of) const;
+  /// The same for the name that this value has in its object.
+  std::uint64_t enumerator_in_name(const enum_table& of) const;
 
   /// Of an array.
   std::size_t size() const;
@@ -74,6 +80,9 @@ class json_value {
 
 /// Invalid UTF-8 becomes U+FFFD.
 void append_json_text(std::string& to, std::string_view text);
+/// The value's name as a string, or else its number, which `is_key` makes a string too.
+void append_json_enumerator(std::string& to, const enum_table& of, std::uint64_t bits,
+                            bool is_key = false);
 /// NaN and the infinities become `null`.
 void append_json_real(std::string& to, double x);
 void append_json_real(std::string& to, float x);

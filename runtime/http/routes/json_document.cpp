@@ -59,6 +59,12 @@ class json_tree_builder {
   std::vector<std::string_view>& numbers_;
 };
 
+std::string_view without_byte_order_mark(std::string_view text) noexcept {
+  constexpr std::string_view mark = "\xef\xbb\xbf";
+  if (text.starts_with(mark)) text.remove_prefix(mark.size());
+  return text;
+}
+
 /// Columns count characters, as editors do.
 std::string position_in_json(std::string_view text, std::size_t at) {
   constexpr std::size_t shown_bytes = 16;
@@ -96,18 +102,20 @@ void convert_numbers(const json_document& from, boost::json::value& x) {
 }  // namespace
 
 boost::json::value parse_json_exactly(std::string_view text) {
-  constexpr std::uint32_t max_depth = 100;
   json_document parsed;
-  if (!parsed.parse(text, max_depth)) return nullptr;
+  if (!parsed.parse(text, json_document::depth_limit)) return nullptr;
   boost::json::value copy(parsed.tree(), boost::json::storage_ptr{});
   convert_numbers(parsed, copy);
   return copy;
 }
 
+bool json_document::is_blank(std::string_view text) noexcept {
+  return without_byte_order_mark(text).find_first_not_of(" \t\r\n") == std::string_view::npos;
+}
+
 result<void> json_document::parse(std::string_view text, std::uint32_t max_depth) {
-  if (constexpr std::string_view mark = "\xef\xbb\xbf"; text.starts_with(mark))
-    text.remove_prefix(mark.size());
-  if (text.find_first_not_of(" \t\r\n") == std::string_view::npos) return {};
+  if (is_blank(text)) return {};
+  text = without_byte_order_mark(text);
   boost::json::parse_options limits;
   limits.max_depth = max_depth;
   boost::json::basic_parser<json_tree_builder> parser{limits, &arena_, numbers_};

@@ -18,6 +18,11 @@ namespace coppice::detail {
 /// before the type of their field is known.
 class json_document {
  public:
+  /// The largest `max_depth`, which bounds the stack of the parser and of the document's readers.
+  static constexpr std::uint32_t depth_limit = 100;
+  /// Whether the text has nothing but white space and a byte order mark.
+  static bool is_blank(std::string_view text) noexcept;
+
   /// An empty object.
   json_document() = default;
   json_document(const json_document&) = delete;

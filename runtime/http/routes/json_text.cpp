@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// How texts, real numbers and times are written in JSON.
+// How texts, enums, real numbers and times are written in JSON.
+#include <coppice/actors/detail/enum_table.hpp>
 #include <coppice/runtime/http/detail/json_value.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
@@ -55,6 +56,16 @@ void append_json_text(std::string& to, std::string_view text) {
   const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
   if (std::all_of(text.begin(), text.end(), is_plain)) to.append(1, '"').append(text) += '"';
   else to += boost::json::serialize(boost::json::string{http::to_utf8(text)});
+}
+
+void append_json_enumerator(std::string& to, const enum_table& of, std::uint64_t bits,
+                            bool is_key) {
+  if (const std::string_view name = of.name_of(bits); !name.empty())
+    return append_json_text(to, name);
+  const std::string number =
+      of.min < 0 ? std::to_string(static_cast<std::int64_t>(bits)) : std::to_string(bits);
+  if (is_key) append_json_text(to, number);
+  else to += number;
 }
 
 void append_json_real(std::string& to, double x) { append_shortest(to, x); }

@@ -2,6 +2,7 @@
 #include <coppice/runtime/http/detail/json_value.hpp>
 
 #include <coppice/actors/detail/clipped.hpp>
+#include <coppice/actors/detail/enum_table.hpp>
 #include <coppice/runtime/http/routes/json_document_private.hpp>
 
 #include <algorithm>
@@ -89,6 +90,25 @@ Integer integer_in(const json_value& place, std::string_view text, Integer min, 
   return *n;
 }
 
+/// `demand` begins the error.
+std::uint64_t enumerator_in(const json_value& place, std::string_view text, const enum_table& of,
+                            std::string demand) {
+  constexpr std::size_t max_listed = 20;
+  for (const enum_table::entry& x : of.entries)
+    if (x.name == text) return x.bits;
+  if (const auto n = whole_number_in<std::uint64_t>(text); n && *n <= of.max) return *n;
+  if (const auto n = whole_number_in<std::int64_t>(text); n && *n < 0 && *n >= of.min)
+    return static_cast<std::uint64_t>(*n);
+  // Without names, an enum based on `bool` is a boolean.
+  if (of.max == 1 && (text == "true" || text == "false")) return text == "true" ? 1 : 0;
+  for (const enum_table::entry& x : of.entries.first(std::min(of.entries.size(), max_listed)))
+    demand.append(" '").append(x.name) += "',";
+  if (of.entries.size() > max_listed)
+    demand += " one of " + std::to_string(of.entries.size() - max_listed) + " other names,";
+  demand += " or an integer from " + std::to_string(of.min) + " to " + std::to_string(of.max);
+  place.reject(text.empty() ? demand : demand + ", but is '" + clipped(text, 64) + "'");
+}
+
 template <class Real>
 Real real_in(const json_value& place, std::string_view text) {
   Real x{};
@@ -113,6 +133,7 @@ const boost::json::object& object_in(const json_value& place, const boost::json:
 
 bool json_value::is_null() const noexcept { return parsed(value_).is_null(); }
 bool json_value::is_text() const noexcept { return parsed(value_).is_string(); }
+bool json_value::is_array() const noexcept { return parsed(value_).is_array(); }
 
 bool json_value::boolean() const {
   const boost::json::value& value = parsed(value_);
@@ -149,6 +170,15 @@ json_time json_value::time() const {
   if (!time) reject("must be an RFC 3339 time, such as \"2030-01-31T12:00:00Z\"");
   if (!has_rfc3339_year(*time)) reject("must be a time in the years 0 to 9999, also in UTC");
   return *time;
+}
+
+std::uint64_t json_value::enumerator(const enum_table& of) const {
+  if (of.max == 1 && parsed(value_).is_bool()) return boolean() ? 1 : 0;
+  return enumerator_in(*this, spelling(), of, "must be");
+}
+
+std::uint64_t json_value::enumerator_in_name(const enum_table& of) const {
+  return enumerator_in(*this, name_, of, "has a key that must be");
 }
 
 std::size_t json_value::size() const {
