@@ -2,6 +2,7 @@
 #include <coppice/runtime/queue/message_content_private.hpp>
 
 #include <coppice/actors/detail/event_codec.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/value_json_private.hpp>
@@ -16,6 +17,15 @@ namespace {
 
 bool read_inbox_message(queued_type type, std::string_view body, stored_message& into) {
   return type.event == inbox_message_type().event && read_value(body, into);
+}
+
+std::string inbox_fields_as_json(core& home, const std::string& inbox, const stored_message& x) {
+  for (const auto& [id, types] : durable_registry::of(home).all_types()) {
+    if (derived_id(id, ".inbox") != inbox) continue;
+    for (const schema_use& use : types.events)
+      if (use.of->event == x.event) return as_json(x.fields, {x.shape, x.names}, *use.of);
+  }
+  return as_json(x.fields);
 }
 
 }  // namespace
@@ -42,14 +52,16 @@ message_content content_of(queued_type type, std::string_view body) {
   return {std::move(x.to), std::move(x.event), std::move(x.from), std::move(x.reminder), x.nonce};
 }
 
-std::string message_as_json(queued_type type, std::string_view body) {
+std::string message_as_json(core& home, const std::string& queue, queued_type type,
+                            stored_schema stored, std::string_view body) {
   stored_message x;
-  if (!read_inbox_message(type, body, x)) return as_json(body);
+  if (!read_inbox_message(type, body, x)) return as_json(body, stored, *type.fields);
   const auto quoted = [](const std::string& text) { return as_json(row_value(text)); };
   return "{\"to\":" + quoted(x.to) +
          (x.reminder.empty() ? ",\"from\":" + quoted(x.from)
                              : ",\"reminder\":" + quoted(x.reminder)) +
-         ",\"event\":" + quoted(x.event) + ",\"fields\":" + as_json(x.fields) + '}';
+         ",\"event\":" + quoted(x.event) + ",\"fields\":" + inbox_fields_as_json(home, queue, x) +
+         '}';
 }
 
 }  // namespace coppice::detail

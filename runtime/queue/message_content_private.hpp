@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
 
@@ -34,6 +35,9 @@ queued_type inbox_message_type();
 /// None: the event has no key in this build, or cannot be decoded.
 std::optional<std::string> event_key_in(queued_type type, std::string_view body);
 message_content content_of(queued_type type, std::string_view body);
-std::string message_as_json(queued_type type, std::string_view body);
+/// Enums have their names if this build can read the message. `stored` is the schema that its
+/// partition has for it, or empty if that is unknown.
+std::string message_as_json(core& home, const std::string& queue, queued_type type,
+                            stored_schema stored, std::string_view body);
 
 }  // namespace coppice::detail

@@ -120,7 +120,9 @@ std::optional<store::look> partition::read(const queue_call& c, const store::rec
     event_row e;
     if (block_reader event{std::make_shared<const std::string>(std::move(l.event))};
         c.what == letter && event.next(e))
-      l.what.event = message_as_json(limiter_->message_type(), e.body);
+      l.what.event = message_as_json(
+          here_.home(), limiter_->spec.id, limiter_->message_type(),
+          schemas_.contains(e.shape) ? schemas_.at(e.shape) : stored_schema{}, e.body);
     to.letters.push_back(std::move(l.what));
   }
   if (c.what != retry || c.number != 0 || found.rows.empty()) return std::nullopt;

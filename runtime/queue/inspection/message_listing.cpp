@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/queue/inspection/message_listing_private.hpp>
 
+#include <coppice/runtime/durable/detail/record_format.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
+#include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/queue/detail/event_block.hpp>
+#include <coppice/runtime/queue/detail/partition.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
 #include <coppice/runtime/queue/detail/retry_policy.hpp>
+#include <coppice/runtime/queue/detail/schema_table.hpp>
 
 #include <algorithm>
 #include <iterator>
@@ -82,6 +86,29 @@ bool matches_query(const message_query& query, const event_row& e, const message
   return !is_inbox && e.key == order_hash(*query.key) && e.key != order_hash(content.key);
 }
 
+/// The entries of the `schema_table` of the message's partition. Empty if they cannot be read.
+std::vector<std::string> partition_schemas(const inspection_access& cluster,
+                                           const listed_message& of) {
+  const auto found =
+      cluster.read({actor_record_key(of.queue, std::to_string(of.number % queue_lanes))});
+  if (!found) return {};
+  dedup_table unused;
+  const auto record = parse_record(found->value, unused);
+  if (!record || record->erased) return {};
+  reader from = bounded_reader(record->state);
+  partition_state state;
+  if (!decode(from, state)) return {};
+  return std::move(state.shapes);
+}
+
+std::string payload_of(const inspection_access& cluster, const listed_message& message,
+                       queued_type type, const event_row& e) {
+  std::vector<std::string> schemas = partition_schemas(cluster, message);
+  const stored_schema stored =
+      e.shape < schemas.size() ? schema_table{schemas, *type.fields}.at(e.shape) : stored_schema{};
+  return message_as_json(cluster.home, message.queue, type, stored, e.body);
+}
+
 std::optional<listed_message> message_in_row(const inspection_access& cluster,
                                              const message_query& query,
                                              const message_location& where,
@@ -103,7 +130,7 @@ std::optional<listed_message> message_in_row(const inspection_access& cluster,
   if (where.is_in_flight) message.is = listed_message::stage::in_flight;
   if (message.is == listed_message::stage::awaiting_retry)
     message.next_attempt = cluster.wall_now + where.due_in;
-  if (query.number != 0) message.payload = message_as_json(type, e.body);
+  if (query.number != 0) message.payload = payload_of(cluster, message, type, e);
   return message;
 }
 
