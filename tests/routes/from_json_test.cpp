@@ -59,7 +59,7 @@ TEST_CASE("from_json names the field that is missing or wrong") {
 TEST_CASE("from_json refuses an empty text, and gives the position of invalid JSON") {
   for (const char* const blank : {"", " \r\n", "\xef\xbb\xbf"})
     CHECK(error_of(blank) == "the text is not valid JSON: it is empty");
-  CHECK(error_of("\n<html>").ends_with("at line 2, column 1, before '<html>'"));
+  CHECK(error_of("\n<html>\r\n<body>").ends_with("at line 2, column 1, before '<html>'"));
   CHECK(error_of(R"({"charge":"c","fees":[]}{})").starts_with("the text is not valid JSON"));
 }
 

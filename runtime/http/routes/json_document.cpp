@@ -70,10 +70,12 @@ std::string position_in_json(std::string_view text, std::size_t at) {
   constexpr std::size_t shown_bytes = 16;
   const std::string_view before = text.substr(0, at), line = before.substr(before.rfind('\n') + 1);
   const auto begins_character = [](char c) { return (static_cast<unsigned char>(c) >> 6) != 2; };
+  const std::string_view next =
+      text.substr(at, std::min(text.find_first_of("\r\n", at) - at, shown_bytes));
   return "at line " + std::to_string(std::count(before.begin(), before.end(), '\n') + 1) +
          ", column " +
          std::to_string(std::count_if(line.begin(), line.end(), begins_character) + 1) +
-         (at < text.size() ? ", before '" + std::string{text.substr(at, shown_bytes)} + "'" : "");
+         (next.empty() ? "" : ", before '" + http::to_utf8(next) + "'");
 }
 
 template <class Number>
