@@ -2,6 +2,7 @@
 // Route groups: each has its own check and caller.
 #include "chat.hpp"
 
+#include <coppice/actors/enum_names.hpp>
 #include <coppice/runtime/durable/index.hpp>
 
 #include <algorithm>
@@ -16,6 +17,13 @@ using namespace chat;
 struct employee {};
 struct visitor {
   std::string log;
+};
+enum class division { north = 7 };
+constexpr auto enumerator_names(division) {
+  return enum_names<division>({{division::north, "north"}});
+}
+struct manager {
+  division tenant;
 };
 struct check_customer {
   http::request request;
@@ -242,4 +250,14 @@ TEST_CASE_FIXTURE(grouped_site, "a mode disables a group's route, after the grou
           }) == "");
   CHECK(call({"DELETE", "/1"}).status == 403);
   CHECK(call({"DELETE", "/1", {{"badge", ""}}}).status == 503);
+}
+
+TEST_CASE_FIXTURE(grouped_site, "a caller's enum is copied as its number, even if it has a name") {
+  REQUIRE(serve([](children& top, http::routes& api) {
+            auto managers =
+                api.group<manager>([](const http::request&) { return manager{division::north}; });
+            managers.get<http::request>("/", top.add<tenant_page>("page"),
+                                        {.lacks_caller_fields = "tenant"});
+          }) == "");
+  CHECK(call({"GET", "/"}).body == "7");
 }
