@@ -21,7 +21,6 @@ namespace coppice {
 /// The return value of `enumerator_names`. Each value and each name may occur once. A name must not
 /// be empty or look like a number.
 template <class Enum, std::size_t Size>
-// NOLINTNEXTLINE(*-avoid-c-arrays): only an array's size can be deduced from a list in braces
 constexpr auto enum_names(const detail::declared_enumerator<Enum> (&all)[Size]) {
   return detail::declared_enumerators<Enum, Size>{std::to_array(all)};
 }

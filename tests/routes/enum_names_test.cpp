@@ -31,7 +31,7 @@ struct nest {
   std::optional<Enum> maybe = Enum{10};
   std::map<Enum, int> by_enum{{Enum{10}, 10}, {Enum{7}, 0}};
   std::variant<int, Enum> either = Enum{-1};
-  std::vector<nest> below{};
+  std::vector<nest> below;
 };
 
 struct first_version {
@@ -147,7 +147,7 @@ TEST_CASE_FIXTURE(shop, "an index takes an enum's names, and sorts by its number
 }
 
 TEST_CASE("an operator sees the names at any depth of a state or message") {
-  const nest<status> value{.below = {{.by_enum = {}, .either = 10}}};
+  const nest<status> value{.below = {{.by_enum = {}, .either = 10, .below = {}}}};
   CHECK(shown_state<nest<status>>(value) ==
         R"({"wait":10,"count":10,"maybe":"paid","by_enum":{"7":0,"paid":10},)"
         R"("either":{"index":1,"value":"cancelled"},"below":[{"wait":10,"count":10,"maybe":"paid",)"
