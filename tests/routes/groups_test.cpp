@@ -261,3 +261,10 @@ TEST_CASE_FIXTURE(grouped_site, "a caller's enum is copied as its number, even i
           }) == "");
   CHECK(call({"GET", "/"}).body == "7");
 }
+
+TEST_CASE_FIXTURE(grouped_site, "with_state fails the start of a route that returns no keys") {
+  CHECK(has(serve([&](children&, http::routes& api) {
+              api.group<caller>(check_token).post<say>("/", all, {.with_state = true});
+            }),
+            "route POST /: `with_state` needs a route that gets the keys of an index"));
+}

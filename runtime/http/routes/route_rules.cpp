@@ -4,6 +4,7 @@
 #include <coppice/runtime/http/message_private.hpp>
 #include <coppice/runtime/http/origin_policy_private.hpp>
 #include <coppice/runtime/http/presence.hpp>
+#include <coppice/runtime/http/routes/index_routes_private.hpp>
 #include <coppice/runtime/http/routes/route_call_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
@@ -100,6 +101,7 @@ std::string why_invalid(const detail::route& route, const route_binding& bound) 
   std::string why = why_unprotected(route, bound);
   if (why.empty() && route.feed.read) why = why_unbound(route.feed.key, bound);
   if (why.empty() && route.presence) why = why_no_presence(route, bound);
+  if (why.empty()) why = detail::why_no_states(route);
   return why;
 }
 
