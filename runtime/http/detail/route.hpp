@@ -3,22 +3,29 @@
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/runtime/http/detail/json_type.hpp>
+#include <coppice/runtime/http/detail/request_traits.hpp>
 #include <coppice/runtime/http/http.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
 #include <coppice/supervision/modes/detail/mode_flag.hpp>
 
 #include <chrono>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
 #include <type_traits>
 #include <utility>
 
+namespace coppice::http {
+class origin_policy;
+}
+
 /// A route with its event's type erased.
 namespace coppice::detail {
 
 struct index_address;
 struct index_route;
+struct route_authentication;
 class journal_feed;
 
 /// Values of fields as in a query, by name. They override the input, the last one first.
@@ -29,14 +36,17 @@ struct route_call {
   const actor_base* router;
   std::optional<reply_slot<http::response>> slot;  ///< none for a frame
   unsigned status;  ///< of a success
-  std::string origin{};  ///< that may read the response
-  bool is_event_source = false;
+  const http::origin_policy* origins = nullptr;  ///< the router's; null for a frame
+  request_traits traits{};
   std::function<void(const http::response&, const cause_ptr&)> to_socket{};
+  std::span<const std::string_view> caller_fields{};
 
   /// `why`: the cause of an error, which the client is not told.
   void respond(http::response with, const cause_ptr& why = nullptr);
   void succeed(std::string json);
   void fail(const error& why);
+  /// Responds with 400. Only `fields` can have taken a value from the caller.
+  void reject(const json_mistake& wrong, std::span<const std::string_view> fields);
   /// The route's deadline, or the rest of the listener's if that is less. A receiver that had more
   /// time than the client would keep executing requests that have got a 504.
   std::chrono::milliseconds timeout(std::chrono::milliseconds of_route, tick now);
@@ -110,6 +120,10 @@ struct route {
   std::vector<json_member> further_inputs{};
   json_type_source output = nullptr;  ///< null: it is an `http::response`
   std::vector<mode_flag> disabled_in{};
+  bool with_state = false;  ///< see `http::route_options`
+  /// The check that all routes of its group share; null outside a group. `http::route_binding` says
+  /// whether any check applies to the route, and has the caller's fields.
+  std::shared_ptr<const route_authentication> group{};
 
   bool has_body() const noexcept {
     return is == kind::socket || (method != "GET" && method != "DELETE");
@@ -122,30 +136,9 @@ struct route_authentication {
   std::span<const std::string_view> fields{};
   /// Null: all routes are public. It is done with the request when it calls the continuation.
   std::function<void(cell& asker, const http::request&, std::int64_t ms, continuation)> check{};
+  /// False if the check returns `result<void>`, as one that verifies a webhook's signature does.
+  bool has_caller = true;
 };
-
-template <class Caller>
-result<bound_fields> fields_of_caller(const result<Caller>& caller) {
-  if (!caller) return caller.error();
-  bound_fields all;
-  const auto add = [&all]<class F>(const F& x) {
-    static_assert(std::is_same_v<F, std::string> || std::is_integral_v<F> || std::is_enum_v<F>,
-                  "coppice: the fields of a caller must be strings, integers, enums or bools");
-    std::string& text = all.emplace_back(json_names<Caller>[all.size()], "").second;
-    if constexpr (std::is_same_v<F, std::string>) text = x;
-    else write_json(text, x);
-  };
-  with_fields(*caller, [&](const auto&... each) { (add(each), ...); });
-  return all;
-}
-
-/// A crash would end all of the router's sockets, and log a message that may hold the credentials.
-template <class Check>
-result<bound_fields> checked_caller(const Check& check, const http::request& asked) try {
-  return fields_of_caller(check(asked));
-} catch (const std::exception&) {
-  return error{errc::crashed, "the function given to `authenticate` has thrown an exception"};
-}
 
 template <class E, class Field>
 std::string_view name_of_member(Field E::*member) {

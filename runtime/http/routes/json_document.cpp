@@ -59,15 +59,23 @@ class json_tree_builder {
   std::vector<std::string_view>& numbers_;
 };
 
+std::string_view without_byte_order_mark(std::string_view text) noexcept {
+  constexpr std::string_view mark = "\xef\xbb\xbf";
+  if (text.starts_with(mark)) text.remove_prefix(mark.size());
+  return text;
+}
+
 /// Columns count characters, as editors do.
 std::string position_in_json(std::string_view text, std::size_t at) {
   constexpr std::size_t shown_bytes = 16;
   const std::string_view before = text.substr(0, at), line = before.substr(before.rfind('\n') + 1);
   const auto begins_character = [](char c) { return (static_cast<unsigned char>(c) >> 6) != 2; };
+  const std::string_view next =
+      text.substr(at, std::min(text.find_first_of("\r\n", at) - at, shown_bytes));
   return "at line " + std::to_string(std::count(before.begin(), before.end(), '\n') + 1) +
          ", column " +
          std::to_string(std::count_if(line.begin(), line.end(), begins_character) + 1) +
-         (at < text.size() ? ", before '" + std::string{text.substr(at, shown_bytes)} + "'" : "");
+         (next.empty() ? "" : ", before '" + http::to_utf8(next) + "'");
 }
 
 template <class Number>
@@ -96,18 +104,20 @@ void convert_numbers(const json_document& from, boost::json::value& x) {
 }  // namespace
 
 boost::json::value parse_json_exactly(std::string_view text) {
-  constexpr std::uint32_t max_depth = 100;
   json_document parsed;
-  if (!parsed.parse(text, max_depth)) return nullptr;
+  if (!parsed.parse(text, json_document::depth_limit)) return nullptr;
   boost::json::value copy(parsed.tree(), boost::json::storage_ptr{});
   convert_numbers(parsed, copy);
   return copy;
 }
 
+bool json_document::is_blank(std::string_view text) noexcept {
+  return without_byte_order_mark(text).find_first_not_of(" \t\r\n") == std::string_view::npos;
+}
+
 result<void> json_document::parse(std::string_view text, std::uint32_t max_depth) {
-  if (constexpr std::string_view mark = "\xef\xbb\xbf"; text.starts_with(mark))
-    text.remove_prefix(mark.size());
-  if (text.find_first_not_of(" \t\r\n") == std::string_view::npos) return {};
+  if (is_blank(text)) return {};
+  text = without_byte_order_mark(text);
   boost::json::parse_options limits;
   limits.max_depth = max_depth;
   boost::json::basic_parser<json_tree_builder> parser{limits, &arena_, numbers_};

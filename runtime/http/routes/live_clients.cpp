@@ -5,6 +5,7 @@
 #include <coppice/runtime/durable/rows/journal_feed_private.hpp>
 #include <coppice/runtime/http/client_link_private.hpp>
 #include <coppice/runtime/http/door_metrics_private.hpp>
+#include <coppice/runtime/http/message_private.hpp>
 #include <coppice/runtime/http/routes/route_call_private.hpp>
 #include <coppice/runtime/queue/detail/topic_builder.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
@@ -123,11 +124,11 @@ response live_clients::response_for(client& c) const {
 
 void live_clients::open(std::size_t route, const request& asked, detail::bound_fields bound,
                         detail::route_call call) {
-  client made{++last_id_, route, std::move(bound), here_.now()};
+  client made{++last_id_, route, std::move(bound), here_.now(), call.caller_fields};
   try {
     select(made, asked);
   } catch (const detail::json_mistake& wrong) {
-    return call.respond(wrong_field(wrong));
+    return call.reject(wrong, call.caller_fields);
   }
   if (clients_.size() >= options_.streams)
     return call.respond(problem({503, "too many event streams are open", "try again later"}));
@@ -188,6 +189,7 @@ void live_clients::on_frame(client& c, const std::string& text) {
     return close(c);
   c.has_frame = true;
   detail::route_call call{&router_, std::nullopt, 200};
+  call.caller_fields = c.caller_fields;
   call.to_socket = [this, id = c.id](const response& with, const cause_ptr& why) {
     answers_.add(with.status, why);
     (with.status == 200 ? frames_ : failed_frames_)->add(1);

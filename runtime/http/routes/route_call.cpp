@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/routes/route_call_private.hpp>
 
+#include <coppice/runtime/http/origin_policy_private.hpp>
 #include <coppice/runtime/http/routes/json_document_private.hpp>
 
 #include <boost/beast/http/status.hpp>
@@ -72,10 +73,6 @@ response problem(const error_status& what, std::string_view field) {
       {.status = what.status, .content_type = "application/problem+json", .body = body + "}\n"});
 }
 
-response wrong_field(const detail::json_mistake& wrong) {
-  return problem({400, "field '" + wrong.field + "' " + wrong.what}, wrong.field);
-}
-
 void forward_input(const detail::route& to, detail::cell& asker, const route_input& from,
                    detail::route_call& call) {
   detail::json_document input;
@@ -97,7 +94,7 @@ void forward_input(const detail::route& to, detail::cell& asker, const route_inp
       if (std::ranges::count(to.fields, name) > 0) fields[name] = value;
     to.forward(to, asker, input.root(), call);
   } catch (const detail::json_mistake& wrong) {
-    call.respond(wrong_field(wrong));
+    call.reject(wrong, to.fields);
   }
 }
 
@@ -120,9 +117,7 @@ namespace coppice::detail {
 
 void route_call::respond(http::response with, const cause_ptr& why) {
   if (!slot) return to_socket(with, why);
-  if (is_event_source && with.status >= 503) with = http::reconnect_later({});
-  http::allow_origin(with, origin);
-  slot->answer(std::move(with));
+  slot->answer(origins->finish(traits, std::move(with)));
 }
 
 void route_call::succeed(std::string json) {
@@ -137,7 +132,17 @@ std::chrono::milliseconds route_call::timeout(std::chrono::milliseconds of_route
 }
 
 void route_call::fail(const error& why) {
-  respond(http::problem(http::status_for(*router, why)), why.why());
+  http::error_status told = http::status_for(*router, why);
+  told.had_token = traits.has_bearer_token;
+  respond(http::problem(told), why.why());
+}
+
+void route_call::reject(const json_mistake& wrong, std::span<const std::string_view> fields) {
+  http::error_status told{400, "field '" + wrong.field + "' " + wrong.what};
+  if (std::ranges::count(caller_fields, wrong.field) > 0 &&
+      std::ranges::count(fields, wrong.field) > 0)
+    told.hint = "its value came from the authenticated caller, which overrides the request";
+  respond(http::problem(told, wrong.field));
 }
 
 void check_key_sizes(const route_key& key, std::string_view idempotency_key,

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/routes/route_rules_private.hpp>
 
+#include <coppice/runtime/http/message_private.hpp>
+#include <coppice/runtime/http/origin_policy_private.hpp>
 #include <coppice/runtime/http/presence.hpp>
+#include <coppice/runtime/http/routes/index_routes_private.hpp>
 #include <coppice/runtime/http/routes/route_call_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
@@ -19,15 +22,26 @@ bool is_between(std::chrono::milliseconds x, std::int64_t shortest_ms) {
   return x.count() >= shortest_ms && x <= std::chrono::hours{24};
 }
 
+bool is_declared_lacking(const detail::route& route, std::string_view name) {
+  return (' ' + route.lacks_caller_fields + ' ').find(' ' + std::string{name} + ' ') !=
+         std::string::npos;
+}
+
+bool is_missing_in_feed(const detail::route& route, std::string_view name) {
+  return route.feed.type && !has_name(route.feed.key.names, name);
+}
+
+/// The fields of a route's target, or those of a stream's key.
+const std::vector<std::string_view>& settable_fields(const detail::route& route) {
+  return route.is == detail::route::kind::events ? route.feed.key.names : route.fields;
+}
+
 std::string why_unprotected(const detail::route& route, const route_binding& bound) {
-  using kind = detail::route::kind;
-  if (route.is == kind::description) return {};
+  if (route.is == detail::route::kind::description) return {};
   for (const std::string_view name : bound.of_caller) {
-    if ((' ' + route.lacks_caller_fields + ' ').find(' ' + std::string{name} + ' ') !=
-        std::string::npos)
-      continue;
-    const bool is_in_feed = !route.feed.type || has_name(route.feed.key.names, name);
-    if (is_in_feed && (route.is == kind::events || has_name(route.fields, name))) continue;
+    if (is_declared_lacking(route, name)) continue;
+    const bool is_in_feed = !is_missing_in_feed(route, name);
+    if (is_in_feed && has_name(settable_fields(route), name)) continue;
     return (is_in_feed ? "its target" : "the key of its topic or journal") +
            (" lacks the caller's field '" + std::string{name}) +
            "'; add it, name it in the option `lacks_caller_fields`, or set `is_public`";
@@ -65,11 +79,7 @@ std::string why_invalid(const routes_options& options, const std::vector<std::st
     return "presence_timeout must be from 1 s to 24 h";
   if (options.max_lifetime.count() < 0) return "max_lifetime must not be negative";
   for (const std::string& origin : origins)
-    if (const std::size_t at = origin.find("://");
-        at == std::string::npos || origin.find_first_of("/*", at + 3) != std::string::npos ||
-        origin != small_letters(origin))
-      return "origin '" + origin +
-             "' must be written like https://app.example.com, in small letters and without a path";
+    if (std::string why = origin_policy::why_invalid(origin); !why.empty()) return why;
   return {};
 }
 
@@ -91,22 +101,19 @@ std::string why_invalid(const detail::route& route, const route_binding& bound) 
   std::string why = why_unprotected(route, bound);
   if (why.empty() && route.feed.read) why = why_unbound(route.feed.key, bound);
   if (why.empty() && route.presence) why = why_no_presence(route, bound);
+  if (why.empty()) why = detail::why_no_states(route);
   return why;
 }
 
-/// The scheme is not compared, because a proxy in front may have ended TLS.
-bool is_cross_origin(const request& asked) {
-  const std::string_view origin = header_in(asked, "origin");
-  return !origin.empty() &&
-         !small_letters(origin).ends_with("://" + small_letters(header_in(asked, "host")));
-}
-
-response preflight_response(const request& asked, const std::string& methods) {
-  return {.status = 204,
-          .headers = {{"Access-Control-Allow-Methods", methods},
-                      {"Access-Control-Allow-Headers",
-                       std::string{header_in(asked, "access-control-request-headers")}},
-                      {"Access-Control-Max-Age", "600"}}};
+std::string why_misleading(const detail::route& route, const route_binding& bound) {
+  if (!bound.is_authenticated) return {};
+  for (const std::string_view name : settable_fields(route))
+    if (is_declared_lacking(route, name) && !is_missing_in_feed(route, name))
+      return "`lacks_caller_fields` names '" + std::string{name} +
+             "', but the target has that field, and the option does not keep a caller from "
+             "overriding it; remove it from the option, and if the client must set the field, use "
+             "a group whose caller does not have it";
+  return {};
 }
 
 std::optional<response> handshake_refusal(const request& asked) {
