@@ -46,7 +46,7 @@ batch(cluster cluster configuration liveness_suspended members silent supervisor
       attacks crowds)
 
 batch(http api api_modes client door hostile metrics public_address server stream target tls trouble
-      fetch overload protocol websocket_state)
+      fetch overload protocol websocket_state origins)
 
 batch(engines broker broker_outages broker_words health https release)
 batch(engines engines engine_records etcd etcd_large_change etcd_operation etcd_pager etcd_scan
@@ -77,7 +77,8 @@ batch(outbox changed_build changed_key migration activity)
 
 batch(collections format index journal sweep table write_marks)
 
-batch(routes json routes callers frames sockets presence)
+batch(routes json routes callers frames sockets presence groups)
+batch(routes from_json enum_names enum_builds with_state openapi)
 
 batch(process external faults isolated rules)
 

@@ -775,4 +775,43 @@ void mistake(children& all, const ref<unnamed>& worker) { all.activity<unnamed>(
 // expect only: `start_activity` takes the durable actor first
 void mistake(const activity_ref<charge>& payments) { start_activity(payments, charge{}); }
 
+#elif CASE == 85
+// expect only: `enumerator_names` lists a name twice
+enum class step { first, last };
+constexpr auto enumerator_names(step) {
+  return enum_names<step>({{step::first, "first"}, {step::last, "first"}});
+}
+std::string mistake() { return http::to_json(step::last); }
+
+#elif CASE == 86
+// expect only: `enumerator_names` lists a value twice
+enum class step { first, last };
+constexpr auto enumerator_names(step) {
+  return enum_names<step>({{step::first, "first"}, {step::first, "last"}});
+}
+std::string mistake() { return http::to_json(step::last); }
+
+#elif CASE == 87
+// expect only: a name in `enumerator_names` is empty or looks like a number
+enum class step { first, last };
+constexpr auto enumerator_names(step) {
+  return enum_names<step>({{step::first, "first"}, {step::last, "1e3"}});
+}
+std::string mistake() { return http::to_json(step::last); }
+
+#elif CASE == 88
+// expect: `enumerator_names` must be a constexpr function
+enum class step { first, last };
+inline auto enumerator_names(step) {
+  return enum_names<step>({{step::first, "first"}, {step::last, "last"}});
+}
+std::string mistake() { return http::to_json(step::last); }
+
+#elif CASE == 89
+// expect: name the caller that the check returns
+struct employee {};
+void mistake(http::routes& api, result<employee> (*check)(const http::request&)) {
+  (void)api.group(check);
+}
+
 #endif

@@ -157,3 +157,26 @@ TEST_CASE_FIXTURE(listing_shop, "an index of a state without a JSON form serves 
           }) == "");
   for (const char* const path : {"/a", "/b"}) CHECK(has(get(path), R"("keys":[])"));
 }
+
+TEST_CASE_FIXTURE(listing_shop, "with_state on a route that cannot have it fails the start") {
+  builder add;
+  std::string cause = "a route that gets the keys of an index";
+  constexpr http::route_options wrong{.with_state = true};
+  SUBCASE("a count") {
+    add = [&](children&, http::routes& api) { api.count("/x", mine, wrong); };
+  }
+  SUBCASE("a request") {
+    add = [&](children&, http::routes& api) { api.get<set_order>("/x", all, wrong); };
+  }
+  SUBCASE("a state without a JSON form") {
+    cause = "a state with a JSON form";
+    add = [&](children& top, http::routes& api) {
+      api.get("/x", index_of<state_with<std::vector<std::variant<int, bool>>>>(top, "a"), wrong);
+    };
+  }
+  const std::string why = serve([&](children& top, http::routes& api) {
+    add_orders(top, api);
+    add(top, api);
+  });
+  CHECK_MESSAGE(has(why, "route GET /x: `with_state` needs " + cause), why);
+}
