@@ -168,8 +168,11 @@ void cluster_shell::on_dial_failed(std::string_view name, bool refused, std::str
   p->machine->dial_failed(refused, why, at);
   carry_out(*p);
   if (!p->machine->in_session()) {
-    actors_->unreachable(*p->actors, "node " + p->entry.name + " at " + p->entry.address +
-                                         " cannot be reached: " + std::string{why});
+    const std::string text = "node " + p->entry.name + " at " + p->entry.address +
+                             " cannot be reached: " + std::string{why};
+    if (!p->absent && !p->machine->is_stopping() && p->failed_dials.add(refused, why, at))
+      note(*p, weight::warning, text);
+    actors_->unreachable(*p->actors, text);
     if (refused) {
       detail::liveness_actions todo;
       liveness_->refused(p->index, at, todo);
@@ -292,6 +295,7 @@ void cluster_shell::attach(peer& p, const association_action& a, const associati
   c->second->carries = true;
   p.silent = {};
   p.next_clock_question = at;
+  p.failed_dials = {};
   c->second->reader.open(*p.arrivals, a.told);
   if (a.resumed) counts_.reconnects.fetch_add(1, std::memory_order_relaxed);
   if (optional_peers_) optional_peers_->on_link();

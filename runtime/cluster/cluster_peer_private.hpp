@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/cluster/cluster_private.hpp>
+#include <coppice/runtime/cluster/dial_failures_private.hpp>
 #include <coppice/runtime/wire/peer_session_private.hpp>
 
 #include <atomic>
@@ -48,6 +49,7 @@ struct cluster_shell::peer {
   node_incarnation linked{};  ///< the peer incarnation of the last link
   bool compares_clocks = false;  ///< it has `clock_feature`
   time_point next_clock_question{};
+  detail::dial_failures failed_dials;  ///< since the last link
 
   const std::shared_ptr<wire::peer_session> session = std::make_shared<wire::peer_session>();
 

@@ -157,6 +157,7 @@ class association {
   std::uint64_t session() const noexcept { return number_; }
   /// It has stopped: it has no link, and will have none.
   bool over() const noexcept { return phase_ == phase::over; }
+  bool is_stopping() const noexcept { return phase_ >= phase::parting; }
 
  private:
   enum class phase : std::uint8_t { fresh, running, parting, over };

@@ -219,8 +219,10 @@ void dialler::time(clock::time_point now) {
     if (a->over || (a->socket && decided(a->socket->native_handle()))) continue;
     if (now >= a->until) {
       const std::string late = " within " + std::to_string(deadline_.count()) + " ms";
-      failed(a, false,
-             a->candidates.empty() ? a->why + late : "no connection to " + a->address + late);
+      // The resolved address reveals an outdated DNS answer.
+      const std::string to =
+          a->next < a->candidates.size() ? to_string(a->candidates[a->next]) : a->address;
+      failed(a, false, a->candidates.empty() ? a->why + late : "no connection to " + to + late);
     } else if (a->again) {
       connect_next(a);
     } else if (a->socket && now >= a->this_until) {
