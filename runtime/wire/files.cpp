@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -107,6 +108,15 @@ result<void> make_private_folder(const std::filesystem::path& folder) {
       return failed("Cannot create the folder", sofar, errno);
   }
   return {};
+}
+
+bool is_exposed(const std::string& path) {
+  struct stat file {};
+  if (::stat(path.c_str(), &file) != 0 || (file.st_mode & (S_IRWXG | S_IRWXO)) == 0) return false;
+  struct statvfs mount {};
+  const bool is_read_only = ::statvfs(path.c_str(), &mount) == 0 && (mount.f_flag & ST_RDONLY) != 0;
+  const bool is_own_group = file.st_gid == ::getegid() || ::group_member(file.st_gid) != 0;
+  return (file.st_mode & S_IRWXO) != 0 || !is_read_only || !is_own_group;
 }
 
 }  // namespace coppice::wire

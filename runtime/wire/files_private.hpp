@@ -25,4 +25,8 @@ result<void> write_whole(const std::filesystem::path& path, std::string_view con
 /// Creates what is missing of it, for the owner alone.
 result<void> make_private_folder(const std::filesystem::path& folder);
 
+/// Whether others than its owner can read or change a file. A group of this process does not count
+/// on a read-only mount, which is how Kubernetes hands a Secret to a container.
+bool is_exposed(const std::string& path);
+
 }  // namespace coppice::wire

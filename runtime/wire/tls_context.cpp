@@ -81,8 +81,7 @@ result<void> use_key(SSL_CTX* context, const tls_options& files,
     return unusable(files.key + " is not the key of " + files.certificate +
                     " (it may be that only one of them has been replaced so far)");
   }
-  struct stat about {};
-  if (::stat(files.key.c_str(), &about) == 0 && (about.st_mode & 077U) != 0)
+  if (is_exposed(files.key))
     remarks.push_back("The private key " + files.key +
                       " can be read or changed by others than its owner: chmod 600 it");
   return {};
