@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,6 +17,12 @@ struct unreadable_entry {
   std::string id;
   std::uint64_t identity = 0;
   std::string why{};
+};
+
+/// The last build with which a node was held back. Stored: fields are appended.
+struct held_build {
+  std::uint64_t fingerprint = 0;  ///< see `fingerprint_of`
+  std::vector<std::uint64_t> entries{};  ///< the identities of those that only a peer could read
 };
 
 /// Decides whether a starting node stays unready, so that a rollout stops there. Once it is open it
@@ -31,8 +38,18 @@ class rollout_gate {
   /// Why the node must not be ready now; empty if it may. `is_final`: no scan will find more.
   std::string decide(const std::vector<unreadable_entry>& unreadable, bool is_final,
                      const std::vector<catalog_peer>& peers, tick now);
+  /// This build was held back before, on any node.
+  void recall(const held_build& stored) {
+    held_for_.insert(stored.entries.begin(), stored.entries.end());
+  }
+  /// For `held_build::entries`. Empty: the build was never held back.
+  std::vector<std::uint64_t> held_for() const { return {held_for_.begin(), held_for_.end()}; }
 
  private:
+  /// Empty if the entry does not hold the node back.
+  std::string cause_of_hold(const unreadable_entry& entry, const std::vector<catalog_peer>& peers);
+
+  std::set<std::uint64_t> held_for_;
   bool is_open_ = false;
   std::optional<tick> waits_until_;
 };

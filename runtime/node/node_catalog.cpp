@@ -76,6 +76,8 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   static constexpr tick compare_again_ms = 30'000, progress_log_ms = 10'000;
   static constexpr std::size_t max_unreadable = 100;
   static constexpr const char* history_prefix = "k/%builds/";  // no escaped id contains "%b"
+  static constexpr const char* held_prefix = "k/%held/";
+  static constexpr std::uint32_t max_nodes = 10'000;
 
   bool has_peer(phase in, bool has_lower_name = false) const {
     return std::ranges::any_of(peers_, [&](const catalog_peer& p) {
@@ -139,7 +141,6 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   }
 
   void begin_sample() {
-    constexpr std::uint32_t max_nodes = 10'000;
     is_sampling_ = true;
     sampling_since_ = cell_->now();
     sample_ = catalog_scan::sample();
@@ -160,6 +161,17 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
                     });
   }
 
+  void recall_holds() {
+    read_for_sample({{}, max_nodes, held_prefix, end_of_prefix(held_prefix)},
+                    [this](const store::record& found) {
+                      has_recalled_holds_ = true;
+                      for (const store::piece& row : found.rows)
+                        if (held_build held; read_value(row.value, held) &&
+                                             held.fingerprint == fingerprint_of(build_))
+                          gate_.recall(held);
+                    });
+  }
+
   /// Once for each process, before its first sample.
   void check_stamp() {
     read_for_sample(epoch_stamps::question(), [this](const store::record& found) {
@@ -172,6 +184,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
 
   void continue_sample() {
     if (!has_checked_stamp_) return check_stamp();
+    if (!has_recalled_holds_ && !gate_.is_open()) return recall_holds();
     if (!sample_.question()) sample_.look_for_dropped_events(build_);
     if (auto question = sample_.question())
       return read_for_sample(std::move(*question),
@@ -210,6 +223,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   void decide() {
     const std::string why_not =
         gate_.decide(unreadable_, stored_.is_complete, peers_, cell_->now());
+    if (!why_not.empty()) record_hold();
     if (why_not.empty() && !has_noted_build_) note_build();
     if (why_not.empty() && !is_recording_keys_) record_keys();
     if (needs_survey() && !std::exchange(is_surveying_, true)) {
@@ -227,6 +241,18 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     if (!why_not.empty() && why_not != catalog_.why_not_ready())
       of_.log.remark(cluster_options::weight::warning, why_not);
     catalog_.set_verdict(why_not);
+  }
+
+  /// Keeps this build held back in later processes, which may find no peer to ask.
+  void record_hold() {
+    if (gate_.held_for() == recorded_hold_) return;
+    recorded_hold_ = gate_.held_for();
+    const held_build held{fingerprint_of(build_), recorded_hold_};
+    ask(of_.store->engine(), catalog_change({{held_prefix + of_.options.node, row_value(held)}}),
+        longest_wait)
+        .then([this](const result<store::written>& outcome) {
+          if (!outcome) recorded_hold_.clear();
+        });
   }
 
   /// Records that this build serves, and which fields it lacks.
@@ -339,6 +365,8 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   std::vector<unreadable_entry> unreadable_;
   rollout_gate gate_;
   build_history history_;
+  bool has_recalled_holds_ = false;
+  std::vector<std::uint64_t> recorded_hold_;  ///< stored, or being stored
 
   catalog_scan survey_ = catalog_scan::everything();
   bool is_surveying_ = false, is_survey_valid_ = false, has_surveyed_ = false;

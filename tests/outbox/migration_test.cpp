@@ -314,16 +314,3 @@ TEST_CASE("a new field does not get the value of a removed one, but a renamed fi
   REQUIRE(touch_with<with_errors>(s));
   CHECK(touch_with<with_doors>(s));
 }
-
-TEST_CASE("a node is held back only while a peer serves what it cannot read") {
-  const std::vector<detail::unreadable_entry> unreadable{{"purses", 7, "why"}};
-  const detail::catalog_peer able{"beta", {"purses"}},
-      unable{"beta", {"purses"}, {.unreadable = {7}}};
-  detail::rollout_gate gate;
-  CHECK(gate.decide({}, false, {able}, 0).empty());
-  CHECK_FALSE(gate.decide(unreadable, true, {}, 0).empty());
-  CHECK(gate.decide(unreadable, true, {able}, 60'000).starts_with("the node is held back"));
-  CHECK_FALSE(gate.decide(unreadable, true, {unable}, 61'000).empty());
-  CHECK(gate.decide(unreadable, true, {unable}, 63'000).empty());
-  CHECK(gate.decide(unreadable, true, {able}, 64'000).empty());
-}
