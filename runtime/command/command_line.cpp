@@ -349,8 +349,19 @@ void command_line::restart_command() {
   takes_certificate(restart);
   restart->add_flag("--yes", o_.restart.accepts_outage,
                     "continue even if the service or a group becomes unavailable");
-  restart->add_flag("--check", o_.restart.only_checks,
-                    "only compare the new program with the store and the running nodes");
+  CLI::Option* const check =
+      restart->add_flag("--check", o_.restart.only_checks,
+                        "only compare the new program with the store and the running nodes");
+  CLI::Option* const program =
+      restart
+          ->add_option("--program", o_.restart.program,
+                       "with --check: check this local program, wherever the nodes run")
+          ->needs(check)
+          ->check([](const std::string& path) { return path.empty() ? "the path is empty" : ""; });
+  restart
+      ->add_flag("--allow-down", o_.restart.allows_down,
+                 "with --program: exit with 0 if neither a node nor the store answers")
+      ->needs(program);
   restart->add_flag("--scan", o_.restart.scans_store,
                     "check against all stored data, instead of the store's catalog");
   restart->add_flag("--accept-unreadable", o_.restart.accepts_unreadable,

@@ -43,6 +43,8 @@ struct restart_request {
   bool only_checks = false;
   std::chrono::milliseconds watch{3'000};  ///< for each node; 0: not at all
   bool scans_store = false;  ///< even if the catalog is complete
+  std::string program{};  ///< a local program to check instead of those in the cluster file
+  bool allows_down = false;  ///< that check passes if neither a node nor the store answers
 };
 /// Applies the cluster file: stops removed nodes, restarts the others one at a time, and starts
 /// added ones. After Ctrl-C it finishes the current node only.

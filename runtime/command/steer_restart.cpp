@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/deploy/node_watch.hpp>
+#include <coppice/runtime/command/deploy/program_check_private.hpp>
 #include <coppice/runtime/command/deploy/rollback_private.hpp>
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/steer_private.hpp>
@@ -247,6 +248,7 @@ int restart_command::run(const build_check& check, const restart_request& reques
 
 int restart(const cluster_config& config, const std::string& config_path,
             const restart_request& request, const terminal& to) {
+  if (!request.program.empty()) return check_program(config, config_path, request, to);
   restart_command command{config, config_path, to};
   if (const auto prepared =
           command.prepare(request.names, request.accepts_outage ||

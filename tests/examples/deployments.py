@@ -242,6 +242,54 @@ def held_back() -> None:
         eventually(cluster.check_healthy)
 
 
+def held_without_peers() -> None:
+    """Every node gets the bad build, as when Kubernetes replaces the last good pod."""
+    with store_settings() as settings, Lockers(settings, nodes=2) as cluster:
+        def check_is_held(node: int, cause: str) -> None:
+            eventually(lambda: shows(str(cluster.members(node)["reasons"]), f"held back, because {cause}"))
+
+        cluster.succeed("a")
+        cluster.deploy("edited")
+        check_is_held(0, "node-1")
+        cluster.install("first")  # the stopped rollout does not block its repair
+        cluster.restart("--check", "--program", "./lockers")
+        cluster.install("edited")
+        request(cluster.admin + 1, "POST", "/api/restart", "{}")
+        for node in cluster.nodes:
+            check_is_held(node, "the previous build")
+        request(cluster.admin, "POST", "/api/accept", "{}")
+        eventually(cluster.check_healthy)
+
+
+def local_program() -> None:
+    """The cluster file names a program that this machine lacks."""
+    with Lockers(nodes=2) as cluster:
+        def check(*arguments: str, code: int = 0) -> str:
+            return cluster.restart("--check", "--program", str(PROGRAM), *arguments, code=code)
+
+        cluster.succeed("a")
+        cluster.install("first", binary=Path("/bin/true"))
+        shows(cluster.restart("--check", code=1), "no program was checked")
+        shows(cluster.restart("--check", "--program", "./missing", code=2), "missing is not found")
+        shows(cluster.restart("--program", "./lockers", code=2), "requires --check")
+        cluster.edit("program = .*", 'program = "/missing/lockers"')
+        shows(check(), "can read all stored data")
+        cluster.install("edited")
+        shows(check("--allow-down", code=1), "cannot read .*`battery`")
+
+        cluster.up.stop(signal.SIGTERM)
+        shows(check("--allow-down", code=1), "No node answers", "cannot read .*`battery`")
+        cluster.install("first")
+        shows(check(), "No node answers", "can read all stored data")
+        for file in cluster.folder.glob("test.db*"):
+            file.unlink()
+        shows(check(code=1), "Nothing was checked")
+        check("--allow-down")
+        cluster.restart("--check", "--program", "/bin/true", "--allow-down", code=1)
+        cluster.edit("program = .*", 'program = "./lockers"')
+        cluster.__enter__()
+
+
 def dropped_event() -> None:
     """The catalog lists the event throughout, and its only reminder lies beyond the sample."""
     with store_settings() as settings:
@@ -400,6 +448,6 @@ def many_records() -> None:
         shows(cluster.restart("--check"), "state of 'lockers' can be deleted")
 
 
-SCENARIOS = (there_and_back, bad_builds, failing_frames_and_starts, held_back, dropped_event,
-             moved_link, moved_release, release_by_link, many_records, moved_members)
+SCENARIOS = (there_and_back, bad_builds, failing_frames_and_starts, held_back, held_without_peers, local_program,
+             dropped_event, moved_link, moved_release, release_by_link, many_records, moved_members)
 sys.exit(run_scenarios({f.__name__: f for f in SCENARIOS}, OPTIONS.only))

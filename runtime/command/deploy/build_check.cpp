@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <iterator>
 #include <ostream>
+#include <utility>
 
 namespace coppice::command {
 
@@ -23,12 +24,12 @@ void add_distinct(std::vector<detail::build_description>& to, detail::build_desc
 
 build_check::build_check(const cluster_config& config, const up_client& up,
                          const std::string& config_path, const std::vector<node_row>& rows,
-                         const std::vector<rolling_task>& tasks, const scan_options& scans)
-    : config_(config), up_(up), scans_(scans) {
+                         const std::vector<rolling_task>& tasks, const scan_options& scans,
+                         std::string program)
+    : config_(config), up_(up), scans_(scans), program_(std::move(program)) {
   detail::catalog_report store = read_stored_schemas(config, up, rows, scans);
   plan_.stored = std::move(store.stored);
-  has_failed_ = !store.failure.empty();
-  if (has_failed_) unchecked_[store.failure] = "the store";
+  if (!store.failure.empty()) unchecked_[store.failure] = "the store";
   for (std::size_t i = 0; i < rows.size(); ++i) {
     const node_row& row = rows[i];
     const node_config& node = config.nodes[i];
@@ -49,7 +50,12 @@ build_check::build_check(const cluster_config& config, const up_client& up,
     else plan_.knows_all_nodes = false;
   }
   for (const queue_config& queue : config.queues) plan_.on_brokers.insert(queue.name);
+  // A service without a store can be checked against any one of its nodes.
+  const bool needs_store =
+      plan_.next.empty() || !any_answers(rows) ||
+      std::ranges::any_of(plan_.next, [](const auto& x) { return fingerprint_of(x) != 0; });
   if (store.failure.empty()) look_for_dropped_events(rows);
+  else if (needs_store) has_failed_ = true;
   found_ = check_deployment(plan_);
 }
 
@@ -58,7 +64,8 @@ void build_check::look_for_dropped_events(const std::vector<node_row>& rows) {
     return std::ranges::any_of(plan_.next,
                                [&](const auto& x) { return is_dropped_event(entry, x); });
   };
-  if (std::ranges::none_of(plan_.stored.entries, is_dropped)) return;
+  // Without a running node, the entries come from a snapshot already.
+  if (std::ranges::none_of(plan_.stored.entries, is_dropped) || !any_answers(rows)) return;
   const auto user =
       std::ranges::find_if(rows, [](const node_row& x) { return !x.store_location.empty(); });
   const auto scanned =
@@ -70,11 +77,25 @@ void build_check::look_for_dropped_events(const std::vector<node_row>& rows) {
   std::ranges::copy_if(scanned->entries, std::back_inserter(plan_.stored.entries), is_dropped);
 }
 
+result<detail::build_description> build_check::describe(const up_context& context,
+                                                        node_config node) const {
+  if (!program_.empty()) {
+    node.program = program_;
+    if (std::error_code ignored; !std::filesystem::exists(node.directory, ignored))
+      node.directory.clear();
+  } else if (!is_here(node)) {
+    return error{
+        errc::not_found,
+        "it runs on another machine; run `coppice restart --check` there, or here with --program"};
+  }
+  return describe_program(context, node);
+}
+
 void build_check::add_program(const up_context& context, const node_config& node,
                               const node_row& row) {
   // A program that hangs would take its whole timeout again for each node.
   auto build = failed_programs_.contains(node.program) ? failed_programs_.at(node.program)
-                                                       : describe_program(context, node);
+                                                       : describe(context, node);
   if (!build && build.error().code() != errc::not_found)
     failed_programs_.emplace(node.program, build.error());
   if (!build) {
@@ -120,6 +141,7 @@ void build_check::print(const terminal& to, bool is_verbose) const {
                                     : "The programs that were checked can read all stored data.\n";
     to.out << (has_passed() ? verdict : "The check has failed.\n");
   }
+  if (is_verbose && plan_.next.empty()) to.out << "The check has failed: no program was checked.\n";
   to.out.flush();
 }
 

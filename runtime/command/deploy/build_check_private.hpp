@@ -16,9 +16,10 @@ namespace coppice::command {
 class build_check {
  public:
   /// The first two must outlive the check. `rows`: the nodes before any is touched.
+  /// `program`: a local file that takes the place of the nodes' programs.
   build_check(const cluster_config& config, const up_client& up, const std::string& config_path,
               const std::vector<node_row>& rows, const std::vector<rolling_task>& tasks,
-              const scan_options& scans);
+              const scan_options& scans, std::string program = {});
 
   /// `is_verbose`: also prints what is in order.
   void print(const terminal& to, bool is_verbose) const;
@@ -26,9 +27,15 @@ class build_check {
   const std::string& changed_store() const noexcept { return changed_store_; }
   /// Whether data that the running nodes can read would be unreadable.
   bool would_harm() const noexcept { return !found_.unreadable.empty(); }
-  /// Whether everything would be readable, and nothing that should be checkable has failed.
+  /// Whether a program was checked, everything would be readable, and nothing that should be
+  /// checkable has failed.
   bool has_passed() const noexcept {
-    return !would_harm() && found_.unreadable_already.empty() && !has_failed_;
+    return !plan_.next.empty() && !would_harm() && found_.unreadable_already.empty() &&
+           !has_failed_;
+  }
+  /// Whether the programs have described themselves, but the store could not be read.
+  bool lacks_only_store() const noexcept {
+    return has_failed_ && failed_programs_.empty() && !plan_.next.empty();
   }
   /// The groups in which unreadable records are no surprise.
   std::set<std::string> unreadable_groups() const;
@@ -36,6 +43,7 @@ class build_check {
   std::set<std::string> rollback_obstacles(const std::vector<std::string>& nodes) const;
 
  private:
+  result<detail::build_description> describe(const up_context& context, node_config node) const;
   void add_program(const up_context& context, const node_config& node, const node_row& row);
   /// Replaces the catalog's entries for dropped events by those in a snapshot, if it can be read.
   void look_for_dropped_events(const std::vector<node_row>& rows);
@@ -43,6 +51,7 @@ class build_check {
   const cluster_config& config_;
   const up_client& up_;
   const scan_options scans_;
+  const std::string program_;
   detail::planned_deployment plan_;
   std::map<std::string, detail::build_description> previous_;  ///< by node
   std::map<std::string, std::string> unchecked_;  ///< what could not be checked, by the reason

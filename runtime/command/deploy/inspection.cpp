@@ -6,9 +6,11 @@
 #include <coppice/runtime/command/shell_command.hpp>
 #include <coppice/runtime/command/store_access_private.hpp>
 #include <coppice/runtime/command/up_config.hpp>
+#include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
 #include <coppice/runtime/store/sqlite/snapshot_private.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdlib>
 #include <filesystem>
@@ -102,8 +104,10 @@ result<detail::stored_schemas> scan_store(const cluster_config& config, const st
     lines.show("copied", now.total_pages - now.remaining_pages,
                "of " + std::to_string(now.total_pages) + " pages");
   };
-  if (auto copied = store::request_backup(file, (*copy)->descriptor(), show); !copied)
-    return copied.error();
+  if (auto copied = store::request_backup(file, (*copy)->descriptor(), show); !copied) {
+    const auto unused = store::sqlite_reader::open(file);  // succeeds if no process has it open
+    return unused ? count_schemas(**unused, lines) : copied.error();
+  }
   const auto snapshot = store::sqlite_reader::open((*copy)->descriptor(), file);
   return snapshot ? count_schemas(**snapshot, lines) : snapshot.error();
 }
@@ -111,9 +115,6 @@ result<detail::stored_schemas> scan_store(const cluster_config& config, const st
 result<detail::build_description> describe_program(const up_context& context,
                                                    const node_config& node) {
   constexpr std::size_t output_shown = 1'000;
-  if (!is_here(node))
-    return error{errc::not_found,
-                 "it runs on another machine; run `coppice restart --check` there"};
   const auto process = checked_process(context, node);
   if (!process) return error{errc::not_found, sentence(process.error())};
   const std::string file = program_file(context, *process);
@@ -159,6 +160,10 @@ result<detail::catalog_report> catalog_of(const cluster_config& config, const no
   return std::move(*report);
 }
 
+bool any_answers(const std::vector<node_row>& rows) {
+  return std::ranges::any_of(rows, [](const node_row& row) { return row.trouble.empty(); });
+}
+
 detail::catalog_report read_stored_schemas(const cluster_config& config, const up_client& up,
                                            const std::vector<node_row>& rows,
                                            const scan_options& scans) {
@@ -181,7 +186,11 @@ detail::catalog_report read_stored_schemas(const cluster_config& config, const u
     if (known.stored.is_complete) return known;
   }
   if (location.empty() && is_known_to_have_none) return {.stored = {.is_complete = true}};
-  if (location.empty() && config.store.url.empty()) return {.failure = "no node names its store"};
+  if (location.empty() && config.store.url.empty()) {
+    location = store_file(config, up.context().config_path);
+    if (std::error_code ignored; any_answers(rows) || !std::filesystem::exists(location, ignored))
+      return {.failure = "no node names its store"};
+  }
   if (auto scanned = scan_store(config, location, why, *scans.progress))
     known.stored = std::move(*scanned);
   else known.failure = sentence(scanned.error());

@@ -11,8 +11,8 @@
 /// Asks programs, nodes and the store which types they have. Changes nothing.
 namespace coppice::command {
 
-/// Runs the node's program as far as its builders. `not_found`: it cannot describe itself, or is
-/// not on this machine.
+/// Runs the node's program as far as its builders. `not_found`: it cannot describe itself, or does
+/// not exist.
 result<detail::build_description> describe_program(const up_context& context,
                                                    const node_config& node);
 
@@ -23,6 +23,8 @@ result<detail::catalog_report> catalog_of(const cluster_config& config, const no
 /// does so and `why`, and then its progress.
 result<detail::stored_schemas> scan_store(const cluster_config& config, const std::string& file,
                                           const std::string& why, std::ostream& progress);
+
+bool any_answers(const std::vector<node_row>& rows);
 
 struct scan_options {
   std::ostream* progress;  ///< not null

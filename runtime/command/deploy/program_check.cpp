@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/deploy/program_check_private.hpp>
+
+#include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/command/deploy/build_check_private.hpp>
+#include <coppice/runtime/command/store_check.hpp>
+#include <coppice/runtime/command/up_config.hpp>
+
+#include <algorithm>
+#include <ostream>
+#include <vector>
+
+namespace coppice::command {
+
+namespace {
+
+/// The nodes that would get the program.
+result<std::vector<rolling_task>> tasks_for_program(const cluster_config& config,
+                                                    const restart_request& request) {
+  const auto nodes = chosen(config, request.names);
+  if (!nodes) return nodes.error();
+  std::vector<rolling_task> tasks;
+  for (const node_config& node : *nodes) {
+    if (request.names.empty() && node.program != nodes->front().program)
+      return error{errc::invalid, "--program: " + nodes->front().name + " and " + node.name +
+                                      " run different programs; name the nodes that will run " +
+                                      request.program};
+    tasks.push_back({node_action::restart, node.name});
+  }
+  // Missing credentials must not look like a cluster that is down.
+  for (const node_config& node : config.nodes)
+    if (const auto call = reach(config, node, "/"); !call)
+      return error{errc::invalid, node.name + ": " + sentence(call.error())};
+  return tasks;
+}
+
+}  // namespace
+
+int check_program(const cluster_config& config, const std::string& config_path,
+                  const restart_request& request, const terminal& to) {
+  const std::string program =
+      program_file(current_context(config_path, {}), {.name = {}, .program = request.program});
+  const auto tasks = program.empty()
+                         ? error{errc::invalid, "--program: " + request.program +
+                                                    " is not found or not executable; give the "
+                                                    "path of the new build on this machine"}
+                         : tasks_for_program(config, request);
+  if (!tasks) {
+    to.err << sentence(tasks.error()) << '\n';
+    return exit_usage;
+  }
+  const up_client up{config, config_path};
+  const std::vector<node_row> rows = up.survey().rows;
+  if (const auto same = check_store(config, config_path, rows, up.running_store()); !same) {
+    to.err << sentence(same.error()) << '\n';
+    return exit_failed;
+  }
+  for (const node_row& row : rows)
+    if (!row.absent && !row.trouble.empty())
+      to.out << "not checked: the build that " << row.name << " runs: " << row.trouble << '\n';
+  const bool is_down = !any_answers(rows);
+  if (is_down) to.out << "No node answers, so only the store can be checked." << std::endl;
+  const build_check check{config, up, config_path, rows, *tasks, {&to.err, request.scans_store},
+                          program};
+  if (is_down && check.lacks_only_store()) {
+    check.print(to, false);
+    to.out << "Nothing was checked"
+           << (request.allows_down
+                   ? ", which --allow-down accepts.\n"
+                   : ". To accept that while the cluster is down, add --allow-down.\n");
+    return request.allows_down ? 0 : exit_failed;
+  }
+  check.print(to, true);
+  return check.has_passed() ? 0 : exit_failed;
+}
+
+}  // namespace coppice::command
