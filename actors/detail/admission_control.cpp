@@ -15,6 +15,10 @@ priority_level shedding_priority(const request& x) noexcept {
   return x.type->event->priority;
 }
 
+bool admission_control::is_short_of_memory() const noexcept {
+  return source_ == request_source::clients && receiver_.home().memory == memory_pressure::critical;
+}
+
 double admission_control::now() const noexcept {
   const auto since_epoch = receiver_.home().time().time_since_epoch();
   return std::chrono::duration<double, std::milli>{since_epoch}.count();
@@ -28,11 +32,13 @@ load_shedder::request admission_control::describe(priority_level priority, tick 
 }
 
 bool admission_control::admit(priority_level priority, tick until, std::size_t ahead) {
+  if (is_short_of_memory()) return report_refusal(priority);
   return !is_active() || rules_.admit(now(), describe(priority, until, ahead)) ||
          report_refusal(priority);
 }
 
 bool admission_control::may_start(priority_level priority, tick until, std::size_t behind) {
+  if (is_short_of_memory()) return report_refusal(priority);
   return !is_active() || rules_.may_start(now(), describe(priority, until, behind)) ||
          report_refusal(priority);
 }
@@ -47,7 +53,8 @@ bool admission_control::report_refusal(priority_level priority) {
   overload_log& overloads = receiver_.home().overloads;
   if (!entry_) entry_ = &overloads.entry_for(receiver_);
   overloads.count_refusal(*entry_, receiver_, priority);
-  record_failure({failure_type::refusal, receiver_, "it was shed because of overload"});
+  record_failure({failure_type::refusal, receiver_,
+                  is_short_of_memory() ? memory_refusal : "it was shed because of overload"});
   return false;
 }
 

@@ -13,13 +13,21 @@ namespace coppice::detail {
 /// The event's priority, or `never_shed` for the repeat of a request that may have been executed.
 priority_level shedding_priority(const request& x) noexcept;
 
+/// Who sends a receiver's requests. Those of clients are new work, which a node under critical
+/// memory pressure refuses. Those of actors may belong to work that has begun.
+enum class request_source : std::uint8_t { clients, actors };
+
 /// The shell around the `load_shedder` of one mailbox or wait queue: it supplies the time, and
 /// reports each refusal. The caller answers the refused request. Not thread-safe.
 class admission_control {
  public:
   /// `max_wait`: in milliseconds; zero: unlimited.
-  admission_control(cell& receiver, tick max_wait) noexcept
-      : receiver_(receiver), max_wait_(max_wait), rules_(static_cast<double>(max_wait)) {}
+  admission_control(cell& receiver, tick max_wait,
+                    request_source source = request_source::clients) noexcept
+      : receiver_(receiver),
+        source_(source),
+        max_wait_(max_wait),
+        rules_(static_cast<double>(max_wait)) {}
 
   /// While false, only `on_wait`, `on_backlog`, `on_miss` and `on_max_wait` have an effect.
   bool is_active() const noexcept { return rules_.is_active(); }
@@ -54,10 +62,12 @@ class admission_control {
   cause_ptr max_wait_cause() const;
 
  private:
+  bool is_short_of_memory() const noexcept;
   double now() const noexcept;
   load_shedder::request describe(priority_level priority, tick until, std::size_t others) const;
 
   cell& receiver_;
+  const request_source source_;
   const tick max_wait_;
   load_shedder rules_;
   overload_log::entry* entry_ = nullptr;

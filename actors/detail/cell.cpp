@@ -10,6 +10,7 @@
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/detail/memory_pressure.hpp>
 
 namespace coppice::detail {
 
@@ -167,7 +168,9 @@ void cell::refused(request* x, lane::outcome why) noexcept {
     lock.unlock();
     return answer_failed(x, errc::overloaded, std::move(because));
   }
-  cause_ptr because = refusal(*this, why);
+  cause_ptr because = why == lane::outcome::heavy && is_refused_for_memory(home(), *x)
+                          ? make_cause(memory_refusal, path())
+                          : refusal(*this, why);
   // Groups meet stopped actors whenever they passivate one, and then use its successor.
   if (why != lane::outcome::gone && why != lane::outcome::stopped)
     record_failure({failure_type::refusal, *this, because->what});
@@ -229,6 +232,9 @@ bool cell::put_on(std::uint32_t weight) noexcept {
 
 lane::outcome cell::push_weighed(node* x) noexcept {
   const std::uint32_t weight = weight_of(*x);
+  if (weight && weight_.load(std::memory_order_relaxed) >= backlog_kib_under_pressure &&
+      is_refused_for_memory(home(), *x))
+    return lane::outcome::heavy;
   if (weight && !put_on(weight)) return lane::outcome::heavy;
   auto outcome = push_light(x);
   if (outcome == lane::outcome::gate) outcome = push_at_gate(x);
@@ -500,7 +506,7 @@ void cell::dispatch(node* x) {
       destroy(x);
       if (held_work::is_turn(key)) return handle_held(key.slot);
       if (home().is_screening.load(std::memory_order_acquire)) return screen_timer(key);
-      x = extras_->timers.deliver(key);
+      x = take_timer(key);
       if (!x) return;
     } else {
       if (!x->type->counted()) return dispatch_uncounted(x);

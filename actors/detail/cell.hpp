@@ -345,6 +345,8 @@ class cell {
   }
   /// Answers, pauses and room that it waits for. A momentary figure.
   std::uint32_t waits() const noexcept { return waiting_count_.load(std::memory_order_relaxed); }
+  /// Whether a timer is pending. Also momentary.
+  bool has_timers() const noexcept { return has_timers_.load(std::memory_order_relaxed); }
   /// For the actor itself: the chain of its waiting envelopes, oldest first, to be read at once.
   const node* peek_mailbox() noexcept {
     if (!lane_.empty()) append(lane_.take());
@@ -526,6 +528,7 @@ class cell {
   }
   held_work& held();
   void screen_timer(timer_key key);
+  void update_has_timers() noexcept;
   void dispatch_uncounted(node* x);
   void screen_one_way(node* x);
   void drop_refused(node* x, const error& why);
@@ -630,6 +633,7 @@ class cell {
   std::uint8_t id_size_ = 0;
   std::atomic<cell_state> state_{cell_state::down};
   std::atomic<bool> traps_{false};
+  std::atomic<bool> has_timers_{false};
   std::atomic<std::uint8_t> caf_marks_{0};  ///< CAF has had a handle; the address has ended
   std::atomic<bool> ends_with_incarnation_;  ///< links ask for it when they tell a peer of the cell
   std::atomic<std::uint8_t> stop_marks_{0};  ///< a token was taken; a stop was asked for

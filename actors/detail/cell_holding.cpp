@@ -75,10 +75,10 @@ void cell::screen_timer(timer_key key) {
   if (!event) return;
   running_message message = identity_of(*event);
   const std::optional<error> why = refusal_by_screen(*this, message);
-  if (!why) return call_admitted_handler(extras_->timers.deliver(key), message);
+  if (!why) return call_admitted_handler(take_timer(key), message);
   held_work& work = held();
   if (is_final_refusal(*why) && work.timers.size() >= max_timers_until_release)
-    return drop_refused(extras_->timers.deliver(key), *why);
+    return drop_refused(take_timer(key), *why);
   work.timers.push_back(key);
   if (!work.rechecked_timers.contains({key.slot, key.generation})) work.timers_since = now() + 1;
   warn_once_a_minute(*this, work.next_delay_warning, "a timer waits for the end of a quarantine",

@@ -173,6 +173,7 @@ void cell::finish_incarnation(exit_reason why) noexcept {
     source.request_stop();
   }
   if (extras_) std::destroy_at(&extras_->timers), std::construct_at(&extras_->timers);
+  has_timers_.store(false, std::memory_order_relaxed);
   if (extras_ && extras_->held) return_held();
   if (object_) type_->destroy(std::exchange(object_, nullptr));
   if (in_hand_) settle(std::exchange(in_hand_, nullptr), why);

@@ -73,7 +73,8 @@ struct node_queue {
 
 /// The load shedding of a mailbox. Senders use it too.
 struct mailbox_shedding {
-  mailbox_shedding(cell& receiver, tick max_wait) noexcept : admission(receiver, max_wait) {}
+  mailbox_shedding(cell& receiver, tick max_wait) noexcept
+      : admission(receiver, max_wait, request_source::actors) {}
 
   std::mutex mutex;
   admission_control admission;

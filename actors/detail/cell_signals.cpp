@@ -192,16 +192,31 @@ timer_key cell::arm_timer(std::string_view name, std::int64_t ms, std::int64_t p
   const tick at = deadline_in(ms);
   const timer_key key = more().timers.arm(
       name, at, copy ? std::clamp<tick>(period, 1, longest_wait.count()) : 0, event, copy);
+  update_has_timers();
   want_wake(at);
   return key;
 }
 
-node* cell::take_timer(timer_key key) { return more().timers.deliver(key); }
+node* cell::take_timer(timer_key key) {
+  node* const event = more().timers.deliver(key);
+  update_has_timers();
+  return event;
+}
 
-bool cell::cancel_timer(timer_key key) noexcept { return extras_ && extras_->timers.cancel(key); }
+bool cell::cancel_timer(timer_key key) noexcept {
+  const bool was_pending = extras_ && extras_->timers.cancel(key);
+  update_has_timers();
+  return was_pending;
+}
 
 bool cell::cancel_timer(std::string_view name) noexcept {
-  return extras_ && extras_->timers.cancel(name);
+  const bool was_pending = extras_ && extras_->timers.cancel(name);
+  update_has_timers();
+  return was_pending;
+}
+
+void cell::update_has_timers() noexcept {
+  has_timers_.store(extras_ && extras_->timers.size() > 0, std::memory_order_relaxed);
 }
 
 void cell::watch(cell* other) {

@@ -18,6 +18,7 @@
 #include <coppice/actors/detail/attempt_gate.hpp>
 #include <coppice/actors/detail/cell.hpp>
 #include <coppice/actors/detail/health.hpp>
+#include <coppice/actors/detail/memory_pressure.hpp>
 #include <coppice/actors/detail/message_screen.hpp>
 #include <coppice/actors/detail/metric_registry.hpp>
 #include <coppice/actors/detail/overload_log.hpp>
@@ -226,12 +227,14 @@ struct core {
   /// long, which the thread that wakes an idle system would wait for.
   caf::scheduler::abstract_coordinator* scheduler = nullptr;
   std::atomic<bool> is_screening{false};  ///< `screen` may refuse something
+  std::atomic<memory_pressure> memory{memory_pressure::none};
   std::shared_ptr<message_screen> screen;  ///< set before the tree starts; null without a node
   clockwork clock;
   dead_letter_office letters;
   metric_registry metrics;
   overdue_work overdue;
   overdue_work at_stop;  ///< runs once all actors have ended, before the workers do
+  overdue_work reclaimers;  ///< run under memory pressure; each frees a part of what it holds
   attempt_gate attempts;
   health_board health;
   overload_log overloads;

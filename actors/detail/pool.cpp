@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/pool.hpp>
 
+#include <algorithm>
+#include <cstdint>
+#include <functional>
 #include <mutex>
 #include <utility>
 #include <vector>
@@ -18,6 +21,7 @@ struct depot {
   };
   std::mutex guard;
   std::vector<batch> batches;
+  std::vector<void*> chunks;  ///< the allocations, each of `block_batch` blocks
 };
 
 std::array<depot, block_classes>& depots() {
@@ -44,6 +48,37 @@ struct cache_guard {
 
 void watch_this_thread() { static thread_local cache_guard guard; }
 
+/// Returns the number of chunks that it has freed.
+std::size_t trim_depot(depot& shared) {
+  std::lock_guard lock{shared.guard};
+  if (shared.batches.empty()) return 0;
+  std::vector<void*>& chunks = shared.chunks;
+  std::sort(chunks.begin(), chunks.end(), std::less<>{});
+  std::vector<std::uint8_t> free_blocks(chunks.size());
+  const auto free_in_chunk_of = [&](void* block) -> std::uint8_t& {
+    const auto above = std::upper_bound(chunks.begin(), chunks.end(), block, std::less<>{});
+    return free_blocks[static_cast<std::size_t>(above - chunks.begin()) - 1];
+  };
+  for (const depot::batch& each : shared.batches)
+    for (free_block* block = each.first; block; block = block->next) ++free_in_chunk_of(block);
+
+  std::vector<depot::batch> kept;
+  kept.reserve(shared.batches.size());
+  for (depot::batch& each : shared.batches)
+    while (each.first) {
+      free_block* const block = std::exchange(each.first, each.first->next);
+      if (free_in_chunk_of(block) == block_batch) continue;
+      if (kept.empty() || kept.back().count == block_batch) kept.push_back({nullptr, 0});
+      block->next = std::exchange(kept.back().first, block);
+      ++kept.back().count;
+    }
+  shared.batches = std::move(kept);
+  for (std::size_t i = 0; i < chunks.size(); ++i)
+    if (free_blocks[i] == block_batch)
+      ::operator delete(std::exchange(chunks[i], nullptr), std::align_val_t{block_step});
+  return std::erase(chunks, nullptr);
+}
+
 }  // namespace
 
 void* refill_blocks(std::size_t size_class) {
@@ -68,6 +103,9 @@ void* refill_blocks(std::size_t size_class) {
     for (unsigned i = 0; i < block_batch; ++i)
       cache.first = ::new (chunk + i * size) free_block{cache.first};
     cache.count = block_batch;
+    depot& shared = depots()[size_class];
+    std::lock_guard lock{shared.guard};
+    shared.chunks.push_back(chunk);
   }
   free_block* block = cache.first;
   cache.first = block->next;
@@ -85,6 +123,13 @@ void spill_blocks(std::size_t size_class) noexcept {
   }
   cache.spare = std::exchange(cache.first, nullptr);
   cache.count = 0;
+}
+
+std::size_t trim_pool() {
+  std::size_t bytes = 0;
+  for (std::size_t c = 0; c < block_classes; ++c)
+    bytes += trim_depot(depots()[c]) * (c + 1) * block_step * block_batch;
+  return bytes;
 }
 
 }  // namespace coppice::detail

@@ -8,8 +8,9 @@
 /// Memory for envelopes, coroutine frames and turns: blocks of 64, 128, ... 512 bytes, each
 /// aligned to 64 (a lane keeps flags in the low six bits of a block's address). A thread takes
 /// from and gives to its own list; whole batches go between threads through a locked depot. What
-/// the pool has taken from the system it keeps: its size is the high-water mark of the bounded
-/// mailboxes it serves. With AddressSanitizer every block is an allocation of its own.
+/// the pool has taken from the system it keeps until `trim_pool`: its size is the high-water mark
+/// of the bounded mailboxes it serves. With AddressSanitizer every block is an allocation of its
+/// own.
 namespace coppice::detail {
 
 inline constexpr std::size_t block_step = 64;
@@ -42,6 +43,8 @@ inline thread_local constinit std::array<block_cache, block_classes> block_cache
 
 void* refill_blocks(std::size_t size_class);
 void spill_blocks(std::size_t size_class) noexcept;
+/// Frees the chunks whose blocks are all in the depot, and returns their size in bytes. Any thread.
+std::size_t trim_pool();
 
 /// Storage of at least `size` bytes, aligned to 64. Throws std::bad_alloc.
 inline void* allocate(std::size_t size) {

@@ -22,14 +22,6 @@ std::optional<std::int64_t> number_at(std::string_view text) noexcept {
   return value;
 }
 
-/// Empty if there is no such file, or it cannot be read: a control group may be removed meanwhile.
-std::string text_of(const std::filesystem::path& file) {
-  std::ifstream in{file};
-  std::ostringstream text;
-  text << in.rdbuf();  // an iterator would throw what the buffer throws
-  return text.str();
-}
-
 /// Whether the comma-separated `list` contains `name`.
 bool names(std::string_view list, std::string_view name) noexcept {
   while (!list.empty()) {
@@ -66,7 +58,8 @@ unsigned processors(unsigned allowed, std::span<const std::string> quotas) noexc
   return static_cast<unsigned>(most);
 }
 
-std::vector<std::string> quota_folders(std::string_view control_groups) {
+std::vector<std::string> quota_folders(std::string_view control_groups,
+                                       std::string_view controller) {
   std::vector<std::string> folders;
   while (!control_groups.empty()) {
     // "<hierarchy>:<controllers>:<folder>"; version 2 is the one without controllers.
@@ -77,8 +70,8 @@ std::vector<std::string> quota_folders(std::string_view control_groups) {
     const std::size_t second = line.find(':', first + 1);
     if (second == std::string_view::npos) continue;
     const std::string_view controllers = line.substr(first + 1, second - first - 1);
-    if (!controllers.empty() && !names(controllers, "cpu")) continue;
-    const std::string mount = controllers.empty() ? "" : "cpu";
+    if (!controllers.empty() && !names(controllers, controller)) continue;
+    const std::string mount{controllers.empty() ? "" : controller};
     std::string_view folder = line.substr(second + 1);
     while (folder.size() > 1) {
       folders.push_back(mount + std::string{folder});
@@ -90,12 +83,20 @@ std::vector<std::string> quota_folders(std::string_view control_groups) {
   return folders;
 }
 
+std::string read_kernel_file(const std::filesystem::path& file) {
+  std::ifstream in{file};
+  std::ostringstream text;
+  text << in.rdbuf();  // an iterator would throw what the buffer throws
+  return text.str();
+}
+
 unsigned usable_processors(const std::filesystem::path& root) {
   std::vector<std::string> quotas;
-  for (const std::string& folder : quota_folders(text_of(root / "proc/self/cgroup"))) {
+  for (const std::string& folder : quota_folders(read_kernel_file(root / "proc/self/cgroup"))) {
     const std::filesystem::path at{(root / "sys/fs/cgroup").string() + "/" + folder};
-    quotas.push_back(text_of(at / "cpu.max"));
-    quotas.push_back(text_of(at / "cpu.cfs_quota_us") + ' ' + text_of(at / "cpu.cfs_period_us"));
+    quotas.push_back(read_kernel_file(at / "cpu.max"));
+    quotas.push_back(read_kernel_file(at / "cpu.cfs_quota_us") + ' ' +
+                     read_kernel_file(at / "cpu.cfs_period_us"));
   }
   return processors(allowed_processors(), quotas);
 }

@@ -20,7 +20,11 @@ unsigned processors(unsigned allowed, std::span<const std::string> quotas) noexc
 /// The directories that may hold quotas, given the text of `/proc/self/cgroup`: those of the
 /// process's control group and its ancestors, relative to `/sys/fs/cgroup`. Supports both cgroup
 /// versions; in a container the ancestors are not visible.
-std::vector<std::string> quota_folders(std::string_view control_groups);
+std::vector<std::string> quota_folders(std::string_view control_groups,
+                                       std::string_view controller = "cpu");
+
+/// Empty if there is no such file, or it cannot be read: a control group may be removed meanwhile.
+std::string read_kernel_file(const std::filesystem::path& file);
 
 /// Queries the operating system. `root`: the directory that contains `proc` and `sys`.
 unsigned usable_processors(const std::filesystem::path& root = "/");

@@ -189,7 +189,7 @@ void keyed_group::router::wait(routed_request&& x) {
                           " requests are already waiting for a node: " + why_none());
   // One that may have been executed needs its retry, and its memory was in use already.
   if (!x.call->is_uncertain() && !budget_.fits(*x.what))
-    return refuse_as_full(wait_budget::refusal);
+    return refuse_as_full(budget_.refusal_of(*x.what));
   ++x.call->waiting();
   const std::uint64_t order = x.call->order();
   if (!next_deadline_ || x.what->until < next_deadline_) next_deadline_ = x.what->until;

@@ -5,6 +5,8 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/hex_private.hpp>
+#include <coppice/actors/detail/memory_pressure.hpp>
+#include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/supervision/detail/event_key.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
@@ -66,9 +68,17 @@ keyed_group::keyed_group(const supervisor_place& where, builder build, const key
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };
   if (limits_.always > 0 && !router_) send_reopen({});  // a router waits for the node list
+  if (limits_.always > 0) return;
+  core& home = cell_->home();
+  const memory_pressure from = durable ? memory_pressure::moderate : memory_pressure::high;
+  home.reclaimers.add(this, [this, &home, from, group = incarnation_ref{*cell_}] {
+    if (home.memory >= from && !is_reclaim_posted_.exchange(true))
+      group.post([this] { reclaim_memory(); });
+  });
 }
 
 keyed_group::~keyed_group() {
+  cell_->home().reclaimers.remove(this);
   alarm_.forget();
   for (auto& [key, e] : all_)
     for (node* x : e.buffered) refuse(x, errc::stopped, "the group ended while the event waited");
@@ -112,6 +122,8 @@ dispatch_result keyed_group::take(request_node<stored_message>* x) {
 }
 
 void keyed_group::serve(std::string&& key, node* x) {
+  if (cell_->home().memory == memory_pressure::critical && !has_memory_for(key, *x)) [[unlikely]]
+    return refuse(x, errc::overloaded, memory_refusal);
   if (entry* const e = find_or_make(std::move(key))) {
     if (const tick now = cell_->now(); e->asked_at != now) {
       e->asked_at = now;
@@ -218,7 +230,7 @@ void keyed_group::forget(entry& e) {
 }
 
 /// Returns false if the least recently used actors are all busy.
-bool keyed_group::passivate_oldest() {
+bool keyed_group::passivate_oldest(bool spares_timers) {
   constexpr int most_looked_at = 64;
   int looked_at = 0;
   for (auto at = by_age_.begin(); at != by_age_.end() && looked_at < most_looked_at; ++looked_at) {
@@ -230,11 +242,43 @@ bool keyed_group::passivate_oldest() {
     // A busy actor goes to the back as well, or 64 of them would hide all idle ones.
     by_age_.splice(by_age_.end(), by_age_, e.place);
     e.asked_at = cell_->now();
-    if (!is_idle(e)) continue;
+    if (!is_idle(e) || (spares_timers && e.actor->has_timers())) continue;
     leave(e);
     return true;
   }
   return false;
+}
+
+/// Under critical pressure, a new actor has to replace an idle one. A small group may still grow,
+/// because the consumers that drain a backlog may depend on it.
+bool keyed_group::has_memory_for(const std::string& key, const node& x) {
+  constexpr std::size_t small_group = 64;
+  return limits_.always > 0 || all_.size() < small_group || all_.contains(key) ||
+         passivate_oldest(true) || !is_refused_for_memory(cell_->home(), x);
+}
+
+/// Passivates a quarter of the actors, the least recently used first. Actors with timers stay,
+/// because passivation would cancel those.
+void keyed_group::reclaim_memory() {
+  constexpr std::size_t max_passivations = 20'000;  // the group routes nothing meanwhile
+  is_reclaim_posted_ = false;
+  if (cell_->state() != cell_state::running) return;
+  const std::size_t wanted = std::min((all_.size() + 3) / 4, max_passivations);
+  std::size_t count = 0;
+  for (auto at = by_age_.begin(); at != by_age_.end() && count < wanted;) {
+    entry& e = **at++;
+    if (has_ended(e)) {
+      forget(e);
+    } else if (is_idle(e) && !e.actor->has_timers()) {
+      leave(e);
+      ++count;
+    }
+  }
+  cell_->home()
+      .metrics
+      .own(metric_kind::counter, "coppice_memory_passivations_total",
+           "Idle actors that were passivated early to free memory.", {})
+      .add(static_cast<double>(count));
 }
 
 void keyed_group::on_alarm() {

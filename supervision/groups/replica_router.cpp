@@ -32,7 +32,7 @@ group::router::router(group& of, const pool_setup& options)
       max_copies_(options.spec.max_copies),
       replicas_(of, options),
       sizer_(options.spec.copies, max_copies_, in_hand_),
-      admission_(*of.cell_, options.spec.max_wait.count()),
+      admission_(*of.cell_, options.spec.max_wait.count(), request_source::actors),
       random_(static_cast<std::minstd_rand::result_type>(of.chance() ^ of.cell_->home().seed)) {
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };

@@ -23,7 +23,7 @@ guard::dispatcher::dispatcher(guard& of, cell_ptr to, const guard_spec& spec,
       attempt_timeout_(spec.each.count()),
       is_failure_(std::move(is_failure)),
       rules_(spec),
-      admission_(here(), spec.max_wait.count()),
+      admission_(here(), spec.max_wait.count(), request_source::actors),
       health_(here().home().health,
               {.path = of.path(), .what = "has an open breaker", .depends_on = to_->path()}),
       // A clock without `rouse` is virtual, and such runs must be reproducible.

@@ -46,7 +46,7 @@ void guard::dispatcher::enter(guarded_ask& x) {
     return refuse(x, errc::overloaded,
                   std::to_string(max_guard_queue) + " requests are already waiting at the guard");
   if (!x.uncertain && !budget_.fits(*x.what))
-    return refuse(x, errc::overloaded, wait_budget::refusal);
+    return refuse(x, errc::overloaded, budget_.refusal_of(*x.what));
   x.weight = budget_.take(weight_of(*x.what));
   if (x.priority() == priority_level::optional) admission_.on_backlog();
   admission_.on_wait();

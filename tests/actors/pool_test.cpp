@@ -125,3 +125,24 @@ TEST_CASE("a thread that ends hands its free blocks on" * doctest::skip(COPPICE_
   // The high-water mark of one thread, with some blocks in batches that were not full.
   CHECK(fresh <= 6 * block_batch);
 }
+
+#if COPPICE_POOL
+TEST_CASE("trimming frees the unused chunks of the pool, and keeps the blocks that are in use") {
+  constexpr std::size_t count = std::size_t{100} * block_batch;
+  std::vector<block> kept, freed;
+  for (std::size_t i = 0; const block& b : allocate_many(count, largest))
+    (i++ % 1'000 == 0 ? kept : freed).push_back(b);
+  for (const block& b : kept) std::memset(b.memory, 7, b.size);
+  free_all(freed);
+
+  CHECK(coppice::detail::trim_pool() >= count * largest / 2);
+  CHECK(coppice::detail::trim_pool() == 0);
+
+  const std::vector<block> again = allocate_many(count, largest);
+  CHECK(places(again).size() == count);
+  for (const block& b : again) std::memset(b.memory, 0, b.size);
+  for (const block& b : kept) CHECK(*static_cast<char*>(b.memory) == 7);
+  free_all(again);
+  free_all(kept);
+}
+#endif

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/detail/collection_access.hpp>
 
+#include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
@@ -91,7 +92,7 @@ void collection_access::write(std::string key, const state_codec* value, std::in
         exceeded(lasting_limit::request,
                  "a turn may write 10000 rows and 8 MiB; use several turns, or await `commit` in "
                  "between"));
-  if (declared_.kind != collection_kind::journal) own.cache.put(row);
+  if (declared_.kind != collection_kind::journal) own.cache.put(row, actor_.here().home().memory);
   if (row.key < own.read_to && row.key >= own.read_from) own.is_read_outdated = true;
   actor_.add_row(std::move(row));
 }
@@ -191,7 +192,7 @@ task<> collection_access::get(std::string key, const row_sink& into) {
       });
       row_scan pages = co_await fetching;
       if (!pages.rows().empty()) row = std::move(pages.rows().front());
-      if (!own.is_read_outdated) own.cache.put(row);
+      if (!own.is_read_outdated) own.cache.put(row, actor_.here().home().memory);
     }
   }
   auto decoding = decode(std::span{&row, row.value.empty() ? 0U : 1U}, into);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/memory_pressure.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 
 #include <atomic>
@@ -14,6 +15,7 @@ namespace coppice::detail {
 class row_cache {
  public:
   static constexpr std::size_t max_bytes = std::size_t{1} << 20;
+  static constexpr std::size_t max_bytes_under_pressure = std::size_t{16} << 10;
   static constexpr std::size_t max_node_bytes = std::size_t{64} << 20;
 
   /// `node_bytes` is the sum over all caches of the node.
@@ -29,14 +31,15 @@ class row_cache {
     rows_.splice(rows_.end(), rows_, found->second);
     return &found->second->value;
   }
-  void put(store::piece row) {
+  void put(store::piece row, memory_pressure pressure = memory_pressure::none) {
     if (const auto found = by_key_.find(row.key); found != by_key_.end()) drop(found->second);
     const auto added = rows_.insert(rows_.end(), std::move(row));
     by_key_.emplace(added->key, added);
     bytes_ += weight(*added);
     node_bytes_ += weight(*added);
-    while (!rows_.empty() && (bytes_ > max_bytes || node_bytes_ > max_node_bytes))
-      drop(rows_.begin());
+    const std::size_t limit =
+        pressure == memory_pressure::none ? max_bytes : max_bytes_under_pressure;
+    while (!rows_.empty() && (bytes_ > limit || node_bytes_ > max_node_bytes)) drop(rows_.begin());
   }
 
  private:

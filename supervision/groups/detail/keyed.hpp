@@ -6,6 +6,7 @@
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 
 #include <array>
+#include <atomic>
 #include <chrono>
 #include <concepts>
 #include <cstddef>
@@ -159,7 +160,9 @@ class keyed_group : public supervisor {
   bool is_idle(const entry& e) const;
   static bool has_ended(const entry& e);
   void forget(entry& e);
-  bool passivate_oldest();
+  bool passivate_oldest(bool spares_timers = false);
+  bool has_memory_for(const std::string& key, const node& x);
+  void reclaim_memory();
   void on_alarm();
   void set_alarm();
   bool is_busy(const std::string& key) const;
@@ -177,6 +180,7 @@ class keyed_group : public supervisor {
   entry* made_ = nullptr;  ///< the entry whose actor is being created
   std::vector<std::uint32_t> at_home_;  ///< the keys of the local always-on actors
   std::uint32_t turn_ = 0;
+  std::atomic<bool> is_reclaim_posted_{false};
   alarm alarm_;
   const std::unique_ptr<router> router_;  ///< null: there are no other nodes
 };

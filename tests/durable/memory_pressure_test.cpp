@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// What groups, mailboxes and caches do near the memory limit.
+#include <coppice/actors/detail/memory_pressure.hpp>
+#include <coppice/actors/priority.hpp>
+#include <coppice/runtime/durable/rows/row_cache_private.hpp>
+#include <coppice/runtime/queue/queue.hpp>
+
+#include "durable_stage.hpp"
+
+#include <atomic>
+#include <set>
+#include <string>
+#include <string_view>
+
+using namespace groups_tools;
+using coppice::done;
+using coppice::errc;
+using coppice::detail::memory_pressure;
+
+namespace {
+
+struct touch {
+  static constexpr std::string_view name = "memory.touch";
+  int id = 0;
+  bool sets_timer = false;
+  static constexpr auto key = &touch::id;
+  using reply = done;
+};
+struct urgent {
+  int id = 0;
+  static constexpr auto key = &urgent::id;
+  static constexpr auto priority = coppice::priority::critical;
+  using reply = done;
+};
+struct timer_due {};
+struct no_state {
+  int unused = 0;
+};
+
+template <class Base>
+class tracked : public Base {
+ public:
+  explicit tracked(std::set<int>* active) : active_(active) {}
+  ~tracked() { active_->erase(id_); }
+  done on(const touch& x) {
+    active_->insert(id_ = x.id);
+    if (x.sets_timer) this->send_after(1min, timer_due{});
+    return {};
+  }
+  done on(const urgent&) { return {}; }
+  void on(const timer_due&) {}
+
+ private:
+  std::set<int>* active_;
+  int id_ = -1;
+};
+
+struct upload {
+  std::string bytes = std::string(600'000, 'x');
+  using reply = done;
+};
+struct slow_receiver : coppice::actor<upload> {
+  coppice::task<done> on(const upload&) {
+    auto working = pause(1s);
+    co_await working;
+    co_return done{};
+  }
+};
+
+struct active_keys {
+  std::set<int> stored_keys, plain_keys;
+};
+struct limited_site : active_keys, stage {
+  coppice::ref<touch, urgent> stored, plain;
+  coppice::ref<touch> jobs;
+  coppice::ref<upload> single, pool;
+
+  limited_site() {
+    store.write_always();
+    plant([this](coppice::children& top) {
+      stored = top.keyed<tracked<coppice::durable<no_state, touch, urgent, timer_due>>>(
+          "stored", &stored_keys);
+      plain = top.keyed<tracked<coppice::actor<touch, urgent, timer_due>>>("plain", &plain_keys);
+      jobs = top.queue<touch>("jobs", stored);
+      single = top.add<slow_receiver>("single");
+      pool = top.replicas<slow_receiver>({.id = "pool", .copies = 1, .in_hand = 1});
+    });
+  }
+  void press(memory_pressure level) {
+    coppice::detail::core& home = coppice::detail::core_of(run.system());
+    home.memory = level;
+    home.reclaimers.run();
+    run.run_until_idle();
+  }
+};
+
+}  // namespace
+
+TEST_CASE("memory pressure passivates the oldest durable actors before any that lose state") {
+  limited_site s;
+  for (const int id : {1, 2, 3, 4, 1}) {
+    REQUIRE(s.run.ask(s.stored, touch{id}));
+    REQUIRE(s.run.ask(s.plain, touch{id}));
+    s.run.advance(2ms);
+  }
+  s.press(memory_pressure::moderate);
+  CHECK(s.stored_keys == std::set{1, 3, 4});
+  CHECK(s.plain_keys == std::set{1, 2, 3, 4});
+  s.press(memory_pressure::high);
+  CHECK(s.plain_keys == std::set{1, 3, 4});
+}
+
+TEST_CASE("memory pressure spares an actor until its timer has fired") {
+  limited_site s;
+  REQUIRE(s.run.ask(s.stored, touch{1, true}));
+  s.press(memory_pressure::critical);
+  CHECK(s.stored_keys.contains(1));
+  s.run.advance(61s);
+  s.press(memory_pressure::critical);
+  CHECK(s.stored_keys.empty());
+}
+
+TEST_CASE("under critical pressure a group grows only for work that must not be refused") {
+  limited_site s;
+  s.press(memory_pressure::critical);
+  for (int id = 0; id < 64; ++id) REQUIRE(s.run.ask(s.stored, touch{id, id != 5}));
+  CHECK(s.run.ask(s.stored, touch{100, true}));
+  CHECK_FALSE(s.stored_keys.contains(5));
+
+  const auto refused = s.run.ask(s.stored, touch{101});
+  REQUIRE_FALSE(refused);
+  CHECK(refused.error().code() == errc::overloaded);
+  CHECK(s.run.ask(s.stored, touch{0}));
+  s.run.send(s.stored, touch{102, true});
+  CHECK(s.run.ask(s.jobs, touch{103, true}));
+  CHECK(s.until([&s] { return s.stored_keys.contains(102) && s.stored_keys.contains(103); }));
+  CHECK(s.run.ask(s.stored, urgent{104}));
+}
+
+TEST_CASE("under critical pressure a backlog accepts no further large request, and drains") {
+  limited_site s;
+  for (const auto& receiver : {s.single, s.pool}) {
+    s.press(memory_pressure::high);
+    for (int i = 0; i < 3; ++i) s.run.begin_ask(receiver, upload{});
+    auto accepted = s.run.begin_ask(receiver, upload{});
+    s.run.run_until_idle();
+    s.press(memory_pressure::critical);
+
+    const auto refused = s.run.ask(receiver, upload{});
+    REQUIRE_FALSE(refused);
+    CHECK(refused.error().code() == errc::overloaded);
+    CHECK(refused.error().message().find("memory limit") != std::string::npos);
+    REQUIRE(s.until([&accepted] { return accepted.answered(); }));
+    CHECK(accepted.take());
+    CHECK(s.run.ask(receiver, upload{}));
+  }
+}
+
+TEST_CASE("a cache of table rows shrinks under memory pressure") {
+  std::atomic<std::size_t> bytes{0};
+  coppice::detail::row_cache cache{bytes};
+  cache.put({"old", std::string(100'000, 'x')});
+  CHECK(cache.find("old") != nullptr);
+  cache.put({"new", "x"}, memory_pressure::moderate);
+  CHECK(cache.find("old") == nullptr);
+  CHECK(cache.find("new") != nullptr);
+}
