@@ -84,6 +84,7 @@ struct node_config {
   node_count count{};  ///< of the range that the node belongs to
   std::string range{};  ///< that range's name: "worker" for "worker-{n}"; empty: none
   std::uint32_t index = 0;  ///< its `n`
+  std::string health{};  ///< "host:port" for probes without credentials, or empty: none
 
   /// The cluster is complete without this node, because it is beyond its range's `min`.
   bool is_optional() const noexcept { return count.max > 0 && index >= count.min; }

@@ -59,6 +59,10 @@ struct limits {
   /// the last ones came as quickly. 0: it sleeps at once.
   std::uint32_t busy_wait_us = 50;
 
+  /// The memory that a node may use with its child processes, in addition to its cgroup's limit.
+  /// -1: only that limit applies. 0: the node ignores its memory usage.
+  std::int64_t memory_bytes = -1;
+
   bool operator==(const limits&) const = default;
 };
 

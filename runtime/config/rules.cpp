@@ -72,6 +72,8 @@ std::vector<listener> listeners(const reading& of) {
     }
     if (const auto http = endpoint_of(nodes[i].http))
       out.push_back({i, "node.http", machine, *http});
+    if (const auto health = endpoint_of(nodes[i].health))
+      out.push_back({i, "node.health", machine, *health});
   }
   return out;
 }
@@ -136,6 +138,16 @@ void check_http(reading& of) {
                      ", open to other machines, with nothing that a caller must know; expected "
                      "http_token or http_tls beside it, or a loopback address");
   }
+}
+
+/// A node below this limit would refuse all requests. The number is probably meant as MiB.
+void check_memory(reading& of) {
+  constexpr std::int64_t smallest = std::int64_t{16} << 20;
+  if (const std::int64_t bytes = of.config.limits.memory_bytes; bytes > 0 && bytes < smallest)
+    of.wrong.add(of.nearest_place("limits.memory_bytes"),
+                 "limits.memory_bytes is " + std::to_string(bytes) +
+                     ", which is too little for a node; expected at least " +
+                     std::to_string(smallest) + " (16 MiB), or 0 to ignore all memory limits");
 }
 
 /// Two processes that rotate one file lose records.
@@ -393,6 +405,7 @@ void check_rules(reading& of) {
   check_listeners(of);
   check_reach(of);
   check_http(of);
+  check_memory(of);
   check_log_file(of);
   check_roles(of);
   check_tls(of);

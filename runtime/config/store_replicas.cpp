@@ -49,7 +49,7 @@ void check_member_ports(reading& of, const std::vector<std::string>& members) {
   const char* const key = of.config.store.members.empty() ? "store.port" : "store.members";
   std::set<std::pair<std::string, int>> taken;
   for (const node_config& node : of.config.nodes)
-    for (const std::string& address : {node.address, node.http})
+    for (const std::string& address : {node.address, node.http, node.health})
       if (const auto at = endpoint_of(address)) taken.emplace(at->host, at->port);
   for (const std::string& member : members) {
     const auto at = endpoint_of(member);

@@ -267,6 +267,7 @@ std::vector<metric> api_view::metrics() {
   add_failures(all);
   add_problems(all);
   of_.traces->add_metrics(all);
+  if (of_.memory) of_.memory->add_metrics(all);
   std::vector<metric> process = process_metrics();
   std::move(process.begin(), process.end(), std::back_inserter(all));
   append(detail::core_of(*of_.home).metrics, all);

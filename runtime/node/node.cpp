@@ -10,8 +10,10 @@
 #include <coppice/runtime/http/api_authorisation_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
+#include <coppice/runtime/node/health_port_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
 #include <coppice/runtime/node/node_settings_private.hpp>
+#include <coppice/runtime/node/orphan_reaper_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/outbox/relay_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
@@ -160,6 +162,17 @@ void node::implementation::start_tracing() {
                                            std::uint64_t{entropy()} << 32 | entropy(), traces);
 }
 
+result<void> node::implementation::serve_health() {
+  const std::string address = node_named(*options.config, options.node).value().health;
+  if (address.empty() || health_server) return {};
+  auto opened = detail::open_health_port(
+      address, [of = std::make_shared<api_view>(*this)] { return of->health(); });
+  if (!opened) return opened.error();
+  health_server = std::move(*opened);
+  log.info("health checks at " + health_server->address());
+  return {};
+}
+
 /// Lets others in: over HTTP, and as a peer.
 result<void> node::implementation::serve() {
   if (!options.config) return {};
@@ -188,6 +201,7 @@ result<void> node::implementation::serve() {
     if (auto listening = server->start(); !listening) return listening;
     log.info("HTTP at " + server->address());
   }
+  if (auto listening = serve_health(); !listening) return listening;
   cluster_shell& shell = cluster_shell_access::of(*nodes);
   if (auto listening = shell.start(); !listening) return listening;
   log.info("node " + options.node + " of cluster " + options.config->cluster.name +
@@ -199,6 +213,10 @@ result<void> node::implementation::serve() {
 result<void> node::implementation::plant() {
   if (tree) return error{errc::invalid, "a node can be started only once"};
   if (!described_in.empty()) describe_and_exit();
+  orphan_thread = detail::orphan_reaper::start();
+  detail::memory_reader reader{
+      (options.config ? options.config->limits : limits_config{}).memory_bytes};
+  if (reader.has_limit() && !memory) memory.emplace(detail::core_of(*home), log, std::move(reader));
   try {
     if (auto served = serve(); !served) return served;
     store->migrate_file();
@@ -291,6 +309,8 @@ result<void> node::stop(milliseconds deadline) {
   cluster_shell_access::of(*impl_->nodes).stop(std::min(left() / 2, farewell_time));
   if (impl_->dashboard_service) impl_->dashboard_service->stop();
   if (impl_->server) impl_->server->stop();
+  if (impl_->health_server) impl_->health_server->stop();
+  if (impl_->memory) impl_->memory->stop();
   impl_->api.reset();
   const std::vector<std::string> stuck = impl_->home->stop(left());
   if (impl_->saved_modes) {

@@ -6,6 +6,7 @@
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/node/crash_monitor_private.hpp>
 #include <coppice/runtime/node/memory_keeper_private.hpp>
+#include <coppice/runtime/node/memory_monitor_private.hpp>
 #include <coppice/runtime/node/mode_file_private.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/node/node_brokers_private.hpp>
@@ -22,6 +23,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 namespace coppice {
@@ -39,6 +41,7 @@ struct node::implementation {
   /// Before the first actor starts.
   void start_tracing();
   result<void> serve();
+  result<void> serve_health();
   void start_dashboard();
   /// Begins what `node::start` waits for.
   result<void> plant();
@@ -64,6 +67,8 @@ struct node::implementation {
   std::optional<detail::mode_file> saved_modes;  ///< only with a cluster file
   std::unique_ptr<coppice::cluster> nodes;
   std::unique_ptr<detail::crash_monitor> crashes;
+  std::optional<detail::memory_monitor> memory;  ///< only with a memory limit
+  std::jthread orphan_thread;
   std::optional<supervised_tree> tree;
   const std::chrono::steady_clock::time_point since = std::chrono::steady_clock::now();
   /// `true`: to be started again by the supervisor of the process.
@@ -73,6 +78,7 @@ struct node::implementation {
   std::mutex queue_office_mutex{};  ///< so that only one thread spawns `/coppice.queues`
   std::unique_ptr<dashboard::service> dashboard_service;  ///< null without a cluster file
   std::unique_ptr<http::server> server{};
+  std::unique_ptr<http::server> health_server{};
   std::shared_ptr<const memory_keeper> keeper{};
   std::atomic<bool> stopping{false};
   std::atomic<bool> handing_over{false};  ///< it stops, and its running jobs have ended

@@ -48,6 +48,8 @@ void api_view::add_problems(http::node_status& to) const {
     to.warnings.push_back(one.text);
     to.problems.push_back(std::move(one));
   }
+  if (const std::string shortage = of_.memory ? of_.memory->problem() : ""; !shortage.empty())
+    warn("memory", shortage);
   const std::vector<store::member_status> replicas = of_.store->members();
   if (const std::string loss = store::lost_redundancy(replicas); !loss.empty())
     warn("store_redundancy", loss);

@@ -187,3 +187,25 @@ level = "loud"
         "test.toml:13:9: log.level is \"loud\"; expected \"trace\", \"debug\", \"info\", "
         "\"warning\", \"error\" or \"off\"");
 }
+
+TEST_CASE("the nodes of a range may share a health port only on different machines") {
+  const auto with = [](const std::string& address, const std::string& health) {
+    return tools::parse(nodes("[[node]]\nname = 'pod-{n}'\ncount = 2\naddress = '" + address +
+                              "'\nhealth = '" + health + "'\n"));
+  };
+  CHECK(tools::said(with("pod-{n}.shop:7100", "0.0.0.0:8090")) == "");
+  CHECK(with("127.0.0.1:{7100+n}", "127.0.0.1:{8090+n}").value().nodes[1].health ==
+        "127.0.0.1:8091");
+  CHECK(tools::said(with("127.0.0.1:{7100+n}", "0.0.0.0:8090")).find("node.health is where") !=
+        std::string::npos);
+}
+
+TEST_CASE("a memory limit in which no node can run is refused") {
+  const auto with = [](const std::string& bytes) {
+    return tools::said(tools::parse(
+        nodes("[[node]]\nname = 'a'\naddress = 'a:1'\n[limits]\nmemory_bytes = " + bytes)));
+  };
+  CHECK(with("0") == "");
+  CHECK(with("16777216") == "");
+  CHECK(with("512").find("expected at least 16777216") != std::string::npos);
+}

@@ -506,3 +506,20 @@ tests:
             exp_annotations:
               summary: "shop has the problem queue_stalled in mail."
               runbook_url: docs/operating/alerts.md#coppiceproblem
+
+  - name: a node that is repeatedly low on memory alerts, and a single peak does not
+    interval: 1m
+    input_series:
+      - {series: 'coppice_problem{job="shop",instance="a:1",kind="memory"}', values: 1 stale 1 stale 1 stale}
+      - {series: 'coppice_problem{job="shop",instance="b:1",kind="memory"}', values: _ 1 stale}
+      - {series: 'coppice_problem{job="shop",instance="b:1",kind="clock"}', values: 1x10}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: CoppiceMemoryLow, exp_alerts: []}
+      - {eval_time: 8m, alertname: CoppiceMemoryLow, exp_alerts: []}
+      - eval_time: 3m
+        alertname: CoppiceMemoryLow
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, instance: "a:1"}
+            exp_annotations:
+              summary: "Node a:1 of shop is close to its memory limit."
+              runbook_url: docs/operating/memory.md#coppicememorylow

@@ -107,13 +107,23 @@ constexpr key limits_keys[] = {
             "on the core.",
      .unit = "microseconds",
      .range = {0, 10'000}},
+    {.name = "memory_bytes",
+     .field = bind<&cluster_config::limits, &limits_config::memory_bytes>(),
+     .what = "The memory that each node may use, including its child processes. Near this limit or "
+             "that of its cgroup, a node passivates idle actors, and then refuses new requests "
+             "with `overloaded`. A limit must be at least 16 MiB. With -1, only the cgroup's limit "
+             "applies. With 0, the node ignores both.",
+     .why =
+         "Containers and service managers set a cgroup limit, at which the kernel kills the node.",
+     .unit = "bytes",
+     .range = {-1, 65'536 * GiB}},
 };
 
 }  // namespace
 
 constexpr section limits_section = {
     .name = "limits",
-    .what = "Limits on traffic between nodes. Each applies per peer.",
+    .what = "Limits on a node's memory, and on its traffic with each peer.",
     .keys = limits_keys};
 
 }  // namespace coppice::detail::key_tables

@@ -95,6 +95,14 @@ constexpr key node_keys[] = {
          "\"admin\".",
      .why = "HTTP usually stays on loopback, where it cannot be intercepted, and most probes and "
             "scrapers have no certificate."},
+    {.name = "health",
+     .field = bind<&cluster_config::nodes, &node_config::health>(),
+     .what = "A plain HTTP address that serves only /health/live and /health/ready, for probes and "
+             "load balancers. It takes no credentials, and reveals no names or causes.",
+     .why = "No health port is opened unless you configure one.",
+     .range = {1, 300},
+     .looks = &host_and_port,
+     .example = "\"127.0.0.1:8090\""},
     {.name = "directory",
      .field = bind<&cluster_config::nodes, &node_config::directory>(),
      .what = "The working directory in which `coppice up` starts the program.",

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/node/memory_monitor_private.hpp>
+
+#include <coppice/actors/detail/pool.hpp>
+#include <coppice/runtime/node/periodic_thread_private.hpp>
+
+#include <malloc.h>
+#include <sys/wait.h>
+
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+bool has_child_processes() {
+  siginfo_t unused{};
+  return ::waitid(P_ALL, 0, &unused, WEXITED | WNOHANG | WNOWAIT) == 0;
+}
+
+std::string describe_pressure(const memory_rules::verdict& of) {
+  std::string text = "memory is low: " + std::to_string(of.usage.used >> 20) + " of " +
+                     std::to_string(of.usage.limit >> 20) + " MiB are in use (the limit of " +
+                     of.usage.source + "), so the node ";
+  if (of.pressure == memory_pressure::moderate) return text + "passivates idle durable actors";
+  text += of.pressure == memory_pressure::high
+              ? "passivates idle keyed actors, including those that lose their state"
+              : "refuses new requests";
+  return text + "; raise the limit or add nodes";
+}
+
+}  // namespace
+
+memory_monitor::memory_monitor(core& home, node_log& log, memory_reader reader)
+    : home_(home),
+      log_(log),
+      reader_(std::move(reader)),
+      thread_(periodic_thread("coppice-limit", [this] { return step(); })) {}
+
+std::chrono::milliseconds memory_monitor::step() {
+  if (is_trim_due_) return_free_memory();
+  const clock::time_point now = clock::now();
+  if (now >= next_process_scan_) {
+    next_process_scan_ = now + std::chrono::seconds{1};
+    // One more scan after the last child has ended empties the list.
+    const bool had_children = std::exchange(has_children_, has_child_processes());
+    if (had_children || has_children_) reader_.find_descendants();
+  }
+  const memory_rules::verdict next = rules_.decide(reader_.read(), now);
+  if (home_.memory != next.pressure) home_.memory = next.pressure;  // workers read its cache line
+  if (next.reclaims) {
+    home_.reclaimers.run();
+    is_trim_due_ = true;  // at the next step, when the actors have ended
+  }
+  report(next, now);
+  return next.next_reading;
+}
+
+/// This locks the allocators, so it may take only a twentieth of the time.
+void memory_monitor::return_free_memory() {
+  const clock::time_point start = clock::now();
+  if (start < next_trim_) return;
+  trim_pool();
+  ::malloc_trim(0);
+  next_trim_ = start + 20 * (clock::now() - start);
+  is_trim_due_ = false;
+}
+
+/// The pressure can change many times a second, so operators see its recent peak.
+void memory_monitor::report(const memory_rules::verdict& latest, clock::time_point now) {
+  using weight = cluster_options::weight;
+  const std::lock_guard lock{mutex_};
+  usage_ = latest.usage;
+  if (latest.pressure < peak_.pressure && now < peak_until_) return;
+  peak_until_ = now + std::chrono::seconds{5};
+  const memory_pressure previous = std::exchange(peak_, latest).pressure;
+  if (latest.pressure == previous) return;
+  if (latest.pressure >= memory_pressure::high) {
+    log_.remark(weight::warning, describe_pressure(latest));
+  } else if (previous >= memory_pressure::high) {
+    log_.remark(weight::info, "the memory shortage has ended");
+  } else if (latest.pressure == memory_pressure::moderate && now >= quiet_until_) {
+    quiet_until_ = now + std::chrono::minutes{10};
+    log_.remark(weight::info, describe_pressure(latest));
+  }
+}
+
+std::string memory_monitor::problem() const {
+  const std::lock_guard lock{mutex_};
+  return peak_.pressure >= memory_pressure::high ? describe_pressure(peak_) : "";
+}
+
+void memory_monitor::add_metrics(std::vector<http::metric>& to) const {
+  const auto add = [&to](const char* name, const char* help, auto value) {
+    to.push_back(
+        http::metric::of(name, help, http::metric_type::gauge, static_cast<double>(value)));
+  };
+  const std::lock_guard lock{mutex_};
+  add("coppice_memory_limit_bytes", "The memory limit that the node is closest to.", usage_.limit);
+  add("coppice_memory_used_bytes", "Memory that counts towards that limit.", usage_.used);
+  add("coppice_memory_pressure",
+      "Highest memory pressure in the last 5 s, from 0 (none) to 3 (requests are refused).",
+      peak_.pressure);
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/node/memory_rules_private.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+// In percent of the limit. The rest is for the program's code, the kernel and the work in flight.
+constexpr double watch_closely_from = 40, moderate_from = 70, high_from = 80, critical_from = 85,
+                 always_critical_from = 92, noticeable_growth = 1;
+
+/// In a cgroup that other programs fill, a small node would refuse its requests in vain.
+bool can_relieve(const memory_usage& usage, std::uint64_t own) { return own >= usage.limit / 100; }
+
+}  // namespace
+
+memory_rules::verdict memory_rules::decide(const memory_reading& reading, time_point now) {
+  const auto rank = [&reading](const memory_usage& x) {
+    return std::pair{can_relieve(x, reading.own), x.percent()};
+  };
+  verdict next;
+  if (!reading.limits.empty()) next.usage = *std::ranges::max_element(reading.limits, {}, rank);
+  const double percent = can_relieve(next.usage, reading.own) ? next.usage.percent() : 0;
+  next.pressure = refuses(percent, now)      ? memory_pressure::critical
+                  : percent >= high_from     ? memory_pressure::high
+                  : percent >= moderate_from ? memory_pressure::moderate
+                                             : memory_pressure::none;
+  next.reclaims = reclaims(percent, now);
+  next.next_reading = std::chrono::milliseconds{percent >= watch_closely_from ? 25 : 100};
+  return next;
+}
+
+/// An allocator cannot return partly used pages, so the usage may stay high although much is free.
+/// Refusals therefore also end when the usage is steady, and begin again when it grows.
+bool memory_rules::refuses(double percent, time_point now) {
+  constexpr std::chrono::seconds steady_after{2};
+  plateau_ = std::min(plateau_, percent);
+  if (percent >= critical_from && percent >= plateau_ + noticeable_growth) {
+    plateau_ = percent;
+    refusing_since_ = now;
+  }
+  if (refusing_since_ && (percent < high_from || now - *refusing_since_ >= steady_after))
+    refusing_since_.reset();
+  return refusing_since_ || percent >= always_critical_from;
+}
+
+/// A round at every reading would empty the groups even if their actors are not the cause.
+bool memory_rules::reclaims(double percent, time_point now) {
+  const std::chrono::milliseconds interval{refusing_since_ ? 100 : 1'000};
+  lowest_since_reclaim_ = std::min(lowest_since_reclaim_, percent);
+  const bool has_grown = percent >= lowest_since_reclaim_ + noticeable_growth;
+  if (percent < moderate_from || (!has_grown && now - reclaimed_at_ < interval)) return false;
+  reclaimed_at_ = now;
+  lowest_since_reclaim_ = percent;
+  return true;
+}
+
+}  // namespace coppice::detail

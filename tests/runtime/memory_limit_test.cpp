@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// Reading a node's memory usage, and deciding what to do about it.
+#include <coppice/runtime/node/memory_reader_private.hpp>
+#include <coppice/runtime/node/memory_rules_private.hpp>
+
+#include <doctest/doctest.h>
+
+#include <chrono>
+#include <cstdint>
+#include <filesystem>
+#include <fstream>
+#include <string>
+
+#include "scratch.hpp"
+
+using namespace std::chrono_literals;
+using coppice::detail::memory_pressure;
+using coppice::detail::memory_reader;
+using coppice::detail::memory_rules;
+
+namespace {
+
+struct kernel_files : tools::scratch {
+  explicit kernel_files(const std::string& cgroups) {
+    write("proc/self/cgroup", cgroups);
+    process("self", "10 (node) S 1", 1);
+  }
+  void write(const std::string& file, const std::string& text) const {
+    std::filesystem::create_directories((path / file).parent_path());
+    std::ofstream{path / file} << text << '\n';
+  }
+  void cgroup(const std::string& file, const std::string& text) const {
+    write("sys/fs/cgroup/" + file, text);
+  }
+  void process(const std::string& id, const std::string& stat, int kib) const {
+    write("proc/" + id + "/stat", stat);
+    write("proc/" + id + "/status", "RssFile:\t 900 kB\nRssAnon:\t " + std::to_string(kib) + " kB");
+  }
+};
+
+std::string tightest(const memory_reader& reader) {
+  const auto usage = memory_rules{}.decide(reader.read(), {}).usage;
+  return std::to_string(usage.used) + " of " + std::to_string(usage.limit);
+}
+
+struct limited_node {
+  memory_rules::verdict uses(std::uint64_t percent, std::chrono::milliseconds later = 25ms) {
+    return rules.decide({percent, {{100, percent}}}, now += later);
+  }
+  memory_rules rules;
+  memory_rules::time_point now;
+};
+
+}  // namespace
+
+TEST_CASE("of nested cgroups of version 2, the fullest counts, without its reclaimable cache") {
+  const kernel_files files{"0::/pods/pod/app"};
+  files.cgroup("pods/memory.max", "max");
+  files.cgroup("pods/pod/memory.max", "2000");
+  files.cgroup("pods/pod/memory.current", "1000");
+  files.cgroup("pods/pod/memory.stat", "inactive_file 400");
+  files.cgroup("pods/pod/app/memory.max", "1000");
+  files.cgroup("pods/pod/app/memory.current", "990");
+  files.cgroup("pods/pod/app/memory.stat",
+               "shmem 50\ninactive_file 300\nactive_file 100\nslab_reclaimable 90");
+  const memory_reader reader{-1, files.path};
+  CHECK(tightest(reader) == "500 of 1000");
+  files.cgroup("pods/pod/memory.current", "1900");
+  CHECK(tightest(reader) == "1500 of 2000");
+  files.cgroup("pods/pod/app/memory.high", "600");
+  CHECK(tightest(reader) == "500 of 600");
+  CHECK(tightest(memory_reader{1'000'000'000, files.path}) == "500 of 600");
+  CHECK_FALSE(memory_reader{0, files.path}.has_limit());
+  std::filesystem::remove_all(files.path / "sys");
+  CHECK(tightest(reader) == "0 of 0");
+}
+
+TEST_CASE("of nested cgroups of version 1, a limit counts with the usage of all that share it") {
+  const kernel_files files{"5:cpu:/other\n4:memory:/pod/app\n0::/"};
+  files.cgroup("memory/pod/app/memory.limit_in_bytes", "9223372036854771712");
+  CHECK_FALSE(memory_reader{-1, files.path}.has_limit());
+  files.cgroup("memory/pod/app/memory.stat",
+               "hierarchical_memory_limit 1000\ntotal_cache 700\ntotal_rss_huge 2\ntotal_rss "
+               "200\ntotal_shmem 50");
+  CHECK(tightest(memory_reader{-1, files.path}) == "250 of 1000");
+  files.cgroup("memory/pod/memory.limit_in_bytes", "1000");
+  files.cgroup("memory/pod/memory.stat", "total_rss 800");
+  CHECK(tightest(memory_reader{-1, files.path}) == "800 of 1000");
+}
+
+TEST_CASE("a container finds its cgroup at the root of the mount") {
+  const kernel_files files{"4:memory:/path/on/the/host"};
+  files.cgroup("memory/memory.limit_in_bytes", "nonsense");
+  CHECK_FALSE(memory_reader{-1, files.path}.has_limit());
+  files.cgroup("memory/memory.limit_in_bytes", "1000");
+  files.cgroup("memory/memory.stat", "total_rss 300");
+  CHECK(tightest(memory_reader{-1, files.path}) == "300 of 1000");
+}
+
+TEST_CASE("a configured limit counts the node's descendants, but not the memory keeper") {
+  const kernel_files files{""};
+  files.process("11", "11 (odd) S 1 name) S 10", 2);
+  files.process("9", "9 (grandchild) R 11", 4);
+  files.process("12", "12 (coppice-memory) S 10", 8);
+  files.process("13", "13 (another node) S 1", 16);
+  memory_reader reader{10'000, files.path};
+  reader.find_descendants();
+  CHECK(tightest(reader) == "7168 of 10000");
+}
+
+TEST_CASE("the memory pressure follows the usage, and refusals end only well below their start") {
+  limited_node node;
+  CHECK(node.uses(69).pressure == memory_pressure::none);
+  CHECK(node.uses(70).pressure == memory_pressure::moderate);
+  CHECK(node.uses(84).pressure == memory_pressure::high);
+  CHECK(node.uses(85).pressure == memory_pressure::critical);
+  CHECK(node.uses(81).pressure == memory_pressure::critical);
+  CHECK(node.uses(79).pressure == memory_pressure::moderate);
+  CHECK(node.uses(85).pressure == memory_pressure::critical);
+}
+
+TEST_CASE("a node whose usage is high but steady serves again, unless it is nearly at the limit") {
+  limited_node node;
+  CHECK(node.uses(87).pressure == memory_pressure::critical);
+  CHECK(node.uses(87, 2s).pressure == memory_pressure::high);
+  CHECK(node.uses(88).pressure == memory_pressure::critical);
+  node.uses(92);
+  CHECK(node.uses(92, 1h).pressure == memory_pressure::critical);
+}
+
+TEST_CASE("a node passivates actors when its usage grows, and otherwise once a second") {
+  limited_node node;
+  CHECK_FALSE(node.uses(69, 1h).reclaims);
+  CHECK(node.uses(72).reclaims);
+  CHECK_FALSE(node.uses(72).reclaims);
+  CHECK(node.uses(73).reclaims);
+  CHECK(node.uses(73, 1s).reclaims);
+}
+
+TEST_CASE("a node ignores a shared cgroup that it hardly contributes to") {
+  CHECK(memory_rules{}.decide({9, {{1'000, 990}}}, {}).pressure == memory_pressure::none);
+  CHECK(memory_rules{}.decide({9, {{1'000, 990}, {12, 9}}}, {}).pressure ==
+        memory_pressure::moderate);
+  CHECK(memory_rules{}.decide({330, {{1'000, 990}}}, {}).pressure == memory_pressure::critical);
+}
