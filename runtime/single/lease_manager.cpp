@@ -148,7 +148,8 @@ cell_ptr lease_manager_of(const cell& here) {
   // Opening the store starts the lease manager.
   if (const auto& open_store = durable_registry::of(home).open_store) open_store();
   cell_ptr manager = spawned(home, lease_manager::id);
-  if (!manager)
+  // A program that only describes itself has no lease manager, and starts no singleton.
+  if (!manager && !context_of(home).nested_builders)
     throw bad_result{error{errc::invalid,
                            "a cluster singleton needs a store for its lease, but this actor system "
                            "has none: run it in a node, see coppice::run",

@@ -274,6 +274,8 @@ def local_program() -> None:
         shows(cluster.restart("--program", "./lockers", code=2), "requires --check")
         cluster.edit("program = .*", 'program = "/missing/lockers"')
         shows(check(), "can read all stored data")
+        cluster.install("leasing")
+        shows(check(), "can read all stored data")
         cluster.install("edited")
         shows(check("--allow-down", code=1), "cannot read .*`battery`")
 

@@ -124,6 +124,11 @@ struct serviced_locker : coppice::durable<status_v1, report_v1, inspection, Repa
   coppice::done on(const repair&) { return {}; }
 };
 
+/// It needs a lease, which a program that only describes itself cannot get.
+struct inspector : coppice::single_actor<inspection> {
+  coppice::done on(const inspection&) { return {}; }
+};
+
 struct planner : coppice::durable<status_v1, inspection> {
   explicit planner(bool is_broken) {
     if (is_broken) throw std::runtime_error{"no such zone"};
@@ -136,7 +141,7 @@ int main(int argc, char** argv) {
   std::string release = "first", bug;
   coppice::http::door_options listener{.address = "127.0.0.1:0"};
   program.option("--release", release,
-                 "first, edited, migrating, one-way, planning, repairs or inspections");
+                 "first, edited, migrating, one-way, planning, leasing, repairs or inspections");
   program.option("--bug", bug,
                  "none; what the handler does: throws, exits, writes or postpones; or what cannot "
                  "start: keys or singleton");
@@ -154,6 +159,7 @@ int main(int argc, char** argv) {
         api.post<report_v1>("/lockers/{id}", service.keyed<serviced_locker<>>("lockers"));
       else add_lockers<status, report>(service, bug, api);
       if (release == "planning") service.single<planner>("planner", bug == "singleton");
+      if (release == "leasing") service.single<inspector>("inspector");
       service.add<coppice::http::door>({.id = "listener", .backoff = {}}, listener,
                                        service.add<coppice::http::router>("api", api));
     });
