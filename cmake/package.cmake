@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # What an installation holds besides libraries and headers: the CMake package, the pkg-config file,
-# and how CPack makes a Debian package of it all.
+# and how CPack makes Debian packages of it.
 
 include(CMakePackageConfigHelpers)
 
@@ -45,6 +45,8 @@ install(FILES ${PROJECT_BINARY_DIR}/coppice.pc DESTINATION ${CMAKE_INSTALL_LIBDI
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/cmake/systemd/ DESTINATION lib/systemd/system)
 install(FILES ${PROJECT_SOURCE_DIR}/cmake/monitoring/alerts.yml
         DESTINATION ${CMAKE_INSTALL_DATADIR}/coppice/monitoring)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/operating/kubernetes/
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/coppice/kubernetes)
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)
 
 if(PROJECT_IS_TOP_LEVEL)

@@ -17,15 +17,16 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: worker}
-spec:  # the autoscaler sets `replicas`
+spec:  # the autoscaler sets `replicas`; set it here if you remove the autoscaler
   serviceName: shop
   podManagementPolicy: Parallel
+  minReadySeconds: 35  # longer than the cluster's DNS caches an answer
   selector: {matchLabels: {app: shop}}
   template:
     metadata: {labels: {app: shop}}
     spec:
       terminationGracePeriodSeconds: 40  # preStop, and then the node's stop deadline of 25 s
-      securityContext: {runAsNonRoot: true, fsGroup: 10000}
+      securityContext: {runAsNonRoot: true, fsGroup: 10000, seccompProfile: {type: RuntimeDefault}}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -35,31 +36,37 @@ spec:  # the autoscaler sets `replicas`
         - name: config  # the pod keeps this copy, whereas a mounted ConfigMap changes in all pods at once
           image: shop:1
           command: [cp, -f, /etc/coppice/config/cluster.toml, /var/lib/coppice/cluster.toml]
-          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: config, mountPath: /etc/coppice/config}
             - {name: work, mountPath: /var/lib/coppice}
       containers:
         - name: shop
           image: shop:1
-          command: [tini, --, coppice, run, $(NODE)]  # tini reaps orphaned processes
+          command: [coppice, run, $(NODE)]
           env:
             - {name: NODE, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: COPPICE_CONFIG, value: /var/lib/coppice/cluster.toml}
             - {name: STATE_DIRECTORY, value: /var/lib/coppice}
-          ports: [{containerPort: 7100}, {containerPort: 8080}, {containerPort: 8100}]
+          ports: [{containerPort: 7100}, {containerPort: 8080}, {containerPort: 8090}, {containerPort: 8100}]
           resources: {requests: {cpu: "1", memory: 256Mi}}
-          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           startupProbe:
-            exec: {command: [sh, -c, coppice health $NODE --live]}
+            httpGet: {path: /health/live, port: 8090}
             periodSeconds: 1
             timeoutSeconds: 3
             failureThreshold: 90
-          livenessProbe:  # 2: the probe cannot use its own files, which a restart would not repair
-            exec: {command: [sh, -c, 'coppice health $NODE --live || test $? = 2']}
+          livenessProbe:
+            httpGet: {path: /health/live, port: 8090}
             timeoutSeconds: 3
           readinessProbe:
-            exec: {command: [sh, -c, coppice health $NODE]}
+            httpGet: {path: /health/ready, port: 8090}
             periodSeconds: 2
             timeoutSeconds: 3
           lifecycle:

@@ -1,0 +1,79 @@
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $cluster := include "coppice.clusterName" . }}
+{{- $previous := dig "metadata" "annotations" "coppice/cluster" $cluster $running }}
+{{- if ne $cluster $previous }}
+  {{- fail (printf "clusterName must stay %q, because the store keeps the data under that name" $previous) }}
+{{- end }}
+{{- /* An upgrade keeps the autoscaler's choice. Leaving `replicas` out would reset it to 1. */}}
+{{- $replicas := .Values.replicas }}
+{{- if include "coppice.autoscales" . }}
+  {{- $replicas = dig "spec" "replicas" 0 $running | default $replicas | min .Values.nodes.max }}
+{{- end }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "coppice.metadata" (list . "") | nindent 2 }}
+  annotations:
+    coppice/cluster: {{ quote $cluster }}
+spec:
+  replicas: {{ $replicas }}
+  serviceName: {{ .Release.Name }}-nodes
+  podManagementPolicy: Parallel
+  minReadySeconds: {{ .Values.rollout.minReadySeconds }}
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate:
+      partition: {{ .Values.rollout.partition }}
+  selector:
+    matchLabels:
+      {{- include "coppice.nodeLabels" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "coppice.nodeLabels" . | nindent 8 }}
+      annotations:
+        {{- range $key, $value := .Values.podAnnotations }}
+        {{ quote $key }}: {{ quote $value }}
+        {{- end }}
+        {{- include "coppice.clusterFileAnnotation" . | nindent 8 }}
+    spec:
+      {{- include "coppice.pod" (list . "-store") | nindent 6 }}
+      terminationGracePeriodSeconds: 40  # preStop, and then the node's stop deadline of 25 s
+      {{- with .Values.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              {{- include "coppice.nodeLabels" . | nindent 14 }}
+      containers:
+        - name: node
+          command: [coppice, run, $(POD_NAME)]
+          {{- include "coppice.container" . | nindent 10 }}
+          ports:
+            - {name: api, containerPort: {{ .Values.service.targetPort }}}
+            - {name: nodes, containerPort: 7100}
+            - {name: health, containerPort: 8090}
+            - {name: admin, containerPort: 8100}
+          startupProbe:
+            httpGet: {path: /health/live, port: health}
+            periodSeconds: 1
+            timeoutSeconds: 3
+            failureThreshold: 90
+          livenessProbe:
+            httpGet: {path: /health/live, port: health}
+            timeoutSeconds: 3
+          readinessProbe:
+            httpGet: {path: /health/ready, port: health}
+            periodSeconds: 2
+            timeoutSeconds: 3
+          lifecycle:
+            preStop:  # until the Service stops sending requests
+              {{- if semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version }}
+              sleep: {seconds: 5}
+              {{- else }}
+              exec: {command: [sleep, "5"]}
+              {{- end }}

@@ -1,0 +1,36 @@
+{{- /* The rules that values.schema.json cannot express or explain. This file renders no object. */}}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" .Release.Name) }}
+  {{- fail "the release's name becomes a host name: start it with a letter, and use at most 52 letters, digits and '-'" }}
+{{- end }}
+{{- with .Values }}
+  {{- if not .image }}
+    {{- fail "image is required: name the image that has your program, as in --set image=shop:1" }}
+  {{- end }}
+  {{- if not (hasPrefix "/" (toString .program)) }}
+    {{- fail "program must be an absolute path in the image, as in --set program=/usr/local/bin/shop" }}
+  {{- end }}
+  {{- if not (regexMatch "^(postgres|postgresql|etcd)://" (toString .store.url)) }}
+    {{- fail "store.url must begin with postgresql:// or etcd://, because pods cannot share a store file" }}
+  {{- end }}
+  {{- if regexMatch "^[a-z]+://[^/@]*:[^/]*@|[?&]password=" .store.url }}
+    {{- fail "store.url must not contain a password: set store.password or store.existingSecret" }}
+  {{- end }}
+  {{- if and .store.password .store.existingSecret }}
+    {{- fail "set only one of store.password and store.existingSecret" }}
+  {{- end }}
+  {{- if gt (max .replicas .nodes.min) (int64 .nodes.max) }}
+    {{- fail (printf "replicas (%v) and nodes.min (%v) must not exceed nodes.max (%v)" .replicas .nodes.min .nodes.max) }}
+  {{- end }}
+  {{- if has (int .service.targetPort) (list 7100 8090 8100) }}
+    {{- fail "service.targetPort must not be 7100, 8090 or 8100, which the node uses itself" }}
+  {{- end }}
+  {{- if and (include "coppice.autoscales" $) (not .replicas) }}
+    {{- fail "with autoscaling, replicas is the minimum and must be at least 1" }}
+  {{- end }}
+  {{- if and .autoscaling.cpu (not (or ((.resources).requests).cpu ((.resources).limits).cpu)) }}
+    {{- fail "autoscaling.cpu is a percentage of resources.requests.cpu, which is not set" }}
+  {{- end }}
+  {{- if and .podMonitor.enabled .networkPolicy.enabled (not .networkPolicy.admins) }}
+    {{- fail "the NetworkPolicy would block the PodMonitor: add Prometheus to networkPolicy.admins" }}
+  {{- end }}
+{{- end }}
