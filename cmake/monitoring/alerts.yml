@@ -57,6 +57,16 @@ groups:
           summary: "{{ $labels.job }} has the problem {{ $labels.kind }}{{ with $labels.subject }} in {{ . }}{{ end }}."
           runbook_url: docs/operating/alerts.md#coppiceproblem
 
+      # The usage falls with each round of passivations, so the problem comes and goes.
+      - alert: CoppiceMemoryLow
+        expr: max by (job, instance) (max_over_time(coppice_problem{kind="memory"}[90s])) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} of {{ $labels.job }} is close to its memory limit."
+          runbook_url: docs/operating/memory.md#coppicememorylow
+
       - alert: CoppiceCrashLoop
         expr: increase(coppice_restarts_total[5m]) > 10 or coppice_parked > 0
         for: 10m
