@@ -1,13 +1,13 @@
-FROM debian:12-slim AS base
+FROM debian:12-slim AS build
 COPY coppice-dev_*.deb /tmp/
-RUN apt-get update && apt-get install -y --no-install-recommends /tmp/coppice-dev_*.deb ca-certificates tini
-
-FROM base AS build
-RUN apt-get install -y --no-install-recommends g++ cmake ninja-build
+RUN apt-get update && apt-get install -y --no-install-recommends /tmp/coppice-dev_*.deb g++ cmake ninja-build
 COPY . /src
 RUN cmake -S /src -B /build -G Ninja -DCMAKE_BUILD_TYPE=Release && cmake --build /build --target shop
 
-FROM base
+FROM debian:12-slim
+COPY coppice-runtime_*.deb /tmp/
+RUN apt-get update && apt-get install -y --no-install-recommends /tmp/coppice-runtime_*.deb ca-certificates \
+    && rm -rf /var/lib/apt/lists/*
 COPY --from=build /build/shop /usr/local/bin/shop
 USER 10000:10000
 WORKDIR /var/lib/coppice

@@ -1,0 +1,15 @@
+# SPDX-License-Identifier: BSD-3-Clause
+# CPack runs this on the staged installation, to complete the files of both packages.
+
+set(dev ${CPACK_TEMPORARY_DIRECTORY}/Unspecified/usr)
+set(runtime ${CPACK_TEMPORARY_DIRECTORY}/runtime/usr)
+
+# Debian policy requires compressed man pages.
+file(GLOB pages "${dev}/share/man/man1/*.1")
+if(pages)
+  execute_process(COMMAND gzip -9nf ${pages} COMMAND_ERROR_IS_FATAL ANY)
+endif()
+
+file(COPY ${dev}/bin ${dev}/share DESTINATION ${runtime} PATTERN doc EXCLUDE)
+file(COPY ${dev}/lib/systemd DESTINATION ${runtime}/lib)
+file(COPY ${CPACK_COPPICE_DOCS}/coppice-dev DESTINATION ${dev}/share/doc)
