@@ -41,7 +41,7 @@ batch(wire backlog golden lanes proxy_table relations)
 
 batch(cluster liveness liveness_doubt liveness_options liveness_questions liveness_simulation
       cluster_log group_hosts mode_overrides optional_peers permissions phi store_agreement clock_rules
-      outcomes crash_rules)
+      outcomes crash_rules dial_failures)
 batch(cluster cluster configuration liveness_suspended members silent supervisor_calls
       attacks crowds)
 
@@ -58,12 +58,13 @@ batch(command chaos_plan cluster groups launcher missing output queues restart_p
       topics whole_nodes load load_hosts load_request load_schedule load_statistics)
 
 batch(runtime cluster_setup metrics mode_file node program service_manager signal_rules stuck_handlers
-      two_files log_file log_format log_writer node_settings strategies recorded_keys)
+      two_files log_file log_format log_writer node_settings strategies recorded_keys
+      memory_limit rollout_gate orphan_reaper)
 
 batch(store batch_queue engine group_commit killed log outage rewind serving store tombstone_sweeper)
 
 batch(durable commit_log commit_state dedup_table delivery_log durable gate keyed outcome refusal
-      rollback safe_transfer schema steps versions)
+      rollback safe_transfer schema steps versions memory_pressure)
 
 batch(queue block_log broker_bridge broker_health early_delivery event_block offset_tracker
       partition_schedule retry_policy watch_thread)
