@@ -106,7 +106,7 @@ bool persister::intercept_request(request* x, const call_mark& which) {
     answer_failed(here_.detach_in_hand(), code, make_cause(std::move(why), here_.path()));
     return true;
   };
-  // A delivery that gets here is known not to have been applied.
+  // A delivery that gets here has not been applied, or is unlogged and may be applied again.
   const bool delivery = is_delivery(classify_request(&which, stored_message_in(*x)));
   switch (dedup_.look_up(which)) {
     case dedup_table::known::nothing:
@@ -225,8 +225,8 @@ task<> persister::save() {
     throw std::logic_error{"`commit` (`save_so_far`) can be called only in a handler"};
   if (!turn_.may_save)
     throw std::logic_error{
-        "a handler of `connected` or `disconnected` cannot `commit`; `deliver` a message that does "
-        "the rest"};
+        "a handler of `activity_result`, `connected` or `disconnected` cannot `commit`; `deliver` "
+        "a message that does the rest"};
   auto ending = end_if_refused();
   co_await ending;
   detect_changes();

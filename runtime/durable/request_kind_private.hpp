@@ -12,6 +12,7 @@ namespace coppice::detail {
 enum class request_kind : std::uint8_t {
   direct,  ///< from a caller, perhaps through groups and guards
   queue,  ///< a partition delivers the event itself
+  unlogged,  ///< the same without a number to recognise it by: an activity, or from RabbitMQ
   inbox,  ///< the group's inbox delivers a `stored_message` from an outbox
   reminder  ///< the group's inbox delivers a `stored_message` that the actor has scheduled
 };
@@ -27,7 +28,8 @@ inline const stored_message* stored_message_in(const request& x) noexcept {
 
 /// Classifies a request by its mark and its stored message. Either is null if it has none.
 inline request_kind classify_request(const call_mark* mark, const stored_message* stored) noexcept {
-  if (!mark || mark->lane.empty()) return request_kind::direct;
+  if (!mark) return request_kind::direct;
+  if (mark->lane.empty()) return mark->delivery ? request_kind::unlogged : request_kind::direct;
   if (!stored) return request_kind::queue;
   return stored->reminder.empty() ? request_kind::inbox : request_kind::reminder;
 }

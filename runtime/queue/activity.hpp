@@ -82,8 +82,9 @@ struct result_handler {
     if constexpr (is_task<decltype(object.on(unpack(stored)))>) {
       return await_handler(object, stored);
     } else {
-      const auto same = check_caller(durable_turns::persister_of(object), stored.generation);
-      return same ? result<done>{object.on(unpack(stored))} : result<done>{same.error()};
+      persister& caller = durable_turns::persister_of(object);
+      const auto same = check_caller(caller, stored.generation);
+      return end_result_turn(caller, same ? result<done>{object.on(unpack(stored))} : same.error());
     }
   }
 
@@ -96,12 +97,14 @@ struct result_handler {
 
   template <class T, class E>
   task<result<done>> await_handler(T& object, const stored_result<E>& stored) const {
-    const auto same = check_caller(durable_turns::persister_of(object), stored.generation);
+    persister& caller = durable_turns::persister_of(object);
+    const auto same = check_caller(caller, stored.generation);
     if (!same) co_return same.error();
+    caller.forbid_save();  // after a crash, the committed part would run again
     const activity_result<E> event = unpack(stored);
     auto handling = object.on(event);
     auto returned = co_await handling;
-    co_return returned;
+    co_return end_result_turn(caller, std::move(returned));
   }
 };
 

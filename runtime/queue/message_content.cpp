@@ -5,8 +5,10 @@
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
+#include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/queue/activity/caller_private.hpp>
+#include <coppice/runtime/queue/activity/results_private.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 
 #include <memory>
@@ -21,6 +23,7 @@ bool read_inbox_message(queued_type type, std::string_view body, stored_message&
 }
 
 std::string inbox_fields_as_json(core& home, const std::string& inbox, const stored_message& x) {
+  if (x.event.ends_with(result_name_suffix)) return result_as_json(x.fields);
   for (const auto& [id, types] : durable_registry::of(home).all_types()) {
     if (derived_id(id, ".inbox") != inbox) continue;
     for (const schema_use& use : types.events)
@@ -56,7 +59,7 @@ message_content content_of(queued_type type, std::string_view body) {
 message_content content_of(queued_type type, const event_row& e) {
   const auto caller = activity_caller::in(e.caller);
   if (!caller) return content_of(type, e.body);
-  return {caller->actor, std::string{type.fields->event}, caller->actor};
+  return {from_key_segment(caller->actor), std::string{type.fields->event}, caller->actor};
 }
 
 std::string message_as_json(core& home, const std::string& queue, queued_type type,

@@ -158,7 +158,8 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
     return reject(p, std::string{limiter_->event_schema.with_all_versions ? "it cannot be read: "
                                                                           : "it is damaged: "} +
                          from.failure());
-  p.route = policy_->route(*what, e.key);
+  // An activity is ordered by its caller, whatever the key of its event is.
+  if (e.caller.empty()) p.route = policy_->route(*what, e.key);
   if (p.route.conflict) {
     destroy(what);
     return reject(p, p.route.conflict);
@@ -191,7 +192,8 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
   const event_row& e = p.what.event;
   const tick timeout = limiter_->spec.each.count();
   call_mark mark{.from = {}, .lane = names_.name(), .event = p.number};
-  if (!policy_->identifies_deliveries()) mark.lane = {};
+  // A durable worker's delivery log keeps no replies, and expects the order of the event's key.
+  if (!e.caller.empty()) mark.lane = {};
   delivery_progress told = ledger_.progress_for(p.number, p.route.receiver);
   const bool waits = !make_early(p, told) && context_of(here_).rules.settle_first;
   mark_position(mark, told);

@@ -73,8 +73,6 @@ class partition_policy {
   virtual errc classify_failure(errc code, bool begun) const noexcept = 0;
   /// Whether the error says that no retry can succeed.
   virtual bool is_permanent(std::string_view /*error*/) const noexcept { return false; }
-  /// Whether a durable consumer is to recognise a repeated delivery by its partition and number.
-  virtual bool identifies_deliveries() const noexcept { return true; }
   /// Null: the messages are not activities.
   virtual activity_results* results() noexcept { return nullptr; }
 

@@ -83,12 +83,13 @@ class order : public durable<order_log, command, activity_result<E>> {
     return this->state();
   }
   result<done> on(const activity_result<E>& r) {
-    if (!world_.takes_results) return retry_later("not yet");
     world_.returned_key = r.request.request;
     if (!r.outcome) world_.failures.push_back(r.outcome.error());
     this->change().results +=
         r.request.card + ": " + (r.outcome ? r.outcome->text.substr(0, 20) : "failed") + ';';
-    return done{};
+    if (r.request.card == "first") on(command{.cards = {"second"}});
+    if (world_.takes_results) return done{};
+    return retry_later("not yet");
   }
 
  private:
@@ -261,6 +262,16 @@ TEST_CASE_FIXTURE(checkout, "an activity that has never reached its worker is `n
   CHECK(failures.at(0).message().c_str() == Contains("time to live"));
 }
 
+TEST_CASE_FIXTURE(checkout, "a result's handler that returns an error commits and starts nothing") {
+  takes_results = false;
+  start();
+  pay("ann", {"first"});
+  CHECK(results_after(10s) == "");
+  takes_results = true;
+  CHECK(results_after(1min) == "first: paid first;second: paid second;");
+  CHECK(attempts.size() == 2);
+}
+
 TEST_CASE("a crash at any moment leaves exactly one result") {
   for (auto moment = 0ms; moment < 30ms; moment += 2ms) {
     CAPTURE(moment.count());
@@ -295,6 +306,10 @@ TEST_CASE_FIXTURE(checkout,
   }
   CHECK(results_after(11s) == "new: paid new;");
   CHECK(letters_say("orders.inbox", "has been erased since"));
+  const std::uint64_t letter = queue("orders.inbox", verb::letters).letters.at(0).number;
+  const std::string shown = queue("orders.inbox", verb::letter, letter).letters.at(0).event;
+  CHECK(shown.c_str() == Contains(R"({"request":["old",)"));
+  CHECK(shown.c_str() == Contains(R"("reply":["paid old"]})"));
   CHECK(queue("orders.inbox", verb::retry).changed == 1);
   CHECK(results_after(1s) == "new: paid new;");
   CHECK(queue("orders.inbox").dead == 1);
@@ -357,7 +372,7 @@ TEST_CASE_FIXTURE(checkout, "large replies that fill several commits of one part
 TEST_CASE_FIXTURE(checkout, "an operator finds a waiting activity by its caller") {
   answer = [](const std::string&) { return retry_later("the provider is down"); };
   start();
-  pay("ann", {"visa"});
+  pay("a/b%", {"visa"});
   pay("bo", {"visa"});
   run.advance(61s);
   const auto office = run.system().spawn<queue_office>({.id = "inspector"});
@@ -367,11 +382,11 @@ TEST_CASE_FIXTURE(checkout, "an operator finds a waiting activity by its caller"
       .ask = [&](queue_question question) { return run.ask(office, std::move(question)); },
       .is_out_of_time = [] { return false; }};
 
-  const auto listed = list_messages(access, {.queue = "payments", .key = "orders/ann"}).value();
-  const auto pending = find_pending_work(access, "orders", "ann").value();
+  const auto listed = list_messages(access, {.queue = "payments", .key = "orders/a/b%"}).value();
+  const auto pending = find_pending_work(access, "orders", "a/b%").value();
   for (const auto& found : {listed.messages, pending.outgoing}) {
     REQUIRE(found.size() == 1);
-    CHECK(found[0].content.key == "orders/ann");
+    CHECK(found[0].content.key == "orders/a/b%");
     CHECK(found[0].content.event == "test.charge");
     CHECK(found[0].causes.back().why.c_str() == Contains("the provider is down"));
   }

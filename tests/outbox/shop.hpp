@@ -42,8 +42,9 @@ struct site {
     REQUIRE(tree->ended());
     tree.reset();
   }
-  coppice::detail::queue_report queue(const std::string& id, verb what = verb::look) {
-    return run.ask(office_, coppice::queue_question{id, what, 0, 60s}, 61s).value();
+  coppice::detail::queue_report queue(const std::string& id, verb what = verb::look,
+                                      std::uint64_t number = 0) {
+    return run.ask(office_, coppice::queue_question{id, what, number, 60s}, 61s).value();
   }
   /// Whether the queue has dead letters, and the last cause of each contains `part`.
   bool letters_say(const std::string& id, std::string_view part) {

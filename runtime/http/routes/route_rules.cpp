@@ -44,7 +44,7 @@ std::string why_unprotected(const detail::route& route, const route_binding& bou
     if (is_in_feed && has_name(settable_fields(route), name)) continue;
     return (is_in_feed ? "its target" : "the key of its topic or journal") +
            (" lacks the caller's field '" + std::string{name}) +
-           "'; add it, name it in the option `lacks_caller_fields`, or set `is_public`";
+           "'; add it, or name it in the option `lacks_caller_fields`";
   }
   return {};
 }

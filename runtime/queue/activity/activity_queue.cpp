@@ -35,10 +35,6 @@ class activity_policy final : public queue_policy {
 
   /// A finished activity must not start again, so each delivery waits for the version check.
   std::size_t early_window() const override { return 0; }
-  /// Activities are ordered by their callers, whatever the keys of their events are.
-  routing route(const request&, std::uint32_t) const override { return {}; }
-  /// A durable consumer acknowledges a duplicate without its reply, and expects the order of keys.
-  bool identifies_deliveries() const noexcept override { return false; }
   activity_results* results() noexcept override { return &results_; }
 
  private:

@@ -67,19 +67,29 @@ void start_encoded(persister& caller, cell* to, const encoded_event& request) {
   caller.will_store(activity->backlog->id, {data_role::message, &request.own});
   const std::uint64_t generation = generation_of_caller(caller);
   const std::string& actor = caller.outbox().sender();
-  const stored_message wrapped{.to = actor,
+  const stored_message wrapped{.to = from_key_segment(actor),
                                .from = actor,
                                .event = std::string{request.type.wire_name},
                                .shape = request.own.shape,
                                .names = request.own.names,
                                .fields = std::string{request.text()},
                                .nonce = generation != 0 ? generation : begin_generation(caller)};
-  caller.outbox().add(message_for_queue(activity->backlog, actor, actor, {}, row_value(wrapped)));
+  caller.outbox().add(
+      message_for_queue(activity->backlog, actor, wrapped.to, {}, row_value(wrapped)));
 }
 
 result<void> check_caller(persister& caller, std::uint64_t generation) {
   if (generation == generation_of_caller(caller)) return {};
-  return error{errc::invalid, std::string{erased_caller_text}, caller.here().path()};
+  return error_access::refusal(
+      error{errc::invalid,
+            std::string{erased_caller_text} + ", so a retry cannot succeed; undo the activity's "
+                                              "effect if necessary, and drop this letter",
+            caller.here().path()});
+}
+
+result<done> end_result_turn(persister& caller, result<done> outcome) {
+  if (!outcome && caller.has_effects()) caller.refuse_turn(outcome.error());
+  return outcome;
 }
 
 /// It depends neither on a clock nor on the store, which may have been restored from a backup.

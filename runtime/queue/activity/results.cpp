@@ -8,6 +8,7 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
+#include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/queue/activity/caller_private.hpp>
 #include <coppice/runtime/queue/admission_private.hpp>
 
@@ -27,12 +28,13 @@ struct encoded_result {
 
 /// Writes a `stored_result`. The request keeps its bytes, which another build may have encoded.
 /// `answer`: null if the activity has failed.
-encoded_result encode_result(const activity_results::finished& activity, const request* answer,
-                             const stored_failure& failure) {
+encoded_result encode_result(const activity_type& type, const activity_results::finished& activity,
+                             const request* answer, const stored_failure& failure) {
   std::vector<std::byte> bytes;
   writer to{bytes};
   to.array(4);
   to.raw(std::as_bytes(std::span{activity.row.body}));
+  if (answer && type.is_reply_nullable) to.array(1);
   if (answer) answer->type->event->wire->encode_reply(answer, to);
   else to.nil();
   encode(to, failure);
@@ -53,6 +55,24 @@ void describe_result(stored_message& result, const activity_type& type, stored_s
 
 }  // namespace
 
+std::string result_as_json(std::string_view fields) {
+  reader from = bounded_reader(fields);
+  const auto next_as_json = [&] {
+    const std::size_t begin = fields.size() - from.left();
+    from.skip();
+    return as_json(fields.substr(begin, fields.size() - from.left() - begin));
+  };
+  if (std::size_t count = 0; !from.array(count)) return as_json(fields);
+  const std::string request = "{\"request\":" + next_as_json();
+  const std::string reply = next_as_json();
+  stored_failure failure;
+  if (!decode(from, failure)) return as_json(fields);
+  if (failure.code == 0) return request + ",\"reply\":" + reply + '}';
+  const error why = failure.as_error();
+  return request + ",\"failure\":" + as_json(row_value(why.message())) +
+         ",\"not_executed\":" + (why.not_executed() ? "true}" : "false}");
+}
+
 stored_failure stored_failure::of(const error& why) {
   constexpr std::size_t max_text_bytes = 4'096;
   return {.code = static_cast<std::uint8_t>(why.code()),
@@ -61,14 +81,15 @@ stored_failure stored_failure::of(const error& why) {
 }
 
 error stored_failure::as_error() const {
-  const errc known = code <= static_cast<std::uint8_t>(last_errc) ? errc{code} : errc::failed;
+  const errc known =
+      code != 0 && code <= static_cast<std::uint8_t>(last_errc) ? errc{code} : errc::failed;
   return error_access::with(error{known, cause_of_kind(kind, why)},
                             may_have_run ? execution::possible : execution::by_code);
 }
 
 std::size_t activity_results::add_reply(persister& partition, const finished& activity,
                                         const request& answer) {
-  encoded_result x = encode_result(activity, &answer, {});
+  encoded_result x = encode_result(type_, activity, &answer, {});
   const auto fits = check_storable(type_.result, type_.result_fields, x.fields, x.failure);
   if (fits) return add(partition, activity, std::move(x.fields));
   on_possible_run(activity.row.number);
@@ -91,7 +112,7 @@ std::size_t activity_results::add_failure(persister& partition, const finished& 
     log(partition.here(), log_level::warning,
         "an activity is no longer retried: its caller gets the failure", fields);
   }
-  return add(partition, activity, encode_result(activity, nullptr, failure).fields);
+  return add(partition, activity, encode_result(type_, activity, nullptr, failure).fields);
 }
 
 std::size_t activity_results::add(persister& partition, const finished& activity,

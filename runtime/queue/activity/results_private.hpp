@@ -7,6 +7,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <set>
+#include <string>
+#include <string_view>
 
 namespace coppice::detail {
 
@@ -43,5 +45,8 @@ class activity_results {
   std::uint64_t last_inherited_ = 0;
   std::set<std::uint64_t> possibly_run_;
 };
+
+/// An encoded `stored_result` for operators: its request, and its reply or failure.
+std::string result_as_json(std::string_view fields);
 
 }  // namespace coppice::detail

@@ -68,12 +68,14 @@ struct activity_type {
   const event_type &request, &result;
   const schema &request_fields, &result_fields;
   bool has_idempotency_key;
+  bool is_reply_nullable;  ///< an optional then holds it in an array
 };
 
 template <activity_event E>
 const activity_type& activity_type_of() {
-  static const activity_type type{event_type_of<E>, event_type_of<stored_result<E>>, schema_of<E>(),
-                                  schema_of<stored_result<E>>(), has_idempotency_key<E>};
+  static const activity_type type{event_type_of<E>,       event_type_of<stored_result<E>>,
+                                  schema_of<E>(),         schema_of<stored_result<E>>(),
+                                  has_idempotency_key<E>, wire<typename E::reply>::nullable};
   return type;
 }
 
@@ -86,6 +88,9 @@ cell_ptr find_activity_partitions(const actor_base& here, std::string_view id,
 void start_encoded(persister& caller, cell* to, const encoded_event& request);
 /// Fails if the actor has been erased since it started the activity with this generation.
 result<void> check_caller(persister& caller, std::uint64_t generation);
+/// Rolls the turn of a result back if its handler has returned an error, because the inbox will
+/// deliver the result again. Returns `outcome`.
+result<done> end_result_turn(persister& caller, result<done> outcome);
 
 std::string new_idempotency_key(persister& caller);
 
