@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/pool.hpp>
 #include <coppice/runtime/node/periodic_thread_private.hpp>
+#include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 
 #include <malloc.h>
 #include <sys/wait.h>
@@ -48,6 +49,8 @@ std::chrono::milliseconds memory_monitor::step() {
   }
   const memory_rules::verdict next = rules_.decide(reader_.read(), now);
   if (home_.memory != next.pressure) home_.memory = next.pressure;  // workers read its cache line
+  is_exhausted_ = next.is_exhausted;
+  if (next.usage.limit != usage_.limit) store::limit_page_caches(next.usage.limit / 8);
   if (next.reclaims) {
     home_.reclaimers.run();
     is_trim_due_ = true;  // at the next step, when the actors have ended

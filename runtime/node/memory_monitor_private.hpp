@@ -7,6 +7,7 @@
 #include <coppice/runtime/node/memory_rules_private.hpp>
 #include <coppice/runtime/node/node_log_private.hpp>
 
+#include <atomic>
 #include <chrono>
 #include <mutex>
 #include <string>
@@ -25,6 +26,8 @@ class memory_monitor {
   void stop() { thread_ = {}; }
   /// Empty unless the pressure has been high within the last seconds.
   std::string problem() const;
+  /// See `memory_rules::verdict`.
+  bool is_exhausted() const noexcept { return is_exhausted_; }
   void add_metrics(std::vector<http::metric>& to) const;
 
  private:
@@ -40,6 +43,7 @@ class memory_monitor {
   memory_rules rules_;
   clock::time_point next_process_scan_{}, next_trim_{}, peak_until_{}, quiet_until_{};
   bool is_trim_due_ = false, has_children_ = false;
+  std::atomic<bool> is_exhausted_{false};
 
   mutable std::mutex mutex_;  ///< protects the next two members
   memory_usage usage_;

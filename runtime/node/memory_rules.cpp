@@ -28,6 +28,9 @@ memory_rules::verdict memory_rules::decide(const memory_reading& reading, time_p
                   : percent >= high_from     ? memory_pressure::high
                   : percent >= moderate_from ? memory_pressure::moderate
                                              : memory_pressure::none;
+  if (next.pressure != memory_pressure::critical) critical_since_.reset();
+  else if (!critical_since_) critical_since_ = now;
+  next.is_exhausted = critical_since_ && now - *critical_since_ >= std::chrono::minutes{5};
   next.reclaims = reclaims(percent, now);
   next.next_reading = std::chrono::milliseconds{percent >= watch_closely_from ? 25 : 100};
   return next;

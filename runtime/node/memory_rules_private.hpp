@@ -37,6 +37,7 @@ class memory_rules {
     memory_pressure pressure = memory_pressure::none;
     bool reclaims = false;  ///< a round of passivations is due
     std::chrono::milliseconds next_reading{0};
+    bool is_exhausted = false;  ///< the node has refused requests for five minutes without a break
   };
   verdict decide(const memory_reading& reading, time_point now);
 
@@ -45,6 +46,7 @@ class memory_rules {
   bool reclaims(double percent, time_point now);
 
   std::optional<time_point> refusing_since_;  ///< or since the usage last grew
+  std::optional<time_point> critical_since_;
   double plateau_ = 0;  ///< in percent: the usage from which growth is measured for refusals
   time_point reclaimed_at_{};
   double lowest_since_reclaim_ = 0;

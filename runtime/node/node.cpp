@@ -251,7 +251,11 @@ std::vector<std::string> node::implementation::why_stuck() {
   const auto now = std::chrono::steady_clock::now();
   const std::vector<stall> running = home->stalls();
   std::lock_guard lock{stuck_guard};
-  return stuck.reasons(running, home->workers(), now);
+  std::vector<std::string> reasons = stuck.reasons(running, home->workers(), now);
+  // The refusals keep the kernel from killing a node that leaks, so it would never recover.
+  if (planted.load(std::memory_order_acquire) && memory && memory->is_exhausted())
+    reasons.emplace_back("the node has refused requests for lack of memory for five minutes");
+  return reasons;
 }
 
 node::node(node_options options, children::builder build) {

@@ -140,6 +140,11 @@ void block_log::remember(std::uint64_t first, block& b, std::string value) {
   }
 }
 
+void block_log::drop_cache() {
+  for (const std::uint64_t first : std::exchange(remembered_, {}))
+    if (const auto cached = blocks_.find(first); cached != blocks_.end()) forget(cached->second);
+}
+
 void block_log::forget(block& b) {
   if (b.value) in_memory_ -= b.value.value()->size();
   b.value = {};

@@ -5,6 +5,7 @@
 
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/queue/broker/stream_ledger_private.hpp>
@@ -56,9 +57,13 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
   if (context_of(here_).nodes > 1 && !policy_->own_capacity()) quota_.emplace(limiter_->spec.most);
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<wait&>(w).owner->on_alarm(); };
+  here_.home().reclaimers.add(this, [this, self = incarnation_ref{here_}] {
+    if (here_.home().memory >= memory_pressure::high) self.post([this] { engine_.drop_cache(); });
+  });
 }
 
 partition::~partition() {
+  here_.home().reclaimers.remove(this);
   token_.release(token_.holder());
   release();
   limiter_->messages -= schedule_.size();

@@ -96,6 +96,10 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
   if (code == errc::later && !begun && is_gate_closed()) return give_back(p.number);
   std::string text = why ? to_string(why) : std::string{};
   if (p.is_for_successor(code, text)) return p.leave_to_successor(text);
+  // The handler has passed on the refusal of its own request, for which the message is not to
+  // blame.
+  if (begun && limiter_->spec.retry.tries > 1 && text.find(memory_refusal) != std::string::npos)
+    code = errc::later;
   const bool killed_nodes =
       p.answer && ((code == errc::crashed && p.answer->stage == request_stage::lost) ||
                    (code == errc::quarantined && p.answer->stage == request_stage::declined));

@@ -250,11 +250,12 @@ bool keyed_group::passivate_oldest(bool spares_timers) {
 }
 
 /// Under critical pressure, a new actor has to replace an idle one. A small group may still grow,
-/// because the consumers that drain a backlog may depend on it.
+/// because the consumers that drain a backlog may depend on it. A refused delivery waits in its
+/// queue, and uses no attempt.
 bool keyed_group::has_memory_for(const std::string& key, const node& x) {
   constexpr std::size_t small_group = 64;
   return limits_.always > 0 || all_.size() < small_group || all_.contains(key) ||
-         passivate_oldest(true) || !is_refused_for_memory(cell_->home(), x);
+         passivate_oldest(true) || !(has_attempt(&x) || is_refused_for_memory(cell_->home(), x));
 }
 
 /// Passivates a quarter of the actors, the least recently used first. Actors with timers stay,

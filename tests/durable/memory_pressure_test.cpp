@@ -55,6 +55,16 @@ class tracked : public Base {
   int id_ = -1;
 };
 
+struct relay : coppice::actor<touch> {
+  explicit relay(coppice::ref<touch> next) : to(std::move(next)) {}
+  coppice::task<coppice::result<done>> on(const touch& x) {
+    auto asking = ask(to, x, 1s);
+    auto reply = co_await asking;
+    co_return reply;
+  }
+  coppice::ref<touch> to;
+};
+
 struct upload {
   std::string bytes = std::string(600'000, 'x');
   using reply = done;
@@ -72,7 +82,7 @@ struct active_keys {
 };
 struct limited_site : active_keys, stage {
   coppice::ref<touch, urgent> stored, plain;
-  coppice::ref<touch> jobs;
+  coppice::ref<touch> jobs, relayed_jobs;
   coppice::ref<upload> single, pool;
 
   limited_site() {
@@ -81,7 +91,9 @@ struct limited_site : active_keys, stage {
       stored = top.keyed<tracked<coppice::durable<no_state, touch, urgent, timer_due>>>(
           "stored", &stored_keys);
       plain = top.keyed<tracked<coppice::actor<touch, urgent, timer_due>>>("plain", &plain_keys);
-      jobs = top.queue<touch>("jobs", stored);
+      constexpr coppice::backoff twice{1s, 1s, 2};
+      jobs = top.queue<touch>({.id = "jobs", .retry = twice}, stored);
+      relayed_jobs = top.queue({.id = "relayed", .retry = twice}, top.add<relay>("relay", stored));
       single = top.add<slow_receiver>("single");
       pool = top.replicas<slow_receiver>({.id = "pool", .copies = 1, .in_hand = 1});
     });
@@ -132,9 +144,37 @@ TEST_CASE("under critical pressure a group grows only for work that must not be 
   CHECK(refused.error().code() == errc::overloaded);
   CHECK(s.run.ask(s.stored, touch{0}));
   s.run.send(s.stored, touch{102, true});
-  CHECK(s.run.ask(s.jobs, touch{103, true}));
-  CHECK(s.until([&s] { return s.stored_keys.contains(102) && s.stored_keys.contains(103); }));
+  CHECK(s.until([&s] { return s.stored_keys.contains(102); }));
   CHECK(s.run.ask(s.stored, urgent{104}));
+}
+
+TEST_CASE("a queued message waits out critical pressure without using its attempts") {
+  limited_site s;
+  for (int id = 0; id < 64; ++id) REQUIRE(s.run.ask(s.stored, touch{id, true}));
+  s.press(memory_pressure::critical);
+  REQUIRE(s.run.ask(s.jobs, touch{100}));
+  REQUIRE(s.run.ask(s.relayed_jobs, touch{101}));
+  s.run.advance(30s);
+  s.press(memory_pressure::critical);
+  CHECK(s.stored_keys.size() == 64);
+  s.press(memory_pressure::none);
+  s.run.advance(5s);
+  CHECK(s.stored_keys.size() == 66);
+}
+
+TEST_CASE("a partition that has dropped its cache reads its messages again") {
+  coppice::detail::number_set gone;
+  coppice::detail::block_log blocks{"q/", gone};
+  coppice::detail::block_log::pieces rows;
+  coppice::detail::block_log::taken message;
+  blocks.enqueue({.number = 1, .body = "x"});
+  blocks.commit(rows);
+  REQUIRE(blocks.take(1, message));
+  blocks.drop_cache();
+  CHECK_FALSE(blocks.take(1, message));
+  REQUIRE(blocks.where(1) == rows[0].key);
+  blocks.has_read(rows[0].value, rows);
+  CHECK(blocks.take(1, message));
 }
 
 TEST_CASE("under critical pressure a backlog accepts no further large request, and drains") {

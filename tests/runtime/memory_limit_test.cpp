@@ -143,3 +143,12 @@ TEST_CASE("a node ignores a shared cgroup that it hardly contributes to") {
         memory_pressure::moderate);
   CHECK(memory_rules{}.decide({330, {{1'000, 990}}}, {}).pressure == memory_pressure::critical);
 }
+
+TEST_CASE("a node that refuses requests for five minutes without a break needs a restart") {
+  limited_node node;
+  node.uses(95);
+  CHECK_FALSE(node.uses(95, 299s).is_exhausted);
+  CHECK(node.uses(95, 1s).is_exhausted);
+  CHECK_FALSE(node.uses(75).is_exhausted);
+  CHECK_FALSE(node.uses(95).is_exhausted);
+}

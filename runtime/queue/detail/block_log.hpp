@@ -61,6 +61,8 @@ class block_log {
   std::string with_gaps();
   /// Receives the value of the key that `where` or `with_gaps` returned last.
   void has_read(std::string value, pieces& to);
+  /// Frees the cached blocks. They are read again when they are needed.
+  void drop_cache();
 
  private:
   struct block {

@@ -428,4 +428,10 @@ result<record> sqlite_file::read(const look& l) {
   return wrong(errc::failed, "could not be read: " + std::string{sqlite3_errmsg(db_)});
 }
 
+void limit_page_caches(std::uint64_t bytes) {
+  constexpr std::uint64_t store_cache_bytes = std::uint64_t{16} << 20;
+  if (bytes < store_cache_bytes && sqlite3_soft_heap_limit64(-1) == 0)
+    sqlite3_soft_heap_limit64(static_cast<sqlite3_int64>(bytes));
+}
+
 }  // namespace coppice::store

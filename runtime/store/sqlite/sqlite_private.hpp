@@ -6,6 +6,7 @@
 #include <coppice/runtime/store/sqlite/shrink_policy_private.hpp>
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -28,6 +29,10 @@ struct open_observer {
   /// Called on another thread, see `keep_alive_while_opening`.
   std::function<void()> keep_alive{};
 };
+
+/// Makes SQLite reuse cached pages instead of growing beyond `bytes`. It applies to the whole
+/// process, so it does nothing if the program has set a limit, or if a store's cache fits.
+void limit_page_caches(std::uint64_t bytes);
 
 /// A store in an SQLite file, locked against other processes while it is open.
 ///
