@@ -2,6 +2,7 @@
 #include <coppice/runtime/command/deploy/build_check_private.hpp>
 
 #include <coppice/runtime/command/up_config.hpp>
+#include <coppice/runtime/node/node_store_private.hpp>
 
 #include <algorithm>
 #include <filesystem>
@@ -27,7 +28,7 @@ build_check::build_check(const cluster_config& config, const up_client& up,
                          const std::vector<rolling_task>& tasks, const scan_options& scans,
                          std::string program)
     : config_(config), up_(up), scans_(scans), program_(std::move(program)) {
-  detail::catalog_report store = read_stored_schemas(config, up, rows, scans);
+  detail::catalog_report store = read_store(config_path, rows);
   plan_.stored = std::move(store.stored);
   if (!store.failure.empty()) unchecked_[store.failure] = "the store";
   for (std::size_t i = 0; i < rows.size(); ++i) {
@@ -42,10 +43,7 @@ build_check::build_check(const cluster_config& config, const up_client& up,
     const auto starts = [&row](const rolling_task& t) {
       return t.node == row.name && t.action != node_action::leave_down;
     };
-    if (std::ranges::any_of(tasks, starts))
-      add_program(
-          up.manages(node) && !up.is_legacy() ? up.context() : current_context(config_path, {}),
-          node, row);
+    if (std::ranges::any_of(tasks, starts)) add_program(context_for(node, config_path), node, row);
     else if (report) add_distinct(plan_.staying, std::move(report->build));
     else plan_.knows_all_nodes = false;
   }
@@ -57,6 +55,28 @@ build_check::build_check(const cluster_config& config, const up_client& up,
   if (store.failure.empty()) look_for_dropped_events(rows);
   else if (needs_store) has_failed_ = true;
   found_ = check_deployment(plan_);
+}
+
+up_context build_check::context_for(const node_config& node, const std::string& config_path) const {
+  return up_.manages(node) && !up_.is_legacy() ? up_.context() : current_context(config_path, {});
+}
+
+detail::catalog_report build_check::read_store(const std::string& config_path,
+                                               const std::vector<node_row>& rows) {
+  if (any_answers(rows) || !config_.store.url.empty())
+    return read_stored_schemas(config_, up_, rows, scans_);
+  cluster_config actual = config_;
+  // A single node can choose another file than the cluster file names, for example with --data.
+  if (config_.nodes.size() == 1) {
+    const node_config& node = config_.nodes.front();
+    const auto build = describe(context_for(node, config_path), node);
+    if (build && !build->store_file.empty()) actual.store.file = build->store_file;
+    if (!build && build.error().code() != errc::not_found)
+      failed_programs_.emplace(node.program, build.error());
+  }
+  std::error_code denied;
+  has_store_file_ = std::filesystem::exists(store_file(actual, config_path), denied) || denied;
+  return read_stored_schemas(actual, up_, rows, scans_);
 }
 
 void build_check::look_for_dropped_events(const std::vector<node_row>& rows) {

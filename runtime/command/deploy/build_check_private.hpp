@@ -33,9 +33,9 @@ class build_check {
     return !plan_.next.empty() && !would_harm() && found_.unreadable_already.empty() &&
            !has_failed_;
   }
-  /// Whether the programs have described themselves, but the store could not be read.
+  /// Whether the programs have described themselves, but the store could not be reached.
   bool lacks_only_store() const noexcept {
-    return has_failed_ && failed_programs_.empty() && !plan_.next.empty();
+    return has_failed_ && !has_store_file_ && failed_programs_.empty() && !plan_.next.empty();
   }
   /// The groups in which unreadable records are no surprise.
   std::set<std::string> unreadable_groups() const;
@@ -43,6 +43,9 @@ class build_check {
   std::set<std::string> rollback_obstacles(const std::vector<std::string>& nodes) const;
 
  private:
+  up_context context_for(const node_config& node, const std::string& config_path) const;
+  detail::catalog_report read_store(const std::string& config_path,
+                                    const std::vector<node_row>& rows);
   result<detail::build_description> describe(const up_context& context, node_config node) const;
   void add_program(const up_context& context, const node_config& node, const node_row& row);
   /// Replaces the catalog's entries for dropped events by those in a snapshot, if it can be read.
@@ -58,7 +61,7 @@ class build_check {
   std::map<std::string, error> failed_programs_;
   detail::deployment_findings found_;
   std::string changed_store_;
-  bool has_failed_ = false;
+  bool has_failed_ = false, has_store_file_ = false;
 };
 
 }  // namespace coppice::command

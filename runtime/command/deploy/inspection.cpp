@@ -106,7 +106,8 @@ result<detail::stored_schemas> scan_store(const cluster_config& config, const st
   };
   if (auto copied = store::request_backup(file, (*copy)->descriptor(), show); !copied) {
     const auto unused = store::sqlite_reader::open(file);  // succeeds if no process has it open
-    return unused ? count_schemas(**unused, lines) : copied.error();
+    if (unused) return count_schemas(**unused, lines);
+    return unused.error().code() == errc::running ? copied.error() : unused.error();
   }
   const auto snapshot = store::sqlite_reader::open((*copy)->descriptor(), file);
   return snapshot ? count_schemas(**snapshot, lines) : snapshot.error();

@@ -7,6 +7,7 @@
 #include <coppice/runtime/command/up_config.hpp>
 
 #include <algorithm>
+#include <future>
 #include <ostream>
 #include <vector>
 
@@ -34,6 +35,18 @@ result<std::vector<rolling_task>> tasks_for_program(const cluster_config& config
   return tasks;
 }
 
+/// Whether any node's address sends an HTTP response, even one that rejects the request.
+bool any_responds(const cluster_config& config) {
+  std::vector<std::future<bool>> responses;
+  responses.reserve(config.nodes.size());
+  for (const node_config& node : config.nodes)
+    responses.push_back(std::async(std::launch::async, [&config, &node] {
+      const auto answer = answer_of(config, node, "/api/members");
+      return answer || answer.error().code() == errc::failed;
+    }));
+  return std::ranges::any_of(responses, [](std::future<bool>& x) { return x.get(); });
+}
+
 }  // namespace
 
 int check_program(const cluster_config& config, const std::string& config_path,
@@ -59,6 +72,11 @@ int check_program(const cluster_config& config, const std::string& config_path,
     if (!row.absent && !row.trouble.empty())
       to.out << "not checked: the build that " << row.name << " runs: " << row.trouble << '\n';
   const bool is_down = !any_answers(rows);
+  if (is_down && any_responds(config)) {
+    to.err << "The check has failed: nodes are running, but have rejected the request. Check the "
+              "HTTP token and the nodes' `http` addresses.\n";
+    return exit_failed;
+  }
   if (is_down) to.out << "No node answers, so only the store can be checked." << std::endl;
   const build_check check{config, up, config_path, rows, *tasks, {&to.err, request.scans_store},
                           program};
