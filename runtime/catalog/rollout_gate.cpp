@@ -7,6 +7,7 @@ namespace coppice::detail {
 
 std::string rollout_gate::decide(const std::vector<unreadable_entry>& unreadable, bool is_final,
                                  const std::vector<catalog_peer>& peers, tick now) {
+  is_holding_ = false;
   if (unreadable.empty() && is_final) open();
   if (is_open_ || unreadable.empty()) return {};
   std::string held;
@@ -16,6 +17,7 @@ std::string rollout_gate::decide(const std::vector<unreadable_entry>& unreadable
              " read what this build cannot: " + entry.why +
              ". Deploy another build, or start this one with --accept-unreadable";
   if (!held.empty()) {
+    is_holding_ = true;
     waits_until_ = now + peer_wait_ms;
     return held;
   }
@@ -28,17 +30,61 @@ std::string rollout_gate::decide(const std::vector<unreadable_entry>& unreadable
 
 std::string rollout_gate::cause_of_hold(const unreadable_entry& entry,
                                         const std::vector<catalog_peer>& peers) {
-  bool is_served = false;
+  const std::uint64_t identity = entry.identity;
+  std::set<std::string> unable;
   for (const catalog_peer& peer : peers) {
     if (!peer.serves.contains(entry.id)) continue;
-    is_served = true;
-    if (std::ranges::count(peer.said.unreadable, entry.identity) > 0) continue;
-    held_for_.insert(entry.identity);
+    if (std::ranges::count(peer.said.unreadable, identity) > 0) {
+      unable.insert(peer.name);
+      continue;
+    }
+    const bool is_new = ever_held_for_.insert(identity).second;
+    if (is_new) {
+      held_for_.insert(identity);
+      changes_[identity] = true;
+    }
+    if (is_new || presumed_readers_.contains(identity))
+      presumed_readers_[identity].insert(peer.name);
     const bool is_known = peer.said.now != catalog_announcement::phase::earlier_release;
     return peer.name + (is_known ? " can" : " may be able to");
   }
-  // Peers that serve without reading the entry were accepted, or have never been able to read it.
-  return !is_served && held_for_.contains(entry.identity) ? "the previous build could" : "";
+  // A peer may examine an entry only after this node has announced it. The hold was a mistake if
+  // all the peers that caused it are still serving, and now report that they cannot read it either.
+  if (const auto readers = presumed_readers_.extract(identity);
+      readers && std::ranges::includes(unable, readers.mapped())) {
+    held_for_.erase(identity);
+    ever_held_for_.erase(identity);
+    changes_[identity] = false;
+  }
+  return held_for_.contains(identity) ? "the previous build could" : "";
+}
+
+void rollout_gate::recall(const entry_hold& stored) {
+  if (changes_.contains(stored.identity)) return;
+  if (stored.is_active) {
+    held_for_.insert(stored.identity);
+    ever_held_for_.insert(stored.identity);
+  } else {
+    held_for_.erase(stored.identity);
+  }
+}
+
+void rollout_gate::accept(const std::vector<unreadable_entry>& unreadable) {
+  open();
+  for (const unreadable_entry& entry : unreadable)
+    if (accepted_.insert(entry.identity).second) changes_[entry.identity] = false;
+}
+
+std::vector<entry_hold> rollout_gate::changes() const {
+  std::vector<entry_hold> all;
+  all.reserve(changes_.size());
+  for (const auto& [identity, is_active] : changes_) all.push_back({identity, is_active});
+  return all;
+}
+
+void rollout_gate::on_stored(const entry_hold& change) {
+  const auto found = changes_.find(change.identity);
+  if (found != changes_.end() && found->second == change.is_active) changes_.erase(found);
 }
 
 bool build_history::has_fingerprint(std::uint64_t fingerprint) const {

@@ -5,6 +5,7 @@
 #include <coppice/runtime/base/catalog_announcement_private.hpp>
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -19,10 +20,12 @@ struct unreadable_entry {
   std::string why{};
 };
 
-/// The last build with which a node was held back. Stored: fields are appended.
-struct held_build {
-  std::uint64_t fingerprint = 0;  ///< see `fingerprint_of`
-  std::vector<std::uint64_t> entries{};  ///< the identities of those that only a peer could read
+/// Whether a catalog entry holds back the builds that cannot read it. Stored: fields are appended.
+struct entry_hold {
+  std::uint64_t identity = 0;
+  bool is_active = true;  ///< false: it has been released
+
+  bool operator==(const entry_hold&) const = default;
 };
 
 /// Decides whether a starting node stays unready, so that a rollout stops there. Once it is open it
@@ -38,19 +41,28 @@ class rollout_gate {
   /// Why the node must not be ready now; empty if it may. `is_final`: no scan will find more.
   std::string decide(const std::vector<unreadable_entry>& unreadable, bool is_final,
                      const std::vector<catalog_peer>& peers, tick now);
-  /// This build was held back before, on any node.
-  void recall(const held_build& stored) {
-    held_for_.insert(stored.entries.begin(), stored.entries.end());
-  }
-  /// For `held_build::entries`. Empty: the build was never held back.
-  std::vector<std::uint64_t> held_for() const { return {held_for_.begin(), held_for_.end()}; }
+  /// Whether the last decision was a hold, and not only a wait for peers.
+  bool is_holding() const noexcept { return is_holding_ && !is_open_; }
+  /// Takes over what any node has stored, with any build.
+  void recall(const entry_hold& stored);
+  bool knows_holds() const noexcept { return !held_for_.empty(); }
+  /// An operator has accepted that these entries are unreadable, which releases their holds.
+  void accept(const std::vector<unreadable_entry>& unreadable);
+  /// What the node has to store. Each change is returned until `on_stored` confirms it.
+  std::vector<entry_hold> changes() const;
+  void on_stored(const entry_hold& change);
 
  private:
   /// Empty if the entry does not hold the node back.
   std::string cause_of_hold(const unreadable_entry& entry, const std::vector<catalog_peer>& peers);
 
-  std::set<std::uint64_t> held_for_;
-  bool is_open_ = false;
+  std::set<std::uint64_t> held_for_, accepted_;
+  /// A process does not store these holds again, which could undo an acceptance.
+  std::set<std::uint64_t> ever_held_for_;
+  /// For each hold that this process has begun, the peers that seemed able to read the entry.
+  std::map<std::uint64_t, std::set<std::string>> presumed_readers_;
+  std::map<std::uint64_t, bool> changes_;
+  bool is_open_ = false, is_holding_ = false;
   std::optional<tick> waits_until_;
 };
 

@@ -8,6 +8,7 @@
 #include <coppice/runtime/wire/counterpart_private.hpp>
 #include <coppice/supervision/groups/detail/messages_missed.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
+#include <coppice/supervision/groups/group_hold_private.hpp>
 
 #include <algorithm>
 #include <atomic>
@@ -90,7 +91,7 @@ struct group_hosts::others {
 class group_hosts::teller final
     : public actor<detail::group_opened, detail::group_emptied, member_changed, hosting, ended,
                    poll_due, leave_all, look_at_all, store_reached, detail::singleton_start,
-                   detail::group_resized, updates_due> {
+                   detail::group_resized, detail::group_hold_changed, updates_due> {
  public:
   explicit teller(std::shared_ptr<others> all)
       : others_(std::move(all)), agreement_(others_->nodes.size()), has_store_(!others_->store) {
@@ -194,6 +195,12 @@ class group_hosts::teller final
   }
 
   // ---- the node itself --------------------------------------------------------------------------
+  void on(const detail::group_hold_changed& hold) {
+    hold_ = hold.to;
+    if (groups_.empty()) return;
+    tell_groups();
+    tell_others();
+  }
   void on(const leave_all& l, reply_slot<done> slot) {
     if (others_->leaving.exchange(l.leaving) != l.leaving) ++registration_;
     others_->left = false;
@@ -319,8 +326,9 @@ class group_hosts::teller final
       const hosting& said = p.said.what;
       if (said.node.empty()) continue;
       catalogs.push_back({p.name, {}, said.catalog});
+      // A drained peer counts, because its build can read the data all the same.
       for (const hosted_group& g : said.groups)
-        if (said.ready && !said.leaving) catalogs.back().serves.insert(id_in(g.path));
+        if (said.ready) catalogs.back().serves.insert(id_in(g.path));
     }
     std::lock_guard lock{others_->guard};
     others_->catalog_peers = std::move(catalogs);
@@ -357,7 +365,10 @@ class group_hosts::teller final
     return others_->is_ready() && verdict_ != refused &&
            (verdict_ == admitted || !agreement_.is_cut_off());
   }
-  bool lacks_store(const hosted& g) const { return (g.durable || g.singleton) && !has_store_; }
+  bool lacks_store(const hosted& g) const {
+    if (g.durable && hold_ != detail::group_hold::none) return true;
+    return (g.durable || g.singleton) && !has_store_;
+  }
 
   /// A plain singleton keeps its lease on a node that is not ready, so requests must go there.
   static bool is_degraded(const peer& p, const hosted& g) {
@@ -461,6 +472,7 @@ class group_hosts::teller final
     };
     places.wrong_store = agreement_.decision() == store_agreement::verdict::refused;
     places.withdrawn = lacks_store(g) || outranked(g.failures.rank());
+    if (g.durable) set_hold(places, hold_);
     for (std::uint32_t i = 0; i < peers_.size(); ++i) {
       const peer& p = peers_[i];
       const hosted_group theirs = p.said.group(path);
@@ -520,6 +532,7 @@ class group_hosts::teller final
   store_agreement::verdict verdict_ = store_agreement::verdict::undecided;
   store_announcement announced_;
   bool has_store_;  ///< groups that need the store can work on this node
+  detail::group_hold hold_ = detail::group_hold::none;
   std::vector<peer> peers_;  ///< as `others::nodes`
   std::map<std::string, hosted> groups_;  ///< of this node, by path
   std::shared_ptr<held_replies> updates_;  ///< null unless `updates_due` is in the mailbox

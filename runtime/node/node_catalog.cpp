@@ -11,6 +11,7 @@
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
+#include <coppice/supervision/groups/group_hold_private.hpp>
 
 #include <algorithm>
 #include <optional>
@@ -21,6 +22,14 @@ namespace coppice::detail {
 struct catalog_poll_due {};
 struct catalog_page_due {};
 
+namespace {
+
+void tell_groups(const group_hosts* hosts, group_hold hold) {
+  if (hosts) detail_ref::get(hosts->follower())->send(new event_node<group_hold_changed>({hold}));
+}
+
+}  // namespace
+
 class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_due> {
  public:
   explicit monitor(node_catalog* catalog)
@@ -30,24 +39,31 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
 
   /// A failure of the check must not keep the service down.
   void stopping(const exit_reason& why) {
-    if (why.what() == exit_reason::kind::crashed) catalog_.set_verdict({});
+    if (why.what() != exit_reason::kind::crashed) return;
+    set_verdict({});
   }
 
   void on(const catalog_poll_due&) {
-    const bool up = of_.tree_now() && of_.tree->up() && of_.store->is_open() &&
-                    of_.store->why_not_ready().empty();
+    const bool has_store = of_.store->is_open() && of_.store->why_not_ready().empty();
+    const bool up = of_.tree_now() && of_.tree->up() && has_store;
     if (of_.stopping) return;
     send_after("poll",
                !up               ? starting_poll
                : gate_.is_open() ? poll
                                  : held_poll,
                catalog_poll_due{});
+    if (has_store && hosts_ && !gate_.is_open()) recall_holds();
+    // The check needs the whole tree, whose start may in turn be waiting for a durable actor.
+    if (up || !has_store) awaits_tree_since_ = cell_->now();
+    if (hold_ == group_hold::undecided && cell_->now() - awaits_tree_since_ > tree_wait_ms)
+      hold_groups(group_hold::none);
     if (!up) return;
     follow_peers();
     outdate_stamps_after_rewind();
-    if (!hosts_ || of_.options.accept_unreadable || catalog_.is_accepted_) gate_.open();
+    if (!hosts_) gate_.open();
+    else if (of_.options.accept_unreadable || catalog_.is_accepted_) gate_.accept(unreadable_);
     if (has_compared_) decide();
-    else if (gate_.is_open()) catalog_.set_verdict({});
+    else if (gate_.is_open()) set_verdict({});
     const bool is_due = !unreadable_.empty() && cell_->now() > compare_again_at_;
     if (!is_sampling_ && (catalog_.is_outdated_.exchange(false) || is_due)) begin_sample();
   }
@@ -73,11 +89,11 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
  private:
   using phase = catalog_announcement::phase;
   static constexpr milliseconds starting_poll{10}, held_poll{100}, poll{1'000};
-  static constexpr tick compare_again_ms = 30'000, progress_log_ms = 10'000;
+  static constexpr tick compare_again_ms = 30'000, progress_log_ms = 10'000, tree_wait_ms = 1'000;
   static constexpr std::size_t max_unreadable = 100;
   static constexpr const char* history_prefix = "k/%builds/";  // no escaped id contains "%b"
   static constexpr const char* held_prefix = "k/%held/";
-  static constexpr std::uint32_t max_nodes = 10'000;
+  static constexpr std::uint32_t max_nodes = 10'000, max_holds = 10'000;
 
   bool has_peer(phase in, bool has_lower_name = false) const {
     return std::ranges::any_of(peers_, [&](const catalog_peer& p) {
@@ -154,21 +170,10 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
                         read_value(row.value, history);
                         if (history.has_fingerprint(fingerprint_of(build_))) {
                           gate_.open();
-                          catalog_.set_verdict({});
+                          set_verdict({});
                         }
                         if (row.key == history_prefix + of_.options.node) history_ = history;
                       }
-                    });
-  }
-
-  void recall_holds() {
-    read_for_sample({{}, max_nodes, held_prefix, end_of_prefix(held_prefix)},
-                    [this](const store::record& found) {
-                      has_recalled_holds_ = true;
-                      for (const store::piece& row : found.rows)
-                        if (held_build held; read_value(row.value, held) &&
-                                             held.fingerprint == fingerprint_of(build_))
-                          gate_.recall(held);
                     });
   }
 
@@ -184,7 +189,6 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
 
   void continue_sample() {
     if (!has_checked_stamp_) return check_stamp();
-    if (!has_recalled_holds_ && !gate_.is_open()) return recall_holds();
     if (!sample_.question()) sample_.look_for_dropped_events(build_);
     if (auto question = sample_.question())
       return read_for_sample(std::move(*question),
@@ -221,9 +225,10 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   }
 
   void decide() {
+    if (!has_recalled_holds_ && !gate_.is_open() && !unreadable_.empty()) return;
     const std::string why_not =
         gate_.decide(unreadable_, stored_.is_complete, peers_, cell_->now());
-    if (!why_not.empty()) record_hold();
+    record_holds();
     if (why_not.empty() && !has_noted_build_) note_build();
     if (why_not.empty() && !is_recording_keys_) record_keys();
     if (needs_survey() && !std::exchange(is_surveying_, true)) {
@@ -240,18 +245,49 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     if (hosts_) hosts_->announce_catalog(std::move(own));
     if (!why_not.empty() && why_not != catalog_.why_not_ready())
       of_.log.remark(cluster_options::weight::warning, why_not);
+    set_verdict(why_not);
+  }
+
+  void set_verdict(const std::string& why_not) {
+    // A node that was held back stays so while it waits for its peers once more.
+    const bool is_held = !why_not.empty() && (gate_.is_holding() || hold_ == group_hold::held_back);
+    hold_groups(is_held ? group_hold::held_back : group_hold::none);
     catalog_.set_verdict(why_not);
   }
 
-  /// Keeps this build held back in later processes, which may find no peer to ask.
-  void record_hold() {
-    if (gate_.held_for() == recorded_hold_) return;
-    recorded_hold_ = gate_.held_for();
-    const held_build held{fingerprint_of(build_), recorded_hold_};
-    ask(of_.store->engine(), catalog_change({{held_prefix + of_.options.node, row_value(held)}}),
+  void hold_groups(group_hold hold) {
+    if (std::exchange(hold_, hold) != hold) tell_groups(hosts_, hold);
+  }
+
+  /// Repeats while the gate is closed, because an operator may accept the build on another node.
+  void recall_holds() {
+    if (cell_->now() < recall_at_ || std::exchange(is_accessing_holds_, true)) return;
+    ask(of_.store->engine(), store::look{{}, max_holds, held_prefix, end_of_prefix(held_prefix)},
         longest_wait)
-        .then([this](const result<store::written>& outcome) {
-          if (!outcome) recorded_hold_.clear();
+        .then([this](const result<store::record>& found) {
+          is_accessing_holds_ = false;
+          recall_at_ = cell_->now() + (found ? poll : held_poll).count();
+          if (!found) return;
+          has_recalled_holds_ = true;
+          for (const store::piece& row : found->rows)
+            if (entry_hold hold; read_value(row.value, hold)) gate_.recall(hold);
+          if (hold_ == group_hold::undecided && !gate_.knows_holds()) hold_groups(group_hold::none);
+        });
+  }
+
+  /// For other nodes and later processes, which may find no peer to ask.
+  void record_holds() {
+    const std::vector<entry_hold> changes = gate_.changes();
+    if (changes.empty() || std::exchange(is_accessing_holds_, true)) return;
+    std::vector<store::piece> rows;
+    rows.reserve(changes.size());
+    for (const entry_hold& hold : changes)
+      rows.push_back({held_prefix + std::to_string(hold.identity), row_value(hold)});
+    ask(of_.store->engine(), catalog_change(std::move(rows)), longest_wait)
+        .then([this, changes](const result<store::written>& outcome) {
+          is_accessing_holds_ = false;
+          if (!outcome) return;
+          for (const entry_hold& hold : changes) gate_.on_stored(hold);
         });
   }
 
@@ -366,7 +402,9 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   rollout_gate gate_;
   build_history history_;
   bool has_recalled_holds_ = false;
-  std::vector<std::uint64_t> recorded_hold_;  ///< stored, or being stored
+  bool is_accessing_holds_ = false;  ///< a read must not overlap a write, whose effect it may miss
+  tick recall_at_ = 0, awaits_tree_since_ = started_at_;
+  group_hold hold_ = group_hold::undecided;  ///< as last told to the groups
 
   catalog_scan survey_ = catalog_scan::everything();
   bool is_surveying_ = false, is_survey_valid_ = false, has_surveyed_ = false;
@@ -379,6 +417,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
 void node_catalog::start() {
   std::call_once(started_, [this] {
     if (of_.store->peers) set_verdict("the node is comparing its build with the stored data");
+    tell_groups(of_.store->peers, group_hold::undecided);
     index_witness& witness = context_of(core_of(*of_.home)).index_peers;
     witness.is_0_3_retired = of_.options.config && of_.options.config->store.early_releases_retired;
     witness.needs_plain_tokens = of_.store->peers != nullptr;

@@ -26,6 +26,10 @@ constexpr tick placement_check_interval = 10'000;
 /// How often a draining node checks whether its actors have finished their work.
 constexpr tick drain_poll_interval = 10;
 
+constexpr const char* held_back_refusal =
+    "the node is held back, because its build cannot read the stored data, and no other node "
+    "serves the group; the request was not executed: see `coppice status`";
+
 }  // namespace
 
 keyed_group::router::router(keyed_group& of, bool runs_here, bool durable)
@@ -62,6 +66,7 @@ void keyed_group::router::refuse(request* x, errc code, std::string why) const {
 // ---- membership ---------------------------------------------------------------------------------
 
 void keyed_group::router::update_nodes(group_peers&& elsewhere) {
+  if (durable_) hold_ = take_hold(elsewhere);
   elsewhere_.clear();
   for (group_peer& at : elsewhere.all) {
     const std::uint64_t hash = route_hash(at.name);
@@ -75,10 +80,10 @@ void keyed_group::router::update_nodes(group_peers&& elsewhere) {
   wrong_store_ = durable_ && elsewhere.wrong_store;
   all_.clear();
   // With no other node, events wait here instead of becoming dead letters.
-  if (runs_here_ && (!withdrawn_ || elsewhere_.empty()))
+  if (runs_here_ && hold_ != group_hold::held_back && (!withdrawn_ || elsewhere_.empty()))
     all_.push_back({route_hash(context_.node)});
   for (const remote_group& r : elsewhere_) all_.push_back({r.hash});
-  if (group_.limits_.always > 0)
+  if (group_.limits_.always > 0 || hold_ == group_hold::held_back)
     passivate_remote_keys();  // they move without waiting for a request
   passivate_at_ = group_.cell_->now() + (leaving_ ? 0 : passivation_delay);
   serve();
@@ -104,6 +109,13 @@ void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
   if (asks && wrong_store_)
     return refuse(static_cast<request*>(x), errc::unreachable,
                   "this node's store is not the one that the cluster uses: see `coppice status`");
+  if (asks && sent_on && hold_ != group_hold::none)
+    return refuse(static_cast<request*>(x), errc::moved, "the node is starting, or is held back");
+  if (hold_ == group_hold::held_back && (sent_on || elsewhere_.empty())) {
+    if (asks) return refuse(static_cast<request*>(x), errc::unreachable, held_back_refusal);
+    group_.cell_->home().dead(dead_letter_reason::stopped, *x, group_.cell_);
+    return destroy(x);
+  }
   if (sent_on) {
     if (asks && leaving_ && context_.rules.refuse_while_draining)
       return refuse(static_cast<request*>(x), errc::moved, "the node is being drained");
@@ -148,6 +160,7 @@ bool keyed_group::router::send(routed_request& x) {
   const remote_group* owner = nullptr;
   if (wrong_store_ || group_.cell_->state() == cell_state::stopping || !owner_of(key, owner))
     return false;
+  if (!owner && hold_ != group_hold::none) return false;
   const std::size_t to = owner ? place_of(*owner) : here;
   // Preserves a sender's order: requests in flight at another node must be answered first.
   if (context_.rules.one_place_at_a_time &&
@@ -207,7 +220,10 @@ void keyed_group::router::serve() {
   for (auto at = waiting_.begin(); at != waiting_.end();) {
     routed_request& x = at->second;
     const std::string* const key = &x.call->key();
-    if (x.what->until - 1 > now) {
+    if (hold_ == group_hold::held_back && elsewhere_.empty() && !x.call->is_uncertain()) {
+      --x.call->waiting();
+      give_up(std::move(x), errc::unreachable, make_cause(held_back_refusal, group_.path()));
+    } else if (x.what->until - 1 > now) {
       if (blocked.contains(key) || !send(x)) {
         blocked.insert(key);
         if (!next_deadline_ || x.what->until < next_deadline_) next_deadline_ = x.what->until;
@@ -258,11 +274,12 @@ void keyed_group::router::on_alarm() {
 /// sender of a request decides where a key is served.
 void keyed_group::router::passivate_remote_keys() {
   passivate_at_ = 0;
-  if (elsewhere_.empty()) return;
+  const bool is_held_back = hold_ == group_hold::held_back;
+  if (elsewhere_.empty() && !is_held_back) return;
   bool any_left = false;
   group_.passivate_if([&](const std::string& key) {
     const remote_group* owner = nullptr;
-    const bool leaves = leaving_ || (owner_of(key, owner) && owner);
+    const bool leaves = leaving_ || is_held_back || (owner_of(key, owner) && owner);
     any_left = any_left || leaves;
     return leaves;
   });
@@ -292,6 +309,7 @@ bool keyed_group::router::serves(const std::string& key) {
 std::string keyed_group::router::why_none() const {
   std::string text = "nodes that run the group: " + std::to_string(all_.size());
   if (drained_ > 0) text += ", and drained: " + std::to_string(drained_);
+  if (hold_ == group_hold::held_back) text += "; this node is held back";
   if (durable_ && context_.last_request_id == 0)
     text += "; the store has not answered yet, or is not the cluster's: see `coppice status`";
   return text;

@@ -6,6 +6,7 @@
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 #include <coppice/supervision/groups/forwarded_ask_private.hpp>
+#include <coppice/supervision/groups/group_hold_private.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -75,6 +76,7 @@ class keyed_group::router {
   std::vector<serving_node> all_;  ///< this node, if it can serve, then `elsewhere_`
   std::uint32_t drained_ = 0;  ///< the number of other, drained nodes that run the group
   bool leaving_ = false, ready_ = true, withdrawn_ = false, wrong_store_ = false;  ///< this node
+  group_hold hold_ = group_hold::none;
   bool told_empty_ = false;
   std::uint64_t order_ = 0;  ///< of the last request
   std::map<std::uint64_t, waiting_request> waiting_;  ///< by order
