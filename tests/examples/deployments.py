@@ -257,8 +257,68 @@ def held_without_peers() -> None:
         request(cluster.admin + 1, "POST", "/api/restart", "{}")
         for node in cluster.nodes:
             check_is_held(node, "the previous build")
+        require(cluster.report("new") == 503, "a held-back node has executed a request")
         request(cluster.admin, "POST", "/api/accept", "{}")
         eventually(cluster.check_healthy)
+        cluster.succeed("new")
+
+
+def held_beside_drained_peer() -> None:
+    """Erasing the unreadable record ends the hold."""
+    with store_settings() as settings, Lockers(settings, nodes=2) as cluster:
+        cluster.succeed("a")
+        cluster.coppice("drain", "node-1", "--yes")
+        cluster.deploy("edited")
+        eventually(lambda: shows(str(cluster.members(0)["reasons"]), "held back, because node-1"))
+        cluster.coppice("state", "erase", "lockers", "a", "--yes")
+        eventually(lambda: require(not cluster.members(0)["reasons"], "node-0 is not ready"))
+        cluster.succeed("a")
+
+
+def held_reminders() -> None:
+    """Held-back nodes run no partition of an inbox, so they deliver no reminder."""
+    cluster = Lockers(nodes=2)
+    cluster.install("repairs")
+
+    def running_actors() -> int:
+        views = [json.loads(request(cluster.admin + node, "GET", "/api/groups")[1]) for node in cluster.nodes]
+        return sum(group["running"] for view in views for group in view["groups"] if "inbox" in group["path"])
+
+    with cluster:
+        cluster.succeed("a", battery=0)
+        eventually(lambda: require(running_actors() > 0, "the inbox does not run"))
+        cluster.deploy("inspections")
+        eventually(lambda: shows(str(cluster.members(0)["reasons"]), "held back"))
+        request(cluster.admin + 1, "POST", "/api/restart", "{}")
+        eventually(lambda: shows(str(cluster.members(1)["reasons"]), "held back"))
+        eventually(lambda: require(running_actors() == 0, "a held-back node runs the inbox"))
+        cluster.deploy("repairs")
+        eventually(lambda: require(running_actors() > 0, "the inbox has not resumed"))
+
+
+def seemingly_down() -> None:
+    """--allow-down excuses neither a rejected token nor a store file that exists."""
+    cluster = Lockers(nodes=1)
+    cluster.edit("http_tls", 'http_token = "env:TOKEN"\nhttp_tls')
+    cluster.edit('"--door"', '"--data", "real.db", "--door"')
+    cluster.environment["TOKEN"] = "a" * 40
+
+    def check_fails(cause: str) -> None:
+        shows(cluster.restart("--check", "--program", str(PROGRAM), "--allow-down", code=1), cause)
+
+    with mock.patch.dict(os.environ, TOKEN="a" * 40), cluster:
+        cluster.succeed("a")
+        with mock.patch.dict(cluster.environment, TOKEN="b" * 40):
+            check_fails("rejected the request")
+        cluster.up.stop(signal.SIGTERM)
+        cluster.install("edited")
+        check_fails("cannot read .*`battery`")
+        cluster.install("first")
+        (cluster.folder / "real.db").write_text("damaged" * 1000)
+        check_fails("not checked: the store")
+        for file in cluster.folder.glob("real.db*"):
+            file.unlink()
+        cluster.__enter__()
 
 
 def local_program() -> None:
@@ -451,5 +511,6 @@ def many_records() -> None:
 
 
 SCENARIOS = (there_and_back, bad_builds, failing_frames_and_starts, held_back, held_without_peers, local_program,
-             dropped_event, moved_link, moved_release, release_by_link, many_records, moved_members)
+             held_beside_drained_peer, held_reminders, seemingly_down, dropped_event, moved_link, moved_release,
+             release_by_link, many_records, moved_members)
 sys.exit(run_scenarios({f.__name__: f for f in SCENARIOS}, OPTIONS.only))
