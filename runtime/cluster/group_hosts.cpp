@@ -472,7 +472,8 @@ class group_hosts::teller final
     };
     places.wrong_store = agreement_.decision() == store_agreement::verdict::refused;
     places.withdrawn = lacks_store(g) || outranked(g.failures.rank());
-    if (g.durable) set_hold(places, hold_);
+    if (g.durable && !places.wrong_store) places.hold = hold_;
+    if (places.hold != detail::group_hold::none) places.ready = false;
     for (std::uint32_t i = 0; i < peers_.size(); ++i) {
       const peer& p = peers_[i];
       const hosted_group theirs = p.said.group(path);

@@ -66,7 +66,7 @@ void keyed_group::router::refuse(request* x, errc code, std::string why) const {
 // ---- membership ---------------------------------------------------------------------------------
 
 void keyed_group::router::update_nodes(group_peers&& elsewhere) {
-  if (durable_) hold_ = take_hold(elsewhere);
+  hold_ = elsewhere.hold;
   elsewhere_.clear();
   for (group_peer& at : elsewhere.all) {
     const std::uint64_t hash = route_hash(at.name);

@@ -5,8 +5,8 @@
 #include <coppice/supervision/groups/detail/keyed.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
+#include <coppice/supervision/groups/detail/replicas.hpp>
 #include <coppice/supervision/groups/forwarded_ask_private.hpp>
-#include <coppice/supervision/groups/group_hold_private.hpp>
 
 #include <cstddef>
 #include <cstdint>

@@ -32,6 +32,13 @@ struct group_peer {
 inline constexpr std::uint32_t max_nodes_per_group =
     256;  // the maximum number of nodes in a cluster
 
+/// Whether a node's build may run durable actors. Unless it may, its peers get the requests.
+enum class group_hold : std::uint8_t {
+  none,
+  undecided,  ///< without a peer, requests wait
+  held_back  ///< without a peer, requests are refused
+};
+
 /// Sent by a node's group registry, the actor `/coppice.groups`, to each local group. Lists the
 /// other nodes that run the group.
 struct group_peers {
@@ -42,6 +49,7 @@ struct group_peers {
   /// The group cannot work on this node: it has no store, or its singleton does not start here.
   bool withdrawn = false;
   bool wrong_store = false;  ///< this node's store is not the cluster's
+  group_hold hold = group_hold::none;  ///< of a durable group, which is then also withdrawn
   static constexpr auto priority = never_shed;
   using reply = done;
 };
