@@ -1,0 +1,157 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""chart_test.py COPPICE: tests the rendered chart, without a cluster.
+
+It uses the Helm in PATH, or else the one that `./dev check kubernetes` has fetched.
+"""
+import base64
+import json
+import os
+import shutil
+import sys
+import tempfile
+import tomllib
+import unittest
+from pathlib import Path
+from typing import Any
+
+from support import CHART, require_refusal, run
+
+try:
+    import yaml
+except ImportError:
+    print("skipped: python3-yaml is not installed")
+    sys.exit(77)
+
+COPPICE = sys.argv.pop(1)
+HELM = shutil.which("helm") or str(Path(__file__).parents[2] / "build/kubernetes/conda/bin/helm")
+URL = "postgresql://shop@database/shop"
+TEXTS = ["", "true", "007", "a b", 'a"b\\', "it's", "a\n[log]\n---\nb: c", "#x", "{{ .Values }}",
+         "$(POD_NAME)", "<no value>", "\t\x01\x7f\x85\u2028", "größe 🌳"]
+
+Objects = dict[str, Any]  # by "KIND/NAME"
+
+
+def render(*options: str, release: str = "shop", **values: object) -> Objects:
+    required = {"image": "shop:1", "program": "/bin/true", "store": {"url": URL}}
+    text = run(HELM, "template", release, CHART, "--kubeconfig", os.devnull, "--values", "-",
+               *options, stdin=yaml.safe_dump(required | values))
+    return {each["kind"] + "/" + each["metadata"]["name"]: each
+            for each in yaml.safe_load_all(text) if each}
+
+
+def pod_template(objects: Objects, owner: str = "StatefulSet/shop") -> Any:
+    return objects[owner]["spec"]["template"]
+
+
+def checked_cluster_file(objects: Objects) -> dict[str, Any]:
+    text = pod_template(objects)["metadata"]["annotations"]["coppice/cluster-file"]
+    with tempfile.NamedTemporaryFile() as file:
+        Path(file.name).write_bytes(text.encode())
+        run(COPPICE, "config", "check", file.name)
+    return tomllib.loads(text)
+
+
+class Chart(unittest.TestCase):
+    def test_it_has_the_version_of_the_command(self) -> None:
+        version = yaml.safe_load(Path(CHART, "Chart.yaml").read_text())["version"]
+        self.assertIn(version, run(COPPICE, "--version"))
+
+    def test_addresses_follow_the_namespace(self) -> None:
+        objects = render("--namespace", "123")
+        self.assertEqual(checked_cluster_file(objects)["node"][0]["address"],
+                         "shop-{n}.shop-nodes.123.svc.cluster.local:7100")
+        self.assertEqual({each["metadata"]["namespace"] for each in objects.values()}, {"123"})
+
+    def test_pods_do_not_get_the_key_of_the_authority(self) -> None:
+        objects = render()
+        self.assertNotIn("shop-authorities", json.dumps(pod_template(objects)))
+        self.assertNotIn(objects["Secret/shop-authorities"]["data"]["1.key"],
+                         objects["Secret/shop-tls"]["data"].values())
+
+    def test_scaling_leaves_the_pods_unchanged(self) -> None:
+        self.assertEqual(pod_template(render(replicas=2)), pod_template(render(replicas=32)))
+
+    def test_one_pod_requires_no_peer(self) -> None:
+        self.assertEqual(checked_cluster_file(render(replicas=1))["node"][0]["count"]["min"], 1)
+
+    def test_values_stay_text(self) -> None:
+        program = '/a "b", $(POD_NAME)'
+        objects = render(program=program, arguments=[*TEXTS, 10_000_000])
+        node = checked_cluster_file(objects)["node"][0]
+        self.assertEqual((node["program"], node["arguments"]), (program, [*TEXTS, "10000000"]))
+        check = pod_template(objects, "Job/shop-check")["spec"]["containers"][0]
+        self.assertEqual(check["command"][-1], '/a "b", $$(POD_NAME)')
+        self.assertIn("StatefulSet/true", render(release="true"))
+
+    def test_the_password_is_only_in_secrets(self) -> None:
+        password = "sesame" + "".join(TEXTS)
+        objects = render(store={"url": URL, "password": password})
+        self.assertEqual(base64.b64decode(objects["Secret/shop-store"]["data"]["password"]),
+                         password.encode())
+        self.assertNotIn("sesame", json.dumps(objects))
+
+    def test_own_secrets_replace_the_generated_ones(self) -> None:
+        own = {"existingSecret": "own"}
+        objects = render(tls=own, token=own, store={"url": URL, **own})
+        self.assertEqual([name for name in objects if name.startswith("Secret")], [])
+
+    def test_config_adds_keys_and_sections(self) -> None:
+        sections: dict[str, object] = {
+            "actors": {"mailbox_bytes": 1 << 30}, "trace": {"sample": 0.25},
+            "queue": [{"name": name, "url": "amqp://broker"} for name in "ab"]}
+        file = checked_cluster_file(render(config={"node": {"roles": ["courier"]}, **sections}))
+        self.assertEqual({name: file[name] for name in sections}, sections)
+        self.assertEqual(file["node"][0]["roles"], ["courier"])
+
+    def test_accepting_one_image_does_not_accept_the_next(self) -> None:
+        for image, is_accepted in (("shop:1", True), ("shop:2", False)):
+            objects = render(image=image, acceptUnreadable="shop:1")
+            self.assertEqual("Job/shop-check" not in objects, is_accepted)
+            self.assertEqual("--accept-unreadable" in json.dumps(objects), is_accepted)
+
+    def test_values_turn_optional_objects_on_and_off(self) -> None:
+        prometheus = {"podSelector": {"matchLabels": {"app": "prometheus"}}}
+        objects = render(networkPolicy={"enabled": True, "admins": [prometheus]},
+                         podMonitor={"enabled": True, "labels": {"release": "1"}},
+                         autoscaling={"cpu": 70, "queue": "jobs", "backlog": 5_000_000},
+                         check={"enabled": False})
+        self.assertEqual(objects.keys() ^ render().keys(), {
+            "NetworkPolicy/shop", "PodMonitor/shop", "HorizontalPodAutoscaler/shop",
+            "Job/shop-check"})
+        peers = {rule["ports"][0]["port"]: rule.get("from")
+                 for rule in objects["NetworkPolicy/shop"]["spec"]["ingress"]}
+        self.assertEqual(peers[7100], [{"podSelector": objects["StatefulSet/shop"]["spec"]["selector"]}])
+        self.assertIn(prometheus, peers[8100])
+        self.assertEqual(objects["PodMonitor/shop"]["metadata"]["labels"]["release"], "1")
+        cpu, queue = objects["HorizontalPodAutoscaler/shop"]["spec"]["metrics"]
+        self.assertEqual(cpu["resource"]["target"]["averageUtilization"], 70)
+        self.assertEqual(queue["pods"]["target"]["averageValue"], "5000000")
+
+    def test_mistakes_are_explained(self) -> None:
+        for settings, reason in {
+            "image=": "image is required",
+            "program=shop": "program must be an absolute path",
+            "store.url=shop.db": "store.url must begin with",
+            "store.url=postgresql://a:b@c/d": "must not contain a password",
+            "store.url=postgresql://c/d?password=b": "must not contain a password",
+            "store.password=a,store.existingSecret=b": "only one of",
+            "replicaCount=3": "replicaCount",
+            "replicas=many": "integer",
+            "replicas=33": "must not exceed nodes.max (32)",
+            "replicas=0,autoscaling.cpu=70": "at least 1",
+            "resources.requests=null,autoscaling.cpu=70": "resources.requests.cpu",
+            "service.targetPort=8100": "the node uses itself",
+            "config.node.http_tls=false": "the chart generates it",
+            "config.node[0].zone=a": "must be a map",
+            "podMonitor.enabled=true,networkPolicy.enabled=true": "networkPolicy.admins",
+        }.items():
+            with self.subTest(settings):
+                require_refusal(lambda: render("--set", settings), reason)
+        require_refusal(lambda: render(release="shop.eu"), "becomes a host name")
+
+
+if __name__ == "__main__":
+    if not Path(HELM).exists():
+        print("skipped: helm is not installed")
+        sys.exit(77)
+    unittest.main()
