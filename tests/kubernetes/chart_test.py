@@ -26,7 +26,7 @@ COPPICE = sys.argv.pop(1)
 HELM = shutil.which("helm") or str(Path(__file__).parents[2] / "build/kubernetes/conda/bin/helm")
 URL = "postgresql://shop@database/shop"
 TEXTS = ["", "true", "007", "a b", 'a"b\\', "it's", "a\n[log]\n---\nb: c", "#x", "{{ .Values }}",
-         "$(POD_NAME)", "<no value>", "\t\x01\x7f\x85\u2028", "größe 🌳"]
+         "$(POD_NAME)", "<no value>", "\t\x01\u2028", "größe 🌳"]
 
 Objects = dict[str, Any]  # by "KIND/NAME"
 
@@ -82,6 +82,12 @@ class Chart(unittest.TestCase):
         check = pod_template(objects, "Job/shop-check")["spec"]["containers"][0]
         self.assertEqual(check["command"][-1], '/a "b", $$(POD_NAME)')
         self.assertIn("StatefulSet/true", render(release="true"))
+
+    def test_control_characters_that_json_allows_are_escaped(self) -> None:
+        if run(HELM, "version", "--short").startswith("v3."):
+            self.skipTest("Helm 3 refuses these characters")
+        node = checked_cluster_file(render(arguments=["\x7f\x85"]))["node"][0]
+        self.assertEqual(node["arguments"], ["\x7f\x85"])
 
     def test_the_password_is_only_in_secrets(self) -> None:
         password = "sesame" + "".join(TEXTS)

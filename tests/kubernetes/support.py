@@ -51,7 +51,7 @@ def wait_until(what: str, condition: Callable[[], object], interval: float = 1) 
 
 
 def require_throughout(seconds: float, what: str, condition: Callable[[], object]) -> None:
-    """Watches for something that must not happen. A slow machine cannot make this fail."""
+    """Watches for something that must not happen."""
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         time.sleep(1)

@@ -9,7 +9,8 @@ from support import request, require, require_refusal, require_throughout, wait_
 
 def good_build(shop: Release) -> None:
     """A compatible build passes the check. A partition confines it, even if a pod is replaced."""
-    shop.upgrade(f"image={images.NEXT},rollout.partition=2")
+    shop.upgrade(f"image={images.NEXT},rollout.partition=2,nodes.max=33")
+    require("shop-32.crt" in shop.secret("shop-tls"), "the larger range lacks a certificate")
     report = shop.kubectl("logs", "job/shop-check")
     require("can read all stored data" in report and "No node answers" not in report, report)
     expected = [images.GOOD, images.GOOD, images.NEXT]
