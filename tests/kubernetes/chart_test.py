@@ -105,7 +105,7 @@ class Chart(unittest.TestCase):
         sections: dict[str, object] = {
             "actors": {"mailbox_bytes": 1 << 30}, "trace": {"sample": 0.25},
             "queue": [{"name": name, "url": "amqp://broker"} for name in "ab"]}
-        file = checked_cluster_file(render(config={"node": {"roles": ["courier"]}, **sections}))
+        file = checked_cluster_file(render(config=sections | {"node": {"roles": ["courier"]}}))
         self.assertEqual({name: file[name] for name in sections}, sections)
         self.assertEqual(file["node"][0]["roles"], ["courier"])
 
