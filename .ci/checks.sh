@@ -9,7 +9,7 @@ slices=8
 long_parts=(asan:{build,suites,servers,migration} tsan:{build,suites}
   gcc:{1..8} gcc:{suites,servers,migration} headers lint tidy:{1..8} seeds smoke browser
   upgrade:{build,scenarios,examples} faults:{examples,transfers,members,reconfigure} package
-  debian13 servers13:{engines,migration} kafka-memory fuzz real-time:{1..5})
+  debian13 servers13:{engines,migration} kafka-memory kubernetes fuzz real-time:{1..5})
 
 parts_named() {  # parts_named PHASE[:PART]: fails if there is none
   printf '%s\n' "${release_parts[@]}" "${long_parts[@]}" |
@@ -30,7 +30,10 @@ package() {
   cmake --preset release -UCMAKE_INSTALL_LIBDIR >/dev/null
   ls build/release/*.deb
 }
-packaged() { package && lintian --allow-root --fail-on error,warning build/release/*.deb; }
+packaged() {
+  package && tests/install/debian_packages.sh build/release &&
+    lintian --allow-root --fail-on error,warning build/release/*.deb
+}
 
 server_programs=(test_engines test_kafka_client kafka_service kafka_mock transfers_service fleet_1)
 # All tests against real servers but those that CI runs.
@@ -161,6 +164,9 @@ run_part() {
     servers13:engines) trixie_servers --tests-regex '^engines\.' --exclude-regex "$migration" ;;
     servers13:migration) trixie_servers --tests-regex '^engines\.(migration|release)_test$' ;;
     kafka-memory) kafka_memory ;;
+    kubernetes)
+      need build release kubernetes_programs && step tests/kubernetes/run.sh build/release
+      ;;
     fuzz) fuzzed ;;
     real-time:*) real_time_round ;;
   esac

@@ -37,9 +37,9 @@ quick() {
   need build test tests/all quick_examples &&
     suite test --label-exclude '^(compile_fail|install|long|runbooks|servers)$'
 }
-# The tests with the label `layout` run no code of the build, so `quick` has covered them.
+# The tests with the labels `layout` and `kubernetes` check files, so `quick` has covered them.
 sanitized() {
-  need build asan all && suite asan --label-exclude '^(compile_fail|install|layout|servers)$'
+  need build asan all && suite asan --label-exclude '^(compile_fail|install|kubernetes|layout|servers)$'
 }
 concurrent() { need build tsan concurrency_tests && suite tsan --label-regex concurrency; }
 installed_targets=(coppice_{runtime_testing,command,etcd,postgresql,rabbitmq,kafka})
@@ -69,7 +69,15 @@ background_checks() {
   step new_code_alone
   simulate 500 1
 }
+# Debian has no Helm. Without it, the test of the chart reports a skip.
+provide_helm() {
+  PATH=$PATH:$PWD/build/helm/bin
+  command -v helm >/dev/null || ! command -v micromamba >/dev/null ||
+    timeout 300 micromamba create --yes --quiet --prefix "$PWD/build/helm" --override-channels \
+      -c conda-forge kubernetes-helm=4
+}
 ci_phases() {
+  provide_helm
   test_phases
   start background when_idle all_pass background_checks
   phase "ASan and UBSan, clang" sanitized
