@@ -10,6 +10,7 @@
 #include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
+#include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/group_hold_private.hpp>
 
@@ -55,6 +56,8 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     if (has_store && hosts_ && !gate_.is_open()) recall_holds();
     // The check needs the whole tree, whose start may in turn be waiting for a durable actor.
     if (up || !has_store) awaits_tree_since_ = cell_->now();
+    pause_queues(gate_.knows_holds() && !gate_.is_open() &&
+                 cell_->now() - awaits_tree_since_ < queue_wait_ms);
     if (hold_ == group_hold::undecided && cell_->now() - awaits_tree_since_ > tree_wait_ms)
       hold_groups(group_hold::none);
     if (!up) return;
@@ -89,7 +92,8 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
  private:
   using phase = catalog_announcement::phase;
   static constexpr milliseconds starting_poll{10}, held_poll{100}, poll{1'000};
-  static constexpr tick compare_again_ms = 30'000, progress_log_ms = 10'000, tree_wait_ms = 1'000;
+  static constexpr tick compare_again_ms = 30'000, progress_log_ms = 10'000, tree_wait_ms = 1'000,
+                        queue_wait_ms = 60'000;
   static constexpr std::size_t max_unreadable = 100;
   static constexpr const char* history_prefix = "k/%builds/";  // no escaped id contains "%b"
   static constexpr const char* held_prefix = "k/%held/";
@@ -252,8 +256,11 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     // A node that was held back stays so while it waits for its peers once more.
     const bool is_held = !why_not.empty() && (gate_.is_holding() || hold_ == group_hold::held_back);
     hold_groups(is_held ? group_hold::held_back : group_hold::none);
+    if (why_not.empty()) pause_queues(false);
     catalog_.set_verdict(why_not);
   }
+
+  void pause_queues(bool on) { queue_registry::of(cell_->home()).awaits_build_check = on; }
 
   void hold_groups(group_hold hold) {
     if (std::exchange(hold_, hold) != hold) tell_groups(hosts_, hold);

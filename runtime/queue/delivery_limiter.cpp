@@ -51,6 +51,7 @@ delivery_limiter::delivery_limiter(cell& group, const queue_spec& how, cell_ptr 
       event_schema(fields),
       incarnation(new_owner_id(group.home())),
       extra_retries(queue_registry::of(group.home()).extra_retries),
+      awaits_build_check(queue_registry::of(group.home()).awaits_build_check),
       source(std::move(rows)),
       waiting(series(group, how, metric_kind::gauge, "coppice_queue_waiting",
                      "Events waiting in the queue's partitions on this node.")),

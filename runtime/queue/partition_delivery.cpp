@@ -50,7 +50,7 @@ void partition::dispatch() {
   scan_outbox(now);
   sweep_reminders();
   report_failing(now);
-  const bool gate_closed = is_gate_closed();
+  const bool gate_closed = is_gate_closed() || limiter_->awaits_build_check;
   if (gate_closed && schedule_.size() > 0) wake_at(now + gate_poll_ms);
   if (closed_ || state_.paused || !limiter_->consumer || gate_closed) {
     permits_.withdraw();

@@ -120,6 +120,16 @@ TEST_CASE_FIXTURE(warehouse, "an activity waits for a build that can read its wo
   CHECK(results_with("") == "1;");
 }
 
+TEST_CASE_FIXTURE(warehouse, "a node that may be held back stores work, and delivers it later") {
+  auto& queues = detail::queue_registry::of(detail::core_of(run.system()));
+  queues.awaits_build_check = true;
+  start();
+  CHECK(results_with("nails").empty());
+  CHECK(queue("looks").waiting == 1);
+  queues.awaits_build_check = false;
+  CHECK(results_with("") == "none;");
+}
+
 TEST_CASE_FIXTURE(warehouse, "when an activity replaces a queue, its messages are applied once") {
   start();
   REQUIRE(run.ask(adds, add{"nails"}));

@@ -80,11 +80,11 @@ void start_encoded(persister& caller, cell* to, const encoded_event& request) {
 
 result<void> check_caller(persister& caller, std::uint64_t generation) {
   if (generation == generation_of_caller(caller)) return {};
-  return error_access::refusal(
-      error{errc::invalid,
-            std::string{erased_caller_text} + ", so a retry cannot succeed; undo the activity's "
-                                              "effect if necessary, and drop this letter",
-            caller.here().path()});
+  return error_access::refusal(error{errc::invalid,
+                                     std::string{erased_caller_text} +
+                                         ", so a retry cannot succeed; undo the activity's "
+                                         "effect if necessary, and drop this letter",
+                                     caller.here().path()});
 }
 
 result<done> end_result_turn(persister& caller, result<done> outcome) {

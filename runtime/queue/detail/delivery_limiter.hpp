@@ -70,6 +70,7 @@ class delivery_limiter {
   const std::uint64_t incarnation;  ///< the incarnation id of this process
   outcome_memory outcomes;
   extra_retry_pace& extra_retries;  ///< of the node
+  const std::atomic<bool>& awaits_build_check;  ///< see `queue_registry`
   const outbox_source source;
 
   queued_type message_type() const noexcept { return {&event, &event_schema}; }

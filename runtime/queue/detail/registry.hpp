@@ -61,6 +61,8 @@ class queue_registry {
   std::shared_ptr<topic_context> find_topic(const std::string& id) const;
   /// A suspect has its last chance in flight; see `partition::admit_suspect`.
   std::atomic<bool> is_blame_token_taken{false};
+  /// No partition delivers, because the node may be about to be held back.
+  std::atomic<bool> awaits_build_check{false};
   extra_retry_pace extra_retries;
 
  private:

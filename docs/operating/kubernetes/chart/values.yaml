@@ -74,9 +74,10 @@ autoscaling:
 
 networkPolicy:
   enabled: false
-  # The peers that may reach `service.targetPort`. If the list is empty, all may.
+  # The sources that may reach `service.targetPort`. If the list is empty, all may.
   clients: []
-  # The peers that may reach the admin API and the metrics, besides the release's own pods.
+  # The sources that may reach the admin API and the metrics, besides the release's own pods, such as
+  # - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
   admins: []
 
 podMonitor:

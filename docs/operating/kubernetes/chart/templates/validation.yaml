@@ -12,8 +12,18 @@
   {{- if not (regexMatch "^(postgres|postgresql|etcd)://" (toString .store.url)) }}
     {{- fail "store.url must begin with postgresql:// or etcd://, because pods cannot share a store file" }}
   {{- end }}
-  {{- if regexMatch "^[a-z]+://[^/@]*:[^/]*@|[?&]password=" .store.url }}
+  {{- if regexMatch "^[a-z]+://[^/@]*:[^?]*@|[?&]password=" .store.url }}
     {{- fail "store.url must not contain a password: set store.password or store.existingSecret" }}
+  {{- end }}
+  {{- with ((.config).store).password }}
+    {{- if not (regexMatch "^(env|file):" (toString .)) }}
+      {{- fail "config.store.password would be visible in the pods: set store.password or store.existingSecret" }}
+    {{- end }}
+  {{- end }}
+  {{- range .volumes }}
+    {{- if has .name (list "config" "tls" "token" "store" "state" "tmp") }}
+      {{- fail (printf "the chart has a volume named %s: give yours another name" .name) }}
+    {{- end }}
   {{- end }}
   {{- if and .store.password .store.existingSecret }}
     {{- fail "set only one of store.password and store.existingSecret" }}
