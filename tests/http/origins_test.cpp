@@ -175,7 +175,12 @@ TEST_CASE(
     cors_site site{{.max_in_flight = 1, .body_bytes = 10, .max_wait = 1ms}, kind};
     CHECK(site.outcome("PUT /page", allowed, "Content-Length: 11\r\n") == "413 shared");
     CHECK(site.outcome("PUT /page", foreign, "Content-Length: 11\r\n") == "413");
-    site.occupy();
+    // On a busy machine, even the request that is to take the slot can exceed `max_wait`.
+    std::deque<tools::peer> hanging;
+    REQUIRE(tools::eventually([&] {
+      hanging.emplace_back(site.state().address).send("GET /hang HTTP/1.1\r\nHost: a\r\n\r\n");
+      return site.state().in_hand == 1;
+    }));
     CHECK(site.outcome("GET /page", allowed) == "503 shared");
     CHECK(site.outcome("GET /page", foreign) == "503");
     CHECK(site.outcome("OPTIONS /page", foreign, asks_to_put) == "503");
