@@ -93,8 +93,8 @@ response origin_policy::finish_refusal(const detail::request_traits& asked, resp
                                        bool speaks_for_handler) const {
   if (!is_temporary_error(refused) || asked.origin.empty())
     return finish(asked, std::move(refused));
-  // A handler may do CORS itself. The request to reconnect reveals nothing, so any page may read
-// it.
+  // A handler may do CORS itself. The request to reconnect reveals nothing, so any page may
+  // read it.
   if (asked.is_event_source)
     return origin_policy{std::vector{asked.origin}}.finish(asked, std::move(refused));
   // A page sees a failed preflight as a network error, but can read the refusal of its request.
