@@ -16,6 +16,7 @@ from pathlib import Path
 
 from cluster import DEADLINE, Process, eventually, load, request, require, run_scenarios, shows
 from launched import Launched
+from ports import free_ports
 
 BUILD = Path(sys.argv[1]).resolve()
 PAGES = Path(__file__).resolve().parents[2] / "docs/operating"
@@ -232,7 +233,7 @@ def no_space() -> None:
 
 
 def pod() -> None:
-    """Runs the commands of the Kubernetes manifest, with its volumes in a directory."""
+    """Runs the commands and probes of the Kubernetes manifest, with its volumes in a directory."""
     cluster = Secured(AUCTION, 1)
 
     def localised(name: str) -> str:
@@ -241,10 +242,17 @@ def pod() -> None:
     manifest = localised("kubernetes/shop.yaml")
     variables = dict(re.findall(r"{name: (\w+), value: (.*)}", manifest), NODE="worker-0")
     copy = re.findall(r"command: \[(cp, .*)]", manifest)[0].replace(",", "")
-    startup, liveness, readiness = re.findall(r"\[sh, -c, '?(.*?)'?]}", manifest)
+    probes = re.findall(r"httpGet: {path: (\S+), port: 8090}", manifest)
+    health = free_ports(1)[0]
+
+    def check_probes(status: int) -> None:
+        statuses = [request(health, "GET", path)[0] for path in probes]
+        require(statuses == [status] * 3, f"the probes {probes} get {statuses}")
+
     config = localised("kubernetes/cluster.toml").split("[store]")[0]
     for pattern, text in ((r"[\w.{}-]+:7100", f"127.0.0.1:{cluster.admin - 1}"), ("min = 2, max = 32", "min = 1, max = 1"),
                           ("0.0.0.0:8100", f"127.0.0.1:{cluster.admin}"), ("/usr/local/bin/shop", str(BUILD / AUCTION)),
+                          ("0.0.0.0:8090", f"127.0.0.1:{health}"),
                           ('--listen", "0.0.0.0:8080', f'--door", "127.0.0.1:{cluster.door}')):
         config = re.sub(pattern, text, config)
     cluster.shell("mkdir -p pod/config pod/secrets && cp token pod/secrets && coppice cert init pod/tls --cluster shop"
@@ -253,11 +261,12 @@ def pod() -> None:
     cluster.shell(copy)
     with contextlib.closing(Process("pod", cluster.folder)) as node:
         node.start("env", *(f"{name}={value}" for name, value in variables.items()), cluster.command, "run", "worker-0")
-        eventually(lambda: cluster.shell(f"{startup} && {readiness}", **variables))
+        eventually(lambda: check_probes(200))
         (cluster.folder / "pod/config/cluster.toml").write_text(config + "typo = 1\n")
-        cluster.shell(f"{readiness} && coppice mode basic on && test -s pod/shop.worker-0.modes", **variables)
-        cluster.shell(f"mv pod/tls/ca.crt . && ({liveness}) && mv ca.crt pod/tls", **variables)
-    cluster.shell(f"! ({liveness})", **variables)
+        cluster.shell("coppice health $NODE && coppice mode basic on && test -s pod/shop.worker-0.modes", **variables)
+        cluster.shell("mv pod/tls/ca.crt . && { coppice health $NODE --live; test $? = 2; }", **variables)
+        check_probes(200)
+    check_probes(0)
     shutil.rmtree(cluster.folder)
 
 
