@@ -21,12 +21,14 @@ enum class memory_pressure : std::uint8_t {
 /// Under critical pressure, a backlog of this size accepts no further large request.
 inline constexpr std::uint32_t backlog_kib_under_pressure = 1'024;
 
+/// Queues recognise this text, also from other nodes, so it must not change.
 inline constexpr const char* memory_refusal =
     "the node is close to its memory limit, and has refused the request without executing it; "
     "retry later";
 
 /// Whether the pressure is critical, and `x` may be refused. One-way messages, deliveries, critical
-/// requests, the runtime's requests and repeats of requests that may have run are never refused.
+/// requests, the runtime's requests and repeats of requests that may have run are exempt. A
+/// keyed group postpones deliveries by a rule of its own; see `keyed_group::has_memory_for`.
 bool is_refused_for_memory(const core& home, const node& x) noexcept;
 
 }  // namespace coppice::detail
