@@ -441,7 +441,9 @@ TEST_CASE("a node that lives and confirms nothing loses its session at the limit
     one->say(frame(frame_kind::heartbeat));
     return t.alpha->cluster->traffic().sessions_ended == 1;
   }));
-  CHECK(t.said("node gamma has not acknowledged any data for 3000 ms").size() == 1);
+  // The session is counted before its end is logged.
+  CHECK(eventually(
+      [&] { return t.said("node gamma has not acknowledged any data for 3000 ms").size() == 1; }));
   CHECK(t.said("nothing was received from node gamma").empty());
 }
 
