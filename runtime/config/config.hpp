@@ -166,6 +166,11 @@ struct store_config {
   std::uint64_t quota_bytes = std::uint64_t{2} << 30;
   /// The operator's promise that no release before 0.4 uses the store any more.
   bool early_releases_retired = false;
+  /// For PostgreSQL: nothing is acknowledged or read unless a synchronous standby has it.
+  bool require_standby = false;
+  /// The URLs of several stores that share the records, in place of `url`. The first is the home.
+  /// Reading a cluster file then sets `url` to the home's.
+  std::vector<std::string> shards{};
 
   bool operator==(const store_config&) const = default;
 };

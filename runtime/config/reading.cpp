@@ -4,6 +4,7 @@
 #include <coppice/runtime/config/keys.hpp>
 #include <coppice/runtime/config/node_ranges_private.hpp>
 #include <coppice/runtime/config/store_replicas_private.hpp>
+#include <coppice/runtime/config/store_shards_private.hpp>
 #include <coppice/runtime/config/text_private.hpp>
 
 #include <algorithm>
@@ -288,6 +289,7 @@ class file_reader {
       if (s.required && !into_.where(std::string{s.name}))
         into_.wrong.add({}, "there is no " + header_of(s) + ", which is required; " + must_have(s));
     check_rules(into_);
+    apply_store_shards(into_);
     apply_store_replicas(into_, folder_);
   }
 

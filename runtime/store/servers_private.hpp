@@ -26,6 +26,7 @@ struct server_options {
   std::size_t nodes = 1;  ///< the number of nodes in the cluster
   bool maintenance = true;  ///< see `store_config::maintenance`
   bool has_replicas = false;  ///< Coppice runs these servers
+  bool require_standby = false;  ///< see `store_config::require_standby`
   /// Receives problems that fail no request, such as a refused compaction. May be empty.
   std::function<void(const std::string&)> warn{};
   /// Receives the number of records so far while an etcd snapshot is downloaded, which happens in

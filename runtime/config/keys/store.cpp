@@ -109,6 +109,21 @@ constexpr key store_keys[] = {
      .why = "Those releases write records without updating indexes, and servers cannot always "
             "prove that none has run. A store file and a replicated store need no declaration.",
      .example = "true"},
+    {.name = "require_standby",
+     .field = bind<&cluster_config::store, &store_config::require_standby>(),
+     .what = "For PostgreSQL only. True: no commit is acknowledged, and no read is answered, "
+             "unless a synchronous standby confirms it. Without such a standby, requests wait.",
+     .why = "A single server has no standby, and neither has a service that replicates the disk.",
+     .example = "true"},
+    {.name = "shards",
+     .field = bind<&cluster_config::store, &store_config::shards>(),
+     .what = "In place of `url`: the URLs of several PostgreSQL databases or etcd clusters, over "
+             "which the records are spread. The first is the home. Their number and order are "
+             "fixed when the store is created.",
+     .why = "One store is simpler, and is faster until its server is the bottleneck.",
+     .range = {0, 16},
+     .looks = &store_url,
+     .example = R"(["postgresql://db1/shop_0", "postgresql://db2/shop_1"])"},
 };
 
 }  // namespace
