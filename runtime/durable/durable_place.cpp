@@ -122,7 +122,7 @@ std::shared_ptr<durable_place> durable_turns::place_of(const cell& group, const 
   place->scope = keyed ? consumer_scope::one_key : consumer_scope::many_keys;
   place->record = actor_record_key(group.id(), key);
   const durable_registry& registry = durable_registry::of(group.home());
-  place->at = registry.open_store();
+  place->at = registry.store_of(place->record);
   place->rows = registry.rows_of(group.id());
   return place;
 }

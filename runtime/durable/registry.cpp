@@ -20,6 +20,17 @@ std::uint64_t random_writer_id() {
 
 durable_registry::durable_registry() : writer_id(random_writer_id()) {}
 
+store::shard_set durable_registry::shards() const {
+  const store::address whole = open_store();
+  return sharded ? *sharded : store::shard_set{whole, whole, {whole}};
+}
+
+store::address durable_registry::store_of(std::string_view record_key) const {
+  store::address whole = open_store();
+  if (sharded) return sharded->each[sharded->index_of(record_key)];
+  return whole;
+}
+
 durable_registry& durable_registry::of(core& home) {
   node_context& context = context_of(home);
   return context.get_or_create(context.durable);
@@ -137,7 +148,7 @@ ref<> durable_registry::index_named(const std::string& id) const {
 void durable_registry::declare(const std::string& id, receiver what) {
   what.backlog = backlog_of(what.address->home(), id);
   what.backlog->limit = what.queue.most;
-  what.at = open_store();
+  what.at = shards().reachable;
   const auto declared = std::make_shared<const receiver>(std::move(what));
   receiver_ptr earlier;  // destroyed without the lock
   {

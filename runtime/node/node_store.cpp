@@ -12,6 +12,7 @@
 #include <coppice/runtime/store/batcher_private.hpp>
 #include <coppice/runtime/store/member_directory_private.hpp>
 #include <coppice/runtime/store/membership_private.hpp>
+#include <coppice/runtime/store/shards/router_private.hpp>
 #include <coppice/runtime/store/sqlite/client_private.hpp>
 #include <coppice/runtime/store/sqlite/migration_private.hpp>
 #include <coppice/runtime/store/sqlite/watch_private.hpp>
@@ -131,7 +132,31 @@ void node_store::migrate_file() {
   }
 }
 
+store::address node_store::open_shards() {
+  std::vector<store::address> engines;
+  for (const std::string& url : shard_urls) {
+    const auto open_store = store_engine(url, engines_).value()->open_store;
+    const auto to = std::make_shared<store::server_options>(*servers_);
+    to->url = url;
+    const auto state = engines.empty() ? health_ : std::make_shared<store::health>(log_);
+    shards_.push_back({detail::redacted(url), state});
+    engines.push_back(
+        home_.spawn<store::batcher>({.id = "coppice.store." + std::to_string(engines.size()),
+                                     .capacity = detail::lane::max_capacity,
+                                     .own_thread = true},
+                                    store::batcher::opener{[to, open_store](std::stop_token stop) {
+                                      to->stop = std::move(stop);
+                                      return open_store(*to);
+                                    }},
+                                    state));
+  }
+  auto& shards = detail::durable_registry::of(detail::core_of(home_)).sharded;
+  shards = store::start_routers(home_, std::move(engines));
+  return shards->whole;
+}
+
 store::address node_store::open() {
+  if (shard_urls.size() > 1) return open_shards();
   const spawn_options alone{
       .id = "coppice.store", .capacity = detail::lane::max_capacity, .own_thread = true};
   if (servers_) {
@@ -212,6 +237,7 @@ std::optional<store::server_options> store_servers(const cluster_config& config,
       .nodes = config.nodes.size(),
       .maintenance = c.maintenance,
       .has_replicas = c.replicas > 1,
+      .require_standby = c.require_standby,
       .next_server = own == all.end() ? 0 : static_cast<std::size_t>(own - all.begin())};
 }
 

@@ -41,7 +41,14 @@ class node_store final : public local_store {
 
   // None of these blocks.
   bool is_open() const noexcept { return open_; }
+  /// With shards, the home's.
   const store::health& health() const noexcept { return *health_; }
+  struct shard_view {
+    std::string location;  ///< its URL without a password
+    std::shared_ptr<const store::health> health;
+  };
+  /// By number. Empty if the store has no shards, or is not open.
+  std::vector<shard_view> shards() const { return open_ ? shards_ : std::vector<shard_view>{}; }
   std::vector<store::member_status> members() const { return monitor_.members(); }
   std::string member_difference() const { return monitor_.difference(); }
   /// The file's path, or the servers' URL without a password.
@@ -62,6 +69,8 @@ class node_store final : public local_store {
   std::string objection{};
   /// The table [store], if it has `replicas`.
   std::optional<store_config> replicated{};
+  /// `shards` in [store].
+  std::vector<std::string> shard_urls{};
   /// How long a singleton's lease lasts without renewal.
   std::chrono::milliseconds lease_duration{5'000};
   /// Called once a second, on another thread, while `engine` opens a large file.
@@ -69,6 +78,7 @@ class node_store final : public local_store {
 
  private:
   store::address open();
+  store::address open_shards();
 
   coppice::system& home_;
   const std::string file_;
@@ -78,6 +88,7 @@ class node_store final : public local_store {
   std::mutex engine_mutex_;
   store::address engine_;
   const std::shared_ptr<store::health> health_;
+  std::vector<shard_view> shards_;
   std::atomic<bool> open_{false};
   member_monitor monitor_;
   mutable std::mutex verdict_mutex_;  ///< protects the following members

@@ -8,10 +8,13 @@
 #include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/broker/stream_ledger_private.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/partition_loader_private.hpp>
+#include <coppice/runtime/queue/shards/shard_adoption_private.hpp>
+#include <coppice/runtime/queue/shards/shard_watch_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
@@ -43,7 +46,6 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
       failed_(std::make_unique<failed_messages>()),
       loader_(std::make_unique<partition_loader>(names_.prefix(), limiter_->spec, *policy_, engine_,
                                                  context_of(here_).limits.rows_per_load)),
-      adoption_(policy_->rows_to_adopt()),
       streams_(std::make_unique<stream_table>()),
       permits_(*limiter_, cell_ptr{&here_}),
       early_(policy_->early_window()),
@@ -52,6 +54,11 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
                   ? std::random_device{}()
                   : static_cast<std::minstd_rand::result_type>(here_.home().seed ^ here_.number())),
       monitor_(*limiter_, here_.home().health) {
+  const auto& shards = durable_registry::of(here_.home()).sharded;
+  adoption_ = std::vector(shards ? shards->size() : 1, outbox_adoption{policy_->rows_to_adopt()});
+  if (shards) other_shards_ = std::make_unique<shard_adoption>(*this, shards);
+  if (shards && context_of(here_).rules.bypass_silent_shards)
+    shard_watch_ = std::make_unique<shard_watch>(*this, shards);
   record_.set_commit_hook(this);
   if (policy_->gathers_commits()) record_.always_gather();
   if (context_of(here_).nodes > 1 && !policy_->own_capacity()) quota_.emplace(limiter_->spec.most);

@@ -12,6 +12,7 @@
 #include <coppice/runtime/queue/broker/stream_ledger_private.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
 #include <coppice/runtime/queue/partition_loader_private.hpp>
+#include <coppice/runtime/queue/shards/shard_adoption_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 
@@ -137,11 +138,14 @@ void partition::watch_quota() {
   if (const tick next = quota_->next_read(now)) return wake_at(next);
   if (!quota_->begin_read(schedule_.size(), now)) return;
   record_.pause_input(!quota_->is_full());
-  look(names_.sizes_question(), [this](const store::record& sizes) {
-    quota_->end_read();
-    record_.pause_input(false);
-    refresh_quota(sizes);
-  });
+  ask_store(
+      reachable_store(), names_.sizes_question(),
+      [this](const result<store::record>& sizes) {
+        quota_->end_read();
+        record_.pause_input(false);
+        refresh_quota(sizes.value());
+      },
+      true);
 }
 
 void partition::publish_size() {
@@ -154,7 +158,7 @@ void partition::publish_size() {
 // ---- outbox rows --------------------------------------------------------------------------------
 // How a partition takes messages from senders' outboxes: the shell around `outbox_adoption`. It
 // deletes their rows in the commit that enqueues them, so the version check of its record makes
-// that happen once, even with two owners.
+// that happen once, even with two owners. Rows on other shards need `shard_adoption`.
 
 bool partition::has_room_for_rows() const noexcept {
   if (const auto capacity = policy_->own_capacity()) return schedule_.size() < *capacity;
@@ -162,7 +166,7 @@ bool partition::has_room_for_rows() const noexcept {
 }
 
 partition_backlog partition::look_for_rows() {
-  adoption_.on_notified();
+  for (outbox_adoption& from : adoption_) from.on_notified();
   dispatch();
   if (!policy_->reports_backlog()) return {};
   return {schedule_.size(), quota_ ? quota_->is_full() : !has_room_for_rows()};
@@ -170,24 +174,41 @@ partition_backlog partition::look_for_rows() {
 
 void partition::scan_outbox(tick now) {
   if (closed_) return;
-  if (!adoption_.is_scan_due(now)) {
-    if (const tick due = adoption_.next_due()) wake_at(due);
-    return;
+  for (std::size_t shard = 0; shard < adoption_.size(); ++shard) {
+    outbox_adoption& from = adoption_[shard];
+    if (!from.is_scan_due(now)) {
+      if (const tick due = from.next_due()) wake_at(due);
+    } else if (!has_room_for_rows()) {
+      wake_at(now + room_poll_ms);  // another partition may make room, and does not tell this one
+    } else if (!other_shards_ || other_shards_->may_scan(shard)) {
+      // A scan before the last adoption is committed would find the same rows again.
+      scan_to_adopt(
+          other_shards_ ? other_shards_->shards().each[shard] : record_.store_address(),
+          from.begin_scan(wall_now() + policy_->scan_horizon()),
+          [this, &from](const store::record& found) { adopt(from, found); },
+          context_of(here_).rules.scan_after_adoption);
+    }
   }
-  // Another partition may make room, and does not tell this one.
-  if (!has_room_for_rows()) return wake_at(now + room_poll_ms);
-  // A scan before the last adoption is committed would find the same rows again.
-  look(
-      adoption_.begin_scan(wall_now() + policy_->scan_horizon()),
-      [this](const store::record& found) { adopt(found); },
-      context_of(here_).rules.scan_after_adoption);
+  if (other_shards_) other_shards_->delete_noted_rows();
 }
 
-void partition::adopt(const store::record& found) {
+void partition::scan_to_adopt(const store::address& at, store::look what,
+                              std::function<void(const store::record&)> take, bool after_commit) {
+  const std::uint64_t scan = other_shards_ ? other_shards_->begin_scan(at) : 0;
+  ask_store(
+      at, std::move(what),
+      [this, scan, take = std::move(take)](const result<store::record>& found) {
+        take(found.value());
+        if (other_shards_) other_shards_->end_scan(scan);
+      },
+      after_commit);
+}
+
+void partition::adopt(outbox_adoption& from, const store::record& found) {
   // A commit during a command's suspended turn would store the messages, but not delete the rows.
-  if (record_.may_suspend()) return adoption_.discard();
-  const std::int64_t wall = wall_now();
-  adoption_.take(found, here_.now(), wall, [this](const store::piece& row) {
+  if (record_.may_suspend()) return from.discard();
+  if (other_shards_ && is_congested()) return from.discard();  // each shard adds a page to a commit
+  from.take(found, here_.now(), wall_now(), [this](const store::piece& row) {
     if (closed_ || !has_room_for_rows()) return false;
     adopt_row(row);
     return true;
@@ -195,8 +216,10 @@ void partition::adopt(const store::record& found) {
 }
 
 void partition::adopt_row(const store::piece& row) {
+  const bool is_remote = other_shards_ && other_shards_->is_remote(row.key);
+  if (is_remote && !other_shards_->claim(row.key)) return;
   record_.will_change();
-  erase(row.key);
+  if (!is_remote) erase(row.key);
   outbox_row stored;
   std::uint32_t shape = schemas_.own_number();
   if (!read_value(row.value, stored)) {

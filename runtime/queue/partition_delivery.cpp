@@ -8,6 +8,7 @@
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
+#include <coppice/runtime/queue/shards/shard_watch_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
@@ -52,7 +53,8 @@ void partition::dispatch() {
   report_failing(now);
   const bool gate_closed = is_gate_closed() || limiter_->awaits_build_check;
   if (gate_closed && schedule_.size() > 0) wake_at(now + gate_poll_ms);
-  if (closed_ || state_.paused || !limiter_->consumer || gate_closed) {
+  const bool is_cut_off = shard_watch_ && !closed_ && !shard_watch_->update(now);
+  if (closed_ || state_.paused || !limiter_->consumer || gate_closed || is_cut_off) {
     permits_.withdraw();
     if (reads_.contains(token_.holder())) token_.release(token_.holder());  // it is not read now
     return update_gauges();
@@ -164,6 +166,7 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
     destroy(what);
     return reject(p, p.route.conflict);
   }
+  if (shard_watch_ && !shard_watch_->admit(p, *what)) return destroy(what);
   if (search_.is_active()) {
     touch();
     search_.on_started(p.number);
@@ -323,6 +326,7 @@ partition::pending_delivery* partition::send_follower(pending_delivery& last) {
   }
   p->route = policy_->route(*what, e.key);
   p->builds = last.builds;
+  p->consumer_shard = last.consumer_shard;
   p->follows = last.number;
   last.follower = number;
   followers_.try_emplace(number);

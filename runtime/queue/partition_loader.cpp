@@ -14,7 +14,7 @@ std::optional<store::look> partition_loader::next_request() const {
   if (is_complete()) return std::nullopt;
   const bool needs_bodies = policy_.schedules_by_receiver();
   // The kinds of rows, by stage.
-  const std::string_view first = needs_bodies ? "tedo" : "tido",
+  const std::string_view first = needs_bodies ? "tedn" : "tidn",
                          last = needs_bodies ? "tedr" : "tidr";
   const auto at = static_cast<std::size_t>(stage_);
   return store::look{{},

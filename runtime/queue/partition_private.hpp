@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <limits>
 #include <memory>
 #include <span>
 #include <string>
@@ -50,6 +51,7 @@ struct partition::pending_delivery : waiting {
   std::uint64_t follows = 0, follower = 0;  ///< its neighbours in a run; 0: there is none
   bool follows_failure = false;  ///< its predecessor in the run has failed
   bool is_stalled = false;  ///< it has given up its permit
+  std::uint32_t consumer_shard = 0;  ///< as a bit of `shard_set::silent`; 0: it is unknown
   std::size_t slot = 0;  ///< in `in_flight_`
 };
 
@@ -59,6 +61,27 @@ void partition::in_turn(F f) {
   record_.begin(false);
   f();
   record_.end(nullptr);
+}
+
+template <class Request, class F>
+void partition::ask_store(const store::address& at, Request what, F then, bool after_commit) {
+  struct deferring_asker {
+    partition& owner_partition;
+    bool defers;
+    void ask(cell* to, request* x, waiting& w, std::int64_t ms) {
+      if (!defers) return owner_partition.here_.ask(to, x, w, ms);
+      if (request* const ready = owner_partition.here_.prepare_ask(to, x, w, ms))
+        owner_partition.hold(new deferred_send{cell_ptr{to}, ready});
+    }
+  } asker{*this, after_commit};
+  detail_asked::make(asker, detail_ref::get(at), std::move(what),
+                     std::numeric_limits<std::int64_t>::max())
+      .then([this, then = std::move(then)](const result<typename Request::reply>& outcome) {
+        in_turn([&] {
+          then(outcome);
+          dispatch();
+        });
+      });
 }
 
 template <class T>

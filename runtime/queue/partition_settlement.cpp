@@ -10,6 +10,7 @@
 #include <coppice/runtime/queue/delivery_failure_private.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
 #include <coppice/runtime/queue/outbox/reminder_sweep_private.hpp>
+#include <coppice/runtime/queue/shards/shard_watch_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
@@ -100,6 +101,7 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
   // blame.
   if (begun && limiter_->spec.retry.tries > 1 && text.find(memory_refusal) != std::string::npos)
     code = errc::later;
+  if (shard_watch_ && shard_watch_->explains(code)) code = errc::later;
   const bool killed_nodes =
       p.answer && ((code == errc::crashed && p.answer->stage == request_stage::lost) ||
                    (code == errc::quarantined && p.answer->stage == request_stage::declined));
@@ -292,7 +294,9 @@ void partition::sweep_reminders() {
   reminder_sweep* const sweep = policy_->sweep();
   if (!sweep || closed_) return;
   if (auto question = sweep->question(here_.now(), wall_now()))
-    look(std::move(*question), [this](const store::record& page) { adopt_swept(page); });
+    scan_to_adopt(
+        reachable_store(), std::move(*question),
+        [this](const store::record& page) { adopt_swept(page); }, true);
   if (const tick next = sweep->next_read()) wake_at(next);
 }
 

@@ -5,10 +5,10 @@
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/activity/results_private.hpp>
 #include <coppice/runtime/queue/partition_loader_private.hpp>
+#include <coppice/runtime/queue/shards/shard_adoption_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
-#include <limits>
 #include <memory>
 #include <utility>
 
@@ -28,6 +28,10 @@ std::optional<store::look> partition::next_question() {
   if (auto rows = loader_->next_request()) return rows;
   if (quota_ && !quota_->is_loaded()) return names_.sizes_question();
   return std::nullopt;
+}
+
+const store::address& partition::store_for_question() const {
+  return loader_->is_complete() ? reachable_store() : record_.store_address();
 }
 
 void partition::take_rows(const store::record& found) {
@@ -52,6 +56,7 @@ void partition::open() {
   for (store::piece& row : found.notes) {
     const char kind = names_.kind_in(row.key);
     const std::uint64_t number = names_.number_in(row.key);
+    if (kind == 'n' && other_shards_) other_shards_->load_note(number, row);
     if (kind == 'r') clear_suspicion(number);
     if (kind != 'o') continue;
     // An older release leaves the origin behind when it retries or deletes a dead letter.
@@ -166,25 +171,14 @@ void partition::read_next() {
   look({std::move(key)}, [this](const store::record& found) { have_read(found); });
 }
 
-void partition::look(store::look what, std::function<void(const store::record&)> then,
-                     bool after_commit) {
-  struct deferring_asker {
-    partition& owner_partition;
-    bool defers;
-    void ask(cell* to, request* x, waiting& w, std::int64_t ms) {
-      if (!defers) return owner_partition.here_.ask(to, x, w, ms);
-      if (request* const ready = owner_partition.here_.prepare_ask(to, x, w, ms))
-        owner_partition.hold(new deferred_send{cell_ptr{to}, ready});
-    }
-  } asker{*this, after_commit};
-  detail_asked::make(asker, detail_ref::get(record_.store_address()), std::move(what),
-                     std::numeric_limits<std::int64_t>::max())
-      .then([this, then = std::move(then)](const result<store::record>& found) {
-        in_turn([&] {
-          then(found.value());
-          dispatch();
-        });
-      });
+void partition::look(store::look what, std::function<void(const store::record&)> then) {
+  ask_store(
+      record_.store_address(), std::move(what),
+      [then = std::move(then)](const result<store::record>& found) { then(found.value()); }, true);
+}
+
+const store::address& partition::reachable_store() const {
+  return other_shards_ ? other_shards_->shards().reachable : record_.store_address();
 }
 
 void partition::have_read(const store::record& found) {

@@ -9,6 +9,7 @@
 #include <coppice/runtime/store/batch_queue_private.hpp>
 #include <coppice/runtime/store/epoch_private.hpp>
 #include <coppice/runtime/store/late_change_private.hpp>
+#include <coppice/runtime/store/shards/router_private.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -33,16 +34,9 @@ namespace coppice::testing {
 
 using std::chrono::milliseconds;
 
-struct memory_store::state {
-  memory_store_options options;
+struct memory_shard {
   store::table records{};
   bool unavailable = false;
-  std::set<std::string> unavailable_for{};  ///< nodes
-  const detail::core* crashing = nullptr;  ///< the system whose requests are no longer executed
-  std::uint64_t connections = 0;
-  /// Each is owned by the registry that it points to, and so expires with its system.
-  std::vector<std::weak_ptr<detail::durable_registry*>> users{};
-
   std::uint64_t epoch = 0, last_seen_version = 0;
 
   /// A test that changes `records` directly acts as an earlier release, and ends the epoch.
@@ -61,18 +55,40 @@ struct memory_store::state {
     if (l.key == store::epoch_key) found.value = store::epoch{std::to_string(epoch), true}.value();
     return found;
   }
-  bool is_unavailable(const std::string& node) const {
-    return unavailable || unavailable_for.contains(node);
+};
+
+struct memory_store::state {
+  memory_store_options options;
+  std::vector<memory_shard> shards{};
+  bool unavailable = false;
+  std::set<std::string> unavailable_for{};  ///< nodes
+  const detail::core* crashing = nullptr;  ///< the system whose requests are no longer executed
+  std::uint64_t connections = 0;
+  /// Each is owned by the registry that it points to, and so expires with its system.
+  std::vector<std::weak_ptr<detail::durable_registry*>> users{};
+
+  bool is_unavailable(const std::string& node, std::size_t shard) const {
+    return unavailable || shards[shard].unavailable || unavailable_for.contains(node);
+  }
+  std::minstd_rand random_for(std::size_t shard) const {
+    return std::minstd_rand{
+        static_cast<std::minstd_rand::result_type>(options.seed + connections + (shard << 16))};
+  }
+  memory_shard& require_shard(std::size_t shard) {
+    if (shard < shards.size()) return shards[shard];
+    throw bad_result{error{errc::invalid, "the memory store has no shard " + std::to_string(shard) +
+                                              ": see memory_store_options::shards"}};
   }
 };
 
 /// One process's view of the store: it executes requests in order, each in two steps.
 class memory_store::connection : public actor<store::change, store::look, detail::store_step> {
  public:
-  connection(std::shared_ptr<state> to, std::string node)
+  connection(std::shared_ptr<state> to, std::size_t shard, std::string node)
       : to_(std::move(to)),
+        shard_(shard),
         node_(std::move(node)),
-        random_(static_cast<std::minstd_rand::result_type>(to_->options.seed + to_->connections)) {}
+        random_(to_->random_for(shard)) {}
 
   void on(store::change c, reply_slot<store::written> slot) {
     add(commit{std::move(c), std::move(slot)});
@@ -82,7 +98,7 @@ class memory_store::connection : public actor<store::change, store::look, detail
   }
   void on(const detail::store_step&) {
     if (to_->crashing == &cell_->home()) return;
-    if (to_->is_unavailable(node_)) {
+    if (to_->is_unavailable(node_, shard_)) {
       send_after(milliseconds{5}, detail::store_step{});
       return;
     }
@@ -123,14 +139,15 @@ class memory_store::connection : public actor<store::change, store::look, detail
     return true;
   }
   std::optional<store::written> execute(const store::change& c) {
-    const store::written done = to_->write(c);
+    const store::written done = to_->shards[shard_].write(c);
     const std::uint32_t one_in = to_->options.lose_one_reply_in;
     if (one_in > 0 && random_() % one_in == 0) return std::nullopt;
     return done;
   }
-  store::record execute(const store::look& l) const { return to_->read(l); }
+  store::record execute(const store::look& l) const { return to_->shards[shard_].read(l); }
 
   const std::shared_ptr<state> to_;
+  const std::size_t shard_;
   const std::string node_;
   std::minstd_rand random_;
   std::deque<std::variant<commit, read>> requests_;
@@ -140,11 +157,13 @@ class memory_store::connection : public actor<store::change, store::look, detail
 class memory_store::batching_connection
     : public actor<store::change, store::look, detail::store_flush, detail::store_step> {
  public:
-  batching_connection(std::shared_ptr<state> to, std::string node, store_batching limits)
+  batching_connection(std::shared_ptr<state> to, std::size_t shard, std::string node,
+                      store_batching limits)
       : to_(std::move(to)),
+        shard_(shard),
         node_(std::move(node)),
         limits_(limits),
-        random_(static_cast<std::minstd_rand::result_type>(to_->options.seed + to_->connections)),
+        random_(to_->random_for(shard)),
         requests_({limits.max_requests, limits.max_bytes, limits.max_pipelined_bytes,
                    limits.max_change_bytes}) {}
 
@@ -156,7 +175,7 @@ class memory_store::batching_connection
   }
   void on(const detail::store_step&) {
     if (to_->crashing == &cell_->home()) return;
-    if (to_->is_unavailable(node_)) {
+    if (to_->is_unavailable(node_, shard_)) {
       send_after(milliseconds{5}, detail::store_step{});
       return;
     }
@@ -187,9 +206,10 @@ class memory_store::batching_connection
     for (std::size_t i = 0; i < slots.size(); ++i)
       store::expire_if_late(next.changes[i], slots[i], cell_->now());
     store::outcome& reply = replies_.emplace_back();
-    for (const store::change& c : next.changes) reply.changes.push_back(to_->write(c));
+    for (const store::change& c : next.changes)
+      reply.changes.push_back(to_->shards[shard_].write(c));
     for (const store::look& l : next.looks) {
-      reply.looks.push_back(to_->read(l));
+      reply.looks.push_back(to_->shards[shard_].read(l));
       if (reply.looks.size() >= limits_.max_reads_per_reply) break;
     }
   }
@@ -205,6 +225,7 @@ class memory_store::batching_connection
   }
 
   const std::shared_ptr<state> to_;
+  const std::size_t shard_;
   const std::string node_;
   const store_batching limits_;
   std::minstd_rand random_;
@@ -214,7 +235,11 @@ class memory_store::batching_connection
 };
 
 memory_store::memory_store(memory_store_options options)
-    : state_(std::make_shared<state>(state{options})) {}
+    : state_(std::make_shared<state>(state{options})) {
+  if (options.shards == 0 || options.shards > store::max_shards)
+    throw bad_result{error{errc::invalid, "memory_store_options::shards must be 1 to 16"}};
+  state_->shards.resize(options.shards);
+}
 
 memory_store::~memory_store() = default;
 
@@ -222,12 +247,19 @@ void memory_store::attach(coppice::system& home, const std::string& node) {
   detail::core& core = detail::core_of(home);
   // Request ids rise from one process to the next.
   detail::context_of(core).last_request_id = ++state_->connections << 32;
-  const spawn_options how{.id = "coppice.store", .capacity = detail::lane::max_capacity};
-  const std::optional<store_batching>& batching = state_->options.batching;
-  const store::address address =
-      batching ? store::address{home.spawn<batching_connection>(how, state_, node, *batching)}
-               : store::address{home.spawn<connection>(how, state_, node)};
+  const bool has_shards = state_->shards.size() > 1;
+  std::vector<store::address> engines;
+  for (std::size_t i = 0; i < state_->shards.size(); ++i) {
+    const std::string id = has_shards ? "coppice.store." + std::to_string(i) : "coppice.store";
+    const spawn_options how{.id = id, .capacity = detail::lane::max_capacity};
+    if (const std::optional<store_batching>& batching = state_->options.batching)
+      engines.emplace_back(home.spawn<batching_connection>(how, state_, i, node, *batching));
+    else engines.emplace_back(home.spawn<connection>(how, state_, i, node));
+  }
   detail::durable_registry& registry = detail::durable_registry::of(core);
+  registry.sharded = has_shards ? store::start_routers(home, engines) : nullptr;
+  if (has_shards) registry.is_store_shared = true;  // as on servers
+  const store::address address = has_shards ? registry.sharded->whole : engines.front();
   registry.last_unique_id = state_->connections << 32;  // a seed replays the same keys
   detail::context_of(core).index_peers.forget_trust();
   const auto user = std::make_shared<detail::durable_registry*>(&registry);
@@ -235,12 +267,14 @@ void memory_store::attach(coppice::system& home, const std::string& node) {
   registry.on_group_added = [to = state_](const std::string& id, const detail::schema& own) {
     detail::schema_census census;
     const std::string rows = detail::catalog_prefix(id);
-    const store::record found =
-        to->records.read({{}, UINT32_MAX, rows, detail::end_of_prefix(rows)});
-    for (const store::piece& row : found.rows) census.add(row);
+    for (const memory_shard& shard : to->shards) {
+      const store::record found =
+          shard.records.read({{}, UINT32_MAX, rows, detail::end_of_prefix(rows)});
+      for (const store::piece& row : found.rows) census.add(row);
+    }
     census.skip_range_of(detail::actor_record_key(id, {}));
     if (auto row = detail::removed_fields_row(census.summary(), id, own))
-      to->write(detail::catalog_change({std::move(*row)}));
+      for (memory_shard& shard : to->shards) shard.write(detail::catalog_change({*row}));
   };
   std::erase_if(state_->users, [](const auto& other) { return other.expired(); });
   for (const auto& other : state_->users)
@@ -266,17 +300,19 @@ void memory_store::connect(simulated_node& node) {
 void memory_store::crash(executor& run, supervised_tree& tree) {
   constexpr int max_wait_ms = 60'000;
   detail::core& core = detail::core_of(run.system());
-  const auto& open_store = detail::durable_registry::of(core).open_store;
-  if (!open_store)
+  const detail::durable_registry& registry = detail::durable_registry::of(core);
+  if (!registry.open_store)
     throw bad_result{error{errc::invalid, "the executor has no store: call connect"}};
-  const store::address old_connection = open_store();
+  std::vector<store::address> old_connections = registry.shards().each;
+  if (const auto& routers = registry.sharded)
+    old_connections.insert(old_connections.begin(), {routers->whole, routers->reachable});
   state_->crashing = &core;
   detail_ref::get(tree.root())->kill(exit_reason::killed());
   run.run_until_idle();
   for (int waited = 0; !tree.ended() && waited < max_wait_ms; ++waited)
     run.advance(milliseconds{1});
   // Last, or the tree's actors would see their requests fail.
-  detail_ref::get(old_connection)->kill(exit_reason::killed());
+  for (const store::address& x : old_connections) detail_ref::get(x)->kill(exit_reason::killed());
   run.run_until_idle();
   state_->crashing = nullptr;
   attach(run.system(), {});
@@ -289,10 +325,20 @@ void memory_store::outage(const std::string& node, bool on) {
   else state_->unavailable_for.erase(node);
 }
 
+void memory_store::shard_outage(std::size_t shard, bool on) {
+  state_->require_shard(shard).unavailable = on;
+}
+
 void memory_store::lose_one_reply_in(std::uint32_t count) {
   state_->options.lose_one_reply_in = count;
 }
 
-store::table& memory_store::records() noexcept { return state_->records; }
+store::table& memory_store::records() noexcept { return state_->shards.front().records; }
+
+store::table& memory_store::records_of_shard(std::size_t shard) {
+  return state_->require_shard(shard).records;
+}
+
+std::size_t memory_store::shard_count() const noexcept { return state_->shards.size(); }
 
 }  // namespace coppice::testing

@@ -50,6 +50,8 @@ struct memory_store_options {
   /// Sends requests in batches, with the code of a real node. Latency then applies to each batch,
   /// and after a lost reply all batches in flight are sent again.
   std::optional<store_batching> batching{};
+  /// 1 to 16, as with `shards` in [store]. See `memory_store::shard_outage`.
+  std::size_t shards = 1;
 };
 
 /// Its records survive the trees, executors and simulated processes that use it. Use it on the
@@ -74,11 +76,15 @@ class memory_store {
   void outage(bool on);
   /// An outage for one simulated node, also over its restarts.
   void outage(const std::string& node, bool on);
+  /// An outage of one shard, counted from 0, while the others keep serving.
+  void shard_outage(std::size_t shard, bool on);
   /// See `memory_store_options::lose_one_reply_in`.
   void lose_one_reply_in(std::uint32_t count);
 
   /// For Coppice's own tests.
   store::table& records() noexcept;
+  store::table& records_of_shard(std::size_t shard);
+  std::size_t shard_count() const noexcept;
 
  private:
   struct state;

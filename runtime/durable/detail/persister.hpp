@@ -96,6 +96,7 @@ class persister {
 
   const std::string& key() const noexcept { return place_->key; }
   const std::string& record() const noexcept { return place_->record; }
+  /// The engine of the record's shard, which has only the rows of its own actors.
   const store::address& store_address() const noexcept { return place_->at; }
   std::string_view group_id() const noexcept { return here_.parent()->id(); }
   cell& here() const noexcept { return here_; }

@@ -55,7 +55,7 @@ struct receiver {
   kind what = kind::keyed;
   std::shared_ptr<receiver_backlog> backlog{};
   cell_ptr address{};  ///< the one that senders hold
-  store::address at{};
+  store::address at{};  ///< for the relay, which a silent shard must not stop
   queue_spec queue{};  ///< the queue that adopts its rows: its inbox, or the receiver itself
   /// Adds the inbox of a queue on a broker. Null for other receivers.
   std::function<void(children&)> build_broker_inbox{};

@@ -6,7 +6,7 @@
 #include <coppice/runtime/durable/detail/key_definition.hpp>
 #include <coppice/runtime/durable/detail/receiver.hpp>
 #include <coppice/runtime/durable/detail/record_format.hpp>
-#include <coppice/runtime/store/detail/store.hpp>
+#include <coppice/runtime/store/detail/shard_set.hpp>
 
 #include <atomic>
 #include <cstddef>
@@ -58,6 +58,12 @@ class durable_registry {
   /// Opens the store at the first call, and may throw `bad_result`. The node sets it before it
   /// starts its tree. Null: this system has no store.
   std::function<store::address()> open_store;
+  /// Null: the store has no shards. It is set before the first call of `open_store` returns.
+  std::shared_ptr<const store::shard_set> sharded;
+  /// Opens the store. One without shards counts as a single shard.
+  store::shard_set shards() const;
+  /// Opens the store, and returns the engine for a durable actor's record and rows.
+  store::address store_of(std::string_view record_key) const;
   /// The actor that is told about receivers and outbox rows. Set together with `open_store`.
   cell_ptr relay;
   coppice::system* relay_home = nullptr;

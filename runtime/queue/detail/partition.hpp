@@ -67,6 +67,7 @@ class partition final : private persister::commit_hook {
 
   /// The next read that is needed before `open`; empty: loading is complete.
   std::optional<store::look> next_question();
+  const store::address& store_for_question() const;
   void take_rows(const store::record& found);
   // The following functions are called while the partition's record has a turn open.
   void open();
@@ -102,6 +103,8 @@ class partition final : private persister::commit_hook {
  private:
   struct pending_delivery;
   class commit_end;
+  class shard_adoption;
+  class shard_watch;
   struct delivery_outcome {
     std::unique_ptr<pending_delivery> delivery;
     errc code;
@@ -124,13 +127,20 @@ class partition final : private persister::commit_hook {
   template <class F>
   void in_turn(F f);
   /// Reads from the store after what has been written so far, and calls `then` in a turn.
-  void look(store::look what, std::function<void(const store::record&)> then,
-            bool after_commit = true);
+  void look(store::look what, std::function<void(const store::record&)> then);
+  /// The same for any request and any shard. `then` gets the result.
+  template <class Request, class F>
+  void ask_store(const store::address& at, Request what, F then, bool after_commit);
+  /// Where rows of other actors are read: all shards that are not silent.
+  const store::address& reachable_store() const;
 
   // Outbox rows: partition_admission.cpp.
   bool has_room_for_rows() const noexcept;
   void scan_outbox(tick now);
-  void adopt(const store::record& found);
+  /// Runs the scan `what`, and passes its page to `take`, which calls `adopt_row`.
+  void scan_to_adopt(const store::address& at, store::look what,
+                     std::function<void(const store::record&)> take, bool after_commit);
+  void adopt(outbox_adoption& from, const store::record& found);
   void adopt_row(const store::piece& row);
 
   // Periodic reminders: partition_settlement.cpp.
@@ -292,13 +302,15 @@ class partition final : private persister::commit_hook {
   // Their arrival.
   std::vector<std::byte> blank_;
   std::optional<queue_quota> quota_;  ///< none: no capacity is shared with other processes
-  outbox_adoption adoption_;
+  std::vector<outbox_adoption> adoption_;  ///< one for each shard
+  std::unique_ptr<shard_adoption> other_shards_;  ///< null: the store has no shards
   const std::unique_ptr<stream_table> streams_;
 
   // Their delivery.
   partition_permits permits_;
   pending_reads reads_;
   early_delivery early_;
+  std::unique_ptr<shard_watch> shard_watch_;  ///< null: the store has no shards
   std::vector<pending_delivery*> in_flight_;  ///< owned by the cell, which waits for their replies
   std::size_t changed_row_bytes_ = 0;  ///< since the last commit that was full
   std::deque<delivery_outcome> postponed_;  ///< they keep their permits

@@ -58,7 +58,7 @@ class basic_partition_actor : public durable<partition_state, Es..., queue_call,
 
   task<> started() {
     while (auto question = partition_.next_question()) {
-      auto asked = this->actor_base::ask(record().store_address(), std::move(*question),
+      auto asked = this->actor_base::ask(partition_.store_for_question(), std::move(*question),
                                          partition_read_timeout);
       const auto rows = co_await asked;
       partition_.take_rows(rows.value());

@@ -26,6 +26,7 @@ class topic_publisher {
 
   /// The read that has to precede the next message, if any. Its result goes to `take`.
   std::optional<store::look> question();
+  store::address store_for_question() const;
   void take(const store::record& found);
   result<done> publish(const encoded_event& event);
 
@@ -73,8 +74,8 @@ class topic_partition final : public durable<topic_state, E, check_partition, to
 
   task<result<done>> on(const E& event) {
     if (auto question = publisher_.question()) {
-      auto asked = this->actor_base::ask(durable_turns::persister_of(*this).store_address(),
-                                         std::move(*question), longest_wait);
+      auto asked = this->actor_base::ask(publisher_.store_for_question(), std::move(*question),
+                                         longest_wait);
       const auto found = co_await asked;
       publisher_.take(found.value());
     }

@@ -19,6 +19,11 @@ std::optional<store::look> topic_publisher::question() {
   return store::look{{}, most_stored, all, end_of_prefix(all)};
 }
 
+store::address topic_publisher::store_for_question() const {
+  const auto& shards = durable_registry::of(here_.home()).sharded;
+  return shards ? shards->whole : record_.store_address();
+}
+
 void topic_publisher::take(const store::record& found) {
   const std::size_t name_at = subscription_key(topic_->id, {}).size();
   stored_.clear();

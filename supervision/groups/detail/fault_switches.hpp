@@ -32,6 +32,13 @@ struct fault_switches {
   bool check_reminder_time = true;  ///< the actor's own clock decides that a reminder is due
   bool see_uncommitted_keys = true;  ///< an idempotency key counts before it is committed
   bool separate_deferred_events = true;  ///< an event that a handler defers is not a repeat
+  // Outbox rows on another shard than their partition:
+  bool skip_noted_rows = true;  ///< a row that an adoption note lists is not adopted again
+  bool delete_after_commit = true;  ///< a row is deleted only after its adoption is committed
+  bool forget_after_delete = true;  ///< a note is dropped only after its rows are deleted
+  bool scan_after_forgetting = true;  ///< a dropped note still applies to scans begun earlier
+  // Shards that fail independently:
+  bool bypass_silent_shards = true;  ///< a delivery that waits for a shard holds no permit
   // Journals, tables and indexes:
   bool confirm_row_reads = true;  ///< rows that a turn has read count only after a version check
   bool mark_writes = true;  ///< a commit shows which indexes its build maintains

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/queue/shards/shard_watch_private.hpp>
+
+#include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/store_keys_private.hpp>
+#include <coppice/runtime/queue/detail/placement.hpp>
+#include <coppice/runtime/queue/partition_private.hpp>
+#include <coppice/supervision/groups/detail/stored_message.hpp>
+
+#include <string>
+#include <utility>
+
+namespace coppice::detail {
+
+partition::shard_watch::shard_watch(partition& of, std::shared_ptr<const store::shard_set> shards)
+    : of_(of), shards_(std::move(shards)), own_(1U << shards_->index_of(of.record_.record())) {
+  if (const cell_ptr& consumer = of.limiter_->consumer)
+    consumer_ = durable_registry::of(of.here_.home()).receiver_at(*consumer);
+}
+
+bool partition::shard_watch::update(tick now) {
+  constexpr tick check_interval_ms = 500;
+  const std::uint32_t silent = shards_->silent();
+  if (now >= next_check_) {
+    next_check_ = now + check_interval_ms;
+    for (auto& [shard, numbers] : waiting_)
+      if ((shard & silent) == 0)
+        for (const std::uint64_t number : std::exchange(numbers, {})) of_.schedule_.resume(number);
+    // Returning a permit may change the record, which needs a turn.
+    if (silent != 0 && of_.record_.in_turn()) release_permits(silent);
+  }
+  if (of_.schedule_.size() > 0) of_.wake_at(next_check_);
+  return (own_ & silent) == 0;
+}
+
+void partition::shard_watch::release_permits(std::uint32_t silent) {
+  const bool is_cut_off = (own_ & silent) != 0;
+  for (auto number = of_.reads_.after(0); is_cut_off && number; number = of_.reads_.after(0)) {
+    of_.reads_.remove(*number);
+    of_.give_back(*number);
+  }
+  for (pending_delivery* const p : std::vector{of_.in_flight_}) {
+    if (((own_ | p->consumer_shard) & silent) == 0) continue;
+    // A durable consumer's delivery may be part of a run, so it stays in flight. Any other must not
+    // start without a permit, because `max_in_flight` protects what its handler calls.
+    if (consumer_) p->is_stalled = p->is_stalled || of_.permits_.release_stalled();
+    else if (p->timer.withdraw()) of_.give_back(of_.remove_in_flight(*p)->number);
+  }
+}
+
+std::uint32_t partition::shard_watch::shard_of_consumer(const request& message) const {
+  if (!consumer_ || consumer_->build_broker_inbox) return 0;
+  const schema::key_reader key_in = of_.limiter_->event_schema.key_in;
+  std::string actor;
+  if (of_.policy_->schedules_by_receiver())
+    actor = static_cast<const request_node<stored_message>&>(message).value.to;
+  else if (consumer_->what == receiver::kind::singleton) actor = "0";
+  else if (!key_in) return 0;
+  else if (consumer_->what == receiver::kind::keyed) actor = key_in(message);
+  else actor = std::to_string(partition_for(key_in(message)));
+  return 1U << shards_->index_of(actor_record_key(consumer_->backlog->id, actor));
+}
+
+bool partition::shard_watch::admit(pending_delivery& p, const request& message) {
+  p.consumer_shard = shard_of_consumer(message);
+  if ((p.consumer_shard & shards_->silent()) == 0) return true;
+  waiting_[p.consumer_shard].push_back(p.number);
+  of_.schedule_.suspend(p.number);
+  of_.end_search(p.number, false);
+  of_.limiter_->give_back();
+  if (p.probe) of_.limiter_->allow_probe();
+  return false;
+}
+
+/// Any handler may have asked an actor on the silent shard. A queue with one attempt must not
+/// repeat a handler.
+bool partition::shard_watch::explains(errc code) const {
+  return code == errc::timeout && shards_->silent() != 0 && of_.limiter_->spec.retry.tries > 1;
+}
+
+}  // namespace coppice::detail

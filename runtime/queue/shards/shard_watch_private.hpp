@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/durable/detail/receiver.hpp>
+#include <coppice/runtime/queue/detail/partition.hpp>
+#include <coppice/runtime/store/detail/shard_set.hpp>
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <vector>
+
+namespace coppice::detail {
+
+/// Keeps a silent shard from delaying the messages that do not need it. A queue's partitions share
+/// their permits, so a delivery that waits for its partition's or its consumer's shard must hold
+/// none. Shards are given as bits of `shard_set::silent`.
+class partition::shard_watch {
+ public:
+  shard_watch(partition& of, std::shared_ptr<const store::shard_set> shards);
+
+  /// Call it before deliveries start. False: the partition's own shard is silent, so none may.
+  bool update(tick now);
+  /// False: the consumer's shard is silent. The delivery has ended, and its message waits.
+  bool admit(pending_delivery& p, const request& message);
+  /// Whether a silent shard may have caused the failure, which then uses no attempt.
+  bool explains(errc code) const;
+
+ private:
+  /// 0: the consumer is not durable, or the message does not determine its actor.
+  std::uint32_t shard_of_consumer(const request& message) const;
+  void release_permits(std::uint32_t silent);
+
+  partition& of_;
+  const std::shared_ptr<const store::shard_set> shards_;
+  const std::uint32_t own_;
+  receiver_ptr consumer_;  ///< null: it is not durable
+  std::map<std::uint32_t, std::vector<std::uint64_t>> waiting_;  ///< messages by consumer's shard
+  tick next_check_ = 0;
+};
+
+}  // namespace coppice::detail

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/store/detail/shard_set.hpp>
+
+#include <memory>
+#include <vector>
+
+namespace coppice {
+class system;
+}
+
+namespace coppice::store {
+
+/// Starts the actors that make the engines of several shards look like one store.
+std::shared_ptr<const shard_set> start_routers(coppice::system& home, std::vector<address> engines);
+
+}  // namespace coppice::store
