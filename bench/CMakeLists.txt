@@ -58,3 +58,6 @@ configure_file(peers/otp_rows.erl otp_rows.erl COPYONLY)
 configure_file(peers/otp_remote_rows.erl otp_remote_rows.erl COPYONLY)
 
 add_dependencies(coppice_bench bench_coppice_rows bench_coppice_remote_rows bench_caf_rows)
+
+add_executable(bench_shard_service EXCLUDE_FROM_ALL shard_service.cpp)
+target_link_libraries(bench_shard_service PRIVATE coppice_runtime)
