@@ -31,14 +31,15 @@ enum class fault_kind : std::uint8_t {
   overlap,  ///< a second process runs under the node's name, and then one of the two ends
   broker_outage,
   session_loss,  ///< the broker expels all consumers, which notice that late
-  lost_commits  ///< the broker drops offset commits, and then expels all consumers
+  lost_commits,  ///< the broker drops offset commits, and then expels all consumers
+  shard_outage  ///< `fault::node` is the shard
 };
 inline const char* name_of(fault_kind kind) {
   constexpr const char* names[] = {
-      "drain",        "clock_step",        "restart",    "rolling_restart", "kill",
-      "kill_all",     "power_off",         "pause",      "store_outage",    "store_partition",
-      "partition",    "one_way_partition", "link_reset", "overlap",         "broker_outage",
-      "session_loss", "lost_commits"};
+      "drain",        "clock_step",        "restart",     "rolling_restart", "kill",
+      "kill_all",     "power_off",         "pause",       "store_outage",    "store_partition",
+      "partition",    "one_way_partition", "link_reset",  "overlap",         "broker_outage",
+      "session_loss", "lost_commits",      "shard_outage"};
   return names[static_cast<int>(kind)];
 }
 
@@ -64,6 +65,7 @@ struct environment {
   bool is_one_clock_ahead = false;
   detail::internal_limits limits{};
   std::optional<testing::store_batching> batching{};
+  std::size_t shards = 1;
 
   /// With tiny batches, the requests of many partitions can wait for the store for over a second.
   bool has_slow_store() const {
@@ -110,20 +112,37 @@ inline void choose_limits(environment& e, random_source& random) {
   if (!random.one_in(3)) vary(e.batching.emplace(), random, random.pick({0u, 3u, 1u}));
 }
 
+/// A third of the seeds have three shards. Where faults are abrupt, the shards fail independently.
+inline void choose_shards(environment& e, random_source& random) {
+  if (e.seed % 3 != 0) return;
+  e.shards = 3;
+  for (auto outages = e.has_abrupt_faults() ? 1 + random.below(3) : 0; outages > 0; --outages) {
+    const auto at = static_cast<std::ptrdiff_t>(random.below(e.faults.size() + 1));
+    e.faults.insert(e.faults.begin() + at,
+                    {fault_kind::shard_outage, random.below(e.shards),
+                     milliseconds{random.below(1'000)}, milliseconds{50 + random.below(6'000)}});
+  }
+}
+
+inline std::string target_of(const fault& f) {
+  return f.kind == fault_kind::shard_outage ? std::to_string(f.node) : node_name(f.node);
+}
+
 inline void describe_environment(std::ostream& out, const environment& e) {
   out << "\nnodes: " << e.nodes << ", " << (e.fast_detection ? "loopback" : "default")
       << " liveness";
   if (e.clock_skew > 0ms) out << "\nclocks: wrong by up to " << e.clock_skew.count() << " ms";
   if (e.is_one_clock_ahead) out << ", but only the last node's is ahead";
   describe_options(out, "limits", e.limits);
+  if (e.shards > 1) out << "\nshards: " << e.shards;
   if (e.batching) {
     out << "\nstore: batches requests";
     describe_options(out, "batches", *e.batching);
   }
   out << "\nfaults:" << (e.faults.empty() ? " none\n" : "\n");
   for (const fault& f : e.faults)
-    out << "  +" << f.delay.count() << " ms: " << name_of(f.kind) << ' ' << node_name(f.node)
-        << " for " << f.duration.count() << " ms\n";
+    out << "  +" << f.delay.count() << " ms: " << name_of(f.kind) << ' ' << target_of(f) << " for "
+        << f.duration.count() << " ms\n";
 }
 
 }  // namespace topology

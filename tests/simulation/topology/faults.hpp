@@ -21,7 +21,7 @@ class fault_injector {
       run_.advance(f.delay);
       target_.app.send_burst(0ms);
       run_.advance(plan_.burst_duration / 2);
-      run_.note(std::string{"fault: "} + name_of(f.kind) + ' ' + node_name(f.node));
+      run_.note(std::string{"fault: "} + name_of(f.kind) + ' ' + target_of(f));
       inject(f);
     }
     run_.advance_until([this] { return unhealed_ == 0; }, 1h);
@@ -57,6 +57,9 @@ class fault_injector {
       case fault_kind::store_outage:
         target_.store.outage(true);
         return heal_later(f, [this] { target_.store.outage(false); });
+      case fault_kind::shard_outage:
+        target_.store.shard_outage(f.node, true);
+        return heal_later(f, [this, shard = f.node] { target_.store.shard_outage(shard, false); });
       case fault_kind::store_partition:
         target_.store.outage(node_name(node), true);
         return heal_later(f, [this, node] { target_.store.outage(node_name(node), false); });

@@ -115,8 +115,10 @@ class service {
 
   const environment& planned;
   const application app;
-  testing::memory_store store{
-      {.seed = planned.seed, .max_latency = 2ms, .batching = planned.batching}};
+  testing::memory_store store{{.seed = planned.seed,
+                               .max_latency = 2ms,
+                               .batching = planned.batching,
+                               .shards = planned.shards}};
   /// Tell it the application's limits before the first start.
   deletion_checker deletions{store.records(), [this] { return run.now() + trusted_lead_; }};
   std::map<std::string, memory_topic> topics;  ///< by queue
