@@ -61,7 +61,8 @@ batch(runtime cluster_setup metrics mode_file node program service_manager signa
       two_files log_file log_format log_writer node_settings strategies recorded_keys
       memory_limit rollout_gate orphan_reaper)
 
-batch(store batch_queue engine group_commit killed log outage rewind serving store tombstone_sweeper)
+batch(store batch_queue engine group_commit killed log outage rewind serving store tombstone_sweeper
+      placement)
 
 batch(durable commit_log commit_state dedup_table delivery_log durable gate keyed outcome refusal
       rollback safe_transfer schema steps versions memory_pressure)
@@ -74,7 +75,8 @@ batch(single killed lease single)
 
 batch(outbox backlog calendar deferral deliver fairness idempotency record reminder runs topic
       reminder_verdict waiting)
-batch(outbox changed_build changed_key migration activity activity_worker)
+batch(outbox changed_build changed_key migration activity activity_worker adoption_notes
+      shard_outage)
 
 batch(collections format index journal sweep table write_marks)
 
