@@ -47,6 +47,7 @@ void excuse_deleted_letters(std::size_t deleted, violations& found) {
 
 outcome play(const plan& p, bool verbose = false) {
   deployment chain{p, verbose};
+  check_placement(chain.nodes);
   REQUIRE(chain.nodes.start_all());
   chain.run.advance(2'500ms);  // ownership settles, so that nothing moves in a run without faults
   fault_injector{chain.nodes}.play();

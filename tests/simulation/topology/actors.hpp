@@ -8,6 +8,7 @@
 #include <coppice/actors/actor.hpp>
 #include <coppice/runtime/durable/index.hpp>
 #include <coppice/runtime/store/table_private.hpp>
+#include <coppice/runtime/testing/memory_store.hpp>
 #include <coppice/runtime/testing/simulation.hpp>
 
 #include <map>
@@ -101,7 +102,7 @@ struct inlet {
 struct context {
   const plan& planned;
   testing::simulation* run = nullptr;
-  const store::table* records = nullptr;
+  testing::memory_store* records = nullptr;
   history seen{};
   bool misbehaving = true;  ///< false: handlers no longer fail or overrun on purpose
   std::map<std::size_t, int> failures{};  ///< deliberate ones, by message

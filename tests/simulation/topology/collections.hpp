@@ -9,6 +9,7 @@
 #include <coppice/runtime/durable/rows/index_rules_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/durable/table.hpp>
+#include <coppice/runtime/store/shards/placement_private.hpp>
 
 /// A durable handler repeats its list of executions in a journal, a table and an index. The other
 /// checks verify that list, so it serves as the model.
@@ -46,11 +47,12 @@ struct mirrored_rows {
   bool has_right_index_rows() const {
     const auto group = detail::durable_registry::of(actor.here().home()).rows_of(actor.group_id());
     const detail::declared_index& x = group->indexes.at(0);
-    const detail::index_view view{
-        shared.records->read(detail::index_view::question(x.group, x.identity)), x.group,
-        x.identity};
-    const store::record found = shared.records->read(
-        {actor.record(), UINT32_MAX, x.prefix, detail::end_of_prefix(x.prefix)});
+    const store::table& shard = shared.records->records_of_shard(
+        store::shard_of_record(actor.record(), shared.planned.shards));
+    const detail::index_view view{shard.read(detail::index_view::question(x.group, x.identity)),
+                                  x.group, x.identity};
+    const store::record found =
+        shard.read({actor.record(), UINT32_MAX, x.prefix, detail::end_of_prefix(x.prefix)});
     std::string keys;
     for (const store::piece& row : found.rows)
       if (row.value == actor.key()) keys += row.key;

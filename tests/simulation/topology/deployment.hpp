@@ -28,7 +28,7 @@ class deployment {
                .send_burst = [this](milliseconds delay) { send_burst(delay); }},
               verbose} {
     shared.run = &run;
-    shared.records = &nodes.store.records();
+    shared.records = &nodes.store;
     deletion_model& model = nodes.deletions.model;
     for (const stage& s : p.stages) {
       if (s.broker_partitions > 0) nodes.add_broker(s.id, s.broker_partitions);

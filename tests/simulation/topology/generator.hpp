@@ -34,6 +34,7 @@ class generator : random_source {
     for (stage& s : plan_.stages) choose_options(s);
     if (plan_.stages.back().group.inbox.most < inbox_spec{}.most) plan_.handlers.has_poison = false;
     plan_.handlers.segfaults = !plan_.handlers.has_poison && one_in(8);
+    choose_shards(plan_, *this);
   }
 
   milliseconds slow_work() const { return plan_.small_limits ? 150ms : 2'100ms; }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "deployment.hpp"
+#include "shard_rows.hpp"
 #include "stored_rows.hpp"
 
 #include <set>
@@ -39,6 +40,9 @@ class liveness_checker {
     eventually(violation_kind::unreachable, 1min, [this] { return unreadable_subscriber(); });
     if (found_.empty())
       eventually(violation_kind::wrong_rows, 1min, [this] { return unindexed_key(); });
+    if (found_.empty())
+      eventually(violation_kind::stranded_row, 1min,
+                 [this] { return any_note(target_.nodes.store); });
     return found_;
   }
 

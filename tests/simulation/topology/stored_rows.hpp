@@ -72,11 +72,13 @@ class stored_rows {
 
  private:
   std::vector<std::string> keys_below(const std::string& prefix, std::size_t most) const {
-    const auto& all = target_.nodes.store.records().all();
     std::vector<std::string> keys;
-    for (auto at = all.lower_bound(prefix);
-         keys.size() < most && at != all.end() && at->first.starts_with(prefix); ++at)
-      keys.push_back(at->first);
+    for (std::size_t shard = 0; shard < target_.nodes.planned.shards; ++shard) {
+      const auto& all = target_.nodes.store.records_of_shard(shard).all();
+      for (auto at = all.lower_bound(prefix);
+           keys.size() < most && at != all.end() && at->first.starts_with(prefix); ++at)
+        keys.push_back(at->first);
+    }
     return keys;
   }
 
