@@ -53,11 +53,19 @@ std::optional<std::string> told(const section& in, const key& of, const cluster_
   return to_toml(of, sorted(v));
 }
 
+/// Unlike other lists, this one is ordered. `without_passwords` recognises the name `url`.
+void append_shards(std::vector<std::string>& lines, const std::vector<std::string>& urls) {
+  for (std::size_t i = 0; i < urls.size(); ++i)
+    lines.push_back("store.shards." + std::to_string(i) +
+                    ".url = " + to_toml(detail::key_at("store.url"), urls[i]));
+}
+
 void append_agreed(std::vector<std::string>& lines, const section& in, const std::string& prefix,
                    const cluster_config& config, std::size_t at) {
   for (const key& k : in.keys) {
     if (in.repeated && k.name == "name") continue;  // that is in the prefix
-    if (const auto text = told(in, k, config, at))
+    if (in.name == "store" && k.name == "shards") append_shards(lines, config.store.shards);
+    else if (const auto text = told(in, k, config, at))
       lines.push_back(prefix + std::string{k.name} + " = " + *text);
   }
 }

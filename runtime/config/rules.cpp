@@ -230,6 +230,19 @@ void check_tls(reading& of) {
 
 // ---- the store ---------------------------------------------------------------------------------
 
+void check_standby_engines(reading& of) {
+  const store_config& store = of.config.store;
+  const auto check = [&of](const std::string& name, const std::string& url) {
+    if (scheme_of(url) != "postgresql" && scheme_of(url) != "postgres")
+      of.wrong.add(of.nearest_place("store.require_standby"),
+                   "store.require_standby is true, but " + name +
+                       " is not on PostgreSQL; expected a postgresql:// URL, or false");
+  };
+  if (store.shards.empty()) check("the store", store.url);
+  for (std::size_t i = 0; i < store.shards.size(); ++i)
+    check("shard " + std::to_string(i), store.shards[i]);
+}
+
 void check_store(reading& of) {
   const store_config& store = of.config.store;
   const auto wrong = [&of](const char* key, const std::string& what) {
@@ -247,7 +260,9 @@ void check_store(reading& of) {
   if (!store.certificate.empty() && store.ca.empty() && !of.bad("store.ca"))
     wrong("store.certificate",
           " is given without store.ca; expected that too: without it nothing is encrypted");
-  if (!store.url.empty() || of.bad("store.url") || store.replicas > 1) return;
+  if (of.bad("store.url") || of.bad("store.shards")) return;
+  if (store.require_standby) check_standby_engines(of);
+  if (!store.url.empty() || !store.shards.empty() || store.replicas > 1) return;
   for (const char* key : {"store.password", "store.ca", "store.certificate", "store.key"})
     if (of.where(key) && !of.bad(key))
       return wrong(key, " is given without store.url; expected the servers that it is for");

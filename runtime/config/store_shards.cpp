@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 namespace coppice::detail {
 
@@ -12,8 +13,11 @@ void apply_store_shards(reading& of) {
   const auto refuse = [&of](const std::string& what) {
     of.wrong.add(of.nearest_place("store.shards"), "store.shards " + what);
   };
-  if (!store.url.empty() || !store.file.empty() || store.replicas > 1)
-    return refuse("is given with url, file or replicas; expected one of them");
+  for (const auto& [other, is_given] : {std::pair{"url", !store.url.empty()},
+                                        {"file", !store.file.empty()},
+                                        {"replicas", store.replicas > 1}})
+    if (is_given)
+      return refuse(std::string{"is given, and store."} + other + " too; expected one of them");
   for (auto url = store.shards.begin(); url != store.shards.end(); ++url)
     if (const auto first = std::ranges::find(store.shards, *url); first != url)
       refuse("has the same URL for shards " + std::to_string(first - store.shards.begin()) +

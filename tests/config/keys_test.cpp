@@ -19,6 +19,9 @@ bool is_for_replicas(const key& k) {
          k.name == "quota_bytes";
 }
 
+/// The example of `url` names etcd, and goes with neither.
+bool is_for_shards(const key& k) { return k.name == "shards" || k.name == "require_standby"; }
+
 /// A file in which one key of one section is as given; what the section must have is there too.
 std::string file_with(const section& in, const key& of, const std::string& written) {
   std::string out;
@@ -31,6 +34,9 @@ std::string file_with(const section& in, const key& of, const std::string& writt
       if (it_is && k.name == of.name) {
         out += std::string{k.name} + " = " + written + '\n';
         there = true;
+      } else if (s.name == "store" && (is_for_shards(of) || is_for_shards(k))) {
+        if (k.name == "shards" && is_for_shards(of))
+          out += "shards = " + std::string{k.example} + '\n';
       } else if (s.name == "store" && (is_for_replicas(of) || is_for_replicas(k))) {
         if (k.name == "replicas" && is_for_replicas(of))
           out += written == of.example ? "replicas = 3\n" : "replicas = 5\n";
@@ -185,6 +191,7 @@ TEST_CASE("each list is taken with its fewest and most entries, and refused beyo
       for (std::int64_t i = 0; i < n; ++i) {
         if (k.looks == &path_pattern) out += "\"/a" + std::to_string(i) + "\",";
         else if (k.looks == &host_and_port) out += "\"a" + std::to_string(i) + ":1\",";
+        else if (k.looks == &store_url) out += "\"etcd://a" + std::to_string(i) + ":1\",";
         else if (k.looks == &client_property) out += "\"a" + std::to_string(i) + "=1\",";
         else if (k.name == "roles" && n <= 64 && k.required) out += "\"admin\",";
         else out += "\"a" + std::to_string(i) + "\",";

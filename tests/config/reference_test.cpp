@@ -50,7 +50,8 @@ TEST_CASE("the reference file with its examples taken in is read too, and has ev
   for (const detail::section& s : detail::sections()) {
     CHECK(text.find('\n' + detail::header_of(s) + '\n') != std::string::npos);
     for (const detail::key& k : s.keys)
-      if (k.name == "members") CHECK(reference_toml().find("\n# members = ") != std::string::npos);
+      if (k.name == "members" || k.name == "shards")
+        CHECK(reference_toml().find("\n# " + std::string{k.name} + " = ") != std::string::npos);
       else CHECK(text.find('\n' + std::string{k.name} + " = ") != std::string::npos);
   }
   CHECK(read->nodes.front().http_token.of == "SHOP_HTTP_TOKEN");

@@ -93,3 +93,51 @@ TEST_CASE("replicas are placed on the first different hosts, with an authority o
   CHECK(is_told("replicas = 3\nmembers = ['a:1', 'a:2', 'b:1']", "puts a member at a:2"));
   CHECK(is_told("directory = 'a'", "without store.replicas"));
 }
+
+TEST_CASE("shards take the place of the URL, and each is checked like one") {
+  const std::string two = "shards = ['postgresql://a/shop', 'etcd://b:1']\n";
+  CHECK(tools::parse(tools::small_file("[store]\n" + two)).value().store.url ==
+        "postgresql://a/shop");
+  CHECK(said_of(two + "password = 'env:A'\nca = 'a'\ncertificate = 'b'\nkey = 'c'") == "");
+  CHECK(is_told(two + "url = 'postgresql://a/shop'", "store.shards is given, and store.url too"));
+  CHECK(is_told(two + "file = 'a.db'", "and store.file too"));
+  CHECK(is_told(two + "replicas = 3", "and store.replicas too"));
+  CHECK(is_told("shards = ['etcd://a:1', 'etcd://b:1', 'etcd://a:1']", "for shards 0 and 2"));
+  CHECK(is_told("shards = ['etcd://a:1', '']", "store.shards is not a URL"));
+  CHECK(is_told("shards = ['amqp://a']", "is the URL of a broker"));
+}
+
+TEST_CASE("a shard's password is never shown") {
+  for (const std::string url : {"postgresql://u:nails@a/b", "postgresql://a/b?password=nails"}) {
+    CHECK(is_told("shards = ['" + url + "']", "store.shards has a password"));
+    for (const std::string& written : {"['" + url + "']", "'" + url + "'", "[['" + url + "']]",
+                                       '[' + url + ']', "[\n" + url + "\n]"})
+      CHECK_FALSE_MESSAGE(is_told("shards = " + written, "nails"), written);
+    const coppice::cluster_config in_code{.store = {.shards = {"etcd://a:1", url}}};
+    CHECK(canonical(in_code).find("nails") == std::string::npos);
+  }
+}
+
+TEST_CASE("nodes compare their shards in order") {
+  const coppice::cluster_config mine{.store = {.shards = {"etcd://a:1", "etcd://b:1"}}};
+  const coppice::cluster_config swapped{.store = {.shards = {"etcd://b:1", "etcd://a:1"}}};
+  CHECK(digest(mine) != digest(swapped));
+  CHECK(coppice::difference(canonical(mine), canonical(swapped)).at(1) ==
+        R"(store.shards.1.url: "etcd://b:1" here, "etcd://a:1" there)");
+}
+
+TEST_CASE("require_standby needs PostgreSQL for every shard") {
+  const std::string on = "require_standby = true\n";
+  CHECK(said_of(on + "url = 'postgres://a/shop'") == "");
+  CHECK(said_of(on + "shards = ['postgresql://a/shop', 'postgres://b/shop']") == "");
+  CHECK(said_of("require_standby = false\nurl = 'etcd://a:1'") == "");
+  for (const char* other : {"", "file = 'a.db'", "replicas = 3", "url = 'etcd://a:1'"})
+    CHECK(is_told(on + other, "but the store is not on PostgreSQL"));
+  CHECK(is_told(on + "shards = ['postgresql://a/shop', 'etcd://b:1']", "but shard 1 is not"));
+}
+
+TEST_CASE("the printed reference file is read with its example of shards") {
+  std::string text = coppice::reference_toml();
+  text.erase(text.find("# shards = "), 2);
+  CHECK(tools::parse(text).value().store.shards.size() == 2);
+}

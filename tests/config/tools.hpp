@@ -61,6 +61,7 @@ inline std::string reference_with_examples() {
                          line.find_first_not_of("abcdefghijklmnopqrstuvwxyz_", 2) == equals;
     if (line.find("shop.db") != std::string::npos) continue;  // a store has a file or a url
     if (example && line.find("members") != std::string::npos) continue;  // or replicas
+    if (line.starts_with("# shards = ")) continue;  // or shards
     if (line.starts_with("# count = ")) line = "# count = 1";  // the example's name has no {n}
     if (line.starts_with("# [[") || example) line.erase(0, 2);
     if (!line.starts_with('#')) out += line + '\n';

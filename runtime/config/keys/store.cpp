@@ -114,16 +114,19 @@ constexpr key store_keys[] = {
      .what = "For PostgreSQL only. True: no commit is acknowledged, and no read is answered, "
              "unless a synchronous standby confirms it. Without such a standby, requests wait.",
      .why = "A single server has no standby, and neither has a service that replicates the disk.",
-     .example = "true"},
+     .example = "true",
+     .agreed = true},
     {.name = "shards",
      .field = bind<&cluster_config::store, &store_config::shards>(),
-     .what = "In place of `url`: the URLs of several PostgreSQL databases or etcd clusters, over "
-             "which the records are spread. The first is the home. Their number and order are "
-             "fixed when the store is created.",
+     .what =
+         "In place of `url`: the URLs of several PostgreSQL databases or etcd clusters, over "
+         "which the records are spread. The first is the home. Their number and order are "
+         "fixed when the store is created. The password and the certificates apply to all of them.",
      .why = "One store is simpler, and is faster until its server is the bottleneck.",
      .range = {0, 16},
      .looks = &store_url,
-     .example = R"(["postgresql://db1/shop_0", "postgresql://db2/shop_1"])"},
+     .example = R"(["postgresql://db1/shop_0", "postgresql://db2/shop_1"])",
+     .agreed = true},
 };
 
 }  // namespace
