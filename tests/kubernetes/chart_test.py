@@ -68,6 +68,14 @@ class Chart(unittest.TestCase):
         self.assertNotIn(objects["Secret/shop-authorities"]["data"]["1.key"],
                          objects["Secret/shop-tls"]["data"].values())
 
+    def test_the_store_can_have_shards_and_require_a_standby(self) -> None:
+        shards = ["postgresql://b,c/shop?sslmode=require&connect_timeout=2", URL]
+        objects = render(store={"shards": shards, "requireStandby": True, "password": "a"})
+        self.assertEqual(checked_cluster_file(objects)["store"], {
+            "shards": shards, "require_standby": True,
+            "password": "file:/etc/coppice/store/password"})
+        self.assertEqual(checked_cluster_file(render())["store"], {"url": URL})
+
     def test_scaling_leaves_the_pods_unchanged(self) -> None:
         self.assertEqual(pod_template(render(replicas=2)), pod_template(render(replicas=32)))
 
@@ -141,6 +149,11 @@ class Chart(unittest.TestCase):
             "store.url=postgresql://a:b@c/d": "must not contain a password",
             "store.url=postgresql://c/d?password=b": "must not contain a password",
             "store.url=postgresql://a:b/c@d/e": "must not contain a password",
+            "store.shards={etcd://a:1}": "only one of store.url and store.shards",
+            "store.url=,store.shards={etcd://a:1,a.db}": "store.shards[1] must begin with",
+            "store.url=,store.shards={postgres://a:b@c/d}": "store.shards[0] must not contain",
+            "store.url=etcd://a:1,store.requireStandby=true": "only for PostgreSQL",
+            "config.store.shards={etcd://a:1}": "the chart generates it",
             "config.store.password=b": "would be visible",
             "volumes[0].name=tls": "give yours another name",
             "store.password=a,store.existingSecret=b": "only one of",

@@ -10,6 +10,10 @@ arguments: []
 store:
   # Required: postgresql://USER@HOST/DATABASE or etcd://HOST:PORT,..., without a password.
   url: ""
+  # In place of `url`: up to 16 such URLs. Their number and order are fixed by the first installation.
+  shards: []
+  # `require_standby` in the cluster file: PostgreSQL acknowledges nothing without a standby.
+  requireStandby: false
   # The password, which the chart puts into a Secret; or your own Secret with the key `password`.
   password: ""
   existingSecret: ""

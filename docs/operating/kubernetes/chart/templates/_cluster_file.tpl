@@ -27,7 +27,10 @@
     "http_token" "file:/etc/coppice/token/token"
     "program" .Values.program
     "arguments" $arguments)
-  "store" (dict "url" .Values.store.url) }}
+  "store" (dict
+    "url" (.Values.store.url | default nil)
+    "shards" (.Values.store.shards | default nil)
+    "require_standby" (.Values.store.requireStandby | default nil)) }}
 {{- if or .Values.store.password .Values.store.existingSecret }}
   {{- $_ := set $file.store "password" "file:/etc/coppice/store/password" }}
 {{- end }}

@@ -9,11 +9,20 @@
   {{- if not (hasPrefix "/" (toString .program)) }}
     {{- fail "program must be an absolute path in the image, as in --set program=/usr/local/bin/shop" }}
   {{- end }}
-  {{- if not (regexMatch "^(postgres|postgresql|etcd)://" (toString .store.url)) }}
-    {{- fail "store.url must begin with postgresql:// or etcd://, because pods cannot share a store file" }}
+  {{- if and .store.url .store.shards }}
+    {{- fail "set only one of store.url and store.shards" }}
   {{- end }}
-  {{- if regexMatch "^[a-z]+://[^/@]*:[^?]*@|[?&]password=" .store.url }}
-    {{- fail "store.url must not contain a password: set store.password or store.existingSecret" }}
+  {{- range $number, $url := .store.shards | default (list (toString .store.url)) }}
+    {{- $name := empty $.Values.store.shards | ternary "store.url" (printf "store.shards[%d]" $number) }}
+    {{- if not (regexMatch "^(postgres|postgresql|etcd)://" $url) }}
+      {{- fail (print $name " must begin with postgresql:// or etcd://, because pods cannot share a store file") }}
+    {{- end }}
+    {{- if regexMatch "^[a-z]+://[^/@]*:[^?]*@|[?&]password=" $url }}
+      {{- fail (print $name " must not contain a password: set store.password or store.existingSecret") }}
+    {{- end }}
+    {{- if and $.Values.store.requireStandby (hasPrefix "etcd:" $url) }}
+      {{- fail (printf "store.requireStandby is only for PostgreSQL, but %s names etcd" $name) }}
+    {{- end }}
   {{- end }}
   {{- with ((.config).store).password }}
     {{- if not (regexMatch "^(env|file):" (toString .)) }}
