@@ -117,13 +117,26 @@ groups:
           summary: "The store of {{ $labels.job }} is unreachable or full for node {{ $labels.instance }}."
           runbook_url: docs/operating/alerts.md#coppicestoreunavailable
 
-      # Fires until the node is restarted.
-      - alert: CoppiceStoreLostCommits
-        expr: coppice_store_rewinds_total > 0
+      - alert: CoppiceShardUnavailable
+        expr: coppice_store_shard_up == 0 or coppice_store_shard_full == 1
+        for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "The store of {{ $labels.job }} has lost commits that node {{ $labels.instance }} acknowledged."
+          summary: >-
+            Shard {{ $labels.shard }} of the store of {{ $labels.job }} is unreachable or full for node
+            {{ $labels.instance }}.
+          runbook_url: docs/operating/alerts.md#coppiceshardunavailable
+
+      # Fires until the node is restarted.
+      - alert: CoppiceStoreLostCommits
+        expr: coppice_store_shard_rewinds_total > 0 or ignoring (shard) coppice_store_rewinds_total > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            {{ with $labels.shard }}Shard {{ . }} of the{{ else }}The{{ end }} store of {{ $labels.job }}
+            has lost commits that node {{ $labels.instance }} acknowledged.
           runbook_url: docs/operating/alerts.md#coppicestorelostcommits
 
       - alert: CoppiceStoreSlow

@@ -112,7 +112,8 @@ result<void> check_compatible(const running_settings& running, const cluster_con
 
 result<void> check_unattended(const cluster_config& previous, const cluster_config& file) {
   const std::string advice = ", which only `coppice restart` or `coppice start` applies";
-  if (previous.store.url != file.store.url || previous.store.file != file.store.file)
+  if (previous.store.url != file.store.url || previous.store.file != file.store.file ||
+      previous.store.shards != file.store.shards)
     return error{errc::failed, "[store] has changed, and may name another store"};
   int moved = 0;
   for (const node_config& node : previous.nodes) {

@@ -109,6 +109,37 @@ std::string store_member_lines(const json::array& members) {
   return text;
 }
 
+/// A line for each shard. Where the nodes disagree, a line for each view names its nodes.
+std::string store_shard_lines(const std::vector<node_row>& rows) {
+  std::map<std::size_t, std::map<std::string, std::string>> nodes_by_view;
+  for (const node_row& r : rows)
+    for (std::size_t i = 0; i < r.shards.size(); ++i) {
+      std::string& names = nodes_by_view[i][r.shards[i].name + ": " + r.shards[i].state];
+      names += (names.empty() ? " for " : ", ") + r.name;
+    }
+  std::string text;
+  for (const auto& [number, views] : nodes_by_view)
+    for (const auto& [view, names] : views)
+      text += "store shard " + std::to_string(number) + (number == 0 ? " (home) at " : " at ") +
+              view + (views.size() > 1 ? names : "") + '\n';
+  return text;
+}
+
+/// Throws if the response is malformed.
+void read_store_report(const json::object& store, node_row& into) {
+  const auto as_text = [](const json::value& v) { return std::string{v.as_string()}; };
+  into.store_location = as_text(store.at("location"));
+  into.store_state = as_text(store.at("state"));
+  into.store_reason = as_text(store.at("reason"));
+  if (const auto* id = store.if_contains("identity")) into.store_identity = as_text(*id);
+  if (const auto* members = store.if_contains("members"))
+    into.store_members = store_member_lines(members->as_array());
+  if (const auto* shards = store.if_contains("shards"))
+    for (const json::value& s : shards->as_array())
+      into.shards.push_back(
+          {as_text(s.at("location")), as_text(s.at("state")), as_text(s.at("reason"))});
+}
+
 /// Throws if the response is malformed.
 http::mode_report read_mode_report(const json::object& body) {
   const auto as_text = [](const json::value& v) { return std::string{v.as_string()}; };
@@ -177,15 +208,8 @@ result<node_row> read_members(std::string_view text) {
       row.service = as_text(build->at("service"));
       row.build = as_text(build->at("id"));
     }
-    if (const auto* store = body.as_object().if_contains("store")) {
-      row.store_location = as_text(store->at("location"));
-      row.store_state = as_text(store->at("state"));
-      row.store_reason = as_text(store->at("reason"));
-      if (const auto* id = store->as_object().if_contains("identity"))
-        row.store_identity = as_text(*id);
-      if (const auto* members = store->as_object().if_contains("members"))
-        row.store_members = store_member_lines(members->as_array());
-    }
+    if (const auto* store = body.as_object().if_contains("store"))
+      read_store_report(store->as_object(), row);
     if (body.as_object().contains("modes")) row.modes = read_mode_report(body.as_object());
     if (const auto* faults = body.as_object().if_contains("faults"))
       row.cut_from = json::value_to<std::vector<std::string>>(faults->at("cut_from"));
@@ -261,6 +285,7 @@ std::string status_table(const std::vector<node_row>& rows) {
     return r.store_members.empty() ? 0 : r.store_state == "unreachable" ? 1 : 2;
   };
   if (!rows.empty()) out += std::ranges::max_element(rows, {}, insight)->store_members;
+  out += store_shard_lines(rows);
   std::set<std::string> warnings;
   for (const node_row& r : rows) {
     warnings.insert(r.warnings.begin(), r.warnings.end());

@@ -42,6 +42,7 @@ struct node_row {
   bool has_problems = false;
   std::string store_members{};  ///< a line for each
   std::vector<http::recent_failure_row> failures{};  ///< empty from an older release
+  std::vector<http::dependency_row> shards{};  ///< by number; empty: the store has none
 };
 
 /// Whether any of these nodes has that opinion of the named one.

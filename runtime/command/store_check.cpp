@@ -82,6 +82,27 @@ result<void> check_same_file(const cluster_config& config, const std::string& co
                    "outside the release directories with an absolute `file` in [store]"};
 }
 
+/// A URL may change, as after a move. The restarted node checks which shard answers there.
+result<void> check_same_shards(const std::vector<std::string>& urls, const node_row& user) {
+  const std::size_t wanted = std::max<std::size_t>(urls.size(), 1);
+  const std::size_t in_use = std::max<std::size_t>(user.shards.size(), 1);
+  if (wanted != in_use)
+    return error{errc::invalid, "the cluster file changes the number of shards in [store] from " +
+                                    std::to_string(in_use) + " to " + std::to_string(wanted) +
+                                    ", which only a backup and a restore can do. " +
+                                    how_to_migrate};
+  for (std::size_t i = 0; i < urls.size(); ++i) {
+    const auto found = std::ranges::find(user.shards, urls[i], &http::dependency_row::name);
+    if (found != user.shards.end() && user.shards[i].name != urls[i])
+      return error{errc::invalid,
+                   "the cluster file names " + found->name + " as shard " + std::to_string(i) +
+                       ", but the running nodes use it as shard " +
+                       std::to_string(found - user.shards.begin()) +
+                       ". List `shards` in [store] in the order that `coppice status` shows"};
+  }
+  return {};
+}
+
 }  // namespace
 
 result<void> check_store(cluster_config config, const std::string& config_path,
@@ -105,6 +126,7 @@ result<void> check_store(cluster_config config, const std::string& config_path,
     };
     return first(is_older) ? check_older_nodes(config, config_path, started_with) : result<void>{};
   }
+  if (auto same = check_same_shards(config.store.shards, *user); !same) return same;
   if (std::string file = data_argument(config, user->store_location); !file.empty())
     config.store.file = std::move(file);
   const std::string wanted = store_location_in(config, config_path);
@@ -140,6 +162,12 @@ result<void> check_store_has_space(const cluster_config& config,
       return error{errc::failed, "the store is full, so a restarted node would not become ready: " +
                                      node.store_reason +
                                      ". Free some space first, or confirm with --yes"};
+  for (const node_row& node : nodes)
+    for (std::size_t i = 0; i < node.shards.size(); ++i)
+      if (node.shards[i].state == "full")
+        return error{errc::failed,
+                     store::shard_name(i) + " is full, so a restarted node could not use it: " +
+                         node.shards[i].reason + ". Free some space first, or confirm with --yes"};
   return {};
 }
 

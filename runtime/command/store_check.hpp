@@ -10,8 +10,9 @@
 namespace coppice::command {
 
 /// Whether a node that starts from this file would get the store that the running nodes use. Fails
-/// if the file names another store, or if no node reaches its store. Creates no store.
-/// `started_with`: the running nodes' [store], if `coppice up` knows it.
+/// if the file names another store, changes the number or order of its shards, or if no node
+/// reaches its store. Creates no store. `started_with`: the running nodes' [store], if `coppice up`
+/// knows it.
 result<void> check_store(cluster_config config, const std::string& config_path,
                          const std::vector<node_row>& nodes,
                          const std::optional<store_config>& started_with = {});

@@ -55,6 +55,18 @@ json::object as_object(const dependency_row& row, const char* name_key) {
   return body;
 }
 
+json::object store_as_object(const dependency_row& home, const std::vector<shard_row>& shards) {
+  json::object body = as_object(home, "location");
+  json::array listed;
+  for (const shard_row& shard : shards) {
+    json::object one = as_object(shard.store, "location");
+    one["rewinds"] = shard.rewinds;
+    listed.push_back(std::move(one));
+  }
+  if (!listed.empty()) body["shards"] = std::move(listed);
+  return body;
+}
+
 /// Stamps are strings, because many JSON readers round large numbers.
 void add_modes(const mode_report& report, json::object& body) {
   json::array modes, overrides;
@@ -249,7 +261,7 @@ response api::implementation::members() {
   if (!me.config_digest.empty())
     body["config"] = json::object{{"digest", me.config_digest}, {"program", to_utf8(me.program)}};
   if (me.allows_faults) body["faults"] = json::object{{"cut_from", as_array(me.cut_from)}};
-  if (me.store) body["store"] = as_object(*me.store, "location");
+  if (me.store) body["store"] = store_as_object(*me.store, me.shards);
   json::array brokers;
   for (const dependency_row& broker : me.brokers) brokers.push_back(as_object(broker, "queue"));
   if (!brokers.empty()) body["brokers"] = std::move(brokers);

@@ -81,10 +81,15 @@ struct dependency_row {
   std::vector<replica> members{};  ///< of a store with `replicas`
 };
 
+struct shard_row {
+  dependency_row store;
+  std::uint64_t rewinds = 0;  ///< how often it has lost commits of this process
+};
+
 /// Something that needs an operator although the node runs; see docs/operating/alerts.md.
 struct problem_row {
   std::string kind;
-  std::string subject;  ///< a queue or group; empty: the node
+  std::string subject;  ///< a queue, group or shard; empty: the node
   std::string text;
 };
 
@@ -119,6 +124,7 @@ struct node_status {
   std::vector<std::string> unreadable{};  ///< the groups whose records it has lately failed to read
   std::vector<problem_row> problems{};
   std::vector<recent_failure_row> failures{};
+  std::vector<shard_row> shards{};  ///< by number; empty: the store has none
 };
 
 /// Another node as this one sees it.

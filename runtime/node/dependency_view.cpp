@@ -30,9 +30,38 @@ http::dependency_row store_row(const node_store& of) {
   return row;
 }
 
-http::dependency_row broker_row(const std::string& queue, const store::outage::view& now) {
-  if (now.connecting) return {queue, "connecting", "it has not been reached yet"};
-  return {queue, state_name(now.state), now.reason};
+http::dependency_row server_row(const std::string& name, const store::outage::view& now) {
+  if (now.connecting) return {name, "connecting", "it has not been reached yet"};
+  return {name, state_name(now.state), now.reason};
+}
+
+http::shard_row row_of_shard(const node_store::shard_view& shard) {
+  http::shard_row row{server_row(shard.location, shard.health->current()), shard.health->rewinds()};
+  row.store.identity = shard.health->identity();
+  return row;
+}
+
+void add_outage(std::vector<http::problem_row>& to, http::problem_row what,
+                const http::dependency_row& row) {
+  if (row.state == "available") return;
+  what.text += " is " + row.state + ": " + row.reason;
+  to.push_back(std::move(what));
+}
+
+/// A node that is not ready for its store gives that reason instead of an outage.
+void add_store_problems(std::vector<http::problem_row>& to, const node_store& of) {
+  const bool is_in_use = of.is_open() && of.why_not_ready().empty();
+  const auto add = [&](const std::string& subject, const std::string& name,
+                       const http::dependency_row& row, const store::health& health) {
+    if (is_in_use) add_outage(to, {"store", subject, name}, row);
+    if (std::string loss = health.rewind_report(name); !loss.empty())
+      to.push_back({"lost_commits", subject, std::move(loss)});
+  };
+  const std::vector<node_store::shard_view> shards = of.shards();
+  if (shards.empty()) add({}, "the store", store_row(of), of.health());
+  for (std::size_t i = 0; i < shards.size(); ++i)
+    add("shard " + std::to_string(i), store::shard_name(i), row_of_shard(shards[i]).store,
+        *shards[i].health);
 }
 
 double is_up(const http::dependency_row& row) {
@@ -57,6 +86,23 @@ void add_member_metrics(const http::dependency_row& store, std::vector<http::met
          static_cast<double>(each.bytes) / static_cast<double>(each.quota_bytes)});
   }
   if (!store.members.empty()) to.insert(to.end(), {up, leader, used});
+}
+
+void add_shard_metrics(const std::vector<http::shard_row>& shards, std::vector<http::metric>& to) {
+  constexpr auto gauge = http::metric_type::gauge;
+  http::metric up{"coppice_store_shard_up", "1 while this shard of the store answers.", gauge},
+      full{"coppice_store_shard_full", "1 while this shard refuses writes for lack of space.",
+           gauge},
+      rewinds{"coppice_store_shard_rewinds_total",
+              "Times that this shard has lost commits of this process.",
+              http::metric_type::counter};
+  for (const http::shard_row& each : shards) {
+    const std::string number = std::to_string(up.samples.size());
+    up.samples.push_back({{{"shard", number}}, is_up(each.store)});
+    full.samples.push_back({{{"shard", number}}, is_full(each.store)});
+    rewinds.samples.push_back({{{"shard", number}}, static_cast<double>(each.rewinds)});
+  }
+  if (!shards.empty()) to.insert(to.end(), {up, full, rewinds});
 }
 
 /// Reads the certificate files, so that a renewal shows before the next connection.
@@ -92,9 +138,12 @@ void api_view::add_dependencies(http::node_status& to) const {
     for (const store::member_status& each : of_.store->members())
       to.store->members.push_back({each.address, roles[static_cast<std::size_t>(each.is)],
                                    each.bytes, of_.options.config->store.quota_bytes, each.reason});
+    for (const node_store::shard_view& shard : of_.store->shards())
+      to.shards.push_back(row_of_shard(shard));
+    if (!to.shards.empty()) to.shards.front().store = *to.store;  // it may be a mismatch
   }
   for (const auto& [queue, now] : of_.brokers.states())
-    to.brokers.push_back(broker_row(queue, now));
+    to.brokers.push_back(server_row(queue, now));
 }
 
 void api_view::add_dependencies(http::health_report& to) const {
@@ -105,17 +154,10 @@ void api_view::add_dependencies(http::health_report& to) const {
 }
 
 void api_view::add_dependencies(problem_list& to) const {
-  const auto add = [&to](http::problem_row what, const http::dependency_row& row) {
-    if (row.state == "available") return;
-    what.text += " is " + row.state + ": " + row.reason;
-    to.push_back(std::move(what));
-  };
-  if (of_.store->why_not_ready().empty() && of_.store->is_open())
-    add({"store", {}, "the store"}, store_row(*of_.store));
-  if (std::string loss = of_.store->health().rewind_report(); !loss.empty())
-    to.push_back({"lost_commits", {}, std::move(loss)});
+  add_store_problems(to, *of_.store);
   for (const auto& [queue, now] : of_.brokers.states())
-    add({"broker", queue, "the broker of the queue '" + queue + "'"}, broker_row(queue, now));
+    add_outage(to, {"broker", queue, "the broker of the queue '" + queue + "'"},
+               server_row(queue, now));
 }
 
 void api_view::add_dependencies(std::vector<http::metric>& to) const {
@@ -128,14 +170,17 @@ void api_view::add_dependencies(std::vector<http::metric>& to) const {
                                   of_.view->health().ready ? 1 : 0));
   if (now.store) {
     add_member_metrics(*now.store, to);
+    add_shard_metrics(now.shards, to);
+    std::uint64_t rewinds = now.shards.empty() ? of_.store->health().rewinds() : 0;
+    for (const http::shard_row& shard : now.shards) rewinds += shard.rewinds;
     to.push_back(http::metric::of("coppice_store_up", "1 while the cluster's store answers.", gauge,
                                   is_up(*now.store)));
     to.push_back(http::metric::of("coppice_store_full",
                                   "1 while the store refuses writes for lack of space.", gauge,
                                   is_full(*now.store)));
-    to.push_back(http::metric::of(
-        "coppice_store_rewinds_total", "Times that the store has lost commits of this process.",
-        http::metric_type::counter, static_cast<double>(of_.store->health().rewinds())));
+    to.push_back(http::metric::of("coppice_store_rewinds_total",
+                                  "Times that the store has lost commits of this process.",
+                                  http::metric_type::counter, static_cast<double>(rewinds)));
     to.push_back(http::metric::of("coppice_unserved_queues",
                                   "Queues with stored messages that no running node serves.", gauge,
                                   static_cast<double>(of_.audit.findings().unserved.size())));

@@ -12,6 +12,10 @@ std::string fingerprint(std::string_view id) {
   return digits;
 }
 
+std::string shard_name(std::size_t number) {
+  return "shard " + std::to_string(number) + " of the store";
+}
+
 void health::await() {
   const auto now = std::chrono::steady_clock::now();
   const std::lock_guard lock{mutex_};
@@ -59,9 +63,9 @@ void health::report_rewind(std::uint64_t lost_transactions) {
   if (log_) log_(true, rewind_report());
 }
 
-std::string health::rewind_report() const {
+std::string health::rewind_report(const std::string& subject) const {
   if (rewinds_ == 0) return {};
-  return "the store went back in time and has lost acknowledged commits, from up to " +
+  return subject + " went back in time and has lost acknowledged commits, from up to " +
          std::to_string(lost_transactions_) +
          " of this node's transactions; see CoppiceStoreLostCommits in docs/operating/alerts.md";
 }

@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <mutex>
@@ -23,6 +24,9 @@ inline constexpr std::chrono::milliseconds admission_poll{10};
 
 /// A store's identity as 16 hexadecimal digits. Empty if `id` is.
 std::string fingerprint(std::string_view id);
+
+/// How problems and errors name a shard: `shard 2 of the store`.
+std::string shard_name(std::size_t number);
 
 /// The state of a store or broker, shared by the actor that uses it and its node. Thread-safe.
 class health {
@@ -53,7 +57,7 @@ class health {
   /// How often the store has lost commits of this process.
   std::uint64_t rewinds() const noexcept { return rewinds_; }
   /// Describes those losses to the operator. Empty if there was none.
-  std::string rewind_report() const;
+  std::string rewind_report(const std::string& subject = "the store") const;
 
  private:
   void log_change(const outage::view& now);

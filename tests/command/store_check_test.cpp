@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // What `coppice restart` checks about the store before it touches a node.
+#include <coppice/runtime/command/restart_plan.hpp>
 #include <coppice/runtime/command/store_check.hpp>
 #include <coppice/runtime/store/health_private.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
@@ -90,4 +91,47 @@ TEST_CASE_FIXTURE(running_node, "a full server prevents a restart, and a full fi
   CHECK(coppice::command::check_store_has_space(config, {row}));
   config.store.url = absent_server();
   CHECK_FALSE(coppice::command::check_store_has_space(config, {row}));
+}
+
+TEST_CASE_FIXTURE(running_node,
+                  "a restart may correct a shard's URL, but not their number or order") {
+  const std::string home = absent_server(), one = home + "/1", two = home + "/2";
+  config.store.url = row.store_location = home;
+  const auto objection_to = [this](const std::vector<std::string>& shards) {
+    config.store.shards = shards;
+    return objection();
+  };
+  CHECK(objection_to({home}).empty());
+  CHECK(contains(objection_to({home, one}), "from 1 to 2"));
+
+  row.shards = {{home, "available"}, {one, "available"}, {two, "unreachable"}};
+  CHECK(objection_to({home, one, two}).empty());
+  CHECK(objection_to({home, one, home + "/moved"}).empty());
+  CHECK(contains(objection_to({}), "from 3 to 1"));
+  CHECK(contains(objection_to({home, one}), "from 3 to 2"));
+  CHECK(contains(objection_to({home, two, one}),
+                 "as shard 1, but the running nodes use it as shard 2"));
+
+  CHECK(coppice::command::check_store_has_space(config, {row}));
+  row.shards[1].state = "full";
+  CHECK_FALSE(coppice::command::check_store_has_space(config, {row}));
+}
+
+TEST_CASE_FIXTURE(running_node, "a node that crashes does not get changed shards from `up`") {
+  config.store.shards = {"etcd://a:1", "etcd://b:1"};
+  coppice::cluster_config edited = config;
+  CHECK(coppice::command::check_unattended(config, edited));
+  edited.store.shards[1] = "etcd://c:1";
+  CHECK_FALSE(coppice::command::check_unattended(config, edited));
+}
+
+TEST_CASE("the status has a line for each shard, and names the nodes where they disagree") {
+  const auto node = [](const char* name, const char* state) {
+    return node_row{.name = name, .shards = {{"etcd://a:1", "available"}, {"etcd://b:1", state}}};
+  };
+  CHECK(coppice::command::status_table(
+            {node("alpha", "full"), node("beta", "unreachable"), node("gamma", "full")})
+            .ends_with("store shard 0 (home) at etcd://a:1: available\n"
+                       "store shard 1 at etcd://b:1: full for alpha, gamma\n"
+                       "store shard 1 at etcd://b:1: unreachable for beta\n"));
 }

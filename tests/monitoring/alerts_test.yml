@@ -189,6 +189,38 @@ tests:
               runbook_url: docs/operating/alerts.md#coppicestorelostcommits
       - {eval_time: 11m, alertname: CoppiceStoreLostCommits, exp_alerts: []}
 
+  - name: the home fails briefly and loses commits, shard 1 is unreachable, and shard 2 is full
+    interval: 1m
+    input_series:
+      - {series: 'coppice_store_shard_up{job="shop",instance="a:1",shard="0"}', values: 1x3 0 1x5}
+      - {series: 'coppice_store_shard_up{job="shop",instance="a:1",shard="1"}', values: 1x4 0x3 1}
+      - {series: 'coppice_store_shard_up{job="shop",instance="a:1",shard="2"}', values: 1x10}
+      - {series: 'coppice_store_shard_full{job="shop",instance="a:1",shard="2"}', values: 0x4 1x3 0}
+      - {series: 'coppice_store_shard_rewinds_total{job="shop",instance="a:1",shard="0"}', values: 0x4 1x5}
+      - {series: 'coppice_store_shard_rewinds_total{job="shop",instance="a:1",shard="1"}', values: 0x10}
+      - {series: 'coppice_store_rewinds_total{job="shop",instance="a:1"}', values: 0x4 1x5}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CoppiceShardUnavailable, exp_alerts: []}
+      - eval_time: 7m
+        alertname: CoppiceShardUnavailable
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, instance: "a:1", shard: "1"}
+            exp_annotations:
+              summary: "Shard 1 of the store of shop is unreachable or full for node a:1."
+              runbook_url: docs/operating/alerts.md#coppiceshardunavailable
+          - exp_labels: {severity: critical, job: shop, instance: "a:1", shard: "2"}
+            exp_annotations:
+              summary: "Shard 2 of the store of shop is unreachable or full for node a:1."
+              runbook_url: docs/operating/alerts.md#coppiceshardunavailable
+      - {eval_time: 9m, alertname: CoppiceShardUnavailable, exp_alerts: []}
+      - eval_time: 7m
+        alertname: CoppiceStoreLostCommits
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, instance: "a:1", shard: "0"}
+            exp_annotations:
+              summary: "Shard 0 of the store of shop has lost commits that node a:1 acknowledged."
+              runbook_url: docs/operating/alerts.md#coppicestorelostcommits
+
   - name: 2 % of commits are slow, and reads are fast
     interval: 1m
     input_series:

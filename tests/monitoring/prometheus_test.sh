@@ -49,7 +49,8 @@ until_so overload || fail "the catalog sheds no requests"
 await 'count(up{job="shop"} == 1) == 3'
 await 'up{job="shop", node="spare"} == 0'
 
-names=$(grep -v '^ *#' "$rules" | grep -oE '\b(coppice|process)_[a-z_]+' | sort -u)
+# This store has no shards. tests/examples/shard_outages.py checks their metrics.
+names=$(grep -v '^ *#' "$rules" | grep -oE '\b(coppice|process)_[a-z_]+' | grep -v _shard_ | sort -u)
 [ -n "$names" ] || fail "the rules name no metric"
 for name in $names; do await "$name"; done
 echo "Prometheus has all $(wc -w <<<"$names") metrics"

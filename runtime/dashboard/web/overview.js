@@ -148,11 +148,21 @@ function byStatus(rows, statusOfRow, reasonOf) {
   });
 }
 
+function storeRows(store) {
+  if (!store.shards) return [{...store, kind: 'Store', id: store.location}];
+  return store.shards.map((shard, index) => ({
+    kind: `Shard ${index} of the store${index === 0 ? ' (home)' : ''}`,
+    id: shard.location,
+    state: shard.state,
+    reason: shard.reason,
+  }));
+}
+
 function dependencies(cluster) {
   const found = collect(
     cluster,
     s => [
-      ...(s.store ? [{...s.store, kind: 'Store', id: s.store.location}] : []),
+      ...(s.store ? storeRows(s.store) : []),
       ...(s.store?.members ?? []).map((member, index) => ({
         kind: `Member ${index + 1} of the store`,
         id: member.address,
