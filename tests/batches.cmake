@@ -75,7 +75,7 @@ batch(single killed lease single)
 
 batch(outbox backlog calendar deferral deliver fairness idempotency record reminder runs topic
       reminder_verdict waiting)
-batch(outbox changed_build changed_key migration activity activity_worker adoption_notes
+batch(outbox changed_build changed_key migration activity activity_worker store_monitor adoption_notes
       shard_outage)
 
 batch(collections format index journal sweep table write_marks)

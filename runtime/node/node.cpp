@@ -91,6 +91,10 @@ node::implementation::implementation(node_options given, children::builder to_bu
     catalog.start();
     return engine;
   };
+  detail::durable_registry::of(detail::core_of(*home)).is_shard_down = [this](std::size_t i) {
+    const auto now = i == 0 ? store->health().current() : store->shards().at(i).health->current();
+    return now.state != store::availability::available;
+  };
   detail::start_outbox_relay(*home);
   cluster_options part;
   std::unique_ptr<wire::carrier> carrier;

@@ -264,6 +264,9 @@ void memory_store::attach(coppice::system& home, const std::string& node) {
   detail::context_of(core).index_peers.forget_trust();
   const auto user = std::make_shared<detail::durable_registry*>(&registry);
   registry.open_store = [address, user] { return store::address{address}; };
+  registry.is_shard_down = [to = state_, node](std::size_t i) {
+    return to->is_unavailable(node, i);
+  };
   registry.on_group_added = [to = state_](const std::string& id, const detail::schema& own) {
     detail::schema_census census;
     const std::string rows = detail::catalog_prefix(id);

@@ -60,6 +60,8 @@ class durable_registry {
   std::function<store::address()> open_store;
   /// Null: the store has no shards. It is set before the first call of `open_store` returns.
   std::shared_ptr<const store::shard_set> sharded;
+  /// Whether a shard of the open store is unreachable or full. Set together with `open_store`.
+  std::function<bool(std::size_t shard)> is_shard_down;
   /// Opens the store. One without shards counts as a single shard.
   store::shard_set shards() const;
   /// Opens the store, and returns the engine for a durable actor's record and rows.
