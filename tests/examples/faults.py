@@ -16,14 +16,18 @@ import signal
 import sys
 import threading
 import time
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
 from cluster import Cluster, Node, eventually, load, request, require, run_scenarios
+from shard_outages import Shards
 
 SETTINGS = 'profile = "loopback"'  # a silent node is unreachable after 0.6 s
 CLIENTS_PER_NODE = 6
+
+Fault = Callable[[Cluster, random.Random], None]
 
 
 class Workload(Protocol):
@@ -205,7 +209,40 @@ def rolling_restart(cluster: Cluster, choose: random.Random) -> None:
         eventually(cluster.check_ready)
 
 
-def inject_faults(cluster: Cluster, workload: Workload, rounds: int, seed: int) -> None:
+@contextlib.contextmanager
+def running(cluster: Cluster, build: Path, shard_count: int, program: str,
+            *arguments: str) -> Iterator[list[Fault]]:
+    """Runs the cluster on a store file or on shards, and yields the faults for that store."""
+    if not shard_count:
+        cluster.start(build / "runtime/coppice", build / program, *arguments)
+        yield [pause_nodes, kill_node_and_store, rolling_restart]
+        cluster.stop()
+        return
+
+    def kill_node_and_shards(_: Cluster, choose: random.Random) -> None:
+        process = choose.choice(cluster.nodes).process
+        crashed, frozen = choose.sample(range(shard_count), 2)
+        with shards.crashed(crashed), shards.frozen(frozen):
+            process.stop(signal.SIGKILL)
+            process.start()
+        eventually(cluster.check_ready)
+        eventually(shards.check_reports)
+
+    def move_shard(_: Cluster, choose: random.Random) -> None:
+        shards.move(choose.randrange(1, shard_count))
+
+    with contextlib.ExitStack() as stack:
+        shards = Shards(stack, build, cluster, shard_count)
+        for node in cluster.nodes:
+            cluster.start_node(node, build / program, *arguments)
+        eventually(cluster.check_ready)
+        yield [pause_nodes, kill_node_and_shards, move_shard, rolling_restart]
+        for node in cluster.nodes:
+            node.process.stop()
+
+
+def inject_faults(cluster: Cluster, workload: Workload, faults: Sequence[Fault], rounds: int,
+                  seed: int) -> None:
     def await_progress() -> None:
         target = len(workload.accepted) + 50
         eventually(lambda: require(len(workload.accepted) >= target, "no requests are accepted"))
@@ -213,7 +250,7 @@ def inject_faults(cluster: Cluster, workload: Workload, rounds: int, seed: int) 
     choose = random.Random(seed)
     clients = [functools.partial(workload.submit, node) for node in cluster.nodes]
     for number in range(1, rounds + 1):
-        for fault in (pause_nodes, kill_node_and_store, rolling_restart):
+        for fault in faults:
             print(f"round {number}: {fault.__name__} ({len(workload.accepted)} accepted so far)")
             with load(clients * CLIENTS_PER_NODE, interval=0.05):
                 await_progress()
@@ -224,30 +261,28 @@ def inject_faults(cluster: Cluster, workload: Workload, rounds: int, seed: int) 
             workload.verify()
 
 
-def test_orders(build: Path, rounds: int, seed: int) -> None:
-    with Cluster(SETTINGS) as cluster:
-        cluster.start(build / "runtime/coppice", build / "examples/orders/orders")
+def test_orders(build: Path, rounds: int, seed: int, shards: int) -> None:
+    with (Cluster(SETTINGS) as cluster,
+          running(cluster, build, shards, "examples/orders/orders") as faults):
         orders = Orders(cluster)
-        inject_faults(cluster, orders, rounds, seed)
+        inject_faults(cluster, orders, faults, rounds, seed)
         for number, outcome in orders.outcomes.items():
             require(orders.read(f"/order?id={number}") == outcome, f"order {number} has changed")
         totals = collections.Counter(outcome.split()[0] for outcome in orders.outcomes.values())
         require(totals["shipped"] and totals["refused"], f"expected both outcomes: {totals}")
-        cluster.stop()
         print(f"{len(orders.accepted)} orders accepted: {dict(totals)}")
 
 
-def test_hooks(build: Path, rounds: int, seed: int) -> None:
+def test_hooks(build: Path, rounds: int, seed: int, shards: int) -> None:
     # As in the example, the first node hosts no partition and forwards every hook.
     roles = [["door"], ["door", "courier"], ["door", "courier"]]
     with Receiver() as receiver, Cluster(SETTINGS, roles) as cluster:
         threading.Thread(target=receiver.serve_forever, daemon=True).start()
         try:
-            cluster.start(build / "runtime/coppice", build / "examples/hooks/hooks",
-                          "--inner", "--tries", "3")
-            hooks = Hooks(cluster, receiver)
-            inject_faults(cluster, hooks, rounds, seed)
-            cluster.stop()
+            with running(cluster, build, shards, "examples/hooks/hooks",
+                         "--inner", "--tries", "3") as faults:
+                hooks = Hooks(cluster, receiver)
+                inject_faults(cluster, hooks, faults, rounds, seed)
         finally:
             receiver.shutdown()
         received = len(set(receiver.received))
@@ -265,7 +300,7 @@ def main() -> int:
     parser.add_argument("--only", metavar="orders|hooks")
     options = parser.parse_args()
     print(f"--seed {options.seed} repeats this sequence of faults")
-    arguments = options.build.resolve(), options.rounds, options.seed
+    arguments = options.build.resolve(), options.rounds, options.seed, 0
     return run_scenarios({"orders": lambda: test_orders(*arguments),
                           "hooks": lambda: test_hooks(*arguments)}, options.only)
 

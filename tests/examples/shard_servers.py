@@ -45,6 +45,7 @@ class Programs:
 class Server:
     def __init__(self, programs: Programs, data: Path, settings: Sequence[str]) -> None:
         self.programs = programs
+        self.data = data
         self.port = free_ports(1)[0]
         self.process = Process(data.name, data.parent)
         self.process.command = programs.command(

@@ -190,9 +190,7 @@ class Site:
         self.proxies: list[RecordingProxy] = []
         self.relays: dict[tuple[Node, Node], Process] = {}
         if options.server:
-            self.servers = Servers(self.build, options.server, self.folder / "servers")
-            stack.callback(self.servers.close)
-            self.configure_servers(self.servers.read_line())
+            self.start_servers(options.server, stack)
         for a, b in itertools.combinations(self.nodes, 2):
             relay = self.relays[a, b] = Process(f"relay-{a.name}-{b.name}", self.folder)
             stack.callback(relay.close)
@@ -204,6 +202,11 @@ class Site:
         for node in self.nodes:
             self.start_node(node, ["--send"] if options.send else [])
         eventually(self.cluster.check_ready)
+
+    def start_servers(self, kind: str, stack: contextlib.ExitStack) -> None:
+        self.servers = Servers(self.build, kind, self.folder / "servers")
+        stack.callback(self.servers.close)
+        self.configure_servers(self.servers.read_line())
 
     def configure_servers(self, url: str) -> None:
         text = f'[store]\nurl = "{url}"\n'

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-# The service of ../transfers.py. Neither `./dev test` nor CI builds or runs it.
+# The service of ../transfers.py and ../shard_faults.py. `./dev test` does not build it.
 add_executable(transfers_service EXCLUDE_FROM_ALL service.cpp)
 target_link_libraries(transfers_service PRIVATE coppice_runtime)
 add_executable(transfers_relay EXCLUDE_FROM_ALL relay.cpp)
@@ -21,3 +21,8 @@ foreach(server etcd postgresql rabbitmq)
                        TIMEOUT 900 LABELS servers FIXTURES_REQUIRED transfers_service
                        PROCESSORS 2 COST 100)
 endforeach()
+
+add_test(NAME smoke.shards
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/../shard_faults.sh ${PROJECT_BINARY_DIR} --only smoke)
+set_tests_properties(smoke.shards PROPERTIES
+                     TIMEOUT 900 LABELS "servers;smoke" FIXTURES_REQUIRED transfers_service COST 100)

@@ -2,6 +2,7 @@
 // The service of ../transfers.py. It resembles examples/bank, but every actor keeps a tally of what
 // it has applied, so that a lost or repeated message shows in its stored state.
 #include <coppice/actors/time.hpp>
+#include <coppice/runtime/durable/store_monitor.hpp>
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/outbox.hpp>
@@ -53,6 +54,13 @@ struct tally {
     hashes += hash;
   }
 };
+/// Asks for the latest transfer of `from` that `to` has applied.
+struct get_last_credit {
+  static constexpr std::string_view name = "transfers.get_last_credit";
+  std::string from, to;
+  static constexpr auto key = &get_last_credit::to;
+  using reply = receipt;
+};
 struct books {
   std::int64_t cents = 0;
   tally debited{}, credited{}, reminded{};
@@ -72,7 +80,7 @@ struct receivers {
   bool uses_send = false;
 };
 
-class account : public coppice::durable<books, transfer, credit, follow_up> {
+class account : public coppice::durable<books, transfer, credit, follow_up, get_last_credit> {
  public:
   explicit account(receivers to) : to_(std::move(to)) {}
 
@@ -96,6 +104,10 @@ class account : public coppice::durable<books, transfer, credit, follow_up> {
   done on(const credit& c) {
     change().add(c);
     return {};
+  }
+  receipt on(const get_last_credit& asked) {
+    const auto found = state().last_sequence.find(asked.from);
+    return {found == state().last_sequence.end() ? 0 : found->second};
   }
   void on(const follow_up& f) {
     change().reminded.add(f.hash);
@@ -132,12 +144,18 @@ class notice_writer : public coppice::actor<notice> {
   std::ofstream file_;
 };
 
-/// Also the volatile subscriber: GET returns how many messages this process has seen.
+/// Also the volatile subscriber: GET / returns how many messages this process has seen.
 class gate : public coppice::actor<coppice::interleaved<http::request>, credit> {
  public:
-  explicit gate(ref<transfer> accounts) : accounts_(std::move(accounts)) {}
+  explicit gate(ref<transfer, get_last_credit> accounts) : accounts_(std::move(accounts)) {}
 
   coppice::task<coppice::result<http::response>> on(const http::request& r) {
+    if (r.path == "/last-credit") {
+      auto reading = ask(accounts_, get_last_credit{r.query.at("from"), r.query.at("to")}, 5s);
+      auto last = co_await reading;
+      if (!last) co_return last.error();
+      co_return http::response{.body = std::to_string(last->sequence)};
+    }
     if (r.method == "GET") co_return http::response{.body = std::to_string(seen_)};
     const transfer t{r.query.at("id"), r.query.at("from"), r.query.at("to"),
                      std::stoll(r.query.at("cents")), std::stoll(r.query.at("hash"))};
@@ -152,7 +170,7 @@ class gate : public coppice::actor<coppice::interleaved<http::request>, credit> 
   }
 
  private:
-  ref<transfer> accounts_;
+  ref<transfer, get_last_credit> accounts_;
   std::int64_t seen_ = 0;
 };
 
@@ -176,6 +194,10 @@ int main(int argc, char** argv) {
     }
     const auto gates = top.add<gate>("gate", top.keyed<account>("accounts", to));
     top.subscribe_volatile("live", to.topic, gates);
+    top.mode({.id = "outage",
+              .when = {top.add<coppice::store_monitor>("store")},
+              .after = 0ms,
+              .recover_after = 0ms});
     top.add<http::door>({.id = "door", .backoff = {}}, door, gates);
   });
 }
