@@ -69,7 +69,7 @@ void schema_census::add(const store::piece& row) {
     case 'i': return add_idempotency_row(id, row.value);
     case 'u': return note({from_key_segment(rest), data_role::subscription, id});
     case 'k':
-      if (row.key == removed_fields_key(id)) read_value(row.value, removed_[id]);
+      if (row.key == removed_fields_key(id)) add_removed_fields(id, row.value);
       else if (recorded_keys keys;
                row.key == recorded_keys::row_key(id) && read_value(row.value, keys))
         keys_[id].recorded = std::move(keys);
@@ -101,6 +101,11 @@ void schema_census::note(const catalog_entry& entry) {
   const std::uint64_t identity = entry.identity();
   if (found_.size() < max_entries) found_.try_emplace(identity, entry);
   else has_overflowed_ = true;
+}
+
+/// The home is read first, and the copies on other shards may lag behind it.
+void schema_census::add_removed_fields(const std::string& id, const std::string& value) {
+  if (!removed_.contains(id)) read_value(value, removed_[id]);
 }
 
 void schema_census::add_record(const std::string& id, std::string_view key,

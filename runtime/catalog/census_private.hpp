@@ -30,7 +30,8 @@ struct stored_schemas {
 /// inbox may be shortened.
 bool belongs_to(const std::string& stored, const std::string& declared);
 
-/// Finds the schemas in rows of the store, which may come in any order. Pure.
+/// Finds the schemas in rows of the store, which may come in any order, except that the home's
+/// catalog precedes those of other shards. Pure.
 class schema_census {
  public:
   using entry_map = std::map<std::uint64_t, catalog_entry>;  ///< by identity
@@ -49,6 +50,7 @@ class schema_census {
 
  private:
   void note(const catalog_entry& entry);
+  void add_removed_fields(const std::string& id, const std::string& value);
   void add_record(const std::string& id, std::string_view key, const std::string& value);
   void add_outbox_row(const std::string& id, const std::string& value);
   void add_queue_row(const std::string& queue, std::string_view rest, const std::string& value);

@@ -10,6 +10,7 @@
 #include <coppice/runtime/durable/rows/index_rules_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
+#include <coppice/runtime/store/shards/placement_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
@@ -61,7 +62,7 @@ std::optional<store::change> erasure_of(const erase_record& which, const store::
 class record_editor_actor final : public actor<convert_records, refresh_catalog, erase_record> {
  public:
   record_editor_actor()
-      : registry_(durable_registry::of(cell_->home())), store_(registry_.open_store()) {}
+      : registry_(durable_registry::of(cell_->home())), shards_(registry_.shards()) {}
 
   void on(const convert_records& request, reply_slot<converted_page> slot) {
     const auto type = registry_.state_type_of(request.group);
@@ -101,9 +102,10 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
       co_return error{errc::not_found,
                       "this node has no group, queue or topic '" + request.id + "'"};
     if (request.is_first_step) scans_.erase(request.id);
-    catalog_scan& scan = scans_.try_emplace(request.id, catalog_scan::of(request.id)).first->second;
+    catalog_scan& scan =
+        scans_.try_emplace(request.id, catalog_scan::of(request.id, shards_.size())).first->second;
     if (auto question = scan.question()) {
-      auto asked = ask(store_, std::move(*question), edit_timeout);
+      auto asked = ask(shards_.each[scan.shard()], std::move(*question), edit_timeout);
       const auto found = co_await asked;
       if (!found) co_return found.error();
       scan.take(*found);
@@ -160,16 +162,22 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
     const auto index = std::ranges::find(rows->indexes, id, &declared_index::id);
     if (index == rows->indexes.end())
       co_return error{errc::not_found, "this node has no index '" + id + "'"};
-    auto reading = ask(store_, index_view::question(index->group, index->identity), edit_timeout);
-    const auto found = co_await reading;
-    if (!found) co_return found.error();
-    const index_view stored{*found, index->group, index->identity};
-    std::vector<store::piece> status(1);
-    status.front() = {index_status_key(index->group, index->identity),
-                      row_value(stored.after_reset())};
-    auto writing = ask(store_, catalog_change(std::move(status)), edit_timeout);
-    const auto written = co_await writing;
-    if (!written) co_return written.error();
+    // All statuses are read first, so that nothing is reset while a shard is down.
+    std::vector<store::piece> statuses;
+    for (const store::address& shard : shards_.each) {
+      auto reading = ask(shard, index_view::question(index->group, index->identity), edit_timeout);
+      const auto found = co_await reading;
+      if (!found) co_return found.error();
+      const index_view stored{*found, index->group, index->identity};
+      statuses.push_back(
+          {index_status_key(index->group, index->identity), row_value(stored.after_reset())});
+    }
+    for (std::size_t i = 0; i < shards_.size(); ++i) {
+      auto writing =
+          ask(shards_.each[i], catalog_change(std::vector(1, statuses[i])), edit_timeout);
+      const auto written = co_await writing;
+      if (!written) co_return written.error();
+    }
     // An index on a node without other writers looks at its status only for a query.
     ask(detail_ref::make<ref<count_keys>>(detail_ref::get(registry_.index_named(id))),
         count_keys{.limit = 1}, edit_timeout)
@@ -212,13 +220,14 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
   void write(const std::shared_ptr<page>& work, const std::string& key, int attempts,
              store::change change) {
     store::piece row;
+    const std::size_t shard = store::shard_of(change.key, {}, shards_.size());
     const auto rows = registry_.rows_of(group_in_id(work->group));
     const declared_collection* const of =
         is_collection_id(work->group) ? rows->collection(work->group.substr(rows->group.size() + 1))
                                       : nullptr;
     if (!of) change.pieces.push_back(rows->mark(work->stamp));
     if (const schema_use use = of ? use_of(*of) : schema_use{data_role::state, work->type.own};
-        !registry_.registered.contains(use.identity(work->group))) {
+        !registry_.registered.contains(use.identity(work->group), shard)) {
       row = use.entry_for(work->group).as_row();
       change.pieces.push_back(row);
     }
@@ -226,13 +235,13 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
       change.pieces.push_back({std::move(change.key), std::move(change.value)});
       change = catalog_change(std::move(change.pieces));
     }
-    ask(store_, std::move(change), edit_timeout)
-        .then([this, work, key, attempts, row](const result<store::written>& written) {
+    ask(shards_.each[shard], std::move(change), edit_timeout)
+        .then([this, work, key, attempts, row, shard](const result<store::written>& written) {
           if (!written && written.error().code() == errc::invalid)
             return leave_unchanged(*work, key, written.error());
           if (!written) return finish(*work, written.error());
           if (written->version == 0) return convert(work, key, attempts - 1);
-          registry_.registered.on_committed(row);
+          registry_.registered.on_committed(row, shard);
           ++work->outcome.converted;
           finish(*work, {});
         });
@@ -252,7 +261,8 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
   }
 
   durable_registry& registry_;
-  const store::address store_;
+  const store::shard_set shards_;
+  const store::address& store_ = shards_.whole;
   std::map<std::string, catalog_scan> scans_;  ///< by id
 };
 

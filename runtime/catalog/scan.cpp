@@ -32,19 +32,22 @@ void add_event_prefixes(const std::string& id, std::vector<std::string>& to) {
 
 }  // namespace
 
-catalog_scan::catalog_scan(std::vector<std::string> prefixes, bool is_sample)
-    : prefixes_(std::move(prefixes)), is_sample_(is_sample), cursor_(prefixes_.front()) {}
+catalog_scan::catalog_scan(std::vector<std::string> prefixes, bool is_sample, std::size_t shards)
+    : prefixes_(std::move(prefixes)),
+      is_sample_(is_sample),
+      shards_(shards),
+      cursor_(prefixes_.front()) {}
 
-catalog_scan catalog_scan::sample() { return {all_roots(), true}; }
-catalog_scan catalog_scan::everything() { return {all_roots(), false}; }
+catalog_scan catalog_scan::sample(std::size_t shards) { return {all_roots(), true, shards}; }
+catalog_scan catalog_scan::everything(std::size_t shards) { return {all_roots(), false, shards}; }
 
 /// The catalog comes first, so that what is registered meanwhile does not count as unused.
-catalog_scan catalog_scan::of(const std::string& id) {
+catalog_scan catalog_scan::of(const std::string& id, std::size_t shards) {
   const std::string own = key_segment(id) + '/';
   std::vector<std::string> prefixes{"k/" + own, "i/" + own, "m/" + own};
   add_event_prefixes(id, prefixes);
   prefixes.insert(prefixes.end(), {"s/" + inbox_segment(id), "s/" + own});
-  return {std::move(prefixes), false};
+  return {std::move(prefixes), false, shards};
 }
 
 std::optional<store::look> catalog_scan::question() const {
@@ -52,8 +55,34 @@ std::optional<store::look> catalog_scan::question() const {
   return store::look{{}, rows_per_page, cursor_, end_of_prefix(prefixes_[at_])};
 }
 
+void catalog_scan::begin_next_range() {
+  do {
+    shard_ = (shard_ + 1) % shards_;
+  } while (shard_ != 0 && (skipped_shards_ >> shard_ & 1) != 0);
+  if (shard_ == 0) ++at_;
+  if (at_ < prefixes_.size()) cursor_ = prefixes_[at_];
+  range_.clear();
+}
+
+void catalog_scan::skip_shard() {
+  skipped_shards_ |= 1U << shard_;
+  begin_next_range();
+}
+
+stored_schemas catalog_scan::summary(bool is_catalog_complete,
+                                     const stored_schemas& earlier) const {
+  stored_schemas now = census_.summary();
+  now.is_complete = (now.is_complete || is_catalog_complete) && skipped_shards_ == 0;
+  if (skipped_shards_ == 0) return now;
+  std::set<std::uint64_t> found;
+  for (const catalog_entry& entry : now.entries) found.insert(entry.identity());
+  for (const catalog_entry& entry : earlier.entries)
+    if (!found.contains(entry.identity())) now.entries.push_back(entry);
+  return now;
+}
+
 void catalog_scan::take(const store::record& answer) {
-  if (answer.rows.empty() && ++at_ < prefixes_.size()) cursor_ = prefixes_[at_];
+  if (answer.rows.empty()) begin_next_range();
   for (const store::piece& row : answer.rows) {
     if (row.key < cursor_) continue;
     cursor_ = row.key + '\0';

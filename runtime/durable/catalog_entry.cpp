@@ -85,18 +85,24 @@ registered_entries::~registered_entries() {
     for (const link* x = bucket; x;) delete std::exchange(x, x->next);
 }
 
-bool registered_entries::contains(std::uint64_t identity) const noexcept {
+bool registered_entries::contains(std::uint64_t identity, std::size_t shard) const noexcept {
+  const link* x = buckets_[identity % buckets_.size()];
+  while (x && (x->identity != identity || x->shard != shard)) x = x->next;
+  return x != nullptr;
+}
+
+bool registered_entries::is_on_any_shard(std::uint64_t identity) const noexcept {
   const link* x = buckets_[identity % buckets_.size()];
   while (x && x->identity != identity) x = x->next;
   return x != nullptr;
 }
 
-void registered_entries::on_committed(const store::piece& row) {
+void registered_entries::on_committed(const store::piece& row, std::size_t shard) {
   if (!row.key.starts_with(store::catalog_root)) return;
   const auto identity = hex_in<std::uint64_t>(row.key.substr(row.key.rfind('/') + 1));
-  if (contains(identity)) return;
+  if (contains(identity, shard)) return;
   std::atomic<const link*>& bucket = buckets_[identity % buckets_.size()];
-  auto* const added = new link{identity, bucket};
+  auto* const added = new link{identity, shard, bucket};
   while (!bucket.compare_exchange_weak(added->next, added)) continue;
 }
 

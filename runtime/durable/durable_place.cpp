@@ -123,6 +123,8 @@ std::shared_ptr<durable_place> durable_turns::place_of(const cell& group, const 
   place->record = actor_record_key(group.id(), key);
   const durable_registry& registry = durable_registry::of(group.home());
   place->at = registry.store_of(place->record);
+  if (registry.sharded)
+    place->shard = static_cast<std::uint8_t>(registry.sharded->index_of(place->record));
   place->rows = registry.rows_of(group.id());
   return place;
 }

@@ -5,6 +5,7 @@
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/runtime/durable/detail/record_format.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/shard_errors_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/supervision/detail/event_key.hpp>
 
@@ -70,7 +71,9 @@ task<result<key_page>> key_listing::on(const list_keys& request) {
   while (auto question = scan->question()) {
     auto asked = ask(store_, std::move(*question), read_timeout);
     const auto answer = co_await asked;
-    if (!answer) co_return answer.error();
+    if (!answer)
+      co_return detail::naming_silent_shards(
+          answer.error(), detail::durable_registry::of(cell_->home()).shards().silent());
     scan->take(*answer);
   }
   co_return std::move(*scan).page();

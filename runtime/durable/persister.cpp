@@ -127,7 +127,7 @@ void persister::gather_or_advance() {
 
 void persister::will_store(std::string_view id, const schema_use& use) {
   if (const std::uint64_t identity = use.identity(id);
-      !registry_.registered.contains(identity) &&
+      !registry_.registered.contains(identity, place_->shard) &&
       std::exchange(last_catalog_row_, identity) != identity) [[unlikely]]
     add_catalog_row(use.entry_for(id));
 }
@@ -135,7 +135,7 @@ void persister::will_store(std::string_view id, const schema_use& use) {
 void persister::will_store_message(std::string_view id, stored_schema of) {
   const catalog_entry entry{std::string{id}, data_role::message, std::string{of.event},
                             std::string{of.shape}, std::string{of.names}};
-  if (!registry_.registered.contains(entry.identity())) add_catalog_row(entry);
+  if (!registry_.registered.contains(entry.identity(), place_->shard)) add_catalog_row(entry);
 }
 
 void persister::add_catalog_row(const catalog_entry& entry) {
@@ -163,7 +163,7 @@ void persister::start_commit(bool writes) {
     if (state_.allows_stale_reads) in_flight_value_ = next.value;
     if (!rows_.empty()) next.pieces = sent_rows_ = std::exchange(rows_, {});
     if (place_->rows && !commits_.is_cleaning_up() && context_.rules.mark_writes)
-      marks_.on_write(*place_->rows, {here_.now(), shared_}, next);
+      marks_.on_write(*place_->rows, {here_.now(), shared_, place_->shard}, next);
   }
   commits_.begin(phase);
   sent_.add(std::move(unsent_));
@@ -195,7 +195,7 @@ void persister::on_store_reply() {
       static_cast<request_node<store::change>*>(std::exchange(commit_.answer, nullptr))};
   auto got = x->outcome();
   if (marks_.awaits_reply())
-    if (auto mark = marks_.on_reply(*place_->rows, {here_.now(), shared_}, got))
+    if (auto mark = marks_.on_reply(*place_->rows, {here_.now(), shared_, place_->shard}, got))
       return here_.ask(detail_ref::get(place_->at),
                        new request_node<store::change>(std::move(*mark)), commit_,
                        std::chrono::milliseconds::max().count());
@@ -220,7 +220,8 @@ void persister::on_store_reply() {
   if (outcome == commit_state::outcome::written) {
     std::swap(committed_, in_flight_value_);
     dedup_.commits.confirm();
-    for (const store::piece& row : sent_rows_) registry_.registered.on_committed(row);
+    for (const store::piece& row : sent_rows_)
+      registry_.registered.on_committed(row, place_->shard);
   }
   sent_turns_ = {};
   sent_rows_.clear();

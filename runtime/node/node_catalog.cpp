@@ -327,7 +327,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
       if (type.written.role != data_role::state || !build_.keys.contains(group)) continue;
       const recorded_keys own{build_.keys.at(group)};
       if (!should_record_keys(stored_, group, own.events,
-                              committed.contains(type.written.identity())))
+                              committed.is_on_any_shard(type.written.identity())))
         continue;
       is_recording_keys_ = true;
       ask(of_.store->engine(), catalog_change({own.as_row(group)}), longest_wait)

@@ -7,6 +7,7 @@
 
 #include <array>
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -69,7 +70,8 @@ std::string catalog_prefix(std::string_view id);
 /// Writes or deletes the rows, whatever they hold.
 store::change catalog_change(std::vector<store::piece> rows);
 
-/// The catalog rows that this process has committed. Thread-safe, and takes no lock.
+/// The catalog rows that this process has committed. Each shard gets its own copy, so that its
+/// data stays listed while another shard is down. Thread-safe, and takes no lock.
 class registered_entries {
  public:
   registered_entries() = default;
@@ -77,13 +79,15 @@ class registered_entries {
   registered_entries(const registered_entries&) = delete;
   registered_entries& operator=(const registered_entries&) = delete;
 
-  bool contains(std::uint64_t identity) const noexcept;
+  bool contains(std::uint64_t identity, std::size_t shard) const noexcept;
+  bool is_on_any_shard(std::uint64_t identity) const noexcept;
   /// Ignores rows that do not belong to the catalog.
-  void on_committed(const store::piece& row);
+  void on_committed(const store::piece& row, std::size_t shard);
 
  private:
   struct link {
     std::uint64_t identity;
+    std::size_t shard;
     const link* next;
   };
   std::array<std::atomic<const link*>, 64> buckets_{};

@@ -42,6 +42,7 @@ struct durable_place {
   std::string key;
   std::string record;  ///< its key in the store
   store::address at;
+  std::uint8_t shard = 0;  ///< the number of `at`
   consumer_scope scope = consumer_scope::one_key;
   std::shared_ptr<const group_rows> rows;  ///< null for a partition
 

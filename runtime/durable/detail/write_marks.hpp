@@ -14,7 +14,7 @@ struct group_rows;
 
 /// Decides when one incarnation of a durable actor writes its build's write mark; see
 /// rows/index_rules_private.hpp. Pure, except that the actors of a group share the last period
-/// whose mark has been committed.
+/// whose mark has been committed on their shard.
 ///
 /// A commit carries the mark until one of its period has been committed. A commit that takes so
 /// long that a fill may have missed it is *late*, and is acknowledged only after a further mark.
@@ -23,6 +23,7 @@ class write_marks {
   struct moment {
     tick now = 0;
     bool has_other_writers = false;  ///< other processes may write the record
+    std::uint8_t shard = 0;  ///< of the record
   };
 
   /// A commit that writes the record is about to be sent. Adds the mark to it, if that is due.

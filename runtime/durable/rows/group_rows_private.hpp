@@ -3,8 +3,9 @@
 
 #include <coppice/runtime/durable/detail/collection.hpp>
 #include <coppice/runtime/durable/detail/index_spec.hpp>
-#include <coppice/runtime/store/detail/store.hpp>
+#include <coppice/runtime/store/detail/shard_set.hpp>
 
+#include <array>
 #include <atomic>
 
 namespace coppice::detail {
@@ -51,8 +52,8 @@ struct group_rows {
   std::uint64_t writer = 0;  ///< unique to this declaration
   std::vector<declared_collection> collections{};
   std::vector<declared_index> indexes{};
-  /// The last period whose mark has been committed.
-  mutable std::atomic<std::uint64_t> marked_period{0};
+  /// For each shard, the last period whose mark has been committed.
+  mutable std::array<std::atomic<std::uint64_t>, store::max_shards> marked_periods{};
 };
 
 }  // namespace coppice::detail

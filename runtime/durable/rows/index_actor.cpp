@@ -24,21 +24,29 @@
 namespace coppice::detail {
 
 struct index_check_due {
+  std::size_t shard = 0;
   static constexpr auto priority = never_shed;
 };
 
 class index_actor final : public actor<interleaved<find_keys>, interleaved<count_keys>,
                                        interleaved<index_check_due>, interleaved<find_states>> {
  public:
-  explicit index_actor(declared_index of) : index_(std::move(of)) {}
-  void started() { send_after("check", milliseconds{0}, index_check_due{}); }
+  explicit index_actor(declared_index of) : index_(std::move(of)) {
+    const index_rules rules{context_of(*cell_).nodes - 1, started_at_};
+    for (std::size_t i = 0, count = registry_.shards().size(); i < count; ++i)
+      parts_.push_back({i, index_.identity + i, rules});
+  }
+  void started() {
+    for (const index_part& part : parts_) check_after(part, milliseconds{0});
+  }
 
   task<result<key_page>> on(const find_keys& query) {
     try {
-      row_scan scan = scan_for(query);
+      std::vector<row_scan> scans(parts_.size(), scan_for(query));
       const store_session session{*cell_, store_session::request_timeout};
-      auto reading = read_if_complete(session, scan);
+      auto reading = read_if_complete(session, scans);
       co_await reading;
+      row_scan scan = row_scan::merged(std::move(scans));
       key_page page;
       for (store::piece& row : scan.rows()) page.keys.push_back(std::move(row.value));
       page.next = token_after(scan, page.keys.size());
@@ -50,10 +58,11 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
 
   task<result<state_page>> on(const find_states& request) {
     try {
-      row_scan scan = scan_for(request.query);
+      std::vector<row_scan> scans(parts_.size(), scan_for(request.query));
       const store_session session{*cell_, store_session::request_timeout};
-      auto scanning = read_if_complete(session, scan);
+      auto scanning = read_if_complete(session, scans);
       co_await scanning;
+      row_scan scan = row_scan::merged(std::move(scans));
       auto opening = read_removed_fields(session);
       removed_fields removed = co_await opening;
       index_states states{index_, request.query, scan.rows(), std::move(removed)};
@@ -77,38 +86,47 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
     if (query.limit < 1 || query.limit > count_keys::max_limit)
       co_return invalid_request("`limit` must be from 1 to 1000000");
     try {
-      auto range = rows_for_query(index_, {query.equal, query.from, query.to});
+      const auto range = rows_for_query(index_, {query.equal, query.from, query.to});
       const store_session session{*cell_, store_session::request_timeout};
       key_count total{0, true};
+      std::vector<std::string> cursors(parts_.size(), range.first);
       while (total.has_more && total.count < query.limit) {
-        row_scan scan{range.first, range.second,
-                      std::min(query.limit - total.count, rows_per_read)};
-        auto reading = read_if_complete(session, scan);
+        std::vector<row_scan> scans;
+        scans.reserve(cursors.size());
+        for (const std::string& from : cursors)
+          scans.emplace_back(from, range.second,
+                             std::min(query.limit - total.count, rows_per_read));
+        auto reading = read_if_complete(session, scans);
         co_await reading;
-        total = {total.count + static_cast<std::uint32_t>(scan.rows().size()), scan.has_more()};
-        if (total.has_more) range.first = scan.rows().back().key + '\0';
+        total.has_more = std::ranges::any_of(scans, &row_scan::has_more);
+        for (std::size_t i = 0; i < scans.size(); ++i) {
+          total.count += static_cast<std::uint32_t>(scans[i].rows().size());
+          cursors[i] = scans[i].has_more() ? scans[i].rows().back().key + '\0' : range.second;
+        }
       }
+      if (total.count > query.limit) total = {query.limit, true};
       co_return total;
     } catch (const bad_result& failure) {
       co_return failure.error();
     }
   }
 
-  task<> on(const index_check_due&) {
-    if (std::exchange(is_checking_, true)) co_return;
+  task<> on(const index_check_due& due) {
+    index_part& part = parts_[due.shard];
+    if (std::exchange(part.is_checking, true)) co_return;
     try {
       for (bool has_acted = true; has_acted;) {
-        auto stepping = step();
+        auto stepping = step(part);
         has_acted = co_await stepping;
       }
     } catch (const bad_result& failure) {
-      if (failure.error().code() != errc::moved) failure_ = failure.error().message();
+      if (failure.error().code() != errc::moved) part.failure = failure.error().message();
     }
-    is_checking_ = false;
-    const bool is_settled = reason_.empty() && !durable_registry::has_other_writers(cell_->home());
+    part.is_checking = false;
+    const bool is_settled =
+        part.reason.empty() && !durable_registry::has_other_writers(cell_->home());
     if (!is_settled)
-      send_after("check", is_starting() && !reason_.empty() ? starting_poll : poll,
-                 index_check_due{});
+      check_after(part, is_starting() && !part.reason.empty() ? starting_poll : poll);
   }
 
  private:
@@ -118,8 +136,28 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
   static constexpr tick unhealthy_after_ms = 6'000, progress_log_ms = 5'000;
   static constexpr const char* unchecked = "it has not been checked";
 
+  /// The index on one shard, which is checked and filled independently of the others.
+  struct index_part {
+    std::size_t shard;
+    std::uint64_t trust_id;  ///< for `index_witness`
+    index_rules rules;
+    bool is_checking = false;
+    bool is_stale = false;  ///< its fill has to wait for the marks to stand still
+    std::uint64_t version = 0;  ///< of the status
+    tick written_at = 0;
+    std::string reason = unchecked, failure{}, progress{};  ///< empty while it is complete
+  };
+
+  void check_after(const index_part& part, milliseconds delay) {
+    send_after("check " + std::to_string(part.shard), delay, index_check_due{part.shard});
+  }
   bool is_starting() const { return cell_->now() - started_at_ < index_rules::peer_wait_ms + 500; }
-  index_witness::view peers() const { return witness_.view_of(index_.group, index_.identity); }
+  index_witness::view peers(const index_part& part) const {
+    return witness_.view_of(index_.group, part.trust_id);
+  }
+  std::string location(const index_part& part) const {
+    return parts_.size() == 1 ? "" : " on shard " + std::to_string(part.shard);
+  }
   store::look status_question() const {
     return index_view::question(index_.group, index_.identity);
   }
@@ -151,60 +189,79 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
     throw bad_result{error{errc::invalid, text, cell_->path()}};
   }
 
-  /// The same fill must be valid before and after the scan.
-  task<> read_if_complete(const store_session& session, row_scan& scan) {
-    for (std::uint64_t before = valid_fill_;;) {
-      row_scan attempt = scan;
-      if (before != 0) {
-        auto reading = session.complete(attempt);
+  /// On each shard, the same fill must be valid before and after its scan.
+  task<> read_if_complete(const store_session& session, std::vector<row_scan>& scans) {
+    for (std::vector<std::uint64_t> before = valid_fills_;;) {
+      std::vector<row_scan> attempt = scans;
+      if (!before.empty()) {
+        auto reading = session.complete_on_shards(attempt);
         co_await reading;
       }
       auto checking = require_complete(session);
       co_await checking;
-      if (std::exchange(before, valid_fill_) != valid_fill_) continue;
-      scan = std::move(attempt);
+      if (std::exchange(before, valid_fills_) != valid_fills_) continue;
+      scans = std::move(attempt);
       co_return;
     }
   }
 
   /// Right after the start a query waits, because a peer or a short fill is likely to settle it.
   task<> require_complete(const store_session& session) {
-    constexpr int max_waiting = 500;  // leaves a turn for the check
-    while (is_starting() && !reason_.empty() && !is_stale_ && waiting_queries_ < max_waiting) {
+    constexpr int max_waiting = 500;  // leaves turns for the checks
+    while (is_starting() && !reason_.empty() &&
+           std::ranges::none_of(parts_, &index_part::is_stale) && waiting_queries_ < max_waiting) {
       auto waiting = pause(starting_poll);
       ++waiting_queries_;
       co_await waiting;
       --waiting_queries_;
     }
-    const index_witness::view before = peers();
-    auto reading = session.read(status_question());
-    const auto record = co_await reading;
-    const index_view stored{record, index_.group, index_.identity};
-    const std::string why = stored.why_incomplete(before);
-    valid_fill_ = why.empty() ? stored.status.write : 0;
-    if (why.empty()) co_return;
-    if (reason_.empty() && !is_checking_) send_after("check", milliseconds{0}, index_check_due{});
-    throw bad_result{not_now("the index '" + index_.id + "' is incomplete: " + why +
-                             in_parentheses(stored.status.progress()))};
+    std::vector<index_witness::view> before;
+    before.reserve(parts_.size());
+    for (const index_part& part : parts_) before.push_back(peers(part));
+    auto reading =
+        session.read_shards(std::vector(parts_.size(), std::optional{status_question()}));
+    const auto records = co_await reading;
+    valid_fills_.clear();
+    for (const index_part& part : parts_) {
+      const index_view stored{records[part.shard], index_.group, index_.identity};
+      const std::string why = stored.why_incomplete(before[part.shard]);
+      valid_fills_.push_back(stored.status.write);
+      if (why.empty()) continue;
+      valid_fills_.clear();
+      if (part.reason.empty() && !part.is_checking) check_after(part, milliseconds{0});
+      throw bad_result{not_now("the index '" + index_.id + "' is incomplete" + location(part) +
+                               ": " + why + in_parentheses(stored.status.progress()))};
+    }
   }
 
-  void publish(std::string why) {
-    if (why.empty()) failure_.clear();
-    if (!failure_.empty()) why += "; the last attempt failed: " + failure_;
-    if (why == reason_) return;
-    if (why.empty()) log(*this, "the index is complete");
-    else log(*this, "the index refuses queries", {{"why", why}});
-    complete_.value = why.empty() ? 1 : 0;
-    if (why.empty()) unhealthy_from_ = health_signal::forever;
-    else if (reason_.empty() || reason_ == unchecked)
-      unhealthy_from_ = cell_->now() + unhealthy_after_ms;
-    reason_ = std::move(why);
+  /// The first part in which this text is not empty, or else the last part.
+  const index_part& first_with(std::string index_part::*text) const {
+    return *std::find_if(parts_.begin(), parts_.end() - 1,
+                         [text](const index_part& x) { return !(x.*text).empty(); });
+  }
+
+  void publish(index_part& part, std::string why) {
+    if (why.empty()) part.failure.clear();
+    if (!part.failure.empty())
+      why += "; the last attempt" + location(part) + " failed: " + part.failure;
+    part.reason = std::move(why);
+    const std::string& now = first_with(&index_part::reason).reason;
+    if (now == reason_) return;
+    reason_ = now;
+    if (reason_.empty()) log(*this, "the index is complete");
+    else log(*this, "the index refuses queries", {{"why", reason_}});
+    complete_.value = reason_.empty() ? 1 : 0;
+    unhealthy_from_ = reason_.empty()
+                          ? health_signal::forever
+                          : std::min(unhealthy_from_, cell_->now() + unhealthy_after_ms);
     update_health();
   }
 
   /// Every node shows the progress of a fill, which the status carries.
-  void publish_progress(const index_status& status) {
-    std::string now = status.progress();
+  void publish_progress(index_part& part, const index_status& status) {
+    part.progress = status.progress();
+    if (!part.progress.empty()) part.progress += location(part);
+    std::string now = first_with(&index_part::progress).progress;
     if (now == progress_) return;
     progress_ = std::move(now);
     update_health();
@@ -227,26 +284,26 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
   }
 
   /// False: there is nothing more to do now.
-  task<bool> step() {
-    const store_session session{*cell_, longest_wait};
-    const index_witness::view seen = peers();
+  task<bool> step(index_part& part) {
+    const store_session session = store_session::on_shard(*cell_, part.shard, longest_wait);
+    const index_witness::view seen = peers(part);
     const tick asked_at = cell_->now();
     auto reading = session.read(status_question());
     const auto record = co_await reading;
     const index_view stored{record, index_.group, index_.identity};
     const bool is_shared = durable_registry::has_other_writers(cell_->home());
-    version_ = record.version;
-    is_stale_ = is_shared && stored.marks != stored.status.marks;
-    publish(stored.why_incomplete(seen));
-    publish_progress(stored.status);
+    part.version = record.version;
+    part.is_stale = is_shared && stored.marks != stored.status.marks;
+    publish(part, stored.why_incomplete(seen));
+    publish_progress(part, stored.status);
 
-    const action next = rules_.next(stored, seen, is_shared, asked_at, cell_->now());
+    const action next = part.rules.next(stored, seen, is_shared, asked_at, cell_->now());
     if (next == action::wait) co_return false;
     if (next == action::fill) {
-      auto filling = fill(session, stored, is_shared);
+      auto filling = fill(session, part, stored, is_shared);
       co_await filling;
     } else if (next == action::reset) {
-      auto resetting = reset_unless_stamped(session, stored);
+      auto resetting = reset_unless_stamped(session, part, stored);
       co_await resetting;
     } else if (next == action::mark) {
       auto writing = session.write(
@@ -254,7 +311,7 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
       co_await writing;
     }
     if (!seen.earlier_node.empty()) co_return false;
-    witness_.trust(index_.group, index_.identity, seen.sightings);
+    witness_.trust(index_.group, part.trust_id, seen.sightings);
     co_return true;
   }
 
@@ -264,38 +321,41 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
     co_return epoch_stamps{found, witness_.is_0_3_retired};
   }
 
-  task<> reset_unless_stamped(const store_session& session, const index_view& stored) {
+  task<> reset_unless_stamped(const store_session& session, index_part& part,
+                              const index_view& stored) {
     if (stored.is_filled()) {
       auto reading = read_stamps(session);
       const epoch_stamps stamps = co_await reading;
       if (stamps.is_current(stored.status.stamp)) co_return;
       const std::string why = stamps.why_not_current(stored.status.stamp);
-      log(*this, "the index is compared with the records after a full stop", {{"why", why}});
+      log(*this, "the index is compared with the records" + location(part) + " after a full stop",
+          {{"why", why}});
     }
-    auto writing = write_status(session, stored.after_reset());
+    auto writing = write_status(session, part, stored.after_reset());
     co_await writing;
   }
 
   /// Throws `moved` if another node has written it.
-  task<> write_status(const store_session& session, index_status status,
+  task<> write_status(const store_session& session, index_part& part, index_status status,
                       std::vector<store::piece> rows = {}) {
     status.write = registry_.unique_id();
     const std::string key = index_status_key(index_.group, index_.identity),
                       value = row_value(status);
-    auto writing = session.write({key, version_, value, false, std::move(rows)});
-    version_ = co_await writing;
-    written_at_ = cell_->now();
-    if (version_ != 0) co_return;
+    auto writing = session.write({key, part.version, value, false, std::move(rows)});
+    part.version = co_await writing;
+    part.written_at = cell_->now();
+    if (part.version != 0) co_return;
     auto reading = session.read({key});  // the store's client may have sent the change twice
     const auto found = co_await reading;
     if (found.value != value) throw bad_result{error{errc::moved}};
-    version_ = found.version;
+    part.version = found.version;
   }
 
-  task<> fill(const store_session& session, const index_view& stored, bool is_shared) {
+  task<> fill(const store_session& session, index_part& part, const index_view& stored,
+              bool is_shared) {
     index_status status{
         .now = phase::filling, .marks = stored.marks, .settled_marks = stored.status.settled_marks};
-    auto claiming = write_status(session, status);
+    auto claiming = write_status(session, part, status);
     co_await claiming;
     log_progress_at_ = cell_->now() + index_rules::heartbeat_ms;
     auto stamping = read_stamps(session);
@@ -307,7 +367,7 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
                     node.rules.recheck_filled_rows};
     try {
       while (!work.is_done()) {
-        auto advancing = advance(session, work, status);
+        auto advancing = advance(session, part, work, status);
         co_await advancing;
       }
     } catch (const bad_result& failure) {
@@ -318,11 +378,12 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
     }
     status.now = phase::complete;
     status.stamp = stored.may_stamp(is_shared) ? stamps.current : 0;
-    auto finishing = write_status(session, status);
+    auto finishing = write_status(session, part, status);
     co_await finishing;
   }
 
-  task<> advance(const store_session& session, index_fill& work, index_status status) {
+  task<> advance(const store_session& session, index_part& part, index_fill& work,
+                 index_status status) {
     const tick since = cell_->now();
     auto question = work.question();
     if (question) {
@@ -333,14 +394,14 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
     status.step = work.step_number();
     status.rows_read = work.rows_read_in_step();
     std::vector<store::piece> rows = work.take_writes();
-    while (!rows.empty() || cell_->now() - written_at_ >= index_rules::heartbeat_ms) {
+    while (!rows.empty() || cell_->now() - part.written_at >= index_rules::heartbeat_ms) {
       const auto first =
           rows.end() - std::min<std::ptrdiff_t>(std::ssize(rows), rows_per_background_write);
       std::vector<store::piece> some(std::move_iterator{first}, std::move_iterator{rows.end()});
       rows.erase(first, rows.end());
-      auto writing = write_status(session, status, std::move(some));
+      auto writing = write_status(session, part, status, std::move(some));
       co_await writing;
-      publish_progress(status);
+      publish_progress(part, status);
     }
     if (!question) {
       // An actor that alternates between two values could otherwise stay in step with the repairs.
@@ -363,16 +424,13 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
   durable_registry& registry_ = durable_registry::of(cell_->home());
   index_witness& witness_ = context_of(*cell_).index_peers;
   const tick started_at_ = cell_->now();
-  index_rules rules_{context_of(*cell_).nodes - 1, started_at_};
+  std::vector<index_part> parts_;  ///< by shard
   std::minstd_rand random_;
   int waiting_queries_ = 0;
-  bool is_checking_ = false;
-  bool is_stale_ = false;  ///< its fill has to wait for the marks to stand still
-  std::uint64_t version_ = 0;  ///< of the status
-  std::uint64_t valid_fill_ = 0;  ///< the `write` of the status at the last query; 0: incomplete
-  tick written_at_ = 0, log_progress_at_ = 0, unhealthy_from_ = health_signal::forever;
-  std::string reason_ = unchecked, failure_;  ///< empty while it is complete
-  std::string progress_;
+  /// The `write` of each shard's status at the last query; empty: the index was incomplete.
+  std::vector<std::uint64_t> valid_fills_;
+  tick log_progress_at_ = 0, unhealthy_from_ = health_signal::forever;
+  std::string reason_ = unchecked, progress_;  ///< of the first part that has any
   std::unique_ptr<health_signal> incomplete_;
   metric_series& complete_ =
       cell_->home().metrics.own(metric_kind::gauge, "coppice_index_complete",

@@ -14,6 +14,7 @@
 /// so the next commit of such a build changes one, atomically with the record.
 ///
 /// After a full stop, the status is trusted again if it has a current stamp; see `epoch_stamps`.
+/// All of this applies to each shard separately.
 namespace coppice::detail {
 
 inline constexpr std::string_view index_root = "n/";

@@ -6,6 +6,7 @@
 #include <coppice/runtime/durable/rows/journal_feed_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/durable/rows/store_session_private.hpp>
+#include <coppice/runtime/durable/shard_errors_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/supervision/detail/event_key.hpp>
 
@@ -60,8 +61,13 @@ task<result<page_summary>> journal_source::read(cell& here, std::string key, ent
   if (key.empty() || key.size() > max_actor_key_bytes)
     co_return invalid_request("`id` must have 1 to 256 bytes");
   if (const auto valid = check_page_limit(range.limit); !valid) co_return valid.error();
+  const auto& shards = durable_registry::of(here.home()).sharded;
+  const std::size_t shard = shards ? shards->index_of(actor_record_key(declared_->group, key)) : 0;
+  // Readers and routers limit their concurrent reads, so waiting would block other shards' keys.
+  if (shards && shards->is_silent(shard)) co_return not_now(silent_shards_text(1U << shard));
   try {
-    const store_session session{here, store_session::request_timeout};
+    const store_session session =
+        store_session::on_shard(here, shard, store_session::request_timeout);
     auto opening = read_journal_head(session, *declared_, key);
     const auto head = co_await opening;
     row_scan pages = row_scan::of_journal(

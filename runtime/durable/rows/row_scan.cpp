@@ -7,6 +7,7 @@
 #include <coppice/runtime/durable/store_keys_private.hpp>
 
 #include <algorithm>
+#include <iterator>
 
 namespace coppice::detail {
 
@@ -56,6 +57,22 @@ row_scan row_scan::of_journal(const std::string& prefix, const collection_head& 
   return scan;
 }
 
+row_scan row_scan::merged(std::vector<row_scan> parts) {
+  if (parts.size() == 1) return std::move(parts.front());
+  row_scan whole{parts.front().to_, parts.front().to_, parts.front().limit_};
+  std::string last = whole.to_;  // beyond it, some shard may have rows that were not read
+  std::vector<store::piece> all;
+  for (row_scan& part : parts) {
+    if (part.has_more_) last = std::min(last, part.rows_.back().key);
+    std::ranges::move(part.rows_, std::back_inserter(all));
+  }
+  std::ranges::sort(all, {}, &store::piece::key);
+  for (store::piece& row : all)
+    if (row.key <= last) whole.add(std::move(row));
+  whole.has_more_ = whole.has_more_ || last != whole.to_;
+  return whole;
+}
+
 void row_scan::overlay(const std::vector<const store::piece*>& uncommitted) {
   for (const store::piece* const row : uncommitted) overlay_.try_emplace(row->key, row->value);
 }
@@ -67,7 +84,7 @@ std::uint32_t row_scan::rows_to_ask() const noexcept {
 }
 
 std::optional<store::look> row_scan::question() const {
-  if (has_more_ || from_ >= to_) return std::nullopt;
+  if (is_complete()) return std::nullopt;
   return store::look{{}, rows_to_ask(), from_, likely_end_};
 }
 

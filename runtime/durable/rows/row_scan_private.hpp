@@ -20,12 +20,15 @@ class row_scan {
   static row_scan of_table(const std::string& prefix, const row_range& range);
   static row_scan of_journal(const std::string& prefix, const collection_head& head,
                              const entry_range& range);
+  /// The page of the whole store, from the same scan completed on each shard.
+  static row_scan merged(std::vector<row_scan> parts);
 
   const std::string& from() const noexcept { return from_; }
   const std::string& to() const noexcept { return to_; }
   /// Before the first question: rows of the range that replace the stored ones, newest first.
   void overlay(const std::vector<const store::piece*>& uncommitted);
 
+  bool is_complete() const noexcept { return has_more_ || from_ >= to_; }
   /// Nothing: the page is complete.
   std::optional<store::look> question() const;
   void take(std::vector<store::piece> stored);

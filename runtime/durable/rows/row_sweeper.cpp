@@ -30,8 +30,11 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
                                        interleaved<erased_rows_due>, interleaved<row_pass_due>,
                                        interleaved<age_pass_due>> {
  public:
-  static constexpr const char* id = "coppice.rows";
+  static std::string id_for(std::size_t shard) {
+    return shard == 0 ? "coppice.rows" : "coppice.rows." + std::to_string(shard);
+  }
 
+  explicit row_sweeper(std::size_t shard) : shard_(shard) {}
   void started() { send_after(capped(shortest_interval), row_pass_due{}); }
 
   void on(const rows_declared&) {
@@ -129,7 +132,7 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
     return "m:" + std::to_string(digest);
   }
 
-  store_session connect() const { return {*cell_, longest_wait}; }
+  store_session connect() const { return store_session::on_shard(*cell_, shard_, longest_wait); }
   milliseconds capped(milliseconds interval) const {
     return std::min(interval, milliseconds{context_.limits.background_interval_ms});
   }
@@ -249,6 +252,7 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
     }
   }
 
+  const std::size_t shard_;
   const node_context& context_ = context_of(*cell_);
   const durable_registry& registry_ = durable_registry::of(cell_->home());
   std::deque<std::string> erased_;  ///< the prefixes of generations
@@ -260,16 +264,22 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
 void start_row_sweeper(core& home) {
   durable_registry& registry = durable_registry::of(home);
   if (!registry.relay) return;
-  std::call_once(registry.sweeper_started, [&registry] {
-    registry.relay_home->spawn<row_sweeper>(
-        {.id = row_sweeper::id, .capacity = lane::max_capacity});
+  const std::size_t shards = registry.sharded ? registry.sharded->size() : 1;
+  std::call_once(registry.sweeper_started, [&registry, shards] {
+    for (std::size_t i = 0; i < shards; ++i)
+      registry.relay_home->spawn<row_sweeper>(
+          {.id = row_sweeper::id_for(i), .capacity = lane::max_capacity}, i);
   });
-  if (const cell_ptr sweeper = spawned(home, row_sweeper::id))
-    sweeper->send(new event_node<rows_declared>({}));
+  for (std::size_t i = 0; i < shards; ++i)
+    if (const cell_ptr sweeper = spawned(home, row_sweeper::id_for(i)))
+      sweeper->send(new event_node<rows_declared>({}));
 }
 
 void sweep_soon(core& home, erased_rows which) noexcept {
-  if (const cell_ptr sweeper = spawned(home, row_sweeper::id))
+  const auto& shards = durable_registry::of(home).sharded;
+  const std::size_t shard =
+      shards ? shards->index_of(actor_record_key(which.group, which.actor)) : 0;
+  if (const cell_ptr sweeper = spawned(home, row_sweeper::id_for(shard)))
     sweeper->send(new event_node<erased_rows>(std::move(which)));
 }
 

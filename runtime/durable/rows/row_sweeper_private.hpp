@@ -5,10 +5,11 @@
 #include <coppice/runtime/durable/detail/collection_ledger.hpp>
 
 /// The actor `/coppice.rows` deletes the rows of erased actors, old entries of journals, and the
-/// rows of indexes that the program no longer has. It never writes an actor's record.
+/// rows of indexes that the program no longer has. It never writes an actor's record. Each further
+/// shard has its own, `/coppice.rows.<shard>`.
 namespace coppice::detail {
 
-/// Call it again after declaring further journals. Thread-safe.
+/// The store must be open. Call it again after declaring further journals. Thread-safe.
 void start_row_sweeper(core& home);
 
 struct erased_rows {

@@ -5,6 +5,10 @@
 #include <coppice/runtime/durable/removed_fields_private.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
+#include <coppice/runtime/durable/shard_errors_private.hpp>
+
+#include <algorithm>
+#include <memory>
 
 namespace coppice::detail {
 
@@ -32,10 +36,23 @@ result<preserved_fields> decode_row(const stored_record& row, std::string_view k
 store_session::store_session(cell& here, std::chrono::milliseconds timeout)
     : store_session(here, durable_registry::of(here.home()).open_store(), timeout) {}
 
+store_session store_session::on_shard(cell& here, std::size_t shard,
+                                      std::chrono::milliseconds timeout) {
+  const durable_registry& registry = durable_registry::of(here.home());
+  const store::address whole = registry.open_store();
+  return {here, registry.sharded ? registry.sharded->each.at(shard) : whole, timeout};
+}
+
+void store_session::throw_failure(const error& of_request) const {
+  const auto& shards = durable_registry::of(here_.home()).sharded;
+  throw bad_result{naming_silent_shards(of_request, shards ? shards->silent() : 0)};
+}
+
 task<store::record> store_session::read(store::look question) const {
   auto reading = send(std::move(question));
   auto found = co_await reading;
-  co_return std::move(found.value());
+  if (!found) throw_failure(found.error());
+  co_return std::move(*found);
 }
 
 task<> store_session::read_each(
@@ -47,21 +64,53 @@ task<> store_session::read_each(
   for (std::size_t i = 0; i < all.size(); ++i) {
     auto& reading = *all[i];
     const auto found = co_await reading;
-    take(i, found.value().value);
+    if (!found) throw_failure(found.error());
+    take(i, found->value);
   }
 }
 
 task<std::uint64_t> store_session::write(store::change what) const {
   auto writing = send(std::move(what));
   const auto outcome = co_await writing;
-  co_return outcome.value().version;
+  if (!outcome) throw_failure(outcome.error());
+  co_return outcome->version;
 }
 
 task<> store_session::complete(row_scan& scan) const {
   while (auto question = scan.question()) {
     auto reading = send(std::move(*question));
     auto found = co_await reading;
-    scan.take(std::move(found.value().rows));
+    if (!found) throw_failure(found.error());
+    scan.take(std::move(found->rows));
+  }
+}
+
+task<std::vector<store::record>> store_session::read_shards(
+    std::vector<std::optional<store::look>> questions) const {
+  std::vector<std::unique_ptr<asked<store::look>>> all;
+  all.reserve(questions.size());
+  for (std::optional<store::look>& x : questions)
+    all.emplace_back(x ? new auto(on_shard(here_, all.size(), timeout_).send(std::move(*x)))
+                       : nullptr);
+  std::vector<store::record> answers(all.size());
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (!all[i]) continue;
+    auto& reading = *all[i];
+    auto found = co_await reading;
+    if (!found) throw_failure(found.error());
+    answers[i] = std::move(*found);
+  }
+  co_return answers;
+}
+
+task<> store_session::complete_on_shards(std::vector<row_scan>& scans) const {
+  while (!std::ranges::all_of(scans, &row_scan::is_complete)) {
+    std::vector<std::optional<store::look>> questions(scans.size());
+    std::ranges::transform(scans, questions.begin(), &row_scan::question);
+    auto reading = read_shards(std::move(questions));
+    auto pages = co_await reading;
+    for (std::size_t i = 0; i < scans.size(); ++i)
+      if (!scans[i].is_complete()) scans[i].take(std::move(pages[i].rows));
   }
 }
 

@@ -16,7 +16,9 @@ class store_session {
 
   store_session(cell& here, store::address at, std::chrono::milliseconds timeout) noexcept
       : here_(here), at_(std::move(at)), timeout_(timeout) {}
+  /// With the whole store.
   store_session(cell& here, std::chrono::milliseconds timeout);
+  static store_session on_shard(cell& here, std::size_t shard, std::chrono::milliseconds timeout);
 
   task<store::record> read(store::look question) const;
   /// Reads the records concurrently, and passes each to `take` with its position.
@@ -25,6 +27,11 @@ class store_session {
   /// The new version; 0: the record has another than the expected one.
   task<std::uint64_t> write(store::change what) const;
   task<> complete(row_scan& scan) const;
+  /// Asks each shard its question, if it has one, concurrently. Returns the answers by shard.
+  task<std::vector<store::record>> read_shards(
+      std::vector<std::optional<store::look>> questions) const;
+  /// Completes one scan on each shard, concurrently.
+  task<> complete_on_shards(std::vector<row_scan>& scans) const;
   /// Fails with `invalid` for a row that this build cannot read.
   task<> decode(const declared_collection& of, std::span<const store::piece> rows,
                 const row_sink& into, newer_fields_sink keep = {}) const;
@@ -35,6 +42,7 @@ class store_session {
     return detail_asked::make<Request>(here_, detail_ref::get(at_), std::move(what),
                                        timeout_.count());
   }
+  [[noreturn]] void throw_failure(const error& of_request) const;
 
   cell& here_;
   const store::address at_;

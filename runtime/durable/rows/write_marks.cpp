@@ -21,7 +21,7 @@ std::uint64_t mark_period(write_marks::moment at) noexcept {
 
 void write_marks::on_write(const group_rows& group, moment at, store::change& commit) {
   sent_period_ = mark_period(at);
-  if (group.marked_period.load(std::memory_order_relaxed) != sent_period_)
+  if (group.marked_periods[at.shard].load(std::memory_order_relaxed) != sent_period_)
     commit.pieces.push_back(group.mark(sent_period_));
 }
 
@@ -35,8 +35,9 @@ std::optional<store::change> write_marks::on_reply(const group_rows& group, mome
     return catalog_change({group.mark(mark_period(at))});
   }
   const std::uint64_t period = std::exchange(sent_period_, 0);
-  if (reply && reply->version != 0 && group.marked_period.load(std::memory_order_relaxed) < period)
-    group.marked_period = period;
+  std::atomic<std::uint64_t>& marked = group.marked_periods[at.shard];
+  if (reply && reply->version != 0 && marked.load(std::memory_order_relaxed) < period)
+    marked = period;
   return std::nullopt;
 }
 
