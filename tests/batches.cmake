@@ -76,7 +76,7 @@ batch(outbox backlog calendar deferral deliver fairness idempotency record remin
       reminder_verdict waiting)
 batch(outbox changed_build changed_key migration activity activity_worker)
 
-batch(collections format index journal sweep table write_marks)
+batch(collections format index journal shards sweep table write_marks)
 
 batch(routes json routes callers frames sockets presence groups)
 batch(routes from_json enum_names enum_builds with_state openapi)

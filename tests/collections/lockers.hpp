@@ -203,9 +203,9 @@ struct process {
   std::string keys(find_keys query = {}) {
     return text_of(run.ask(by_region, std::move(query), 60s));
   }
-  std::size_t rows(std::string_view prefix) const {
+  std::size_t rows(std::string_view prefix, std::size_t shard = 0) const {
     return static_cast<std::size_t>(
-        std::ranges::count_if(store.records().all(),
+        std::ranges::count_if(store.records_of_shard(shard).all(),
                               [prefix](const auto& row) { return row.first.starts_with(prefix); }));
   }
   /// As an earlier release writes: without a write mark.

@@ -4,6 +4,8 @@
 #include "packed_value.hpp"
 #include "planted_fault.hpp"
 
+#include <coppice/runtime/testing/memory_store.hpp>
+
 #include <doctest/doctest.h>
 
 #include <charconv>
@@ -76,8 +78,9 @@ string_view message_in(string_view block) { return packed_value::of(block)[4].te
 /// The judgement of one change. Each `why_*` returns the reason for a deletion, or null.
 class deletion_checker::review {
  public:
-  review(deletion_checker& checker, const coppice::store::change& change)
-      : checker_(checker), model_(checker.model), change_(change) {
+  review(deletion_checker& checker, const coppice::store::table& shard,
+         const coppice::store::change& change)
+      : checker_(checker), model_(checker.model), shard_(shard), change_(change) {
     writes_.emplace_back(change.key, change.value);
     for (const coppice::store::piece& row : change.pieces) writes_.emplace_back(row.key, row.value);
     for (const auto& [key, value] : writes_) {
@@ -93,10 +96,14 @@ class deletion_checker::review {
     std::map<string_view, string_view> so_far;
     for (const auto& [key, value] : writes_) {
       const auto earlier = so_far.find(key);
-      const string_view old = earlier != so_far.end() ? earlier->second : before(string{key});
+      const string_view old =
+          earlier != so_far.end() ? earlier->second : value_in(shard_, string{key});
       so_far[key] = value;
       if (key.starts_with("s/") && value.starts_with('\3'))
         checker_.tombstone_times_[string{key}] = now();
+      if (!value.empty() && key.starts_with("w/")) checker_.noted_.erase(string{key});
+      if (!value.empty() && key.starts_with("q/") && key_parts{key, 5}[3] == "n")
+        on_adoption_note(value);
       if (old.empty()) continue;
       if (value.empty()) note(key, why_deleted(string{key}, old));
       else if (key.starts_with("q/") && key_parts{key, 5}[3] == "e" && value != old)
@@ -123,9 +130,15 @@ class deletion_checker::review {
     return static_cast<std::int64_t>(time) + age.count() <= now();
   }
 
+  static string_view value_in(const coppice::store::table& shard, const string& key) {
+    const auto found = shard.all().find(key);
+    return found == shard.all().end() ? string_view{} : found->second.value;
+  }
+  /// On any shard, so that a job which looks on the wrong one is caught.
   string_view before(const string& key) const {
-    const auto found = checker_.records_.all().find(key);
-    return found == checker_.records_.all().end() ? string_view{} : found->second.value;
+    for (const coppice::store::table* const shard : checker_.shards_)
+      if (const string_view value = value_in(*shard, key); !value.empty()) return value;
+    return {};
   }
   string_view after(const string& key) const {
     const auto found = final_.find(key);
@@ -133,9 +146,12 @@ class deletion_checker::review {
   }
   std::map<string_view, string_view> rows_before(const string& prefix) const {
     std::map<string_view, string_view> rows;
-    const auto& all = checker_.records_.all();
-    for (auto at = all.lower_bound(prefix); at != all.end() && at->first.starts_with(prefix); ++at)
-      rows[at->first] = at->second.value;
+    for (const coppice::store::table* const shard : checker_.shards_) {
+      const auto& all = shard->all();
+      for (auto at = all.lower_bound(prefix); at != all.end() && at->first.starts_with(prefix);
+           ++at)
+        rows[at->first] = at->second.value;
+    }
     return rows;
   }
   std::map<string_view, string_view> rows_after(const string& prefix) const {
@@ -160,6 +176,7 @@ class deletion_checker::review {
                                                                         : nullptr;
     if ((at[0] == "o" || at[0] == "q") && change_.key.starts_with("u/"))
       return model_.discarded_queues.contains(at[1]) ? "erased backlog" : nullptr;
+    if (checker_.noted_.contains(key)) return "replaced row of another shard";
     if (at[0] == "o") return is_enqueued(old) ? "replaced outbox row" : nullptr;
     if (at[0] == "w") return why_reminder({key, 5}, old);
     if (at[0] == "q") return why_queue_row({key, 6}, old);
@@ -265,6 +282,28 @@ class deletion_checker::review {
     return true;
   }
 
+  /// `[prefix, [suffix, ...]]`
+  static std::vector<string> rows_in_note(string_view value) {
+    const packed_value stored = packed_value::of(value);
+    std::vector<string> keys;
+    for (const packed_value& suffix : stored[1].items)
+      keys.push_back(string{stored[0].text}.append(suffix.text));
+    return keys;
+  }
+
+  /// A note allows the deletion of a row only if its change enqueues the row's messages.
+  void on_adoption_note(string_view value) {
+    for (const string& key : rows_in_note(value))
+      if (const string_view row = before(key); !row.empty() && is_enqueued(row))
+        checker_.noted_.insert(key);
+  }
+
+  const char* why_adoption_note(string_view old) const {
+    for (const string& key : rows_in_note(old))
+      if (!before(key).empty() && checker_.noted_.contains(key)) return nullptr;
+    return "erased adoption note";
+  }
+
   bool is_reminder_set(const string& record, std::uint64_t nonce) const {
     const packed_record owner{after(record)};
     return std::any_of(owner.entries.items.begin(), owner.entries.items.end(),
@@ -316,6 +355,7 @@ class deletion_checker::review {
     if (at[2] == "z") return change_.key == "s/" + at[1] + '/' + at[3] ? "erased size" : nullptr;
     if (kind == "r") return "replaced release note";
     if (change_.key != "s/" + at[1] + '/' + at[2]) return nullptr;
+    if (kind == "n") return why_adoption_note(old);
     if (kind == "e") return why_block_shrinks(at, old, {});
     if (kind == "i")
       return after(partition + "e/" + number).empty() ? "erased block index" : nullptr;
@@ -364,6 +404,7 @@ class deletion_checker::review {
 
   deletion_checker& checker_;
   const deletion_model& model_;
+  const coppice::store::table& shard_;
   const coppice::store::change& change_;
   std::vector<std::pair<string_view, string_view>> writes_;  ///< keys and values, in order
   std::map<string_view, string_view> final_;
@@ -372,9 +413,23 @@ class deletion_checker::review {
 };
 
 deletion_checker::deletion_checker(coppice::store::table& records, clock latest_time)
-    : records_(records), latest_time_(std::move(latest_time)) {
-  records.before_write = [this](const coppice::store::change& change) {
-    review{*this, change}.run();
+    : latest_time_(std::move(latest_time)) {
+  watch(records);
+}
+
+deletion_checker::deletion_checker(coppice::testing::memory_store& store, clock latest_time)
+    : latest_time_(std::move(latest_time)) {
+  for (std::size_t i = 0; i < store.shard_count(); ++i) watch(store.records_of_shard(i));
+}
+
+deletion_checker::~deletion_checker() {
+  for (coppice::store::table* const shard : shards_) shard->before_write = nullptr;
+}
+
+void deletion_checker::watch(coppice::store::table& shard) {
+  shards_.push_back(&shard);
+  shard.before_write = [this, &shard](const coppice::store::change& change) {
+    review{*this, shard, change}.run();
     if (on_change) on_change(change);
   };
 }

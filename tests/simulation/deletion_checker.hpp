@@ -12,6 +12,10 @@
 #include <string_view>
 #include <vector>
 
+namespace coppice::testing {
+class memory_store;
+}
+
 /// What the application has declared and done, as far as that allows deletions.
 struct deletion_model {
   struct journal {
@@ -47,7 +51,9 @@ class deletion_checker {
   using clock = std::function<std::chrono::microseconds()>;
 
   deletion_checker(coppice::store::table& records, clock latest_time);
-  ~deletion_checker() { records_.before_write = nullptr; }
+  /// For all shards of the store.
+  deletion_checker(coppice::testing::memory_store& store, clock latest_time);
+  ~deletion_checker();
   deletion_checker(const deletion_checker&) = delete;
   deletion_checker& operator=(const deletion_checker&) = delete;
 
@@ -63,10 +69,13 @@ class deletion_checker {
 
  private:
   class review;
+  void watch(coppice::store::table& shard);
 
-  coppice::store::table& records_;
+  std::vector<coppice::store::table*> shards_;
   const clock latest_time_;
   /// `<queue>/<partition>/<number>` of the messages that have had a retry record or a dead letter.
   std::set<std::string> moved_;
+  /// The rows that an adoption note has listed since they were last written.
+  std::set<std::string> noted_;
   std::map<std::string, std::int64_t> tombstone_times_;  ///< by key
 };
