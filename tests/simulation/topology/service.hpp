@@ -120,7 +120,7 @@ class service {
                                .batching = planned.batching,
                                .shards = planned.shards}};
   /// Tell it the application's limits before the first start.
-  deletion_checker deletions{store.records(), [this] { return run.now() + trusted_lead_; }};
+  deletion_checker deletions{store, [this] { return run.now() + trusted_lead_; }};
   std::map<std::string, memory_topic> topics;  ///< by queue
   std::size_t deleted_dead_letters = 0;  ///< according to the log
 
