@@ -27,7 +27,7 @@ class catalog_scan {
   /// The shard that has to answer `question`.
   std::size_t shard() const noexcept { return shard_; }
   void take(const store::record& answer);
-  /// Instead of `take`: continues a sample without that shard.
+  /// Instead of `take`: continues a sample without that shard, which must not be the home.
   void skip_shard();
   /// One bit for each.
   std::uint32_t skipped_shards() const noexcept { return skipped_shards_; }

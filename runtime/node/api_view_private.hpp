@@ -87,7 +87,7 @@ class api_view final : public http::node_view {
 
   void add_build(http::node_status& to) const;
   template <class E>
-  result<typename E::reply> ask_editor(E request);
+  result<typename E::reply> ask_editor(E request, std::uint32_t shards = all_shards);
   detail::crash_registry& crash_registry() const;
   void add_crashes(http::node_status& to) const;
   void add_crashes(std::vector<http::metric>& to) const;
@@ -96,7 +96,17 @@ class api_view final : public http::node_view {
   void add_dependencies(http::node_status& to) const;
   void add_dependencies(std::vector<http::metric>& to) const;
   result<void> check_store_answers() const;
+
+  // Requests to the store: store_request_view.cpp. `shards` has one bit for each shard.
+  static constexpr std::uint32_t all_shards = UINT32_MAX;
+  std::size_t shard_count() const;
+  std::size_t shard_of_actor(const std::string& group, const std::string& key) const;
+  std::uint32_t silent_shards() const;
+  /// Fails if one of them, or a store without shards, is known to be down.
+  result<void> check_shards_answer(std::uint32_t shards) const;
   result<store::record> read_store(store::look question);
+  result<store::record> read_shard(std::size_t shard, store::look question);
+
   detail::topic_admin::access topic_access();
   result<void> check_tree_is_up() const;
 

@@ -9,6 +9,7 @@
 #include <coppice/runtime/durable/calendar_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/missing_zones_private.hpp>
+#include <coppice/runtime/durable/shard_errors_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -73,14 +74,13 @@ result<std::string> api_view::catalog(bool with_store) {
   detail::catalog_report report{detail::describe_build(detail::core_of(*of_.home))};
   if (!with_store || !of_.store->is_open()) return encode_report(report);
   const bool was_complete = of_.catalog.is_complete();
-  auto scan = detail::catalog_scan::sample();
+  auto scan = detail::catalog_scan::sample(shard_count());
   while (auto question = scan.question()) {
-    const auto page = read_store(std::move(*question));
+    const auto page = read_shard(scan.shard(), std::move(*question));
     if (!page) return page.error();
     scan.take(*page);
   }
-  report.stored = scan.census().summary();
-  report.stored.is_complete = report.stored.is_complete || was_complete;
+  report.stored = scan.summary(was_complete);
   return encode_report(report);
 }
 
@@ -90,11 +90,13 @@ result<void> api_view::accept_unreadable() {
 }
 
 template <class E>
-result<typename E::reply> api_view::ask_editor(E request) {
+result<typename E::reply> api_view::ask_editor(E request, std::uint32_t shards) {
   if (!of_.store->is_open()) return error{errc::not_found, "this node has no durable group"};
-  if (const auto usable = check_store_answers(); !usable) return usable.error();
-  return outside{*of_.home}.ask(detail::start_record_editor(*of_.home), std::move(request),
-                                std::chrono::seconds{15});
+  if (const auto usable = check_shards_answer(shards); !usable) return usable.error();
+  auto reply = outside{*of_.home}.ask(detail::start_record_editor(*of_.home), std::move(request),
+                                      std::chrono::seconds{15});
+  if (!reply) return detail::naming_silent_shards(reply.error(), silent_shards() & shards);
+  return reply;
 }
 
 result<http::migration_step> api_view::migrate_state(const std::string& group,
@@ -131,7 +133,8 @@ result<bool> api_view::refresh_catalog(const std::string& id, bool is_first_step
 result<void> api_view::erase_state(const std::string& group, const std::string& key,
                                    bool only_reloads) {
   const result<done> erased =
-      only_reloads ? result<done>{done{}} : ask_editor(detail::erase_record{group, key});
+      only_reloads ? result<done>{done{}}
+                   : ask_editor(detail::erase_record{group, key}, 1U << shard_of_actor(group, key));
   // After a timeout it may have been erased too.
   detail::reload_actor(detail::core_of(*of_.home), group, key);
   of_.catalog.compare_again();

@@ -3,20 +3,24 @@
 #include <coppice/runtime/catalog/description_private.hpp>
 #include <coppice/runtime/catalog/key_rules_private.hpp>
 #include <coppice/runtime/catalog/rollout_gate_private.hpp>
+#include <coppice/runtime/catalog/row_copier_private.hpp>
 #include <coppice/runtime/catalog/scan_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/rows/epoch_stamp_private.hpp>
 #include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
+#include <coppice/runtime/durable/shard_errors_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
+#include <coppice/runtime/store/shards/placement_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/group_hold_private.hpp>
 
 #include <algorithm>
-#include <optional>
+#include <set>
 #include <utility>
+#include <vector>
 
 namespace coppice::detail {
 
@@ -33,8 +37,13 @@ void tell_groups(const group_hosts* hosts, group_hold hold) {
 
 class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_due> {
  public:
-  explicit monitor(node_catalog* catalog)
-      : catalog_(*catalog), of_(catalog->of_), hosts_(of_.store->peers) {}
+  /// `copier` is empty for a store without shards.
+  monitor(node_catalog* catalog, store::shard_set shards, ref<copy_rows> copier)
+      : catalog_(*catalog),
+        of_(catalog->of_),
+        hosts_(of_.store->peers),
+        shards_(std::move(shards)),
+        copier_(std::move(copier)) {}
 
   void started() { send_after("poll", starting_poll, catalog_poll_due{}); }
 
@@ -62,12 +71,16 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
       hold_groups(group_hold::none);
     if (!up) return;
     follow_peers();
-    outdate_stamps_after_rewind();
+    for (std::size_t i = 0; i < shards_.size(); ++i) outdate_stamps_after_rewind(i);
+    if (is_sampling_ && waits_for_silent_shard()) continue_sample();
     if (!hosts_) gate_.open();
     else if (of_.options.accept_unreadable || catalog_.is_accepted_) gate_.accept(unreadable_);
     if (has_compared_) decide();
     else if (gate_.is_open()) set_verdict({});
-    const bool is_due = !unreadable_.empty() && cell_->now() > compare_again_at_;
+    const bool has_shard_returned =
+        (unchecked_shards_ & ~shards_.silent()) != 0 && cell_->now() >= retry_shards_at_;
+    const bool is_due =
+        has_shard_returned || (!unreadable_.empty() && cell_->now() > compare_again_at_);
     if (!is_sampling_ && (catalog_.is_outdated_.exchange(false) || is_due)) begin_sample();
   }
 
@@ -76,10 +89,10 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
       is_surveying_ = false;
       return;
     }
-    if (!survey_stamp_) return begin_survey();
+    if (survey_stamps_.size() < shards_.size()) return read_survey_stamp();
     auto question = survey_.question();
-    if (!question) return end_survey();
-    ask(of_.store->engine(), std::move(*question), longest_wait)
+    if (!question) return end_survey(store::home_shard);
+    ask(shards_.each[survey_.shard()], std::move(*question), longest_wait)
         .then([this, since = cell_->now()](const result<store::record>& page) {
           if (page) survey_.take(*page);
           if (page) log_survey_progress(page->rows.size());
@@ -93,7 +106,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   using phase = catalog_announcement::phase;
   static constexpr milliseconds starting_poll{10}, held_poll{100}, poll{1'000};
   static constexpr tick compare_again_ms = 30'000, progress_log_ms = 10'000, tree_wait_ms = 1'000,
-                        queue_wait_ms = 60'000;
+                        queue_wait_ms = 60'000, retry_shards_ms = 5'000;
   static constexpr std::size_t max_unreadable = 100;
   static constexpr const char* history_prefix = "k/%builds/";  // no escaped id contains "%b"
   static constexpr const char* held_prefix = "k/%held/";
@@ -132,13 +145,15 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
 
   /// A store that has gone back in time may have lost marks and catalog rows that running processes
   /// do not write again.
-  void outdate_stamps_after_rewind() {
-    const std::uint64_t rewinds = of_.store->health().rewinds();
-    if (std::exchange(rewinds_, rewinds) == rewinds) return;
+  void outdate_stamps_after_rewind(std::size_t shard) {
+    const std::uint64_t rewinds = shard == store::home_shard
+                                      ? of_.store->health().rewinds()
+                                      : of_.store->shards().at(shard).health->rewinds();
+    if (std::exchange(rewinds_[shard], rewinds) == rewinds) return;
     const std::uint64_t unique = durable_registry::of(cell_->home()).unique_id();
-    ask(of_.store->engine(), catalog_change({epoch_stamps::outdating_row(unique)}), longest_wait)
-        .then([this](const result<store::written>& outcome) {
-          if (!outcome) rewinds_ = 0;
+    ask(shards_.each[shard], catalog_change({epoch_stamps::outdating_row(unique)}), longest_wait)
+        .then([this, shard](const result<store::written>& outcome) {
+          if (!outcome) rewinds_[shard] = 0;
         });
   }
 
@@ -146,10 +161,16 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
 
   template <class F>
   void read_for_sample(store::look question, F take) {
-    ask(of_.store->engine(), std::move(question), longest_wait)
-        .then([this, take](const result<store::record>& page) {
+    ask(shards_.each[sample_.shard()], std::move(question), longest_wait)
+        .then([this, take, step = sample_step_](const result<store::record>& page) {
+          if (step != sample_step_) return;  // its shard has been skipped meanwhile
           if (page) {
             take(*page);
+            return continue_sample();
+          }
+          if (sample_.shard() != store::home_shard) {
+            retry_shards_at_ = cell_->now() + retry_shards_ms;
+            sample_.skip_shard();
             return continue_sample();
           }
           is_sampling_ = false;
@@ -163,7 +184,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   void begin_sample() {
     is_sampling_ = true;
     sampling_since_ = cell_->now();
-    sample_ = catalog_scan::sample();
+    sample_ = catalog_scan::sample(shards_.size());
     is_sample_final_ = catalog_.is_complete_ || has_surveyed_;
     build_ = describe_build(cell_->home());
     if (!hosts_ || has_compared_) return continue_sample();
@@ -181,27 +202,42 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
                     });
   }
 
-  /// Once for each process, before its first sample.
+  /// Once for each process and shard, before its first sample there.
   void check_stamp() {
     read_for_sample(epoch_stamps::question(), [this](const store::record& found) {
       const epoch_stamps stamps{found, witness_.is_0_3_retired};
-      has_checked_stamp_ = true;
-      if (stamps.is_current(stamps.of_catalog) && !has_earlier_release_)
+      checked_stamps_.insert(sample_.shard());
+      if (stamps.is_current(stamps.of_catalog)) ++current_stamps_;
+      if (current_stamps_ == shards_.size() && !has_earlier_release_)
         catalog_.is_complete_ = is_sample_final_ = true;
     });
   }
 
+  bool waits_for_silent_shard() const {
+    return sample_.shard() != store::home_shard && shards_.is_silent(sample_.shard());
+  }
+
   void continue_sample() {
-    if (!has_checked_stamp_) return check_stamp();
+    ++sample_step_;
+    while (waits_for_silent_shard()) sample_.skip_shard();
+    if (!checked_stamps_.contains(sample_.shard())) return check_stamp();
     if (!sample_.question()) sample_.look_for_dropped_events(build_);
     if (auto question = sample_.question())
       return read_for_sample(std::move(*question),
                              [this](const store::record& page) { sample_.take(page); });
     is_sampling_ = false;
-    stored_ = sample_.census().summary();
-    stored_.is_complete = stored_.is_complete || is_sample_final_;
+    stored_ = sample_.summary(is_sample_final_, stored_);
+    set_unchecked_shards(sample_.skipped_shards());
     compare();
     decide();
+  }
+
+  void set_unchecked_shards(std::uint32_t shards) {
+    if (std::exchange(unchecked_shards_, shards) == shards) return;
+    of_.log.remark(shards == 0 ? cluster_options::weight::info : cluster_options::weight::warning,
+                   shards == 0 ? "the node has compared its build with the data on all shards"
+                               : silent_shards_text(shards) +
+                                     "; the node will compare its build with that data later");
   }
 
   void compare() {
@@ -235,9 +271,10 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     record_holds();
     if (why_not.empty() && !has_noted_build_) note_build();
     if (why_not.empty() && !is_recording_keys_) record_keys();
-    if (needs_survey() && !std::exchange(is_surveying_, true)) {
-      survey_ = catalog_scan::everything();
-      survey_stamp_.reset();
+    if (unchecked_shards_ == 0 && needs_survey() && !std::exchange(is_surveying_, true)) {
+      survey_ = catalog_scan::everything(shards_.size());
+      survey_stamps_.clear();
+      survey_reason_.clear();
       is_survey_valid_ = !has_earlier_release_;
       send_after(poll, catalog_page_due{});
     }
@@ -311,16 +348,27 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
                         fingerprint = fingerprint_of(build_);
     if (hosts_ && gate_.is_open() && fingerprint != 0 && history.add(build, fingerprint))
       rows.push_back({history_prefix + of_.options.node, row_value(history)});
-    if (rows.empty()) return;
+    if (rows.empty()) return copy_removed_fields();
     ask(of_.store->engine(), catalog_change(std::move(rows)), longest_wait)
         .then([this, history](const result<store::written>& outcome) {
           if (outcome) history_ = history;
           else has_noted_build_ = false;
+          copy_removed_fields();
         });
+  }
+
+  /// An actor reads that row from its own shard.
+  void copy_removed_fields() {
+    if (!copier_) return;
+    copy_rows request;
+    for (const auto& [id, types] : durable_registry::of(cell_->home()).all_types())
+      if (types.state.own) request.keys.push_back(removed_fields_key(id));
+    send(copier_, std::move(request));
   }
 
   /// Records the keys of one group, and continues until no group needs that.
   void record_keys() {
+    if (unchecked_shards_ != 0) return;  // a group that seems empty may have records there
     const registered_entries& committed = durable_registry::of(cell_->home()).registered;
     for (const declared_type& type : build_.types) {
       const std::string& group = type.written.id;
@@ -348,13 +396,14 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
            !has_peer(phase::scanning, true) && !of_.stopping;
   }
 
-  void begin_survey() {
-    ask(of_.store->engine(), epoch_stamps::question(), longest_wait)
+  void read_survey_stamp() {
+    ask(shards_.each[survey_stamps_.size()], epoch_stamps::question(), longest_wait)
         .then([this](const result<store::record>& found) {
           if (!found) return void(send_after(poll, catalog_page_due{}));
           const epoch_stamps stamps{*found, witness_.is_0_3_retired};
-          survey_stamp_ = stamps.current;
-          survey_reason_ = stamps.why_not_current(stamps.of_catalog);
+          survey_stamps_.push_back(stamps.current);
+          if (!stamps.is_current(stamps.of_catalog))
+            survey_reason_ = stamps.why_not_current(stamps.of_catalog);
           surveyed_rows_ = 0;
           log_progress_at_ = cell_->now() + poll.count();
           send(self(), catalog_page_due{});
@@ -373,36 +422,46 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     of_.log.remark(cluster_options::weight::info, text);
   }
 
-  void end_survey() {
-    const auto finish = [this](const result<store::written>& outcome) {
+  /// The home gets the missing rows, and then each shard its stamp.
+  void end_survey(std::size_t shard) {
+    const auto finish = [this, shard](const result<store::written>& outcome) {
       if (!outcome) return void(send_after(poll, catalog_page_due{}));
+      if (shard + 1 < shards_.size()) return end_survey(shard + 1);
       follow_peers();
       is_surveying_ = false;
       has_surveyed_ = true;
       if (is_survey_valid_) catalog_.is_complete_ = true;
       if (!stored_.is_complete) catalog_.compare_again();
     };
-    std::vector<store::piece> rows = survey_.missing_rows();
-    if (const std::uint64_t stamp = survey_stamp_.value_or(0); stamp != 0 && is_survey_valid_)
+    std::vector<store::piece> rows;
+    if (shard == store::home_shard) rows = survey_.missing_rows();
+    if (const std::uint64_t stamp = survey_stamps_[shard]; stamp != 0 && is_survey_valid_)
       rows.push_back(epoch_stamps::catalog_row(stamp));
     if (rows.empty()) return finish(store::written{});
-    ask(of_.store->engine(), catalog_change(std::move(rows)), longest_wait).then(finish);
+    ask(shards_.each[shard], catalog_change(std::move(rows)), longest_wait).then(finish);
   }
 
   node_catalog& catalog_;
   coppice::node::implementation& of_;
   group_hosts* const hosts_;  ///< null: the node has no peers
+  const store::shard_set shards_;
+  const ref<copy_rows> copier_;
   std::vector<catalog_peer> peers_;
   std::set<std::uint64_t> disputed_;
-  bool has_earlier_release_ = false, has_checked_stamp_ = false;
+  bool has_earlier_release_ = false;
+  std::set<std::size_t> checked_stamps_;  ///< their shards
+  std::size_t current_stamps_ = 0;
   index_witness& witness_ = context_of(*cell_).index_peers;
   const tick started_at_ = cell_->now();
-  std::uint64_t rewinds_ = 0;  ///< of the store, after which this node has outdated the stamps
+  /// Of each shard, after which this node has outdated its stamps.
+  std::vector<std::uint64_t> rewinds_ = std::vector<std::uint64_t>(shards_.size());
 
   catalog_scan sample_ = catalog_scan::sample();
   bool is_sampling_ = false, is_sample_final_ = false, has_compared_ = false,
        has_noted_build_ = false, is_recording_keys_ = false;
-  tick sampling_since_ = 0, compare_again_at_ = 0;
+  tick sampling_since_ = 0, compare_again_at_ = 0, retry_shards_at_ = 0;
+  std::uint64_t sample_step_ = 0;
+  std::uint32_t unchecked_shards_ = 0;  ///< one bit for each that the last sample has skipped
   build_description build_;
   stored_schemas stored_;
   std::vector<unreadable_entry> unreadable_;
@@ -415,7 +474,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
 
   catalog_scan survey_ = catalog_scan::everything();
   bool is_surveying_ = false, is_survey_valid_ = false, has_surveyed_ = false;
-  std::optional<std::uint64_t> survey_stamp_;  ///< from before its first page
+  std::vector<std::uint64_t> survey_stamps_;  ///< by shard, from before its first page
   std::string survey_reason_;  ///< empty once it is logged
   std::uint64_t surveyed_rows_ = 0;
   tick log_progress_at_ = 0;
@@ -428,7 +487,14 @@ void node_catalog::start() {
     index_witness& witness = context_of(core_of(*of_.home)).index_peers;
     witness.is_0_3_retired = of_.options.config && of_.options.config->store.early_releases_retired;
     witness.needs_plain_tokens = of_.store->peers != nullptr;
-    of_.home->spawn<monitor>({.id = "coppice.catalog"}, this);
+    // `durable_registry::shards` would call this function again.
+    const store::address whole = of_.store->engine();
+    const auto& sharded = durable_registry::of(core_of(*of_.home)).sharded;
+    ref<copy_rows> copier;
+    if (sharded)
+      copier = of_.home->spawn<row_copier>({.id = "coppice.catalog.copies"}, sharded->each);
+    of_.home->spawn<monitor>({.id = "coppice.catalog"}, this,
+                             sharded ? *sharded : store::shard_set{whole, whole, {whole}}, copier);
     start_row_sweeper(core_of(*of_.home));  // an earlier build may have left rows
   });
 }

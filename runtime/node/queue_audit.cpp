@@ -27,7 +27,11 @@ class queue_audit::scanner final : public actor<queue_audit_due> {
       quiet_polls_ = 0;
     }
     const unsigned period = is_changing_ ? polls_per_quick_scan : polls_per_scan;
-    if (quiet_polls_++ % period != 0 || !of_.store->is_open()) return log_findings();
+    const bool is_due = quiet_polls_++ % period == 0;
+    if (!of_.store->is_open()) return log_findings();
+    const bool has_shard_returned = (missed_shards_ & ~registry_.shards().silent()) != 0;
+    if (!is_due && !has_shard_returned) return log_findings();
+    missed_shards_ = 0;
     survey_.emplace(*served_);
     continue_scan();
   }
@@ -43,13 +47,14 @@ class queue_audit::scanner final : public actor<queue_audit_due> {
       survey_.reset();
       return log_findings();
     }
-    const auto engine = of_.store->engine();
+    const store::address engine = registry_.shards().reachable;
     ask(engine, std::move(*question), std::chrono::hours{1})
         .then([this](const result<store::record>& page) {
           if (!page) {
             survey_.reset();
             return served_.reset();
           }
+          missed_shards_ |= registry_.shards().silent();
           survey_->take(*page);
           continue_scan();
         });
@@ -76,6 +81,8 @@ class queue_audit::scanner final : public actor<queue_audit_due> {
 
   queue_audit& audit_;
   coppice::node::implementation& of_;
+  const durable_registry& registry_ = durable_registry::of(cell_->home());
+  std::uint32_t missed_shards_ = 0;  ///< one bit for each that was silent during the last scan
   std::optional<served_ids> served_;
   std::optional<queue_survey> survey_;  ///< while a scan runs
   std::set<subscription_name> removals_;

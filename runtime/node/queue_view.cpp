@@ -71,9 +71,15 @@ result<detail::queue_report> api_view::ask_partitions(queue_question question) {
   const detail::cell_ptr to = queue_office_of(*of_.home, of_.queue_office_mutex);
   const milliseconds time = only_reads(question.what) ? queue_timeout : change_timeout;
   question.timeout = time;
+  // The search for one actor's messages reports the missing partitions itself.
+  const bool is_search =
+      question.what == verb::locate && (question.filter.key != 0 || question.filter.sender != 0);
+  std::uint32_t shards = is_search ? 0 : all_shards;
+  if (question.number != 0)
+    shards = 1U << shard_of_actor(question.queue, std::to_string(question.number % queue_lanes));
   // A change that is accepted now would take effect whenever the store is back.
   if (question.what != verb::look)
-    if (const auto usable = check_store_answers(); !usable) return usable.error();
+    if (const auto usable = check_shards_answer(shards); !usable) return usable.error();
   return outside{*of_.home}.ask(detail_ref::make<ref<queue_question>>(to.get()),
                                 std::move(question), time + queue_timeout);
 }

@@ -11,6 +11,7 @@
 #include <coppice/runtime/durable/rows/group_rows_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/durable/rows/row_scan_private.hpp>
+#include <coppice/runtime/durable/shard_errors_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/http/detail/json.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
@@ -88,12 +89,6 @@ void append_row_json(std::string& to, const store::piece& row, detail::collectio
 
 }  // namespace
 
-result<store::record> api_view::read_store(store::look question) {
-  if (const auto usable = check_store_answers(); !usable) return usable.error();
-  const auto engine = of_.store->engine();
-  return outside{*of_.home}.ask(engine, std::move(question), state_read_timeout);
-}
-
 result<http::state_keys_page> api_view::state_keys(const std::string& group,
                                                    const std::string& prefix,
                                                    const std::string& after, std::uint32_t limit) {
@@ -124,13 +119,15 @@ result<http::state_keys_page> api_view::index_keys(const std::string& index,
   }
   auto values = index_values(*registry.rows_of(detail::group_in_id(index)), index, equal);
   if (!values) return values.error();
+  if (shard_count() > 1)
+    if (const auto usable = check_shards_answer(all_shards); !usable) return usable.error();
   auto page =
       outside{*of_.home}.ask(detail_ref::make<ref<find_keys>>(detail_ref::get(at)),
                              find_keys{.equal = std::move(*values),
                                        .after = after,
                                        .limit = std::min(limit, detail::row_scan::max_limit)},
                              state_read_timeout);
-  if (!page) return page.error();
+  if (!page) return detail::naming_silent_shards(page.error(), silent_shards());
   std::erase_if(page->keys, [&prefix](const std::string& x) { return !x.starts_with(prefix); });
   return http::state_keys_page{std::move(page->keys), std::move(page->next)};
 }
@@ -138,7 +135,8 @@ result<http::state_keys_page> api_view::index_keys(const std::string& index,
 result<std::string> api_view::state_json(const std::string& group, const std::string& key) {
   const auto type = detail::durable_registry::of(detail::core_of(*of_.home)).state_type_of(group);
   if (!type) return type.error();
-  const auto record = read_store(record_with_catalog(group, key));
+  const auto record =
+      read_shard(shard_of_actor(detail::group_in_id(group), key), record_with_catalog(group, key));
   if (!record) return record.error();
   auto state = value_json(record->value, *type, record->rows);
   if (state) return state;
@@ -156,7 +154,9 @@ result<std::string> api_view::rows_json(const std::string& id, const std::string
   const auto& registry = detail::durable_registry::of(detail::core_of(*of_.home));
   if (registry.index_named(id)) return state_json(detail::group_in_id(id), key);
   const detail::state_type type = registry.state_type_of(id).value();
-  const store::record record = read_store(record_with_catalog(id, key)).value();
+  const store::record record =
+      read_shard(shard_of_actor(detail::group_in_id(id), key), record_with_catalog(id, key))
+          .value();
   const auto head = detail::head_in_record(record.value, id.substr(id.find('/') + 1)).value();
   const bool is_journal = head.kind == detail::collection_kind::journal;
   auto scan = detail::row_scan::of_table(

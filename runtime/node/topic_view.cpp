@@ -3,6 +3,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/outside.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/shard_errors_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/detail/topic_context.hpp>
@@ -36,9 +37,11 @@ bool declares_subscription(coppice::system& home, const detail::subscription_nam
 
 detail::topic_admin::access api_view::topic_access() {
   return {[this](store::look question) { return read_store(std::move(question)); },
-          [this](store::change what) {
+          [this](store::change what) -> result<store::written> {
             const auto engine = of_.store->engine();
-            return outside{*of_.home}.ask(engine, std::move(what), std::chrono::seconds{4});
+            auto outcome = outside{*of_.home}.ask(engine, std::move(what), std::chrono::seconds{4});
+            if (!outcome) return detail::naming_silent_shards(outcome.error(), silent_shards());
+            return outcome;
           },
           [] {
             return std::chrono::duration_cast<std::chrono::milliseconds>(
@@ -96,6 +99,7 @@ result<http::removal_step> api_view::unsubscribe(const std::string& topic,
   if (!is_own && of_.audit.served().has_receiver(subscription))
     return error{errc::running, "a running node still serves '" + subscription +
                                     "'; if it is a subscription of '" + topic + "'" + advice};
+  if (const auto usable = check_shards_answer(all_shards); !usable) return usable.error();
   const auto step = topic_admin_.remove(name, is_own);
   if (!step) return step.error();
   return http::removal_step{step->is_done, step->wait, step->discarded, step->keeps_rows};

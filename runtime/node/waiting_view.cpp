@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/shard_errors_private.hpp>
 #include <coppice/runtime/http/detail/json.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
@@ -114,7 +115,12 @@ detail::inspection_access api_view::inspection() {
           .read = [this](store::look question) { return read_store(std::move(question)); },
           .ask = [this](queue_question question) { return ask_partitions(std::move(question)); },
           .is_out_of_time = [deadline] { return steady_clock::now() > deadline; },
-          .wall_now = system_clock::now().time_since_epoch() / std::chrono::milliseconds{1}};
+          .wall_now = system_clock::now().time_since_epoch() / std::chrono::milliseconds{1},
+          .shards = shard_count(),
+          .read_shard =
+              [this](std::size_t shard, store::look question) {
+                return read_shard(shard, std::move(question));
+              }};
 }
 
 result<std::string> api_view::waiting_json(const http::waiting_selection& chosen) {
@@ -151,6 +157,8 @@ result<std::string> api_view::waiting_json(const http::waiting_selection& chosen
   detail::write_json(members.member("next"), page.next ? cursor_text(*page.next) : std::string{});
   std::vector<std::string> gaps;
   if (!page.gap.empty()) gaps.push_back(page.gap);
+  if (const std::uint32_t silent = silent_shards(); silent != 0 && !gaps.empty())
+    gaps.push_back(detail::silent_shards_text(silent));
   detail::write_json(members.member("gaps"), gaps);
   return json + '}';
 }

@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "lockers.hpp"
 
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/catalog/row_copier_private.hpp>
+#include <coppice/runtime/catalog/scan_private.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/key_listing.hpp>
+#include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/rows/row_scan_private.hpp>
 #include <coppice/runtime/store/shards/placement_private.hpp>
 
@@ -41,8 +46,18 @@ struct sharded_site : with_shards, process {
         .value;
   }
   void delete_without_mark(std::size_t shard) const {
-    store.records_of_shard(shard).write(
-        {"none", 0, {}, false, {{"s/lockers/" + key_on(shard), {}}}});
+    write_on(shard, {"s/lockers/" + key_on(shard), {}});
+  }
+  detail::catalog_scan sample_without(std::optional<std::size_t> shard) const {
+    auto scan = detail::catalog_scan::sample(shard_count);
+    while (const auto question = scan.question()) {
+      if (scan.shard() == shard) scan.skip_shard();
+      else scan.take(store.records_of_shard(scan.shard()).read(*question));
+    }
+    return scan;
+  }
+  void write_on(std::size_t shard, const store::piece& row) const {
+    store.records_of_shard(shard).write(detail::catalog_change({row}));
   }
   template <class E>
   auto edit(E request) {
@@ -186,11 +201,48 @@ TEST_CASE_FIXTURE(sharded_site, "each shard lists its schemas, and unlisting rea
   const detail::catalog_entry unused{"lockers", detail::data_role::state, {}, "{b}"};
   for (std::size_t i = 0; i < shard_count; ++i) {
     CHECK(rows("k/lockers/", i) == 1);
-    if (i > 0) store.records_of_shard(i).write(detail::catalog_change({unused.as_row()}));
+    if (i > 0) write_on(i, unused.as_row());
   }
   while (!edit(detail::refresh_catalog{"lockers"}).value().is_done) continue;
   CHECK(rows("k/lockers/keys", 0) == 1);
   CHECK(rows("k/lockers/", 1) == 1);
   CHECK(rows("k/lockers/", 2) == 1);
   CHECK(edit(detail::convert_records{"lockers"}).value().examined == shard_count);
+}
+
+TEST_CASE_FIXTURE(sharded_site, "a sample that skips a shard is incomplete, and forgets nothing") {
+  turn(key_on(2), {stores("p", "1")});
+  const detail::stored_schemas all = sample_without({}).summary(false);
+  CHECK(all.is_complete);
+  CHECK(all.has_records("lockers/parcels"));
+  CHECK(sample_without(1).summary(true).has_records("lockers/parcels"));
+  const detail::catalog_scan partial = sample_without(2);
+  CHECK(partial.skipped_shards() == 0b100);
+  CHECK_FALSE(partial.summary(true).is_complete);
+  CHECK_FALSE(partial.summary(true).has_records("lockers/parcels"));
+  CHECK(partial.summary(true, all).entries.size() == all.entries.size());
+}
+
+TEST_CASE_FIXTURE(sharded_site,
+                  "the home's list of removed fields counts, and reaches each shard") {
+  const std::string key = detail::removed_fields_key("lockers");
+  const auto value_on = [&](std::size_t shard) {
+    return store.records_of_shard(shard).read({key}).value;
+  };
+  detail::removed_fields removed;
+  removed.all.emplace(".3", "ab");
+  write_on(0, {key, detail::row_value(removed)});
+  const auto copier = run.system().spawn<detail::row_copier>(
+      {.id = "copier"}, detail::durable_registry::of(detail::core_of(run.system())).shards().each);
+  store.shard_outage(1, true);
+  run.send(copier, detail::copy_rows{{key}});
+  run.advance(1s);
+  CHECK(value_on(2) == value_on(0));
+
+  removed.all.emplace(".4", "cd");  // by another node, whose copy arrives first
+  for (const std::size_t shard : {0U, 1U}) write_on(shard, {key, detail::row_value(removed)});
+  store.shard_outage(1, false);
+  run.advance(1s);
+  CHECK(value_on(1) == value_on(0));
+  CHECK(sample_without({}).summary(true).removed.at("lockers") == removed);
 }

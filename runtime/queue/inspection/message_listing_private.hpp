@@ -5,6 +5,7 @@
 #include <coppice/runtime/queue/message_content_private.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -22,6 +23,9 @@ struct inspection_access {
   std::function<result<queue_report>(queue_question)> ask;
   std::function<bool()> is_out_of_time;  ///< the listing then returns what it has
   std::int64_t wall_now = 0;  ///< in milliseconds since 1970, like all times below
+  std::size_t shards = 1;
+  /// Used only if there are several.
+  std::function<result<store::record>(std::size_t shard, store::look)> read_shard{};
 };
 
 struct listed_message {

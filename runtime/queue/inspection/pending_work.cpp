@@ -26,7 +26,7 @@ class pending_work_search {
   /// Follows the way of a message, so one that moves on meanwhile is not missed.
   pending_work run() && {
     read_reminders();
-    search_outbox();
+    for (std::size_t shard = 0; shard < cluster_.shards; ++shard) search_outbox(shard);
     const std::vector<std::string> all = queues_.ids();
     for (const std::string& queue : all)
       if (leads_to_group(queue))
@@ -99,12 +99,16 @@ class pending_work_search {
   }
 
   /// The outbox is nearly empty unless a queue is full or not served.
-  void search_outbox() {
+  void search_outbox(std::size_t shard) {
     constexpr std::uint32_t rows_per_scan = 1'000, max_scans = 10;
     store::look scan{
         {}, rows_per_scan, std::string{outbox_root}, end_of_prefix(std::string{outbox_root})};
     for (std::uint32_t i = 0; i < max_scans && !cluster_.is_out_of_time(); ++i) {
-      const store::record page = cluster_.read(scan).value();
+      const auto found =
+          cluster_.shards > 1 ? cluster_.read_shard(shard, scan) : cluster_.read(scan);
+      if (!found && cluster_.shards > 1)
+        return add_gap("the outbox was searched only in part: " + found.error().message());
+      const store::record& page = found.value();
       if (page.rows.empty()) return;
       for (const store::piece& row : page.rows) take_outbox_row(row);
       scan.from = page.rows.back().key + '\0';
