@@ -40,6 +40,7 @@ inline plan plan_of(std::uint64_t seed) {
   p.limits.background_rows = random.pick({1u, 3u, 10u, 1'000u});
   if (p.limits.background_rows > 70) p.keys = 70;  // a fill checks long pages in another way
   p.limits.background_interval_ms = random.pick({100, 400});
+  topology::choose_shards(p, random);
   return p;
 }
 

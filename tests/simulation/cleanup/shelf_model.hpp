@@ -3,6 +3,7 @@
 
 #include "actors.hpp"
 #include "packed_value.hpp"
+#include "whole_store.hpp"
 
 namespace cleanup {
 
@@ -17,7 +18,7 @@ class shelf_model {
   };
   using states = std::map<std::string, state>;
 
-  shelf_model(const store::table& records, history& seen) : records_(records), seen_(seen) {}
+  shelf_model(whole_store records, history& seen) : records_(records), seen_(seen) {}
 
   const states& committed() const { return committed_; }
 
@@ -45,12 +46,13 @@ class shelf_model {
 
   /// A row that the jobs should have deleted once the shelves are idle. Empty: there is none.
   std::string leftover() const {
-    for (const auto& [key, row] : records_.all()) {
-      const bool expires =
-          key.starts_with("i/") || key.starts_with("x/") || key.starts_with("m/shelves%2Frecent/");
-      if (expires || (key.starts_with("m/") && state_in(row.value).life != owner_of(key).life))
-        return key;
-    }
+    for (std::size_t i = 0; i < records_.shards.shard_count(); ++i)
+      for (const auto& [key, row] : records_.shards.records_of_shard(i).all()) {
+        const bool expires = key.starts_with("i/") || key.starts_with("x/") ||
+                             key.starts_with("m/shelves%2Frecent/");
+        if (expires || (key.starts_with("m/") && state_in(row.value).life != owner_of(key).life))
+          return key;
+      }
     return {};
   }
 
@@ -82,9 +84,9 @@ class shelf_model {
   }
 
   void on_row(const std::string& key, std::string_view value) const {
-    const auto stored = records_.all().find(key);
-    if (stored == records_.all().end()) return;
-    const state before = state_in(stored->second.value), owner = owner_of(key);
+    const store::record stored = records_.read({key});
+    if (stored.version == 0) return;
+    const state before = state_in(stored.value), owner = owner_of(key);
     if (!value.empty() && state_in(value).changes < before.changes)
       seen_.checker->report("a row is overwritten with an older value");
     if (value.empty() && key.starts_with("m/shelves%2Fslots/") && before.life == owner.life &&
@@ -92,7 +94,7 @@ class shelf_model {
       seen_.checker->report("a table row is deleted that its shelf still lists");
   }
 
-  const store::table& records_;
+  const whole_store records_;
   history& seen_;
   states committed_;
   std::set<std::uint64_t> ended_lives_;

@@ -77,20 +77,20 @@ class warehouse {
     for (std::size_t node = 0; node < plan_.nodes; ++node)
       if (!is_new_[node]) deploy(node, true);
     is_upgraded_ = true;
-    run_.advance(plan_.nodes > 1 ? 15s : 5s);  // a cluster waits for 10 s before it fills an index
+    // Where other processes can write, a node waits for 10 s before it fills an index.
+    run_.advance(plan_.nodes > 1 || plan_.shards > 1 ? 15s : 5s);
   }
 
   /// The new build has dropped `audit`, and has moved `archive` to another topic.
   void unsubscribe() {
     nodes_.ask_queue(0, "archive", detail::queue_call::verb::pause);
-    store::table& records = nodes_.store.records();
     const auto after_latency = [this](auto reply) {
       run_.advance(2ms);
       return reply;
     };
     detail::topic_admin admin{
-        {[&](const store::look& l) { return after_latency(records.read(l)); },
-         [&](const store::change& c) { return after_latency(records.write(c)); },
+        {[&](const store::look& l) { return after_latency(records_.read(l)); },
+         [&](const store::change& c) { return after_latency(records_.write(c)); },
          [this] { return std::chrono::duration_cast<milliseconds>(run_.now()); }},
         planted_fault::rules()};
     nodes_.deletions.model.removed_subscriptions = {"news/audit", "news/archive"};
@@ -118,9 +118,9 @@ class warehouse {
   void plant_leftovers() {
     const std::string partition = "q/jobs/" + std::to_string(run_.any(32));
     ++seen_.unhandled_jobs;
-    nodes_.store.records().write({partition + "/o/0000000010000000", 0, "\x92\x01\x01"});
-    nodes_.store.records().write({partition + "/p/0000000010000001", 0, "\x93\xa1s\x01\x01"});
-    nodes_.store.records().write({"o/jobs/00/0000000000000001/000001/shelves/0", 0, "damaged"});
+    records_.write({partition + "/o/0000000010000000", 0, "\x92\x01\x01"});
+    records_.write({partition + "/p/0000000010000001", 0, "\x93\xa1s\x01\x01"});
+    records_.write({"o/jobs/00/0000000000000001/000001/shelves/0", 0, "damaged"});
   }
 
   void deploy(std::size_t node, bool is_new) {
@@ -191,6 +191,10 @@ class warehouse {
     return std::to_string(number / 2) + (number % 2 == 0 ? "" : "-");
   }
 
+  store::table& any_shard() {
+    return nodes_.store.records_of_shard(plan_.shards > 1 ? run_.any(plan_.shards) : 0);
+  }
+
   edit any_edit() {
     using enum action;
     constexpr std::array actions{append,
@@ -233,7 +237,7 @@ class warehouse {
 
   /// Retries or drops the first dead letter of a random partition of `jobs`, or of the next one.
   void treat_dead_letter(testing::simulated_node& n, const process& here) {
-    const auto& all = nodes_.store.records().all();
+    const auto& all = any_shard().all();
     for (auto at = all.lower_bound("q/jobs/" + std::to_string(run_.any(32)));
          at != all.end() && at->first.starts_with("q/jobs/"); ++at) {
       const std::string& key = at->first;
@@ -252,7 +256,7 @@ class warehouse {
   /// Sets a complete index back to `unfilled`, as a node does that cannot trust it. Some
   /// shelves get a second row, as if release 0.3 had changed their colours.
   void refill_index() {
-    store::table& records = nodes_.store.records();
+    store::table& records = any_shard();
     const std::string prefix = "k/%indexes/shelves/status/";
     const auto status = records.all().lower_bound(prefix);
     if (status == records.all().end() || !status->first.starts_with(prefix)) return;
@@ -272,7 +276,8 @@ class warehouse {
   bool is_quiet_ = false, is_upgraded_ = false;
   topology::service nodes_;
   testing::simulation& run_ = nodes_.run;
-  shelf_model shelves_{nodes_.store.records(), seen_};
+  const whole_store records_{nodes_.store};
+  shelf_model shelves_{records_, seen_};
 };
 
 }  // namespace cleanup
