@@ -15,6 +15,7 @@
 #include "topology/liveness.hpp"
 #include "topology/outbox_safety.hpp"
 #include "topology/safety.hpp"
+#include "topology/transfers.hpp"
 
 #include <doctest/doctest.h>
 
@@ -117,8 +118,32 @@ TEST_CASE("without deduplication, the caller of an activity commits a second res
   CHECK(some_seed_fails_without(&detail::fault_switches::deduplicate_deliveries, fails, 1));
 }
 
+TEST_CASE("in every generated environment with shards, each transfer is applied once") {
+  const seeds all{12, 2'000};
+  for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
+    CAPTURE(seed);
+    const plan p = generator::generate(seed);
+    if (p.shards == 1) continue;
+    const violations found = transfers::scenario{p, seeds::replaying()}.play();
+    CHECK_MESSAGE(found.empty(), failure_report(p, found));
+  }
+}
+
+// `scan_after_forgetting` needs replies that overtake each other; see adoption_notes_test.cpp.
+TEST_CASE("without one of the rules of adoption, a transfer is lost or repeated" *
+          doctest::skip(seeds::replaying())) {
+  using detail::fault_switches;
+  const auto fails = [](std::uint64_t seed) {
+    const plan p = generator::generate(seed);
+    return p.has(fault_kind::shard_outage) && !transfers::scenario{p, false}.play().empty();
+  };
+  CHECK(some_seed_fails_without(&fault_switches::skip_noted_rows, fails, 1));
+  CHECK(some_seed_fails_without(&fault_switches::delete_after_commit, fails, 1));
+  CHECK(some_seed_fails_without(&fault_switches::forget_after_delete, fails, 1));
+}
+
 TEST_CASE("a topology's seed replays the same run" * doctest::skip(seeds::replaying())) {
-  for (const std::uint64_t seed : {1u, 2u}) {
+  for (const std::uint64_t seed : {1u, 2u, 3u}) {
     const plan p = generator::generate(seed);
     const std::uint64_t first = play(p).digest;
     CHECK(play(p).digest == first);
