@@ -141,12 +141,14 @@ set_tests_properties(build_server_tests PROPERTIES
 
 # One short test against each real server, for CI.
 function(smoke_test server case)
-  add_test(NAME smoke.${server} COMMAND test_engines --test-case=${case})
+  add_test(NAME smoke.${server} COMMAND test_engines --test-case=${case} ${ARGN})
   set_tests_properties(smoke.${server} PROPERTIES LABELS "servers;smoke"
                        ENVIRONMENT "${sanitizer_options}")
 endfunction()
 smoke_test(etcd "etcd answers as a table does*")
 smoke_test(postgresql "PostgreSQL answers as a table does*")
+smoke_test(postgresql_standby "require_standby answers nothing that an emptied setting*"
+           --subcase=directly)
 smoke_test(rabbitmq "events wait with RabbitMQ*")
 
 # Servers that are killed, filled and restored take their time.

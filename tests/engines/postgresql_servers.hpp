@@ -28,12 +28,25 @@ class postgresql {
 
   /// A second server, which has each change before it is answered.
   void add_standby() {
-    said_by(programs_ + "pg_basebackup -R -X stream -c fast --no-sync -D " + file("standby") +
-            " -d \"host=127.0.0.1 port=" + std::to_string(port_) + " user=shop password='" +
-            password + "'\" 2>&1");
-    standby_ = started("standby", standby_port_);
-    sql("ALTER SYSTEM SET synchronous_standby_names = '*'");
+    standby_ = started_standby("standby", standby_port_, port_);
+    set_standby_names("*");
+    await_standby();
+  }
+  /// A third server, which follows the standby. It becomes synchronous when that one is promoted.
+  void add_cascading_standby() {
+    third_ = started_standby("third", test_ports::free_port(), standby_port_);
+    run_at(
+        url_at(standby_port_), "psql",
+        "-Xqc \"ALTER SYSTEM SET synchronous_standby_names = '*'\" -c 'SELECT pg_reload_conf()'");
+    wait_until("a cascading standby", [this] {
+      return sql_on_standby("SELECT count(flush_lsn) FROM pg_stat_replication") == "1";
+    });
+  }
+  void set_standby_names(const std::string& names) const {
+    sql("ALTER SYSTEM SET synchronous_standby_names = '" + names + '\'');
     sql("SELECT pg_reload_conf()");
+  }
+  void await_standby() const {
     wait_until("a standby", [this] {
       return sql("SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'sync'") == "1";
     });
@@ -52,9 +65,12 @@ class postgresql {
   /// The first one is lost, and must not come back.
   void fail_over() {
     all_->kill();
+    promote();
+    set_standby_names("");
+  }
+  /// Leaves the first server as it is.
+  void promote() const {
     said_by(as_user() + programs_ + "pg_ctl promote -w -D " + file("standby") + " 2>&1");
-    sql("ALTER SYSTEM SET synchronous_standby_names = ''");
-    sql("SELECT pg_reload_conf()");
   }
 
   /// Nothing more fits onto its disk, until there is room.
@@ -96,8 +112,20 @@ class postgresql {
                    address + "' " + arguments + " 2>&1");
   }
   std::string sql(const std::string& text) const { return run("psql", "-XAtqc \"" + text + '"'); }
+  std::string sql_on_standby(const std::string& text) const {
+    return run_at(url_at(standby_port_), "psql", "-XAtqc \"" + text + '"');
+  }
 
  private:
+  static std::string url_at(int port) {
+    return "postgresql://shop@127.0.0.1:" + std::to_string(port) + "/postgres";
+  }
+  std::unique_ptr<server> started_standby(const char* data, int port, int upstream) const {
+    said_by(programs_ + "pg_basebackup -R -X stream -c fast --no-sync -D " + file(data) +
+            " -d \"host=127.0.0.1 port=" + std::to_string(upstream) + " user=shop password='" +
+            password + "'\" 2>&1");
+    return started(data, port);
+  }
   std::unique_ptr<server> started(const char* data, int port) const {
     return std::make_unique<server>(
         std::vector<std::string>{
@@ -105,7 +133,7 @@ class postgresql {
             "exec " + as_user() + programs_ + "postgres -D " + file(data) + " -p " +
                 std::to_string(port) +
                 " -c listen_addresses=127.0.0.1 -c recovery_init_sync_method=syncfs -c "
-                "unix_socket_directories=" +
+                "wal_retrieve_retry_interval=100ms -c unix_socket_directories=" +
                 here_.path.string()},
         root_, here_.path / (std::string{data} + ".log"));
   }
@@ -137,7 +165,7 @@ class postgresql {
   const int port_ = test_ports::free_port(), standby_port_ = test_ports::free_port();
   std::string programs_, root_;
   std::unique_ptr<server> disk_;  ///< before the servers, which end first
-  std::unique_ptr<server> all_, standby_;
+  std::unique_ptr<server> all_, standby_, third_;
 };
 
 /// PgBouncer in transaction mode in front of a server, with default options otherwise.

@@ -3,7 +3,10 @@
 
 #include "engine_tools.hpp"
 
+#include <signal.h>
+
 #include <cstdint>
+#include <sstream>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -40,6 +43,35 @@ inline void restore(server_options to, const std::vector<piece>& records,
 
 inline int backends(const servers::postgresql& server, const std::string& condition) {
   return std::stoi(server.sql("SELECT count(*) FROM pg_stat_activity WHERE " + condition));
+}
+
+inline server_options with_standby(server_options to) {
+  to.require_standby = true;
+  return to;
+}
+
+/// Suspends processes of the test's servers for as long as it exists.
+class frozen {
+ public:
+  /// `ids` are separated by white space.
+  explicit frozen(const std::string& ids) {
+    std::istringstream list{ids};
+    for (pid_t id = 0; list >> id;) ::kill(ids_.emplace_back(id), SIGSTOP);
+    REQUIRE_FALSE(ids_.empty());
+  }
+  ~frozen() {
+    for (const pid_t id : ids_) ::kill(id, SIGCONT);
+  }
+  frozen(const frozen&) = delete;
+  frozen& operator=(const frozen&) = delete;
+
+ private:
+  std::vector<pid_t> ids_;
+};
+
+/// The primary still lists its standby, but gets no confirmations.
+inline frozen cut_off_standby(const servers::postgresql& both) {
+  return frozen{both.sql_on_standby("SELECT pid FROM pg_stat_wal_receiver")};
 }
 
 }  // namespace postgresql_tools

@@ -79,7 +79,6 @@ TEST_CASE("of two writable PostgreSQL servers, running and new nodes use the new
 
   bring_back_former_primary(both);
 
-  check_fails(open_servers(running), "is refused");
   CHECK(opened(running)->read({"a"})->value == "new");
   server_options restarted = options_of(both);
   CHECK(opened(restarted)->read({"a"})->value == "new");

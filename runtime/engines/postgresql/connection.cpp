@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/engines/postgresql/connection_private.hpp>
 
-#include <coppice/runtime/base/url_private.hpp>
-#include <coppice/runtime/engines/postgresql/store_private.hpp>
+#include <coppice/runtime/engines/postgresql/primary_search_private.hpp>
+#include <coppice/runtime/engines/postgresql/standby_report_private.hpp>
 
 #include <poll.h>
 
@@ -13,52 +13,10 @@ namespace coppice::store::pg {
 
 namespace {
 
-constexpr const char* connect_seconds = "3";
 constexpr std::chrono::milliseconds max_timeout = std::chrono::minutes{10};
-constexpr int stop_poll_ms = 200;
+constexpr std::chrono::microseconds shortest_poll{100}, longest_poll{50'000};
 /// A plan made for a table of five records reads all of it, and the table may have grown since.
 constexpr std::size_t transactions_per_plan = 100;
-
-std::string one_line(std::string text) {
-  while (text.ends_with('\n')) text.pop_back();
-  std::replace(text.begin(), text.end(), '\n', ' ');
-  return text;
-}
-
-PGconn* connect_to(const server_options& to, const std::string& password,
-                   const std::optional<detail::url_host>& only) {
-  std::vector<const char*> names, values;
-  const auto set = [&](const char* name, const char* value) {
-    if (*value == '\0') return;
-    names.push_back(name);
-    values.push_back(value);
-  };
-  const std::string timeout_ms = std::to_string(connection::default_timeout.count());
-  // The URL overrides the options before `dbname`, and is overridden by those after it.
-  set("target_session_attrs", "read-write");
-  set("application_name", "coppice");
-  set("connect_timeout", connect_seconds);
-  set("tcp_user_timeout", timeout_ms.c_str());
-  set("keepalives_idle", connect_seconds);
-  set("keepalives_interval", connect_seconds);
-  if (!to.ca.empty()) set("sslmode", "verify-full");
-  set("dbname", to.url.c_str());
-  std::string port;
-  if (only) {
-    // A URL without ports gives libpq a list of empty ones, which does not suit a single host.
-    if (only->port != 0) port = std::to_string(only->port);
-    else if (to.url.find("://") != std::string::npos) port = "5432";
-    set("host", only->name.c_str());
-    set("port", port.c_str());
-  }
-  set("password", password.c_str());
-  set("sslrootcert", to.ca.c_str());
-  set("sslcert", to.certificate.c_str());
-  set("sslkey", to.key.c_str());
-  names.push_back(nullptr);
-  values.push_back(nullptr);
-  return PQconnectdbParams(names.data(), values.data(), 1);
-}
 
 /// See "PostgreSQL Error Codes" in the server's manual.
 error statement_error(const PGresult* failed) {
@@ -80,20 +38,12 @@ error statement_error(const PGresult* failed) {
 
 }  // namespace
 
-result<void> connection::open(const server_options& to,
-                              const std::optional<detail::url_host>& only) {
-  // libpq would quote a malformed URL with its password. Any other text is a database name.
-  if (to.url.find("://") != std::string::npos || to.url.find('=') != std::string::npos)
-    if (const auto url = detail::parse_postgresql_url(to.url); !url)
-      return close(failure("store.url " + url.error().why()->what));
-  std::string password;
-  if (to.password.from != secret::source::none) {
-    auto known = resolve(to.password);
-    if (!known) return close(failure(known.error().why()->what));
-    password = std::move(*known);
-  }
-  handle_ = connect_to(to, password, only);
-  if (PQstatus(handle_) != CONNECTION_OK) return lost();
+result<void> connection::open(const server_options& to) {
+  options_ = to;
+  auto primary = find_primary(to);
+  if (!primary) return close(primary.error());
+  handle_ = primary->connection.release();
+  timeline_ = primary->timeline;
   PQsetNoticeReceiver(handle_, &connection::on_notice, this);
   if (PQsetnonblocking(handle_, 1) != 0 || !PQenterPipelineMode(handle_)) return lost();
 
@@ -101,9 +51,17 @@ result<void> connection::open(const server_options& to,
   const auto backend = execute({{backend_pid}});
   if (!backend) return backend.error();
   pooled_ = std::cmp_not_equal(backend->front().number(0, 0), PQbackendPID(handle_));
-  if (pooled_) return {};
-  if (auto set = execute({{apply_settings, {for_session}}}); !set) return set.error();
-  return {};
+  if (!pooled_)
+    if (auto set = execute({{apply_settings, {for_session}}}); !set) return set.error();
+  return check_standby();
+}
+
+/// The commit does not wait on the server, because each failed attempt would leave a backend there.
+result<void> connection::check_standby() {
+  if (!options_.require_standby) return {};
+  if (auto logged = transact({{avoid_waiting}, {log_message}}); !logged)
+    return close(logged.error());
+  return await_standby();
 }
 
 // A running query is not cancelled. That would make a commit that waits for the standby visible
@@ -116,32 +74,85 @@ error connection::close(error why) {
 
 error connection::lost() { return close(failure(one_line(PQerrorMessage(handle_)))); }
 
-result<std::vector<rows>> connection::transact(std::vector<query> queries) {
+result<std::vector<rows>> connection::transact(std::vector<query> queries, confirm needed) {
   if (closed_) return *closed_;
-  if (pooled_) return transact_pooled(std::move(queries));
+  if (!options_.require_standby) needed = confirm::nothing;
+  if (pooled_ || needed != confirm::nothing) return transact_in_block(std::move(queries), needed);
+  return execute_prepared(queries);  // a pipeline is an implicit transaction
+}
+
+result<std::vector<rows>> connection::transact_in_block(std::vector<query> queries,
+                                                        confirm needed) {
+  const std::ptrdiff_t first = pooled_ ? 2 : 1, end = first + std::ssize(queries);
+  if (pooled_) queries.insert(queries.begin(), query{apply_settings, {for_transaction}});
+  queries.insert(queries.begin(), query{begin_read_committed});
+  if (needed == confirm::nothing) queries.push_back({commit_transaction});
+  else queries.insert(queries.end(), {{log_message}, {commit_transaction}, {read_standbys}});
+  auto results = pooled_ ? execute(queries) : execute_prepared(queries);
+  if (!results) {
+    // An error of `read_standbys` follows the commit, so it must not mean that nothing was written.
+    if (needed != confirm::nothing && PQtransactionStatus(handle_) == PQTRANS_IDLE)
+      return close({errc::unreachable, results.error().why()->what});
+    abandon_transaction();
+    return results;
+  }
+  if (pooled_)
+    if (auto same = check_same_server((*results)[1].number(0, 0)); !same) return same.error();
+  if (needed != confirm::nothing) {
+    const std::uint64_t position =
+        needed == confirm::reads ? results->begin()[end].number(0, 0) : 0;
+    if (auto confirmed = await_position(std::move(results->back()), position); !confirmed)
+      return confirmed.error();
+  }
+  results->erase(results->begin() + end, results->end());
+  results->erase(results->begin(), results->begin() + first);
+  return results;
+}
+
+/// A pooler hides a restart or failover, after which the checks of a new connection are due.
+result<void> connection::check_same_server(std::uint64_t start) {
+  if (server_start_ != 0 && start != server_start_)
+    return close(failure("the server behind the pooler was restarted or replaced"));
+  server_start_ = start;
+  return {};
+}
+
+result<void> connection::await_standby() {
+  if (!options_.require_standby) return {};
+  auto standbys = execute({{read_standbys}});
+  if (!standbys) return close({errc::unreachable, standbys.error().why()->what});
+  return await_position(std::move(standbys->front()), 0);
+}
+
+/// `standbys` is a result of `read_standbys`. The server does not reveal where a commit is in its
+/// log, so `position` 0 means all that it had flushed then. That can include a later commit of
+/// another client, which the standby is about to confirm.
+result<void> connection::await_position(rows standbys, std::uint64_t position) {
+  const time_point deadline = std::chrono::steady_clock::now() + timeout_;
+  successor_watch watch{options_, timeline_};
+  for (auto pause = shortest_poll;; pause = std::min(pause * 3 / 2, longest_poll)) {
+    const auto report = standby_report_in(standbys);
+    if (!report) return close(report.error());
+    if (auto same = check_same_server(report->server_start); !same) return same;
+    if (position == 0) position = report->on_primary;
+    if (report->on_standby >= position) return {};
+    if (std::chrono::steady_clock::now() >= deadline)
+      return close(failure("no synchronous standby has confirmed within " +
+                           std::to_string(timeout_.count() / 1'000) +
+                           " s; look in pg_stat_replication for one that lags or is cut off"));
+    if (auto current = watch.wait(pause); !current) return close(current.error());
+    auto again = execute({{read_standbys}});
+    if (!again) return close({errc::unreachable, again.error().why()->what});
+    standbys = std::move(again->front());
+  }
+}
+
+result<std::vector<rows>> connection::execute_prepared(const std::vector<query>& queries) {
   if (++transactions_ % transactions_per_plan == 0)
     if (auto discarded = execute({{discard_plans}}); !discarded) return discarded.error();
   for (const query& q : queries)
     if (auto ready = prepare(q.sql); !ready) return ready.error();
-  return execute(queries);  // a pipeline is an implicit transaction
-}
-
-result<std::vector<rows>> connection::transact_pooled(std::vector<query> queries) {
-  queries.insert(queries.begin(), {{begin_read_committed}, {apply_settings, {for_transaction}}});
-  queries.push_back({commit_transaction});
-  auto results = execute(queries);
-  if (!results) {
-    abandon_transaction();
-    return results;
-  }
-  // A pooler hides a restart or failover, after which the checks of a new connection are due.
-  const std::uint64_t start = (*results)[1].number(0, 0);
-  if (server_start_ != 0 && start != server_start_)
-    return close(failure("the server behind the pooler was restarted or replaced"));
-  server_start_ = start;
-  results->pop_back();
-  results->erase(results->begin(), results->begin() + 2);
-  return results;
+  return execute(queries);
 }
 
 result<std::vector<rows>> connection::execute(const std::vector<query>& queries) {
@@ -186,10 +197,11 @@ bool connection::send(const query& q) {
 result<std::vector<rows>> connection::receive() {
   if (!PQpipelineSync(handle_)) return lost();
   const time_point deadline = std::chrono::steady_clock::now() + timeout_;
+  successor_watch watch{options_, timeline_};
   std::vector<rows> results;
   std::optional<error> failed;
   for (bool between_statements = false;;) {
-    if (auto ready = wait_for_result(deadline); !ready)
+    if (auto ready = wait_for_result(deadline, watch); !ready)
       return close(failed ? error{errc::unreachable, failed->why()->what} : ready.error());
     rows next{PQgetResult(handle_)};
     if (!next.get()) {
@@ -210,7 +222,7 @@ result<std::vector<rows>> connection::receive() {
   return results;
 }
 
-result<void> connection::wait_for_result(time_point deadline) {
+result<void> connection::wait_for_result(time_point deadline, successor_watch& watch) {
   while (PQisBusy(handle_)) {
     if (std::chrono::steady_clock::now() >= deadline) {
       const auto waited = std::exchange(timeout_, std::min(2 * timeout_, max_timeout));
@@ -220,8 +232,9 @@ result<void> connection::wait_for_result(time_point deadline) {
     const int unsent = PQflush(handle_);
     if (unsent < 0) return lost();
     if (!PQisBusy(handle_)) break;  // flushing also reads
-    pollfd socket{PQsocket(handle_), static_cast<short>(unsent ? POLLIN | POLLOUT : POLLIN), 0};
-    ::poll(&socket, 1, stop_poll_ms);
+    const pollfd socket{PQsocket(handle_), static_cast<short>(unsent ? POLLIN | POLLOUT : POLLIN),
+                        0};
+    if (auto current = watch.wait(longest_poll, socket); !current) return current;
     if (!PQconsumeInput(handle_)) return lost();
     if (stop_.stop_requested()) return failure("the request was interrupted");
   }

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/base/url_private.hpp>
+#include <coppice/runtime/engines/postgresql/dial_private.hpp>
 #include <coppice/runtime/engines/postgresql/statements_private.hpp>
 #include <coppice/runtime/engines/postgresql/values_private.hpp>
 #include <coppice/runtime/store/servers_private.hpp>
 
 #include <chrono>
+#include <cstdint>
 #include <optional>
 #include <set>
 #include <stop_token>
@@ -22,9 +23,14 @@ struct query {
   std::vector<std::string_view> parameters{};
 };
 
-inline error failure(const std::string& what, errc code = errc::unreachable) {
-  return {code, "PostgreSQL: " + what};
-}
+class successor_watch;
+
+/// What a synchronous standby must confirm if `require_standby` is set.
+enum class confirm : std::uint8_t {
+  nothing,
+  reads,  ///< it has all that the transaction has read, and still followed this primary afterwards
+  commit  ///< it also has all that the transaction has written
+};
 
 /// A connection to a server, directly or through a pooler. Functions block; not thread-safe.
 ///
@@ -36,7 +42,7 @@ inline error failure(const std::string& what, errc code = errc::unreachable) {
 /// `unreachable`, anything else, and the transaction may have been committed.
 class connection {
  public:
-  static constexpr std::chrono::milliseconds default_timeout{5'000};
+  static constexpr std::chrono::milliseconds default_timeout = reply_timeout;
 
   /// Both arguments must outlive the connection's requests. `timeout` limits each round trip. When
   /// it expires, the connection closes and doubles it, so that a slow request succeeds on a retry.
@@ -46,34 +52,44 @@ class connection {
   connection(const connection&) = delete;
   connection& operator=(const connection&) = delete;
 
-  /// `only`: one of the URL's servers. Otherwise the first one that accepts writes is used.
-  result<void> open(const server_options& to, const std::optional<detail::url_host>& only = {});
+  /// Connects to the newest primary. With `require_standby`, a standby must confirm that it
+  /// follows.
+  result<void> open(const server_options& to);
   bool is_open() const noexcept { return handle_ != nullptr; }
   /// Disconnects. Returns `why`, and so do all later requests.
   error close(error why);
 
   /// Runs the queries in one round trip as one READ COMMITTED transaction under `apply_settings`,
-  /// and returns a result for each. Success includes the confirmation of a synchronous standby.
-  result<std::vector<rows>> transact(std::vector<query> queries);
+  /// and returns a result for each. A commit whose wait for the standby is cancelled fails.
+  result<std::vector<rows>> transact(std::vector<query> queries, confirm needed = confirm::nothing);
   /// Runs the queries in one round trip, as part of a transaction that the caller begins,
   /// configures and commits.
   result<std::vector<rows>> execute(const std::vector<query>& queries);
+  /// With `require_standby`, waits until a synchronous standby has every commit so far. It works
+  /// inside a transaction, and no backend waits meanwhile. A failure closes the connection.
+  result<void> await_standby();
   /// Rolls back the open transaction, if there is one.
   void abandon_transaction();
 
  private:
   using time_point = std::chrono::steady_clock::time_point;
 
-  result<std::vector<rows>> transact_pooled(std::vector<query> queries);
+  result<std::vector<rows>> transact_in_block(std::vector<query> queries, confirm needed);
+  result<std::vector<rows>> execute_prepared(const std::vector<query>& queries);
+  result<void> check_standby();
+  result<void> await_position(rows standbys, std::uint64_t position);
+  result<void> check_same_server(std::uint64_t start);
   result<void> prepare(const statement& sql);
   bool send(const query& q);
   result<std::vector<rows>> receive();
-  result<void> wait_for_result(time_point deadline);
+  result<void> wait_for_result(time_point deadline, successor_watch& watch);
   error lost();
   static void on_notice(void* self, const PGresult* notice);
 
   const std::stop_token& stop_;
   std::chrono::milliseconds& timeout_;
+  server_options options_{};
+  std::uint64_t timeline_ = 0;  ///< of the server; 0: unknown
   PGconn* handle_ = nullptr;
   std::optional<error> closed_;
   std::set<std::string_view> prepared_;

@@ -46,7 +46,8 @@ class postgresql final : public database {
 
  private:
   result<rows> apply(std::span<const change> all);
-  result<rows> run_write(query q);
+  result<rows> run_write(query q, confirm needed);
+  result<void> check_identity();
   error replaced();
 
   server_options& options_;
@@ -57,8 +58,7 @@ class postgresql final : public database {
 
 result<void> postgresql::open() {
   options_.timeout = std::max(options_.timeout, connection::default_timeout);
-  const auto primary = options_.compares_servers ? newest_primary(options_) : std::nullopt;
-  if (auto connected = server_.open(options_, primary); !connected) return connected;
+  if (auto connected = server_.open(options_); !connected) return connected;
   if (auto ready = ensure_tables(server_); !ready) return ready;
   if (options_.id.empty()) {
     const auto added = server_.transact(
@@ -71,12 +71,22 @@ result<void> postgresql::open() {
   if (const std::string wrong = check_mark(mark, options_); !wrong.empty()) return failure(wrong);
   if (auto current = check_timeline(server_, options_); !current) return current;
   id_ = mark.id;
-  if (auto readable = read({}); !readable) return readable.error();
+  if (auto readable = check_identity(); !readable) return readable.error();
   // A commit whose wait for the standby was cancelled is visible, but would be lost in a failover.
   // This commit waits until the standby has all earlier ones. Meanwhile its backend keeps the
   // cluster's row locked, so further attempts end by `lock_timeout` and leave no backend behind.
   if (auto replicated = take_number(); !replicated) return replicated.error();
   options_.id = id_;
+  return {};
+}
+
+/// Also fails if the records cannot be read.
+result<void> postgresql::check_identity() {
+  const array no_keys{element::bytea, 0};
+  const auto found =
+      server_.transact({{read_records, {no_keys.bytes()}}, {find_store, {cluster_.name}}});
+  if (!found) return found.error();
+  if (mark_in(found->back()).id != id_) return replaced();
   return {};
 }
 
@@ -86,13 +96,13 @@ error postgresql::replaced() {
 }
 
 /// Appends the cluster's name and the expected identity to the parameters of `q`.
-result<rows> postgresql::run_write(query q) {
+result<rows> postgresql::run_write(query q, confirm needed) {
   q.parameters.insert(q.parameters.end(), {cluster_.name, id_});
-  auto done = server_.transact({{lock_for_write, {cluster_.lock}}, std::move(q)});
+  auto done = server_.transact({{lock_for_write, {cluster_.lock}}, std::move(q)}, needed);
   if (!done) return done.error();
   // Either all version checks failed, or the identity check did.
   if (done->back().count() == 0)
-    if (auto same_store = read({}); !same_store) return same_store.error();
+    if (auto same_store = check_identity(); !same_store) return same_store.error();
   return std::move(done->back());
 }
 
@@ -105,7 +115,7 @@ result<rows> postgresql::apply(std::span<const change> all) {
     values.add(c.value);
   }
   if (std::all_of(all.begin(), all.end(), is_plain_update))
-    return run_write({update_all, {keys.bytes(), seen.bytes(), values.bytes()}});
+    return run_write({update_all, {keys.bytes(), seen.bytes(), values.bytes()}}, confirm::commit);
 
   array confirms{element::integer, all.size()};
   std::vector<std::pair<std::size_t, const piece*>> extra;
@@ -122,7 +132,8 @@ result<rows> postgresql::apply(std::span<const change> all) {
   }
   return run_write({write_all,
                     {keys.bytes(), seen.bytes(), values.bytes(), confirms.bytes(), parents.bytes(),
-                     row_keys.bytes(), row_values.bytes()}});
+                     row_keys.bytes(), row_values.bytes()}},
+                   std::ranges::all_of(all, &change::confirms) ? confirm::reads : confirm::commit);
 }
 
 result<std::vector<written>> postgresql::write(std::span<const change> all) {
@@ -166,7 +177,7 @@ result<std::vector<record>> postgresql::read_together(std::span<const look> all)
                          {keep(cluster_.prefix + l.from), keep(cluster_.prefix + l.to),
                           keep(int8(l.most)), keep(int4(l.keys_only)), keep(int8(max_row_bytes))}});
   queries.push_back({find_store, {cluster_.name}});
-  const auto results = server_.transact(std::move(queries));
+  const auto results = server_.transact(std::move(queries), confirm::reads);
   if (!results) return results.error();
   if (mark_in(results->back()).id != id_) return replaced();
 
@@ -188,7 +199,8 @@ result<record> postgresql::read(const look& l) {
 result<std::uint64_t> postgresql::take_number() {
   const auto done = server_.transact({{check_epoch, {cluster_.name, id_, random_identity()}},
                                       {next_number, {cluster_.name, id_}},
-                                      {continue_epoch, {cluster_.name, id_}}});
+                                      {continue_epoch, {cluster_.name, id_}}},
+                                     confirm::commit);
   if (!done) return done.error();
   const rows& next = (*done)[1];
   if (next.count() == 0) return replaced();
@@ -196,7 +208,7 @@ result<std::uint64_t> postgresql::take_number() {
 }
 
 result<epoch> postgresql::current_epoch() {
-  const auto found = server_.transact({{find_epoch, {cluster_.name, id_}}});
+  const auto found = server_.transact({{find_epoch, {cluster_.name, id_}}}, confirm::reads);
   if (!found) return found.error();
   const rows& row = found->front();
   if (row.count() == 0) return epoch{};

@@ -16,8 +16,8 @@ struct statement {
 
 inline constexpr statement backend_pid{"SELECT pg_backend_pid()"};
 inline constexpr statement discard_plans{"DISCARD PLANS"};
-inline constexpr statement begin_read_committed{"BEGIN ISOLATION LEVEL READ COMMITTED"};
-inline constexpr statement commit_transaction{"COMMIT"};
+inline constexpr statement begin_read_committed{"BEGIN ISOLATION LEVEL READ COMMITTED", "begin"};
+inline constexpr statement commit_transaction{"COMMIT", "commit"};
 inline constexpr statement roll_back{"ROLLBACK"};
 
 /// $1 is `for_session` or `for_transaction`. Returns the server's start time.
@@ -43,6 +43,29 @@ inline constexpr std::string_view for_session{"\0", 1}, for_transaction{"\1", 1}
 inline constexpr statement read_timeline{R"(
   SELECT ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int8
   WHERE NOT pg_is_in_recovery())"};
+
+// ---- standbys -----------------------------------------------------------------------------------
+
+// `pg_stat_get_wal_senders` is the source of the view `pg_stat_replication`, which also copies the
+// state of every backend. Without `pg_read_all_stats`, the columns used here are null.
+
+/// Like `read_timeline`, and whether a standby may be synchronous.
+inline constexpr statement read_timeline_and_standby{R"(
+  SELECT ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int8,
+    EXISTS (SELECT FROM pg_stat_get_wal_senders()
+      WHERE sync_state IS NULL OR sync_state IN ('sync', 'quorum'))
+  WHERE NOT pg_is_in_recovery())"};
+
+/// One row for each connected standby; see `standby_report`.
+inline constexpr statement read_standbys{R"(
+  SELECT pg_postmaster_start_time(), pg_current_wal_flush_lsn(), flush_lsn, sync_state
+  FROM pg_stat_get_wal_senders())",
+                                         "read_standbys"};
+
+/// Adds an empty message to the write-ahead log, and returns its position. The commit then waits
+/// for the standby even if the transaction has changed no row.
+inline constexpr statement log_message{"SELECT pg_logical_emit_message(true, 'coppice', ''::text)",
+                                       "log_message"};
 
 // ---- tables -------------------------------------------------------------------------------------
 

@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/engines/postgresql/timeline_private.hpp>
 
-#include <coppice/runtime/engines/postgresql/store_private.hpp>
-
 #include <cstdint>
 #include <string>
-#include <utility>
 
 namespace coppice::store::pg {
 
@@ -21,25 +18,6 @@ result<std::uint64_t> timeline_of(connection& server) {
 
 }  // namespace
 
-std::optional<detail::url_host> newest_primary(const server_options& to) {
-  const auto url = detail::parse_postgresql_url(to.url);
-  // A list of `hostaddr` values must have an entry for each host.
-  if (!url || url->hosts.size() < 2 || to.url.find("hostaddr") != std::string::npos) return {};
-  std::optional<detail::url_host> newest;
-  std::uint64_t highest = 0;
-  for (const detail::url_host& host : url->hosts) {
-    if (to.stop.stop_requested()) break;
-    auto timeout = connection::default_timeout;
-    connection server{to.stop, timeout};
-    if (!server.open(to, host)) continue;
-    if (const auto timeline = timeline_of(server); timeline && *timeline > highest) {
-      highest = *timeline;
-      newest = host;
-    }
-  }
-  return newest;
-}
-
 result<void> check_timeline(connection& server, server_options& to) {
   const auto warn = [&to](const std::string& text) {
     if (to.warn) to.warn("PostgreSQL: " + text);
@@ -48,13 +26,12 @@ result<void> check_timeline(connection& server, server_options& to) {
   if (!timeline) {
     if (to.timeline != 0 || !server.is_open()) return timeline.error();
     // Some compatible servers have no write-ahead log functions.
-    if (std::exchange(to.compares_servers, false))
+    if (to.id.empty())
       warn("the server does not report its timeline, so a former primary cannot be refused: " +
            timeline.error().why()->what);
     return {};
   }
   if (*timeline < to.timeline) {
-    to.compares_servers = true;
     const std::string problem = "the primary is on timeline " + std::to_string(*timeline) +
                                 ", but this node has used timeline " + std::to_string(to.timeline);
     const auto accepted = server.transact({{find_timeline_acceptance, {to.cluster}}});
@@ -67,7 +44,6 @@ result<void> check_timeline(connection& server, server_options& to) {
     warn(problem + "; an operator has accepted that");
   }
   to.timeline = *timeline;
-  to.compares_servers = false;
   return {};
 }
 

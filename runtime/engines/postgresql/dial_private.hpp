@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/store/servers_private.hpp>
+
+#include <libpq-fe.h>
+
+#include <chrono>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+/// Turns `server_options` into connections of libpq.
+namespace coppice::store::pg {
+
+inline constexpr std::chrono::milliseconds reply_timeout{5'000};
+
+inline constexpr std::string_view failure_prefix = "PostgreSQL: ";
+inline error failure(const std::string& what, errc code = errc::unreachable) {
+  return {code, std::string{failure_prefix} + what};
+}
+std::string one_line(std::string text);
+
+struct disconnect {
+  void operator()(PGconn* open) const noexcept { PQfinish(open); }
+};
+using libpq_connection = std::unique_ptr<PGconn, disconnect>;
+
+/// One address of one server. An empty member leaves the URL's value in place.
+struct server_address {
+  std::string host{}, port{}, ip{};
+};
+
+/// Whether it can pay to ask all servers, because there is more than one. False for a URL with
+/// `hostaddr`, whose list cannot be split.
+bool may_fail_over(const server_options& to);
+/// All addresses of the URL's hosts, in order. Blocks while it resolves names.
+std::vector<server_address> addresses_of(const server_options& to);
+
+/// Connects to the first server of the URL that accepts writes. Blocks.
+result<libpq_connection> dial(const server_options& to);
+/// Begins a connection, which `PQconnectPoll` continues.
+result<libpq_connection> start_dialling(const server_options& to, const server_address& only);
+/// The option `connect_timeout`, which `PQconnectPoll` leaves to its caller.
+std::chrono::seconds connect_timeout_of(PGconn* begun);
+
+}  // namespace coppice::store::pg
