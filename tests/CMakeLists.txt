@@ -252,7 +252,7 @@ if(COPPICE_EXAMPLES)
     add_test_or_skip(runbooks.${name}
                      ${CMAKE_CURRENT_SOURCE_DIR}/runbooks/${runner} ${page} ${PROJECT_BINARY_DIR})
     set_tests_properties(runbooks.${name} PROPERTIES TIMEOUT 600 LABELS runbooks)
-    if(name MATCHES "^(machines|etcd|postgresql|migration|kafka)$")
+    if(name MATCHES "^(machines|etcd|postgresql|migration|shards|kafka)$")
       set_tests_properties(runbooks.${name} PROPERTIES COST 100 LABELS "runbooks;servers")
     else()
       cluster_tests(runbooks.${name})

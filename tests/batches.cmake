@@ -50,7 +50,7 @@ batch(http api api_modes client door hostile metrics public_address server strea
 
 batch(engines broker broker_outages broker_words health https release)
 batch(engines engines engine_records etcd etcd_large_change etcd_operation etcd_pager etcd_scan
-      etcd_snapshot migration postgresql postgresql_snapshot rewind rows postgresql_standby
+      etcd_snapshot migration postgresql postgresql_snapshot rewind rows shards postgresql_standby
       postgresql_failover)
 
 batch(command chaos_plan cluster groups launcher missing output queues restart_plan rolling
@@ -62,7 +62,8 @@ batch(runtime cluster_setup metrics mode_file node program service_manager signa
       two_files log_file log_format log_writer node_settings strategies recorded_keys
       memory_limit rollout_gate orphan_reaper)
 
-batch(store batch_queue engine group_commit killed log outage rewind serving store tombstone_sweeper)
+batch(store batch_queue engine group_commit killed log outage rewind serving store tombstone_sweeper
+      shard_layout)
 
 batch(durable commit_log commit_state dedup_table delivery_log durable gate keyed outcome refusal
       rollback safe_transfer schema steps versions memory_pressure)

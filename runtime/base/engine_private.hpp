@@ -22,6 +22,7 @@ class snapshot_reader;
 class snapshot_writer;
 struct member_api;
 struct server_options;
+struct shard_api;
 }  // namespace coppice::store
 
 namespace coppice::detail {
@@ -60,6 +61,7 @@ struct engine {
 
   std::size_t max_value_bytes = 0;  ///< of a store's row; 0: any that the runtime writes
   const store::member_api* members = nullptr;  ///< null: it cannot serve `replicas` in [store]
+  const store::shard_api* shards = nullptr;  ///< null for a broker
 };
 
 using engine_list = std::span<const engine* const>;

@@ -2,7 +2,7 @@
 #include <coppice/runtime/command/backup.hpp>
 
 #include <coppice/runtime/base/exit_codes_private.hpp>
-#include <coppice/runtime/command/escaping_stream.hpp>
+#include <coppice/runtime/command/progress_line_private.hpp>
 #include <coppice/runtime/command/replicas/replicas.hpp>
 #include <coppice/runtime/command/replicas/store_member_private.hpp>
 #include <coppice/runtime/command/restored_leases.hpp>
@@ -10,6 +10,9 @@
 #include <coppice/runtime/command/store_access_private.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/store/membership_private.hpp>
+#include <coppice/runtime/store/shards/engine_servers_private.hpp>
+#include <coppice/runtime/store/shards/restore_private.hpp>
+#include <coppice/runtime/store/shards/shard_list_private.hpp>
 #include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
 #include <coppice/runtime/store/sqlite/replacement_private.hpp>
 #include <coppice/runtime/store/sqlite/snapshot_private.hpp>
@@ -21,7 +24,7 @@
 #include <cerrno>
 #include <chrono>
 #include <filesystem>
-#include <iostream>
+#include <ostream>
 #include <system_error>
 #include <thread>
 
@@ -29,39 +32,11 @@ namespace coppice::command {
 
 namespace {
 
-/// One line on standard error that is redrawn in place, if that is a terminal.
-class progress_line {
- public:
-  explicit progress_line(std::ostream& err)
-      : err_(escaping_stream::unescaped(err)),
-        visible_(&err_ == &std::cerr && ::isatty(STDERR_FILENO)) {}
-
-  bool is_visible() const noexcept { return visible_; }
-  void show(const std::string& text) {
-    if (visible_) err_ << "\r\033[K" + text << std::flush;
-  }
-  void copied(std::uint64_t done, std::uint64_t total, const char* unit) {
-    const auto now = std::chrono::steady_clock::now();
-    if (done == 0 || now < redraw_at_) return;
-    redraw_at_ = now + std::chrono::milliseconds{100};
-    show("copied " + std::to_string(done) + " of " + std::to_string(std::max(done, total)) + ' ' +
-         unit);
-  }
-  void clear() { show({}); }
-  void warn(const std::string& text) {
-    clear();
-    err_ << "warning: " << text << '\n';
-  }
-
- private:
-  std::ostream& err_;
-  const bool visible_;
-  std::chrono::steady_clock::time_point redraw_at_{};
-};
-
 /// Does not include the URL, which may hold credentials.
 std::string describe_store(const store_location& at) {
   if (!at.file.empty()) return at.file;
+  if (const std::size_t count = at.cluster->store.shards.size(); count > 1)
+    return "the " + std::to_string(count) + " shards of cluster '" + at.cluster->cluster.name + "'";
   return "the " + std::string{store_engine(at.cluster->store.url).value()->name} +
          " store of cluster '" + at.cluster->cluster.name + "'";
 }
@@ -243,6 +218,7 @@ class restore_job {
     if (!engine) return engine.error();
     if ((*engine)->restore_replaces_records)
       if (auto read = read_old_store(**engine, *servers); !read) return read;
+    if (!servers->shards.empty()) return restore_shards(*servers);
     auto to = (*engine)->write_snapshot(*servers);
     if (!to && to.error().code() == errc::invalid && servers->has_replicas) {  // it is not empty
       kept_ = path_ + ".replaced-" + std::to_string(store::microseconds_now() / 1'000'000);
@@ -255,10 +231,28 @@ class restore_job {
     return write(**to);
   }
 
+  result<void> restore_shards(const store::server_options& options) {
+    store::engine_servers servers{options};
+    const std::vector<std::string>& urls = options.shards;
+    const auto old = store::read_shard_list(servers, urls);
+    for (std::size_t i = 0; old && i < urls.size(); ++i)
+      if (old->url_of(i, urls) != urls[i])
+        progress_.warn("shard " + std::to_string(i) + " was moved to " +
+                       detail::redacted(old->url_of(i, urls)) + ", but is restored to " +
+                       detail::redacted(urls[i]) + ", which the cluster file names");
+    const auto to = store::write_shards(servers, urls);
+    if (!to) return to.error();
+    return write(**to);
+  }
+
   /// Takes a copy of the options, because opening a store binds them to its identity.
   result<void> read_old_store(const detail::engine& engine, store::server_options servers) {
-    if (const auto snapshot = read_snapshot(servers)) old_number_ = (*snapshot)->last_number();
-    else if (snapshot.error().code() == errc::not_found) return {};
+    const auto contents = engine.shards->inspect(servers);
+    if (!contents) return contents.error();
+    if (contents->id.empty()) return {};
+    servers.id = contents->id;  // it may be the home of a sharded store
+    if (const auto snapshot = engine.read_snapshot(servers))
+      old_number_ = (*snapshot)->last_number();
     else return snapshot.error();
     const auto old = engine.open_store(servers);
     if (!old) return old.error();

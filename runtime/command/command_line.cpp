@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
-#include <coppice/runtime/command/backup.hpp>
 #include <coppice/runtime/command/bring_up.hpp>
 #include <coppice/runtime/command/certificates.hpp>
 #include <coppice/runtime/command/chaos/chaos_flags.hpp>
@@ -19,11 +18,10 @@
 #include <coppice/runtime/command/state.hpp>
 #include <coppice/runtime/command/status.hpp>
 #include <coppice/runtime/command/steer.hpp>
-#include <coppice/runtime/command/store.hpp>
+#include <coppice/runtime/command/store_flags.hpp>
 #include <coppice/runtime/command/topics.hpp>
 #include <coppice/runtime/command/trees.hpp>
 #include <coppice/runtime/command/up_client.hpp>
-#include <coppice/runtime/node/node_store_private.hpp>
 
 #include <cstdint>
 #include <cstdlib>
@@ -71,10 +69,6 @@ struct options {
   bool yes = false;
   std::uint64_t days = 0;
   std::vector<std::string> addresses{};
-  std::string data{};
-  int listening = -1;
-  std::size_t member = 0;
-  bool accepts_loss = false;
   mode_request mode{};
   queue_order order{};
   key_search search{};
@@ -103,7 +97,6 @@ class command_line {
   void restart_command();
   void state_commands();
   void crash_commands();
-  void store_commands();
   void config_commands();
   void certificate_commands();
   void help_command();
@@ -137,7 +130,7 @@ command_line::command_line(const terminal& to) : to_(to) {
   topic_commands();
   state_commands();
   crash_commands();
-  store_commands();
+  add_store_commands(app_, o_.file, to_, chosen_);
   config_commands();
   certificate_commands();
   load::add_command(app_, to_, chosen_);
@@ -555,80 +548,6 @@ void command_line::topic_commands() {
   remove->add_flag("--yes", o_.removal.yes, "confirm the removal; required");
   takes_file(remove, false);
   takes_certificate(remove);
-}
-
-void command_line::store_commands() {
-  CLI::App* store =
-      app_.add_subcommand("store", "Serves, backs up or restores the store of durable state.");
-  store->require_subcommand(1);
-  const auto with_store = [this](const std::function<int(const store_location&)>& go) {
-    if (!o_.data.empty()) return go({.file = o_.data});
-    return with_cluster([&](const cluster_config& c) {
-      return go({c.store.url.empty() ? store_file(c, o_.file) : "", &c, o_.file});
-    });
-  };
-  const auto takes_data = [this](CLI::App* on) {
-    on->add_option("--data", o_.data, "the store file, for a program without a cluster file")
-        ->type_name("FILE");
-  };
-  CLI::App* serve = command(
-      *store, "serve",
-      "Serves the store file, or one member of a replicated store; `up` does this automatically.",
-      [this, with_store] {
-        return with_store([this](const store_location& at) {
-          if (at.cluster && (o_.member != 0 || at.cluster->store.replicas > 1))
-            return serve_member(*at.cluster, o_.file, o_.member, to_);
-          if (!at.file.empty()) return serve_store(at.file, o_.listening, to_);
-          return wrong(
-              error{errc::invalid, "a cluster with a `url` in [store] needs no store process"});
-        });
-      });
-  takes_file(serve, true);
-  takes_data(serve);
-  serve->add_option("--member", o_.member, "with `replicas` in [store]: its number, from 1")
-      ->excludes("--data");
-  serve->add_option("--listening", o_.listening, "inherited listening socket")->group("");
-  CLI::App* backup =
-      command(*store, "backup", "Backs up the store, which may be in use.", [this, with_store] {
-        return with_store([this](const store_location& at) { return back_up(at, o_.what, to_); });
-      });
-  backup->add_option("to", o_.what, "backup file to create; must not exist")
-      ->type_name("FILE")
-      ->required();
-  takes_file(backup, false);
-  takes_data(backup);
-  CLI::App* restore_it = command(
-      *store, "restore", "Restores the store from a backup; the cluster must be stopped.",
-      [this, with_store] {
-        return with_store([this](const store_location& at) { return restore(at, o_.what, to_); });
-      });
-  restore_it->add_option("from", o_.what, "backup file written by `coppice store backup`")
-      ->type_name("FILE")
-      ->required();
-  takes_file(restore_it, false);
-  takes_data(restore_it);
-  for (const bool with_log : {true, false}) {
-    CLI::App* change = command(
-        *store, with_log ? "upgrade" : "downgrade",
-        with_log ? "Gives a store file that is not in use the faster format 2."
-                 : "Returns a store file that is not in use to format 1, for releases up to 0.3.",
-        [this, with_store, with_log] {
-          return with_store(
-              [&](const store_location& at) { return change_format(at.file, with_log, to_); });
-        });
-    takes_file(change, false);
-    takes_data(change);
-  }
-  CLI::App* recover =
-      command(*store, "recover",
-              "Rebuilds a replicated store from one member after its majority is lost.", [this] {
-                return with_cluster([this](const cluster_config& c) {
-                  return recover_member(c, o_.member, o_.accepts_loss, to_);
-                });
-              });
-  recover->add_option("--member", o_.member, "the member that has survived")->required();
-  recover->add_flag("--yes", o_.accepts_loss, "accept the loss of commits that it lacks");
-  takes_file(recover, false);
 }
 
 void command_line::config_commands() {

@@ -100,7 +100,6 @@ node::implementation::implementation(node_options given, children::builder to_bu
     sockets.actors = &*home;
     auto links = std::make_unique<wire::socket_carrier>(std::move(sockets));
     store->watch = links->beside();
-    store->shard_urls = options.config->store.shards;
     store->objection = store_objection(*options.config);
     if (options.config->store.replicas > 1) store->replicated = options.config->store;
     auto& queues = detail::queue_registry::of(detail::core_of(*home));

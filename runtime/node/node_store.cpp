@@ -8,11 +8,11 @@
 #include <coppice/runtime/config/formats.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/node/node_log_private.hpp>
+#include <coppice/runtime/node/node_shards_private.hpp>
 #include <coppice/runtime/single/detail/lease_manager.hpp>
 #include <coppice/runtime/store/batcher_private.hpp>
 #include <coppice/runtime/store/member_directory_private.hpp>
 #include <coppice/runtime/store/membership_private.hpp>
-#include <coppice/runtime/store/shards/router_private.hpp>
 #include <coppice/runtime/store/sqlite/client_private.hpp>
 #include <coppice/runtime/store/sqlite/migration_private.hpp>
 #include <coppice/runtime/store/sqlite/watch_private.hpp>
@@ -52,16 +52,26 @@ node_store::node_store(coppice::system& home, std::string file,
       servers_(std::move(servers)),
       engines_(engines),
       log_(std::move(log)),
-      health_(std::make_shared<store::health>(log_, [this] {
-        if (peers) peers->propose_store(health_->identity());
-        else decide(true, {});
-      })) {
+      health_(std::make_shared<store::health>(
+          servers_ && !servers_->shards.empty() ? log_of_shard(log_, 0) : log_, [this] {
+            if (peers) peers->propose_store(health_->identity());
+            else decide(true, {});
+          })) {
   if (!servers_) return;
   detail::durable_registry& registry = detail::durable_registry::of(detail::core_of(home_));
   registry.is_store_shared = true;
-  // A wrong URL is reported when the store is opened.
-  if (const auto found = store_engine(servers_->url, engines_); found && (*found)->max_value_bytes)
-    registry.max_value_bytes = (*found)->max_value_bytes;
+  std::vector<std::string> urls = servers_->shards;
+  if (urls.empty()) urls.push_back(servers_->url);
+  else shards_ = std::make_shared<node_shards>(*servers_, engines_, health_, log_);
+  std::set<std::size_t> limits;
+  for (const std::string& url : urls)  // a wrong URL is reported when the store is opened
+    if (const auto found = store_engine(url, engines_); found && (*found)->max_value_bytes)
+      limits.insert((*found)->max_value_bytes);
+  if (!limits.empty()) registry.max_value_bytes = *limits.begin();
+}
+
+std::vector<node_store::shard_view> node_store::shards() const {
+  return open_ && shards_ ? shards_->views() : std::vector<shard_view>{};
 }
 
 std::string node_store::location() const {
@@ -75,6 +85,7 @@ bool node_store::is_reachable() const {
 void node_store::decide(bool admitted, const std::string& cluster_store) {
   const std::lock_guard lock{verdict_mutex_};
   health_->admit(admitted);
+  if (shards_) shards_->admit(admitted);
   refusal_.clear();
   if (admitted) {
     if (when_ready_) std::exchange(when_ready_, {})();
@@ -90,13 +101,14 @@ void node_store::decide(bool admitted, const std::string& cluster_store) {
 
 bool node_store::is_refused() const {
   const std::lock_guard lock{verdict_mutex_};
-  return !refusal_.empty();
+  return !refusal_.empty() || (shards_ && !shards_->refusal().empty());
 }
 
 std::string node_store::why_not_ready() const {
   const std::lock_guard lock{verdict_mutex_};
   if (!open_ || health_->is_admitted()) return {};
   if (!refusal_.empty()) return refusal_;
+  if (std::string why = shards_ ? shards_->refusal() : ""; !why.empty()) return why;
   if (health_->has_connected()) return "the node is comparing its store with that of its peers";
   const std::string reason = health_->current().reason;
   return "the store at " + location() + " has not been reached yet" +
@@ -132,31 +144,8 @@ void node_store::migrate_file() {
   }
 }
 
-store::address node_store::open_shards() {
-  std::vector<store::address> engines;
-  for (const std::string& url : shard_urls) {
-    const auto open_store = store_engine(url, engines_).value()->open_store;
-    const auto to = std::make_shared<store::server_options>(*servers_);
-    to->url = url;
-    const auto state = engines.empty() ? health_ : std::make_shared<store::health>(log_);
-    shards_.push_back({detail::redacted(url), state});
-    engines.push_back(
-        home_.spawn<store::batcher>({.id = "coppice.store." + std::to_string(engines.size()),
-                                     .capacity = detail::lane::max_capacity,
-                                     .own_thread = true},
-                                    store::batcher::opener{[to, open_store](std::stop_token stop) {
-                                      to->stop = std::move(stop);
-                                      return open_store(*to);
-                                    }},
-                                    state));
-  }
-  auto& shards = detail::durable_registry::of(detail::core_of(home_)).sharded;
-  shards = store::start_routers(home_, std::move(engines));
-  return shards->whole;
-}
-
 store::address node_store::open() {
-  if (shard_urls.size() > 1) return open_shards();
+  if (shards_) return shards_->start(home_);
   const spawn_options alone{
       .id = "coppice.store", .capacity = detail::lane::max_capacity, .own_thread = true};
   if (servers_) {
@@ -214,11 +203,19 @@ result<const detail::engine*> store_engine(const std::string& url, detail::engin
 std::optional<store::server_options> store_servers(const cluster_config& config,
                                                    const std::string& node) {
   const store_config& c = config.store;
-  if (c.url.empty() && c.replicas <= 1) return std::nullopt;
+  if (c.url.empty() && c.shards.empty() && c.replicas <= 1) return std::nullopt;
   std::string url = c.replicas > 1 ? "" : c.url;
   if (c.replicas > 1)
     for (const std::string& member : store::member_addresses(c))
       url += (url.empty() ? "etcd://" : ",") + member;
+  if (!c.shards.empty()) {  // a program may have filled `store_config` without the file's checks
+    if ((!url.empty() && url != c.shards.front()) || !c.file.empty() ||
+        c.shards.size() > store::max_shards)
+      throw bad_result{error{errc::invalid, "store.shards lists up to " +
+                                                std::to_string(store::max_shards) +
+                                                " URLs, and excludes url, file and replicas"}};
+    url = c.shards.front();
+  }
   // Prefer a server on the node's own machine, which a network partition cannot cut off.
   const auto me = node_named(config, node);
   const auto at = detail::endpoint_of(me ? me->address : std::string{});
@@ -238,11 +235,13 @@ std::optional<store::server_options> store_servers(const cluster_config& config,
       .maintenance = c.maintenance,
       .has_replicas = c.replicas > 1,
       .require_standby = c.require_standby,
+      .shards = c.shards.size() > 1 ? c.shards : std::vector<std::string>{},
       .next_server = own == all.end() ? 0 : static_cast<std::size_t>(own - all.begin())};
 }
 
 std::string store_objection(const cluster_config& config) {
-  if (!config.store.url.empty() || !config.store.file.empty()) return {};
+  if (!config.store.url.empty() || !config.store.shards.empty() || !config.store.file.empty())
+    return {};
   std::set<std::string> machines;
   for (const node_config& n : config.nodes)
     if (const auto at = detail::endpoint_of(n.address); at && !at->loopback())

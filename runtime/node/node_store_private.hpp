@@ -19,6 +19,7 @@
 
 namespace coppice {
 
+class node_shards;
 namespace wire {
 class socket_watch;
 }
@@ -44,11 +45,11 @@ class node_store final : public local_store {
   /// With shards, the home's.
   const store::health& health() const noexcept { return *health_; }
   struct shard_view {
-    std::string location;  ///< its URL without a password
+    std::string location;  ///< its current URL, without a password
     std::shared_ptr<const store::health> health;
   };
   /// By number. Empty if the store has no shards, or is not open.
-  std::vector<shard_view> shards() const { return open_ ? shards_ : std::vector<shard_view>{}; }
+  std::vector<shard_view> shards() const;
   std::vector<store::member_status> members() const { return monitor_.members(); }
   std::string member_difference() const { return monitor_.difference(); }
   /// The file's path, or the servers' URL without a password.
@@ -69,8 +70,6 @@ class node_store final : public local_store {
   std::string objection{};
   /// The table [store], if it has `replicas`.
   std::optional<store_config> replicated{};
-  /// `shards` in [store].
-  std::vector<std::string> shard_urls{};
   /// How long a singleton's lease lasts without renewal.
   std::chrono::milliseconds lease_duration{5'000};
   /// Called once a second, on another thread, while `engine` opens a large file.
@@ -78,7 +77,6 @@ class node_store final : public local_store {
 
  private:
   store::address open();
-  store::address open_shards();
 
   coppice::system& home_;
   const std::string file_;
@@ -88,7 +86,7 @@ class node_store final : public local_store {
   std::mutex engine_mutex_;
   store::address engine_;
   const std::shared_ptr<store::health> health_;
-  std::vector<shard_view> shards_;
+  std::shared_ptr<node_shards> shards_;  ///< null: the store has no shards
   std::atomic<bool> open_{false};
   member_monitor monitor_;
   mutable std::mutex verdict_mutex_;  ///< protects the following members
@@ -104,7 +102,8 @@ inline constexpr const char* how_to_migrate =
 
 /// The engine for `url` in [store], with the URL checked. The error is a whole sentence.
 result<const detail::engine*> store_engine(const std::string& url, detail::engine_list listed = {});
-/// The node's options for the store servers; empty if the cluster file names none.
+/// The node's options for the store servers; empty if the cluster file names none. Throws
+/// `bad_result` for `shards` that a cluster file could not have.
 std::optional<store::server_options> store_servers(const cluster_config& config,
                                                    const std::string& node);
 /// The validation error for a cluster on several machines that configures no store; otherwise

@@ -32,7 +32,8 @@ node_options node::implementation::without_files_if_describing(node_options give
   const char* const folder = ::secure_getenv(detail::describe_variable);
   if (!folder || !*folder) return given;
   described_in = folder;
-  if (!given.config || given.config->store.url.empty()) described_store = store_file(given);
+  if (!given.config || (given.config->store.url.empty() && given.config->store.shards.empty()))
+    described_store = store_file(given);
   given.data = std::filesystem::path{folder} / "store.db";  // the node's other files lie beside it
   given.log.file.clear();
   return given;

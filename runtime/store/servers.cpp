@@ -2,6 +2,7 @@
 #include <coppice/runtime/store/servers_private.hpp>
 
 #include <coppice/runtime/base/url_private.hpp>
+#include <coppice/runtime/store/shards/label_private.hpp>
 
 #include <algorithm>
 #include <string_view>
@@ -9,11 +10,19 @@
 
 namespace coppice::store {
 
+std::string check_store_format(const store_mark& found) {
+  if (found.written_as <= store_mark::shard_format) return {};
+  return "its records have format " + std::to_string(found.written_as) + ", and this build knows " +
+         std::to_string(store_mark::shard_format) + " at most; use the newer build that wrote them";
+}
+
 std::string check_mark(const store_mark& found, const server_options& to) {
-  if (found.written_as > store_mark::format)
-    return "its records have format " + std::to_string(found.written_as) +
-           ", and this build knows " + std::to_string(store_mark::format) +
-           " at most; use the newer build that wrote them";
+  if (std::string unknown = check_store_format(found); !unknown.empty()) return unknown;
+  if (const auto shard = shard_label::in(to.id))
+    return found.id == to.id ? "" : describe_mismatch(found.id, *shard);
+  if (found.written_as == store_mark::shard_format)
+    return "it holds one shard of a store with several (format 2); list them all as `shards` in "
+           "[store], in place of `url` (docs/operating/shards.md)";
   if (!to.id.empty() && found.id != to.id)
     return "its identity has changed: the store was deleted, restored or replaced; to use "
            "the new one, stop all nodes, then start them";

@@ -27,6 +27,8 @@ struct server_options {
   bool maintenance = true;  ///< see `store_config::maintenance`
   bool has_replicas = false;  ///< Coppice runs these servers
   bool require_standby = false;  ///< see `store_config::require_standby`
+  /// `shards` in [store], if it lists several; `url` is then the home's. Engines ignore it.
+  std::vector<std::string> shards{};
   /// Receives problems that fail no request, such as a refused compaction. May be empty.
   std::function<void(const std::string&)> warn{};
   /// Receives the number of records so far while an etcd snapshot is downloaded, which happens in
@@ -54,8 +56,6 @@ struct server_options {
   std::map<std::string, std::chrono::steady_clock::time_point> quiet_until{};
   std::stop_token stop{};  ///< see `database::stop`
   std::uint64_t timeline = 0;  ///< of the last PostgreSQL primary; 0: unknown
-  /// Whether the next connection first compares the timelines of all servers.
-  bool compares_servers = true;
   std::uint64_t revision = 0;  ///< the highest that etcd has reported
   bool replaces_records = false;  ///< a restore into etcd may delete the records that it finds
 };
@@ -63,11 +63,16 @@ struct server_options {
 /// The format and identity of a cluster's store, on any kind of server.
 struct store_mark {
   static constexpr std::uint64_t format = 1;
+  /// Of one shard among several, whose `id` is a `shard_label`.
+  static constexpr std::uint64_t shard_format = 2;
   std::uint64_t written_as = format;
   std::string id{};  ///< random
 };
 
-/// Why this build cannot use the store, or that its identity has changed. Empty if it is usable.
+/// Why this build cannot use the store's format. Empty if it can.
+std::string check_store_format(const store_mark& found);
+/// Why this build cannot use the store, or that its identity has changed. Empty if it is usable. A
+/// shard is usable only if `to.id` names it.
 std::string check_mark(const store_mark& found, const server_options& to);
 
 struct server_list {

@@ -239,8 +239,8 @@ TEST_CASE("what is wrong with the servers is said in a sentence") {
     says(to, "its identity has changed");
     to.id.clear();  // as a node that is started again
     opened(to);
-    one.sql("UPDATE coppice_stores SET format = 2");
-    says(to, "have format 2, and this build knows 1 at most");
+    one.sql("UPDATE coppice_stores SET format = 3");
+    says(to, "have format 3, and this build knows 2 at most");
     one->kill();
     says(to, "Connection refused");
   }

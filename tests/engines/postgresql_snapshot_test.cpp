@@ -111,9 +111,9 @@ TEST_CASE("a PostgreSQL restore that fails leaves the old store") {
 
   CHECK(contents_of(to) == contents{{"old", "1"}, {"foreign", "3"}});
   CHECK(must(put(*node, {"next", 0, "4"})) != 0);
-  one.sql("UPDATE coppice_stores SET format = 2");
-  check_fails(write_postgresql_snapshot(to), "format 2");
-  check_fails(read_postgresql_snapshot(to), "format 2");
+  one.sql("UPDATE coppice_stores SET format = 3");
+  check_fails(write_postgresql_snapshot(to), "format 3");
+  check_fails(read_postgresql_snapshot(to), "format 3");
 }
 
 TEST_CASE("a node that stays connected during a PostgreSQL restore cannot use the new store") {

@@ -50,6 +50,16 @@ trouble_migration() {
   ETCD=$(grep -o 'etcd://[^"]*' <<<"$served")
   export ETCD POSTGRESQL=$STORE
 }
+# For docs/operating/shards.md, whose two servers are two addresses of one.
+trouble_shards() {
+  export DB1=${STORE%/*} && export DB2=${DB1/127.0.0.1/localhost} && until_so grep -q ' visits$' up.log
+}
+count_exceeds() { [ "$(visits_in up.log | tail -n 1)" -gt "$1" ]; }
+# Each node has committed since, and no count has occurred twice.
+check_counting() {
+  until_so grep -q ' visits$' up.log && until_so count_exceeds $(($(visits_in up.log | tail -n 1) + 3)) &&
+    until_so coppice status --strict && [ -z "$(visits_in up.log | uniq -d)" ]
+}
 # Each rebalance of the mock takes nine seconds, and a restart causes several.
 trouble_kafka() { patience=120 && start_kafka_mock hooks.hooks; }
 

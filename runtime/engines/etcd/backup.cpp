@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/engines/etcd/client_private.hpp>
 #include <coppice/runtime/engines/etcd/layout_private.hpp>
-#include <coppice/runtime/engines/etcd/spool_private.hpp>
 #include <coppice/runtime/engines/etcd/store_private.hpp>
 #include <coppice/runtime/engines/etcd/watch_private.hpp>
+#include <coppice/runtime/store/spool_private.hpp>
 
 #include <algorithm>
+#include <future>
 #include <memory>
 #include <span>
+#include <stop_token>
+#include <thread>
 #include <utility>
 
 namespace coppice::store {
@@ -28,11 +31,8 @@ constexpr auto watch_timeout = 60s;
 /// complete once each of the counted keys has arrived by one of the two routes.
 class etcd_download {
  public:
-  etcd_download(const server_options& options, const std::string& server, etcd_spool& to)
-      : options_(options),
-        keys_(options.cluster),
-        spool_(to),
-        watch_(options, server, keys_.prefix()) {}
+  etcd_download(const server_options& options, const std::string& server)
+      : options_(options), keys_(options.cluster), watch_(options, server, keys_.prefix()) {}
 
   /// `disconnected`: the watch failed, and a new download may succeed.
   result<void> run(etcd_client& client) {
@@ -61,12 +61,28 @@ class etcd_download {
     return {};
   }
 
+  /// Follows `run`. Keeps the spool up to date until the hold key gets the value `token`, and
+  /// returns the revision of that change.
+  result<std::uint64_t> follow_until_hold(const std::string& token, const std::stop_token& stop) {
+    hold_token_ = token;
+    while (hold_revision_ == 0) {
+      if (stop.stop_requested()) return error{errc::stopped, "the backup was stopped"};
+      if (auto applied = apply_changes(100ms); !applied) return applied.error();
+    }
+    return hold_revision_;
+  }
+  row_spool take_spool() { return std::move(spool_); }
+
  private:
   result<void> apply_changes(std::chrono::milliseconds timeout) {
     const auto changes = watch_.take(timeout);
     if (!changes) return changes.error();
     for (const etcd_watch::event& e : changes->events) {
       if (e.entry.revision <= base_.revision) continue;
+      if (!e.deleted && e.entry.value == hold_token_ && e.entry.key == keys_.hold()) {
+        hold_revision_ = e.entry.revision;
+        break;
+      }
       if (!spool_.erase(e.entry.key) && !e.created) ++arrived_;
       if (!e.deleted) spool_.put(e.entry.key, e.entry.value);
     }
@@ -76,11 +92,13 @@ class etcd_download {
 
   const server_options& options_;
   const etcd_keys keys_;
-  etcd_spool& spool_;
+  row_spool spool_;
   etcd_watch watch_;
   etcd_client::key_count base_;
   std::uint64_t arrived_ = 0;  ///< of the keys that existed at the base revision
   bool within_revision_ = false;
+  std::string hold_token_;
+  std::uint64_t hold_revision_ = 0;
 };
 
 /// Downloads the snapshot in the first call of `next`. Writes nothing to etcd.
@@ -96,17 +114,19 @@ class etcd_reader : public snapshot_reader {
   result<std::uint64_t> estimate_size() override;
   result<std::vector<piece>> next() override;
 
+  // The steps of that first call.
+  result<std::unique_ptr<etcd_download>> download();
+  result<void> take_snapshot(row_spool spool);
+
  private:
-  result<std::unique_ptr<etcd_spool>> download();
-  result<void> take_snapshot();
-  result<void> apply_note(etcd_spool& spool, const piece& note) const;
+  result<void> apply_note(row_spool& spool, const piece& note) const;
 
   server_options& options_;
   const etcd_keys keys_;
   etcd_client client_;
   std::string id_, next_key_;
   std::uint64_t last_number_ = 0;
-  std::unique_ptr<etcd_spool> snapshot_;
+  std::unique_ptr<row_spool> snapshot_;
 };
 
 result<void> etcd_reader::open() {
@@ -131,8 +151,11 @@ result<std::uint64_t> etcd_reader::estimate_size() {
 }
 
 result<std::vector<piece>> etcd_reader::next() {
-  if (!snapshot_)
-    if (auto taken = take_snapshot(); !taken) return taken.error();
+  if (!snapshot_) {
+    const auto downloaded = download();
+    if (!downloaded) return downloaded.error();
+    if (auto taken = take_snapshot((*downloaded)->take_spool()); !taken) return taken.error();
+  }
   const std::string prefix = keys_.record();
   std::vector<piece> rows = snapshot_->scan(next_key_, etcd_keys::end_of(prefix));
   if (auto intact = snapshot_->status(); !intact) return intact.error();
@@ -141,15 +164,15 @@ result<std::vector<piece>> etcd_reader::next() {
   return rows;
 }
 
-result<std::unique_ptr<etcd_spool>> etcd_reader::download() {
+result<std::unique_ptr<etcd_download>> etcd_reader::download() {
   for (int attempt = 1;; ++attempt) {
     // This request moves on to a server that answers, which the watch then uses.
     if (auto reached = client_.get(keys_.mark()); !reached) return reached.error();
     const auto server = next_etcd_server(options_);
     if (!server) return server.error();
-    auto spool = std::make_unique<etcd_spool>();
-    const auto done = etcd_download{options_, *server, *spool}.run(client_);
-    if (done) return spool;
+    auto copy = std::make_unique<etcd_download>(options_, *server);
+    const auto done = copy->run(client_);
+    if (done) return copy;
     if (done.error().code() != errc::disconnected) return done.error();
     const std::string reason = done.error().why()->what;
     if (attempt == download_attempts)
@@ -158,10 +181,7 @@ result<std::unique_ptr<etcd_spool>> etcd_reader::download() {
   }
 }
 
-result<void> etcd_reader::take_snapshot() {
-  auto downloaded = download();
-  if (!downloaded) return downloaded.error();
-  etcd_spool& spool = **downloaded;
+result<void> etcd_reader::take_snapshot(row_spool spool) {
   const store_mark mark = decode_etcd_mark(spool.get(keys_.mark()));
   if (auto intact = spool.status(); !intact) return intact;
   if (mark.id != id_)
@@ -174,12 +194,12 @@ result<void> etcd_reader::take_snapshot() {
     for (const piece& note : notes)
       if (auto applied = apply_note(spool, note); !applied) return applied;
   }
-  snapshot_ = std::move(*downloaded);
+  snapshot_ = std::make_unique<row_spool>(std::move(spool));
   return {};
 }
 
 /// Does in the spool what `finish_large_change` does in etcd.
-result<void> etcd_reader::apply_note(etcd_spool& spool, const piece& note) const {
+result<void> etcd_reader::apply_note(row_spool& spool, const piece& note) const {
   const etcd_note staged = etcd_note::parse(note.value);
   std::string encoded;
   for (std::uint64_t i = 0; i < staged.parts; ++i) {
@@ -201,7 +221,77 @@ result<void> etcd_reader::apply_note(etcd_spool& spool, const piece& note) const
   return {};
 }
 
+/// Downloads the shard before the hold, and follows its changes on a thread up to the write of the
+/// hold key. Each transaction of a node requires that this key is absent; see `etcd_session`.
+class etcd_hold final : public snapshot_hold {
+ public:
+  explicit etcd_hold(server_options& options)
+      : keys_(options.cluster), client_(options), reader_(std::make_unique<etcd_reader>(options)) {}
+
+  result<void> prepare() {
+    if (auto opened = reader_->open(); !opened) return opened;
+    auto downloaded = reader_->download();
+    if (!downloaded) return downloaded.error();
+    download_ = std::move(*downloaded);
+    follower_ = std::jthread{[this](const std::stop_token& stop) {
+      followed_.set_value(download_->follow_until_hold(token_, stop));
+    }};
+    return {};
+  }
+
+  /// Replaces another hold after a while, because its command may have died.
+  result<void> begin() override {
+    const auto deadline = std::chrono::steady_clock::now() + max_wait;
+    for (;; std::this_thread::sleep_for(20ms)) {
+      transaction hold;
+      if (std::chrono::steady_clock::now() < deadline) hold.compare(keys_.hold(), 0);
+      hold.put(keys_.hold(), token_);
+      const auto response = client_.post("kv/txn", hold.text());
+      if (!response) return response.error();
+      revision_ = revision_in(*response);
+      if (is_true(*response, "succeeded")) return {};
+    }
+  }
+
+  result<std::unique_ptr<snapshot_reader>> end() override {
+    const error ended_early{errc::timeout, "etcd: the hold on the writers has ended too early"};
+    transaction release;
+    release.compare(keys_.hold(), revision_);
+    release.get({keys_.mark()});
+    release.drop(keys_.hold());
+    const auto response = client_.post("kv/txn", release.text());
+    if (!response) return response.error();
+    if (!is_true(*response, "succeeded")) return ended_early;
+    if (decode_etcd_mark(first_entry(range_in(*response)).value).id != reader_->id())
+      return changed_concurrently();
+    if (reached_.wait_for(watch_timeout) != std::future_status::ready)
+      return error{errc::disconnected, "the watch on etcd did not deliver all changes in time"};
+    const auto revision = reached_.get();
+    if (!revision) return revision.error();
+    if (*revision != revision_) return ended_early;  // a repeated request has written the key twice
+    if (auto taken = reader_->take_snapshot(download_->take_spool()); !taken) return taken.error();
+    return std::unique_ptr<snapshot_reader>{std::move(reader_)};
+  }
+
+ private:
+  const etcd_keys keys_;
+  const std::string token_ = new_etcd_mark().id;
+  etcd_client client_;
+  std::unique_ptr<etcd_reader> reader_;
+  std::unique_ptr<etcd_download> download_;
+  std::uint64_t revision_ = 0;  ///< of the hold key
+  std::promise<result<std::uint64_t>> followed_;
+  std::future<result<std::uint64_t>> reached_ = followed_.get_future();
+  std::jthread follower_;  ///< last, so that it ends before the other members
+};
+
 }  // namespace
+
+result<std::unique_ptr<snapshot_hold>> prepare_etcd_hold(server_options& to) {
+  auto hold = std::make_unique<etcd_hold>(to);
+  if (auto prepared = hold->prepare(); !prepared) return prepared.error();
+  return std::unique_ptr<snapshot_hold>{std::move(hold)};
+}
 
 result<std::unique_ptr<snapshot_reader>> read_etcd_snapshot(server_options& to) {
   auto reader = std::make_unique<etcd_reader>(to);

@@ -14,7 +14,8 @@ const detail::engine* etcd() noexcept {
                                              .read_snapshot = &store::read_etcd_snapshot,
                                              .write_snapshot = &store::write_etcd_snapshot,
                                              .max_value_bytes = 1'200'000,
-                                             .members = &store::etcd_members};
+                                             .members = &store::etcd_members,
+                                             .shards = &store::etcd_shards};
   return &descriptor;
 }
 

@@ -23,6 +23,8 @@ class etcd_keys {
   /// etcd checks its quota only for the writes of the outermost transaction, so a transaction with
   /// nested writes also writes this key.
   std::string quota_check() const { return prefix_ + "written"; }
+  /// While this key exists, a backup holds the transactions of a shard; see `snapshot_hold`.
+  std::string hold() const { return prefix_ + "hold"; }
   std::string record(std::string_view key = {}) const { return prefix_ + "r/" + std::string{key}; }
   std::string note(std::string_view key = {}) const { return prefix_ + "n/" + std::string{key}; }
   std::string parts(std::string_view key) const { return prefix_ + "p/" + std::string{key} + '\0'; }

@@ -122,6 +122,11 @@ void transaction::guard(std::string_view key, std::string_view value) {
   on_failure_ = R"({"request_range":{)" + key_fields(key) + "}}";
 }
 
+void transaction::guard_absent(std::string_view key) {
+  compare(key, 0);
+  next_element(on_failure_) += R"({"request_range":{)" + key_fields(key) + "}}";
+}
+
 void transaction::put(std::string_view key, std::string_view value, std::uint64_t lease) {
   std::string& to = next_element(operations_);
   to += R"({"request_put":{)" + key_fields(key) + R"(,"value":")" + base64(value) + '"';

@@ -66,6 +66,9 @@ class transaction {
   void compare(std::string_view key, std::uint64_t revision, std::string_view end = {});
   /// Requires that the key has this value. If any comparison fails, the response holds the key.
   void guard(std::string_view key, std::string_view value);
+  /// Follows `guard`, and requires that the key does not exist. If any comparison fails, the
+  /// response holds this key as its second result.
+  void guard_absent(std::string_view key);
   void put(std::string_view key, std::string_view value, std::uint64_t lease = 0);
   /// Deletes one key, or the keys from `key` to before `end`.
   void drop(std::string_view key, std::string_view end = {});

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <utility>
 
 namespace coppice::store {
@@ -21,14 +22,15 @@ constexpr std::size_t rows_per_nested_transaction = 64, rows_per_restore_request
 /// restore takes the prefix over and makes the first one fail. `commit` writes a normal mark.
 class etcd_writer : public snapshot_writer {
  public:
-  explicit etcd_writer(server_options& options)
+  etcd_writer(server_options& options, store_mark mark)
       : keys_(options.cluster),
         client_(options),
-        mark_(new_etcd_mark()),
+        mark_(std::move(mark)),
         claim_(encode_etcd_mark({etcd_restoring_format, mark_.id})),
         replaces_records_(options.replaces_records) {}
 
-  result<void> open();
+  /// Fails unless the store has the identity `expected`, if that is given.
+  result<void> open(const std::optional<std::string>& expected = {});
   result<void> add(std::span<const piece> rows) override;
   result<void> commit(std::uint64_t last_number) override;
 
@@ -52,9 +54,10 @@ class etcd_writer : public snapshot_writer {
   std::chrono::steady_clock::time_point lease_until_{};
 };
 
-result<void> etcd_writer::open() {
+result<void> etcd_writer::open(const std::optional<std::string>& expected) {
   const auto before = client_.get(keys_.mark());
   if (!before) return before.error();
+  if (expected && decode_etcd_mark(before->value).id != *expected) return changed_concurrently();
   const bool takes_over =
       replaces_records_ || decode_etcd_mark(before->value).written_as == etcd_restoring_format;
   transaction take;
@@ -104,6 +107,7 @@ result<void> etcd_writer::delete_records() {
   transaction unfinished;  // the notes and staged rows of large changes
   for (const std::string& prefix : {keys_.prefix() + "n/", keys_.prefix() + "p/"})
     unfinished.drop(prefix, etcd_keys::end_of(prefix));
+  unfinished.drop(keys_.hold());
   if (auto done = run_claimed(std::move(unfinished)); !done) return done;
   client_.compact();
   return {};
@@ -199,8 +203,16 @@ result<void> etcd_writer::run_claimed(transaction t) {
 }  // namespace
 
 result<std::unique_ptr<snapshot_writer>> write_etcd_snapshot(server_options& to) {
-  auto writer = std::make_unique<etcd_writer>(to);
+  auto writer = std::make_unique<etcd_writer>(to, new_etcd_mark());
   if (auto opened = writer->open(); !opened) return opened.error();
+  return std::unique_ptr<snapshot_writer>{std::move(writer)};
+}
+
+result<std::unique_ptr<snapshot_writer>> write_etcd_shard(server_options& to,
+                                                          const std::string& next) {
+  to.replaces_records = !to.id.empty();
+  auto writer = std::make_unique<etcd_writer>(to, store_mark{store_mark::shard_format, next});
+  if (auto opened = writer->open(to.id); !opened) return opened.error();
   return std::unique_ptr<snapshot_writer>{std::move(writer)};
 }
 

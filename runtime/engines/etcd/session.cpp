@@ -2,8 +2,10 @@
 #include <coppice/runtime/engines/etcd/session_private.hpp>
 
 #include <coppice/runtime/engines/etcd/maintenance_private.hpp>
+#include <coppice/runtime/store/shards/shard_servers_private.hpp>
 
 #include <algorithm>
+#include <thread>
 #include <utility>
 
 namespace coppice::store {
@@ -45,6 +47,7 @@ result<void> etcd_session::open() {
   const auto mark = check_etcd_mark(stored, options_);
   if (!mark) return mark.error();
   options_.id = mark->id;
+  is_shard_ = mark->written_as == store_mark::shard_format;
   const std::string_view servers = text_of(part_of(*found, "header"), "cluster_id");
   // Servers that were restored from a copy of their directories keep their id.
   if ((!options_.servers_id.empty() && options_.servers_id != servers) ||
@@ -78,13 +81,39 @@ result<boost::json::value> etcd_session::run_guarded(transaction& t, bool repeat
   // The guard's read also makes the transaction linearizable. etcd answers one that has only
   // comparisons from the local state of a server, which may be cut off from the majority.
   t.guard(keys_.mark(), mark_);
+  if (is_shard_) t.guard_absent(keys_.hold());
   auto response = post("kv/txn", t.text(), repeatable);
+  const auto deadline = std::chrono::steady_clock::now() + snapshot_hold::max_duration;
+  while (is_shard_ && response && !is_true(*response, "succeeded") &&
+         first_entry(range_in(*response, 1)).revision != 0) {
+    if (auto ended = await_end_of_hold(deadline); !ended) return ended.error();
+    response = post("kv/txn", t.text(), repeatable);
+  }
   if (!response || is_true(*response, "succeeded") ||
       first_entry(range_in(*response)).value == mark_)
     return response;
+  if (is_shard_)
+    if (auto mark = check_etcd_mark(first_entry(range_in(*response)).value, options_); !mark)
+      return mark.error();
   return error{errc::unreachable, "etcd, prefix " + keys_.prefix() +
                                       ": the store was deleted or restored while this node was "
                                       "running; stop all nodes, then start them"};
+}
+
+/// The writer ends a hold that lasts too long, which fails the backup's attempt. A lease would not
+/// bound the wait, because etcd renews all leases when it elects a leader.
+result<void> etcd_session::await_end_of_hold(std::chrono::steady_clock::time_point deadline) {
+  constexpr std::chrono::milliseconds poll_interval{10};
+  while (std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::sleep_for(poll_interval);
+    const auto found = post("kv/range", etcd_range{keys_.hold()}.text(), true);
+    if (!found) return found.error();
+    if (first_entry(*found).revision == 0) return {};
+  }
+  transaction end;
+  end.drop(keys_.hold());
+  if (auto ended = post("kv/txn", end.text(), true); !ended) return ended.error();
+  return {};
 }
 
 result<boost::json::value> etcd_session::get(const etcd_range& range) {

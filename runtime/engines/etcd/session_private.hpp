@@ -42,6 +42,7 @@ class etcd_session {
 
  private:
   result<boost::json::value> run_guarded(transaction& t, bool repeatable);
+  result<void> await_end_of_hold(std::chrono::steady_clock::time_point deadline);
   result<boost::json::value> post(const char* path, std::string_view body, bool repeatable);
 
   server_options& options_;
@@ -49,6 +50,7 @@ class etcd_session {
   const etcd_keys keys_;
   etcd_connection line_;
   std::string mark_;  ///< as stored; empty until the session is open
+  bool is_shard_ = false;
   std::uint64_t lease_ = 0;
   std::chrono::steady_clock::time_point lease_until_{};
 };

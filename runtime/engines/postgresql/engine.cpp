@@ -13,7 +13,8 @@ const detail::engine* postgresql() noexcept {
                                              .open_store = &store::open_postgresql,
                                              .read_snapshot = &store::read_postgresql_snapshot,
                                              .write_snapshot = &store::write_postgresql_snapshot,
-                                             .restore_replaces_records = true};
+                                             .restore_replaces_records = true,
+                                             .shards = &store::postgresql_shards};
   return &descriptor;
 }
 

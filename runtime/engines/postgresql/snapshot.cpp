@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/engines/postgresql/schema_private.hpp>
+#include <coppice/runtime/engines/postgresql/shard_statements_private.hpp>
 #include <coppice/runtime/engines/postgresql/store_private.hpp>
+#include <coppice/runtime/store/shards/label_private.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -41,18 +43,15 @@ class long_transaction {
   connection server_;
 };
 
-result<void> check_format(const store_mark& mark) {
-  const std::string wrong = check_mark(mark, server_options{});
-  if (!wrong.empty()) return failure(wrong, errc::invalid);
-  return {};
-}
-
 /// Pages through the records in key order, in one REPEATABLE READ transaction.
 class backup_reader final : public snapshot_reader {
  public:
   explicit backup_reader(const server_options& to) : cluster_(to.cluster), transaction_(to) {}
 
-  result<void> open(const server_options& to);
+  result<void> connect(const server_options& to);
+  /// Follows `connect`, and fixes the snapshot.
+  result<void> begin(const server_options& to);
+  long_transaction& transaction() noexcept { return transaction_; }
 
   const std::string& id() const noexcept override { return id_; }
   std::uint64_t last_number() const noexcept override { return last_number_; }
@@ -60,6 +59,11 @@ class backup_reader final : public snapshot_reader {
   result<std::vector<piece>> next() override;
 
  private:
+  error no_store() const {
+    return failure("the database has no store of cluster '" + cluster_.name + '\'',
+                   errc::not_found);
+  }
+
   const cluster_scope cluster_;
   long_transaction transaction_;
   std::string id_;
@@ -68,14 +72,15 @@ class backup_reader final : public snapshot_reader {
   std::size_t page_rows_ = max_page_rows;
 };
 
-result<void> backup_reader::open(const server_options& to) {
-  const auto no_store = [&] {
-    return failure("the database has no store of cluster '" + to.cluster + '\'', errc::not_found);
-  };
+result<void> backup_reader::connect(const server_options& to) {
   if (auto connected = transaction_.server().open(to); !connected) return connected;
   const auto tables = relation_exists(transaction_.server(), "coppice_stores");
   if (!tables) return tables.error();
   if (!*tables) return no_store();
+  return {};
+}
+
+result<void> backup_reader::begin(const server_options& to) {
   const auto found = transaction_.run(setup_timeout, {{begin_snapshot},
                                                       {wait_longer_for_locks},
                                                       {pin_tables},
@@ -87,7 +92,10 @@ result<void> backup_reader::open(const server_options& to) {
   const store_mark mark = mark_in(*found);
   id_ = mark.id;
   last_number_ = found->number(0, 2);
-  return check_format(mark);
+  const bool is_shard = shard_label::in(to.id).has_value();
+  const std::string wrong = check_mark(mark, is_shard ? to : server_options{});
+  if (!wrong.empty()) return failure(wrong, is_shard ? errc::unreachable : errc::invalid);
+  return {};
 }
 
 result<std::uint64_t> backup_reader::estimate_size() {
@@ -110,11 +118,56 @@ result<std::vector<piece>> backup_reader::next() {
   return page;
 }
 
+/// Takes the lock that all writers share, on a second connection. The reader's own transaction
+/// would fix its snapshot before it has the lock, and could not release it.
+class lock_hold final : public snapshot_hold {
+ public:
+  explicit lock_hold(const server_options& to)
+      : options_(to), reader_(std::make_unique<backup_reader>(to)), lock_(to) {}
+
+  result<void> prepare() {
+    if (auto connected = reader_->connect(options_); !connected) return connected;
+    return lock_.server().open(options_);
+  }
+
+  result<void> begin() override {
+    const auto locked = lock_.run(
+        setup_timeout, {{begin_read_committed},
+                        {limit_hold, {int8(max_wait.count()), int8(max_duration.count())}},
+                        {lock_for_restore, {cluster_scope{options_.cluster}.lock}},
+                        {read_server_start}});
+    if (!locked) return locked.error();
+    server_start_ = locked->number(0, 0);
+    if (auto fixed = reader_->begin(options_); !fixed) return lock_.server().close(fixed.error());
+    return {};
+  }
+
+  result<std::unique_ptr<snapshot_reader>> end() override {
+    if (const auto released = lock_.run(setup_timeout, {{commit_transaction}}); !released)
+      return error{errc::timeout,
+                   "the hold on the writers has ended too early: " + released.error().why()->what};
+    const auto start = reader_->transaction().run(setup_timeout, {{read_server_start}});
+    if (!start) return start.error();
+    if (start->number(0, 0) != server_start_) return failure("the primary has changed");
+    if (auto confirmed = reader_->transaction().server().await_standby(); !confirmed)
+      return confirmed.error();
+    return std::unique_ptr<snapshot_reader>{std::move(reader_)};
+  }
+
+ private:
+  const server_options& options_;
+  std::unique_ptr<backup_reader> reader_;
+  long_transaction lock_;
+  std::uint64_t server_start_ = 0;
+};
+
 /// Replaces the records in one transaction, which blocks only this cluster's writers.
 class restore_writer final : public snapshot_writer {
  public:
-  explicit restore_writer(const server_options& to) : cluster_(to.cluster), transaction_(to) {}
+  restore_writer(const server_options& to, const store_mark& mark)
+      : cluster_(to.cluster), id_(mark.id), format_(int8(mark.written_as)), transaction_(to) {}
 
+  /// A shard replaces only the store with the identity `to.id`.
   result<void> open(const server_options& to);
 
   result<void> add(std::span<const piece> records) override;
@@ -125,7 +178,7 @@ class restore_writer final : public snapshot_writer {
   result<void> insert(std::span<const piece> page);
 
   const cluster_scope cluster_;
-  const std::string id_ = random_identity(), format_ = int8(store_mark::format);
+  const std::string id_, format_;
   long_transaction transaction_;
   std::uint64_t version_ = 0, added_ = 0;
 };
@@ -134,14 +187,18 @@ result<void> restore_writer::open(const server_options& to) {
   if (auto connected = transaction_.server().open(to); !connected) return connected;
   if (auto usable = check_target(); !usable) return usable;
   // Writing the cluster's row first makes a node that starts now wait for the new identity.
-  const auto locked =
-      transaction_.run(page_timeout, {{begin_read_committed},
-                                      {apply_settings, {for_transaction}},
-                                      {allow_long_transaction},
-                                      {wait_longer_for_locks},
-                                      {lock_for_restore, {cluster_.lock}},
-                                      {replace_store, {cluster_.name, format_, id_, int8(0)}}});
+  const bool is_shard = format_ == int8(store_mark::shard_format);
+  const std::string no_number = int8(0);
+  const query claim = is_shard ? query{relabel_store, {cluster_.name, format_, to.id, id_}}
+                               : query{replace_store, {cluster_.name, format_, id_, no_number}};
+  const auto locked = transaction_.run(page_timeout, {{begin_read_committed},
+                                                      {apply_settings, {for_transaction}},
+                                                      {allow_long_transaction},
+                                                      {wait_longer_for_locks},
+                                                      {lock_for_restore, {cluster_.lock}},
+                                                      claim});
   if (!locked) return locked.error();
+  if (is_shard && locked->count() == 0) return changed_concurrently();
   const auto deleted =
       transaction_.run(scan_timeout, {{delete_records, {cluster_.prefix, cluster_.end}}});
   if (!deleted) return deleted.error();
@@ -155,7 +212,8 @@ result<void> restore_writer::check_target() {
   const auto found = server.transact({{find_store, {cluster_.name}}});
   if (!found) return found.error();
   const store_mark mark = mark_in(found->front());
-  if (auto known = check_format(mark); !known) return known;
+  if (const std::string unknown = check_store_format(mark); !unknown.empty())
+    return failure(unknown, errc::invalid);
   // A commit that waits for the standby cannot be undone, so try a harmless one first.
   const auto committed = server.transact({{next_number, {cluster_.name, mark.id}}});
   if (!committed) return committed.error();
@@ -197,7 +255,8 @@ result<void> restore_writer::commit(std::uint64_t last_number) {
         "found " + std::to_string(stored) + " records after restoring " + std::to_string(added_) +
             ", and rolled the restore back; stop all nodes and restore again",
         errc::failed));
-  const auto done = transaction_.run(page_timeout, {{commit_transaction}});
+  const auto committed = transaction_.run(page_timeout, {{commit_transaction}});
+  const auto done = committed ? transaction_.server().await_standby() : committed.error();
   if (done) return {};
   return error{done.error().code(),
                done.error().why()->what +
@@ -210,12 +269,29 @@ result<void> restore_writer::commit(std::uint64_t last_number) {
 
 result<std::unique_ptr<snapshot_reader>> read_postgresql_snapshot(server_options& to) {
   auto reader = std::make_unique<pg::backup_reader>(to);
-  if (auto opened = reader->open(to); !opened) return opened.error();
+  if (auto connected = reader->connect(to); !connected) return connected.error();
+  if (auto begun = reader->begin(to); !begun) return begun.error();
+  if (auto confirmed = reader->transaction().server().await_standby(); !confirmed)
+    return confirmed.error();
   return std::unique_ptr<snapshot_reader>{std::move(reader)};
 }
 
 result<std::unique_ptr<snapshot_writer>> write_postgresql_snapshot(server_options& to) {
-  auto writer = std::make_unique<pg::restore_writer>(to);
+  auto writer = std::make_unique<pg::restore_writer>(to, store_mark{.id = pg::random_identity()});
+  if (auto opened = writer->open(to); !opened) return opened.error();
+  return std::unique_ptr<snapshot_writer>{std::move(writer)};
+}
+
+result<std::unique_ptr<snapshot_hold>> prepare_postgresql_hold(server_options& to) {
+  auto hold = std::make_unique<pg::lock_hold>(to);
+  if (auto prepared = hold->prepare(); !prepared) return prepared.error();
+  return std::unique_ptr<snapshot_hold>{std::move(hold)};
+}
+
+result<std::unique_ptr<snapshot_writer>> write_postgresql_shard(server_options& to,
+                                                                const std::string& next) {
+  auto writer =
+      std::make_unique<pg::restore_writer>(to, store_mark{store_mark::shard_format, next});
   if (auto opened = writer->open(to); !opened) return opened.error();
   return std::unique_ptr<snapshot_writer>{std::move(writer)};
 }

@@ -2,9 +2,10 @@
 #pragma once
 
 #include <coppice/runtime/base/url_private.hpp>
-#include <coppice/runtime/store/servers_private.hpp>
+#include <coppice/runtime/store/shards/shard_servers_private.hpp>
 
 #include <memory>
+#include <string>
 
 /// The entry points of the PostgreSQL engine; see `detail::engine`.
 namespace coppice::store {
@@ -12,6 +13,11 @@ namespace coppice::store {
 result<std::unique_ptr<database>> open_postgresql(server_options& to);
 result<std::unique_ptr<snapshot_reader>> read_postgresql_snapshot(server_options& to);
 result<std::unique_ptr<snapshot_writer>> write_postgresql_snapshot(server_options& to);
+
+result<std::unique_ptr<snapshot_hold>> prepare_postgresql_hold(server_options& to);
+result<std::unique_ptr<snapshot_writer>> write_postgresql_shard(server_options& to,
+                                                                const std::string& next);
+extern const shard_api postgresql_shards;
 
 }  // namespace coppice::store
 

@@ -16,9 +16,9 @@ namespace coppice::store {
 
 /// A sorted map in an unlinked temporary file, for the keys that a backup has downloaded. After an
 /// error all operations do nothing, so the caller checks `status` before it trusts their results.
-class etcd_spool {
+class row_spool {
  public:
-  etcd_spool();
+  row_spool();
 
   result<void> status() const;
   void put(std::string_view key, std::string_view value);

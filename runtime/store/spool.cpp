@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/engines/etcd/spool_private.hpp>
+#include <coppice/runtime/store/spool_private.hpp>
 
 #include <sqlite3.h>
 
@@ -7,12 +7,12 @@
 
 namespace coppice::store {
 
-void etcd_spool::closer::operator()(sqlite3* file) const noexcept { sqlite3_close(file); }
-void etcd_spool::closer::operator()(sqlite3_stmt* prepared) const noexcept {
+void row_spool::closer::operator()(sqlite3* file) const noexcept { sqlite3_close(file); }
+void row_spool::closer::operator()(sqlite3_stmt* prepared) const noexcept {
   sqlite3_finalize(prepared);
 }
 
-etcd_spool::etcd_spool() {
+row_spool::row_spool() {
   sqlite3* file = nullptr;
   const int opened = sqlite3_open("", &file);  // no name: a private temporary file
   file_.reset(file);
@@ -26,42 +26,42 @@ etcd_spool::etcd_spool() {
   scan_ = prepare("SELECT key, value FROM entries WHERE key >= ? AND key < ? ORDER BY key");
 }
 
-result<void> etcd_spool::status() const {
+result<void> row_spool::status() const {
   if (failure_.empty()) return {};
-  return error{errc::failed, "cannot use a temporary file for the data from etcd: " + failure_ +
+  return error{errc::failed, "cannot use a temporary file for the backup: " + failure_ +
                                  "; make room in /var/tmp, or set TMPDIR to another directory"};
 }
 
-void etcd_spool::put(std::string_view key, std::string_view value) { run(put_, {key, value}); }
+void row_spool::put(std::string_view key, std::string_view value) { run(put_, {key, value}); }
 
-bool etcd_spool::erase(std::string_view key) {
+bool row_spool::erase(std::string_view key) {
   run(erase_, {key});
   return failure_.empty() && sqlite3_changes(file_.get()) > 0;
 }
 
-std::string etcd_spool::get(const std::string& key) {
+std::string row_spool::get(const std::string& key) {
   std::vector<piece> found = scan(key, key + '\0');
   return found.empty() ? std::string{} : std::move(found.front().value);
 }
 
-std::vector<piece> etcd_spool::scan(std::string_view from, std::string_view to) {
+std::vector<piece> row_spool::scan(std::string_view from, std::string_view to) {
   return run(scan_, {from, to});
 }
 
-bool etcd_spool::check(int code) {
+bool row_spool::check(int code) {
   if (failure_.empty() && code != SQLITE_OK && code != SQLITE_ROW && code != SQLITE_DONE)
     failure_ = sqlite3_errstr(code);
   return failure_.empty();
 }
 
-etcd_spool::statement etcd_spool::prepare(const char* sql) {
+row_spool::statement row_spool::prepare(const char* sql) {
   sqlite3_stmt* prepared = nullptr;
   check(sqlite3_prepare_v2(file_.get(), sql, -1, &prepared, nullptr));
   return statement{prepared};
 }
 
-std::vector<piece> etcd_spool::run(const statement& prepared,
-                                   std::initializer_list<std::string_view> arguments) {
+std::vector<piece> row_spool::run(const statement& prepared,
+                                  std::initializer_list<std::string_view> arguments) {
   if (!failure_.empty()) return {};
   sqlite3_stmt* const query = prepared.get();
   int index = 0;

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/engines/postgresql/schema_private.hpp>
+#include <coppice/runtime/engines/postgresql/shard_statements_private.hpp>
+#include <coppice/runtime/engines/postgresql/store_private.hpp>
+
+#include <chrono>
+#include <string>
+
+namespace coppice::store {
+
+namespace pg {
+namespace {
+
+result<server_contents> inspect_database(server_options& to) {
+  const cluster_scope cluster{to.cluster};
+  auto timeout = connection::default_timeout;
+  connection server{to.stop, timeout};
+  if (auto connected = server.open(to); !connected) return connected.error();
+  const auto tables = relation_exists(server, "coppice_stores");
+  if (!tables) return tables.error();
+  if (!*tables) return server_contents{};
+  const auto found = server.transact(
+      {{find_store, {cluster.name}}, {read_one_value, {cluster.prefix + shard_list_key}}},
+      confirm::reads);
+  if (!found) return found.error();
+  const store_mark mark = mark_in(found->front());
+  if (const std::string unknown = check_store_format(mark); !unknown.empty())
+    return failure(unknown, errc::invalid);
+  const rows& list = found->back();
+  return server_contents{mark.id, list.count() == 0 ? "" : std::string{list.bytes(0, 0)}};
+}
+
+result<void> relabel_database(server_options& to, const std::string& next) {
+  const cluster_scope cluster{to.cluster};
+  std::chrono::milliseconds timeout = std::chrono::seconds{15};  // exceeds the wait for the lock
+  connection server{to.stop, timeout};
+  if (auto connected = server.open(to); !connected) return connected;
+  if (auto ready = ensure_tables(server); !ready) return ready;
+  const auto done = server.transact(
+      {{outwait_hold},
+       {lock_for_restore, {cluster.lock}},
+       {relabel_store, {cluster.name, int8(store_mark::shard_format), to.id, next}}},
+      confirm::commit);
+  if (!done) return done.error();
+  if (done->back().count() == 0) return changed_concurrently();
+  return {};
+}
+
+}  // namespace
+}  // namespace pg
+
+const shard_api postgresql_shards{.inspect = &pg::inspect_database,
+                                  .relabel = &pg::relabel_database,
+                                  .prepare_hold = &prepare_postgresql_hold,
+                                  .write = &write_postgresql_shard};
+
+}  // namespace coppice::store
