@@ -50,7 +50,8 @@ batch(http api api_modes client door hostile metrics public_address server strea
 
 batch(engines broker broker_outages broker_words health https release)
 batch(engines engines engine_records etcd etcd_large_change etcd_operation etcd_pager etcd_scan
-      etcd_snapshot migration postgresql postgresql_snapshot rewind rows)
+      etcd_snapshot migration postgresql postgresql_snapshot rewind rows shards postgresql_standby
+      postgresql_failover)
 
 batch(command chaos_plan cluster groups launcher missing output queues restart_plan rolling
       watch_rules replicas failure_views
@@ -62,7 +63,7 @@ batch(runtime cluster_setup metrics mode_file node program service_manager signa
       memory_limit rollout_gate orphan_reaper)
 
 batch(store batch_queue engine group_commit killed log outage rewind serving store tombstone_sweeper
-      placement)
+      shard_layout placement)
 
 batch(durable commit_log commit_state dedup_table delivery_log durable gate keyed outcome refusal
       rollback safe_transfer schema steps versions memory_pressure)
