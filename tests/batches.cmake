@@ -48,7 +48,7 @@ batch(cluster cluster configuration liveness_suspended members silent supervisor
 batch(http api api_modes client door hostile metrics public_address server stream target tls trouble
       fetch overload protocol websocket_state origins)
 
-batch(engines broker broker_outages broker_words health https release)
+batch(engines broker broker_outages broker_words health https release shard_catalog)
 batch(engines engines engine_records etcd etcd_large_change etcd_operation etcd_pager etcd_scan
       etcd_snapshot migration postgresql postgresql_snapshot rewind rows)
 
