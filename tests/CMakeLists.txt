@@ -141,12 +141,14 @@ set_tests_properties(build_server_tests PROPERTIES
 
 # One short test against each real server, for CI.
 function(smoke_test server case)
-  add_test(NAME smoke.${server} COMMAND test_engines --test-case=${case})
+  add_test(NAME smoke.${server} COMMAND test_engines --test-case=${case} ${ARGN})
   set_tests_properties(smoke.${server} PROPERTIES LABELS "servers;smoke"
                        ENVIRONMENT "${sanitizer_options}")
 endfunction()
 smoke_test(etcd "etcd answers as a table does*")
 smoke_test(postgresql "PostgreSQL answers as a table does*")
+smoke_test(postgresql_standby "require_standby answers nothing that an emptied setting*"
+           --subcase=directly)
 smoke_test(rabbitmq "events wait with RabbitMQ*")
 
 # Servers that are killed, filled and restored take their time.
@@ -250,7 +252,7 @@ if(COPPICE_EXAMPLES)
     add_test_or_skip(runbooks.${name}
                      ${CMAKE_CURRENT_SOURCE_DIR}/runbooks/${runner} ${page} ${PROJECT_BINARY_DIR})
     set_tests_properties(runbooks.${name} PROPERTIES TIMEOUT 600 LABELS runbooks)
-    if(name MATCHES "^(machines|etcd|postgresql|migration|kafka)$")
+    if(name MATCHES "^(machines|etcd|postgresql|migration|shards|kafka)$")
       set_tests_properties(runbooks.${name} PROPERTIES COST 100 LABELS "runbooks;servers")
     else()
       cluster_tests(runbooks.${name})
