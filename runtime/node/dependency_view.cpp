@@ -140,7 +140,6 @@ void api_view::add_dependencies(http::node_status& to) const {
                                    each.bytes, of_.options.config->store.quota_bytes, each.reason});
     for (const node_store::shard_view& shard : of_.store->shards())
       to.shards.push_back(row_of_shard(shard));
-    if (!to.shards.empty()) to.shards.front().store = *to.store;  // it may be a mismatch
   }
   for (const auto& [queue, now] : of_.brokers.states())
     to.brokers.push_back(server_row(queue, now));
