@@ -21,12 +21,13 @@ namespace coppice::bench {
 /// Runs a command until it is destroyed. The command's standard output is discarded.
 class background_process {
  public:
-  explicit background_process(const strings& command) : pid_(::fork()) {
+  explicit background_process(const strings& command, int stop_signal = SIGKILL)
+      : pid_(::fork()), stop_signal_(stop_signal) {
     if (pid_ < 0) throw std::runtime_error("cannot start " + command.front());
     if (pid_ == 0) exec_child(command, ::open("/dev/null", O_WRONLY));
   }
   ~background_process() {
-    ::kill(pid_, SIGKILL);
+    ::kill(pid_, stop_signal_);
     ::waitpid(pid_, nullptr, 0);
   }
   background_process(const background_process&) = delete;
@@ -43,6 +44,7 @@ class background_process {
 
  private:
   pid_t pid_;
+  int stop_signal_;
 };
 
 /// A port that is free on the given loopback address. Outgoing connections take their ports from
@@ -58,6 +60,9 @@ inline std::uint16_t free_port(const std::string& host) {
   ::close(probe);
   if (!found) throw std::runtime_error("no free port on " + host);
   return ntohs(address.sin_port);
+}
+inline std::string free_address(const std::string& host) {
+  return host + ':' + std::to_string(free_port(host));
 }
 
 /// Polls `is_ready`, and throws if `what` has not started within half a minute.

@@ -3,6 +3,7 @@
 // `--against` also compiles this file with other commits, so it uses only the API of 6398330.
 //
 // POST /increment/KEY     increments a counter
+// POST /once/KEY          the same, once for each value of the header Idempotency-Key
 // POST /enqueue/KEY       enqueues a message that increments a counter
 // POST /consumed/COUNT    responds when that many enqueued increments are committed
 // POST /loop/CALLERS      increments random counters in a closed loop; responds with the rate
@@ -47,6 +48,13 @@ struct increment {
   static constexpr auto key = &increment::of;
   using reply = count;
 };
+struct increment_once {
+  static constexpr std::string_view name = "bench.increment_once";
+  std::string of, id;
+  static constexpr auto key = &increment_once::of;
+  [[maybe_unused]] static constexpr auto idempotency_key = &increment_once::id;
+  using reply = count;
+};
 struct peek {
   static constexpr std::string_view name = "bench.peek";
   std::string of;
@@ -71,9 +79,10 @@ struct large_job {
   using reply = coppice::done;
 };
 
-class counter : public coppice::durable<counter_state, increment, peek, fill, job> {
+class counter : public coppice::durable<counter_state, increment, increment_once, peek, fill, job> {
  public:
   count on(const increment&) { return {++change().value}; }
+  count on(const increment_once&) { return {++change().value}; }
   count on(const peek&) { return {state().value}; }
   count on(const fill& request) {
     change().payload = request.payload;
@@ -140,7 +149,7 @@ struct poll_consumed {
 
 class router : public coppice::actor<http::request, poll_backlog, poll_consumed> {
  public:
-  router(coppice::ref<increment, peek, fill> counters, coppice::ref<job> jobs,
+  router(coppice::ref<increment, increment_once, peek, fill> counters, coppice::ref<job> jobs,
          coppice::ref<large_job> large_jobs, backlog_progress* backlog)
       : counters_(std::move(counters)),
         jobs_(std::move(jobs)),
@@ -153,6 +162,7 @@ class router : public coppice::actor<http::request, poll_backlog, poll_consumed>
     const std::string argument = request.path.substr(slash + 1);
     const auto op = std::make_shared<operation>(std::move(slot));
     if (verb == "/increment") forward(counters_, increment{"small/" + argument}, op);
+    else if (verb == "/once") forward_once("small/" + argument, request, op);
     else if (verb == "/enqueue") forward(jobs_, job{"queued/" + argument}, op);
     else if (verb == "/consumed") await_consumed(std::stoull(argument), op);
     else if (verb == "/loop") start_loops(std::stoull(argument), op);
@@ -175,6 +185,13 @@ class router : public coppice::actor<http::request, poll_backlog, poll_consumed>
   void forward(const Receiver& to, Event event, const shared_operation& op) {
     ask(to, std::move(event), deadline)
         .then([op](const coppice::result<typename Event::reply>& reply) { op->check(reply); });
+  }
+
+  void forward_once(std::string key, const http::request& request, const shared_operation& op) {
+    const auto id = request.headers.find("idempotency-key");
+    if (id == request.headers.end())
+      op->check(coppice::result<count>{coppice::fail("no Idempotency-Key")});
+    else forward(counters_, increment_once{std::move(key), id->second}, op);
   }
 
   /// Sums the queue's counters until they reach `expected`. It pauses, so as not to slow the queue.
@@ -249,7 +266,7 @@ class router : public coppice::actor<http::request, poll_backlog, poll_consumed>
 
   static std::string large_payload() { return std::string(workload::large_bytes, 'x'); }
 
-  coppice::ref<increment, peek, fill> counters_;
+  coppice::ref<increment, increment_once, peek, fill> counters_;
   coppice::ref<job> jobs_;
   coppice::ref<large_job> large_jobs_;
   backlog_progress* backlog_;

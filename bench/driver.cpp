@@ -95,6 +95,9 @@ constexpr target targets[] = {
     {"increments", {}, {}, 2.0},
     {"beside_large", {}, {}, 0.9},
     {"beside_large_cluster", {}, {}, 0.9},
+    {"quorum_increments", {}, {}, 0.4},
+    {"quorum_idempotent", {}, {}, 0.5},
+    {"quorum_latency", {}, {}, 0.9},
     {"transfers", {}, {}, 0.2},
     {"transfers_hot", {}, {}, 0.2},
     {"activities", {}, {}, 0.8},
@@ -240,6 +243,7 @@ class bench {
     if (has_chosen_row(mine)) theirs = programs_in(other.build_row_programs());
     if (auto service = service_rows(); service && has_chosen_row({*service})) {
       service->after_row = {BENCH_SERVICE, BENCH_COMMAND};
+      service->rows = split(query(*service, "--list"), '\n');
       mine.push_back(*service);
       service->after_row = other.build_service(BENCH_SOURCES);
       theirs.push_back(*service);

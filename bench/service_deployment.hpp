@@ -30,12 +30,12 @@ struct http_sample {
 /// requests enter at the first node. Failures throw.
 class service_deployment {
  public:
-  service_deployment(const service_build& build, int nodes) {
+  /// `servers`: the keys of `[store]` for several nodes without a store file.
+  service_deployment(const service_build& build, int nodes, const std::string& servers = {}) {
     const std::string cluster_file = folder_.path / "cluster.toml";
-    if (nodes > 1) {
-      write_cluster_file(cluster_file, nodes);
+    if (nodes > 1) write_cluster_file(cluster_file, nodes, servers);
+    if (nodes > 1 && servers.empty())
       processes_.emplace_back(strings{build.command, "store", "serve", cluster_file});
-    }
     for (int node = nodes; node > 0; --node) {
       const std::string listener = free_address(100 + node);
       strings command = {build.service, "--log-level", "error", "--listen", listener};
@@ -57,7 +57,8 @@ class service_deployment {
     return std::stod(response.output);
   }
 
-  /// Sends requests for `route` with random keys, in a closed loop for one sample.
+  /// Sends requests for `route` with random keys, in a closed loop for one sample. Those for
+  /// `/once` have a random idempotency key, as long as a UUID.
   http_sample load(const std::string& route) const {
     const outcome wrk = run({"wrk", "-t1", "-c" + std::to_string(workload::callers),
                              "-d" + std::to_string(workload::sample.count()), "-s", wrk_script(),
@@ -87,14 +88,15 @@ class service_deployment {
  private:
   static std::string node_name(int node) { return "node" + std::to_string(node); }
   static std::string free_address(int host_number) {
-    const std::string host = "127.0.1." + std::to_string(host_number);
-    return host + ':' + std::to_string(free_port(host));
+    return bench::free_address("127.0.1." + std::to_string(host_number));
   }
 
-  void write_cluster_file(const std::string& path, int nodes) const {
+  void write_cluster_file(const std::string& path, int nodes, const std::string& servers) const {
+    // Deployments that share servers need different names.
+    const std::string name = servers.empty() ? "counters" : folder_.path.filename().string();
     std::ofstream file{path};
-    file << "[cluster]\nname = \"counters\"\n[tls]\ninsecure = true\n[store]\nfile = \""
-         << folder_.file() << "\"\n";
+    file << "[cluster]\nname = \"" << name << "\"\n[tls]\ninsecure = true\n[store]\n"
+         << (servers.empty() ? "file = \"" + folder_.file() + '"' : servers) << '\n';
     for (int node = 1; node <= nodes; ++node)
       file << "[[node]]\nname = \"" << node_name(node) << "\"\naddress = \"" << free_address(node)
            << "\"\n";
@@ -103,13 +105,18 @@ class service_deployment {
   std::string wrk_script() const { return folder_.path / "load.lua"; }
   void write_wrk_script() const {
     std::ofstream{wrk_script()} << R"(
-local requests = {}
+local requests, random = {}, nil
 function init(args)
+  if args[1] == "/once" then random = io.open("/dev/urandom") end
   for key = 1, tonumber(args[2]) do
-    requests[key] = wrk.format("POST", args[1] .. "/" .. (key - 1), {}, "")
+    local headers = {["Idempotency-Key"] = random and string.rep("%02x", 18)}
+    requests[key] = wrk.format("POST", args[1] .. "/" .. (key - 1), headers, "")
   end
 end
-function request() return requests[math.random(#requests)] end
+function request()
+  local text = requests[math.random(#requests)]
+  return random and text:format(random:read(18):byte(1, 18)) or text
+end
 function done(all)
   local e = all.errors
   print("summary:", all.requests, all.duration / 1e6,

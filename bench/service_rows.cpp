@@ -3,11 +3,13 @@
 // as the reference. This program does not link Coppice, so it can measure any commit's build.
 //
 // Usage: bench_service_rows ROW [SERVICE COMMAND]
-// Given the two programs of a build, it measures that build and no references.
+// Given the two programs of a build, it measures that build and no references. It then lacks the
+// rows on servers, because an earlier build may not know `require_standby`.
 
 #include "peers/redis_reference.hpp"
 #include "rows.hpp"
 #include "service_deployment.hpp"
+#include "store_servers.hpp"
 
 #include <chrono>
 #include <cstdio>
@@ -50,8 +52,17 @@ std::optional<redis_reference> start_redis(const setup& how) {
   return std::optional<redis_reference>{std::in_place};
 }
 
-double http_increments_per_second(const service_deployment& service) {
-  const http_sample sample = service.load("/increment");
+double increments_per_second(const service_deployment& service) {
+  return service.post("/loop/" + std::to_string(workload::callers));
+}
+
+double lone_increment_us(const service_deployment& service) {
+  return 1e6 / service.post("/loop/1");
+}
+
+double http_increments_per_second(const service_deployment& service,
+                                  const std::string& route = "/increment") {
+  const http_sample sample = service.load(route);
   return sample.requests / sample.seconds;
 }
 
@@ -60,8 +71,7 @@ void increments(const setup& how) {
   const service_deployment service{how.build, Nodes};
   const auto redis = start_redis(how);
   alternate(
-      how, "increments/s",
-      [&] { return service.post("/loop/" + std::to_string(workload::callers)); },
+      how, "increments/s", [&] { return increments_per_second(service); },
       [&] { return redis->increments_per_second(workload::callers); });
 }
 
@@ -70,8 +80,7 @@ void increments_100k(const setup& how) {
   service.post("/keys/" + std::to_string(workload::many_keys));
   // The mean over several folds of the log, which a median would hide.
   double sum = 0;
-  for (int i = 0; i < 2 * samples; ++i)
-    sum += service.post("/loop/" + std::to_string(workload::callers));
+  for (int i = 0; i < 2 * samples; ++i) sum += increments_per_second(service);
   report(how.row, sum / (2 * samples), "increments/s");
 }
 
@@ -89,7 +98,7 @@ void increment_latency(const setup& how) {
   const service_deployment service{how.build, Nodes};
   const auto redis = start_redis(how);
   alternate(
-      how, "us", [&] { return 1e6 / service.post("/loop/1"); },
+      how, "us", [&] { return lone_increment_us(service); },
       [&] { return 1e6 / redis->increments_per_second(1); });
 }
 
@@ -140,6 +149,57 @@ void drained_file(const setup& how) {
   report(how.row, service.file_bytes() / (1 << 20), "MiB");
 }
 
+void quorum_increments(const setup& how) {
+  const quorum_postgresql servers;
+  const service_deployment service{how.build, cluster_nodes, servers.store()},
+      on_file{how.build, cluster_nodes};
+  alternate(
+      how, "increments/s", [&] { return increments_per_second(service); },
+      [&] { return increments_per_second(on_file); });
+}
+
+void quorum_idempotent(const setup& how) {
+  const quorum_postgresql servers;
+  const service_deployment service{how.build, cluster_nodes, servers.store()};
+  service.load("/once");
+  alternate(
+      how, "increments/s", [&] { return http_increments_per_second(service, "/once"); },
+      [&] { return http_increments_per_second(service); });
+}
+
+void quorum_latency(const setup& how) {
+  const quorum_postgresql servers;
+  const service_deployment service{how.build, cluster_nodes, servers.store()},
+      unchecked{how.build, cluster_nodes, servers.store(false)};
+  alternate(
+      how, "us", [&] { return lone_increment_us(service); },
+      [&] { return lone_increment_us(unchecked); });
+}
+
+/// One sample of each workload on each store.
+void stores(const setup& how) {
+  const auto measure = [&how](const std::string& store, const std::string& servers) {
+    const service_deployment service{how.build, cluster_nodes, servers};
+    report(store + "_increments", increments_per_second(service), "increments/s");
+    report(store + "_http", http_increments_per_second(service), "increments/s");
+    report(store + "_latency", lone_increment_us(service), "us");
+    double consumed = service.post("/consumed/0");
+    report(store + "_queued", queued_increments(service, consumed).per_second, "events/s");
+    service.load("/once");
+    report(store + "_idempotent", http_increments_per_second(service, "/once"), "increments/s");
+  };
+  measure("file", {});
+  measure("postgresql", quorum_postgresql{}.store());
+  measure("etcd", etcd_cluster{}.store());
+}
+
+constexpr row<const setup&> server_rows[] = {
+    {"quorum_increments", quorum_increments},
+    {"quorum_idempotent", quorum_idempotent},
+    {"quorum_latency", quorum_latency},
+    {"stores", stores},
+};
+
 constexpr row<const setup&> rows[] = {
     {"increments", increments<1>},
     {"increments_cluster", increments<cluster_nodes>},
@@ -159,8 +219,13 @@ constexpr row<const setup&> rows[] = {
 
 int main(int argc, char** argv) {
   const strings arguments(argv + 1, argv + argc);
-  if (!arguments.empty() && arguments[0] == "--list") return list_rows(rows), 0;
+  if (!arguments.empty() && arguments[0] == "--list") {
+    list_rows(rows);
+    if (argc == 2) list_rows(server_rows);
+    return 0;
+  }
   const auto* chosen = argc == 2 || argc == 4 ? find_row(rows, arguments[0]) : nullptr;
+  if (!chosen && argc == 2) chosen = find_row(server_rows, arguments[0]);
   if (!chosen) {
     std::fprintf(stderr, "usage: bench_service_rows --list | ROW [SERVICE COMMAND]\n");
     return 2;
