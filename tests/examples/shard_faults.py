@@ -43,7 +43,8 @@ class ProbingClients(Clients):
 
     def probe(self, source: str, target: str) -> int:
         self.probes += 1
-        transfer = dataclasses.replace(Transfer.numbered(-self.probes), source=source, target=target)
+        transfer = dataclasses.replace(Transfer.numbered(-self.probes), source=source,
+                                       target=target)
         receipt = self.until_success(transfer, self.probes)
         self.receipts.append((transfer, receipt))
         return receipt
@@ -124,7 +125,8 @@ class ShardedSite(Site):
 
     def restart_without(self, shard: int) -> None:
         with self.shards.crashed(shard):
-            self.kill([n.process for n in self.choose.sample(self.nodes, self.choose.randint(1, 3))])
+            nodes = self.choose.sample(self.nodes, self.choose.randint(1, 3))
+            self.kill([node.process for node in nodes])
             eventually(self.shards.check_reports)
             self.transfer_without(shard)
         eventually(self.shards.check_reports)
@@ -190,6 +192,25 @@ def test_transfers(options: argparse.Namespace) -> None:
         site.finish()
 
 
+def test_moves(options: argparse.Namespace) -> None:
+    """The load never pauses here, and the kills are spread over the steps of a move."""
+    with contextlib.ExitStack() as stack:
+        site = ShardedSite(options, stack)
+        clients = site.clients
+
+        def transfer() -> None:
+            clients.permits.release()
+            clients.run_one()
+
+        with load([transfer] * 8, interval=0.1):
+            site.shards.move(1)
+            for step in range(8):
+                site.shards.move(1 + step % 2, kill_at=(step + site.choose.random()) / 8)
+                if step % 2:
+                    site.back_up()
+        site.finish()
+
+
 def test_reports(options: argparse.Namespace) -> None:
     """A shard that is full, and one that has lost commits, are named."""
     with contextlib.ExitStack() as stack:
@@ -212,8 +233,8 @@ def test_reports(options: argparse.Namespace) -> None:
             shutil.rmtree(server.data)
             older.rename(server.data)
         eventually(lambda: shows(
-            request(site.nodes[0].admin_port, "GET", "/metrics")[1], "\ncoppice_store_rewinds_total 1",
-            'rewinds_total{shard="2"} 1', 'rewinds_total{shard="0"} 0'))
+            request(site.nodes[0].admin_port, "GET", "/metrics")[1],
+            "store_rewinds_total 1", 'rewinds_total{shard="2"} 1', 'rewinds_total{shard="0"} 0'))
         shows(coppice(site.build, site.cluster, "status", "--strict", code=1),
               "shard 2 of the store went back in time")
 
@@ -226,7 +247,7 @@ def main() -> int:
     parser.add_argument("--faults", type=int, default=64, help="there are 16 kinds")
     parser.add_argument("--rounds", type=int, default=2, help="of orders and hooks")
     parser.add_argument("--seed", type=int, default=random.randrange(10**6))
-    parser.add_argument("--only", metavar="smoke|reports|transfers|orders|hooks")
+    parser.add_argument("--only", metavar="smoke|moves|reports|transfers|orders|hooks")
     parser.add_argument("--send", action="store_true",
                         help="credit with `send` instead of `deliver`; `transfers` must then fail")
     parser.set_defaults(server="shards")
@@ -236,6 +257,7 @@ def main() -> int:
     print(f"--seed {options.seed} repeats this sequence of faults")
     examples = options.build.resolve(), options.rounds, options.seed, SHARDS
     return run_scenarios({"smoke": lambda: test_smoke(options),
+                          "moves": lambda: test_moves(options),
                           "reports": lambda: test_reports(options),
                           "transfers": lambda: test_transfers(options),
                           "orders": lambda: test_orders(*examples),

@@ -117,7 +117,10 @@ class Shards:
             self.move_seconds = time.monotonic() - begin
         except subprocess.TimeoutExpired as killed:
             require(kill_at is not None, f"the move of shard {shard} hangs: {killed.output}")
-            print(f"the move of shard {shard} was killed after {killed.timeout:.2f} s")
+            time.sleep(2)  # the nodes run with what the command has left behind
+            is_fenced = "being moved" in coppice(self.build, self.cluster, "status")
+            print(f"the move of shard {shard} was killed after {killed.timeout:.2f} s, and the "
+                  f"nodes report {'a' if is_fenced else 'no'} fence")
             coppice(self.build, self.cluster, *arguments)
         self.servers[shard], self.spare = self.spare, self.servers[shard]
         self.urls[shard] = url
