@@ -92,7 +92,7 @@ class ShardedSite(Site):
             "kill nodes while a shard is down": lambda: self.restart_without(other()),
             "back up": self.back_up,
             "move a shard": lambda: self.shards.move(other()),
-            "kill a move": lambda: self.shards.move(other(), kill_at=self.choose.uniform(0.2, 1)),
+            "kill a move": lambda: self.serve_during(self.shards.half_moved, other()),
         }
 
     def check_mode(self, is_on: bool) -> None:
@@ -193,7 +193,7 @@ def test_transfers(options: argparse.Namespace) -> None:
 
 
 def test_moves(options: argparse.Namespace) -> None:
-    """The load never pauses here, and the kills are spread over the steps of a move."""
+    """The load never pauses here, and the kills are spread over the duration of a move."""
     with contextlib.ExitStack() as stack:
         site = ShardedSite(options, stack)
         clients = site.clients
@@ -204,6 +204,7 @@ def test_moves(options: argparse.Namespace) -> None:
 
         with load([transfer] * 8, interval=0.1):
             site.shards.move(1)
+            site.serve_during(site.shards.half_moved, 2)
             for step in range(8):
                 site.shards.move(1 + step % 2, kill_at=(step + site.choose.random()) / 8)
                 if step % 2:

@@ -7,13 +7,19 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from cluster import DEADLINE, Cluster, eventually, request, require, shows
+from cluster import DEADLINE, Cluster, Process, eventually, request, require, shows
 from shard_servers import postgresql_servers, store_table
 
 REFUSE_WRITES = """
 CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$;
 CREATE TRIGGER refuse BEFORE INSERT OR UPDATE ON coppice_records
   FOR EACH ROW EXECUTE FUNCTION refuse()"""
+# Inserts wait until the sequence is advanced, which no transaction's snapshot hides.
+STALL_INSERTS = """
+CREATE SEQUENCE gate;
+CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+  WHILE NOT (SELECT is_called FROM gate) LOOP PERFORM pg_sleep(0.05); END LOOP; RETURN NULL; END $$;
+CREATE TRIGGER stall BEFORE INSERT ON coppice_records EXECUTE FUNCTION stall()"""
 
 
 def coppice(build: Path, cluster: Cluster, *arguments: str | Path, code: int = 0,
@@ -117,11 +123,28 @@ class Shards:
             self.move_seconds = time.monotonic() - begin
         except subprocess.TimeoutExpired as killed:
             require(kill_at is not None, f"the move of shard {shard} hangs: {killed.output}")
-            time.sleep(2)  # the nodes run with what the command has left behind
-            is_fenced = "being moved" in coppice(self.build, self.cluster, "status")
-            print(f"the move of shard {shard} was killed after {killed.timeout:.2f} s, and the "
-                  f"nodes report {'a' if is_fenced else 'no'} fence")
+            print(f"the move of shard {shard} was killed after {killed.timeout:.2f} s")
             coppice(self.build, self.cluster, *arguments)
+        self.await_move(shard, url)
+
+    @contextlib.contextmanager
+    def half_moved(self, shard: int) -> Iterator[None]:
+        """Kills a move between its fence and its copy, and finishes it afterwards."""
+        url, schema = self.spare.create_database(), self.cluster.folder / "schema.sql"
+        self.spare.programs.run("pg_dump", "--schema-only", "-f", schema, self.urls[0])
+        self.spare.programs.run("psql", "-X", "-f", schema, url)
+        self.spare.query(url, STALL_INSERTS)
+        arguments = "store", "move", "--shard", str(shard), "--to", url
+        with contextlib.closing(Process("move", self.cluster.folder)) as command:
+            command.start(self.build / "runtime/coppice", *arguments)
+            eventually(lambda: shows(coppice(self.build, self.cluster, "status"), "being moved"))
+        with self.reported(shard, "unreachable"):
+            yield
+        self.spare.query(url, "SELECT nextval('gate')")
+        coppice(self.build, self.cluster, *arguments)
+        self.await_move(shard, url)
+
+    def await_move(self, shard: int, url: str) -> None:
         self.servers[shard], self.spare = self.spare, self.servers[shard]
         self.urls[shard] = url
         eventually(self.check_reports)
