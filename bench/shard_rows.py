@@ -84,14 +84,13 @@ class Deployment:
 def link_use(samples: list[Sample], capacity: int) -> str:
     operations, seconds = sum(s.operations for s in samples), sum(s.seconds for s in samples)
     sent, received = sum(s.sent for s in samples), sum(s.received for s in samples)
-    return (f"{sent / operations:.0f} + {received / operations:.0f} bytes, "
-            f"{(sent + received) / seconds / capacity:.0%} busy")
+    busy = (sent + received) / seconds / capacity
+    return (f"{sent / operations:.0f} + {received / operations:.0f} bytes, {busy:.0%} busy"
+            f"{' (NOT THE BOTTLENECK)' if busy < 0.9 else ''}")
 
 
 def compare(options: argparse.Namespace, limit: int | None) -> None:
-    # A link makes the rate steady, but needs long samples. Without it, short ones alternate.
-    rounds = options.rounds or (1 if limit else 3)
-    seconds = options.seconds or (6 if limit else 2)
+    seconds = options.seconds or (4 if limit else 2)
     build = options.build.resolve()
     with contextlib.ExitStack() as stack:
         # /tmp may not be a disk.
@@ -102,7 +101,7 @@ def compare(options: argparse.Namespace, limit: int | None) -> None:
         print(f"{limit:,} bytes/s for each shard" if limit else "No limit")
         for work in options.rows:
             one, four = map(list, zip(*([side.sample(work, seconds) for side in sides]
-                                        for _ in range(rounds))))
+                                        for _ in range(options.rounds))))
             base, rate = (statistics.median(s.operations / s.seconds for s in samples)
                           for samples in (one, four))
             target = LIMITED_TARGETS[work] if limit else UNLIMITED_TARGET
@@ -121,7 +120,7 @@ def main() -> int:
     parser.add_argument("--rows", nargs="+", choices=LIMITED_TARGETS, default=LIMITED_TARGETS)
     parser.add_argument("--limit", type=int, default=250_000, help="bytes/s for each shard")
     parser.add_argument("--seconds", type=float, help="how long the callers of a sample run")
-    parser.add_argument("--rounds", type=int, help="samples per figure, which is their median")
+    parser.add_argument("--rounds", type=int, default=3, help="each figure is their median")
     options = parser.parse_args()
     if any(n is not None and n <= 0 for n in (options.limit, options.seconds, options.rounds)):
         parser.error("--limit, --seconds and --rounds must be positive")
