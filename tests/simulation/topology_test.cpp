@@ -115,7 +115,7 @@ TEST_CASE("without deduplication, the caller of an activity commits a second res
     const plan p = generator::generate(seed);
     return p.has_abrupt_faults() && !activities::scenario{p, false}.play().empty();
   };
-  CHECK(some_seed_fails_without(&detail::fault_switches::deduplicate_deliveries, fails, 1));
+  CHECK(some_seed_fails_without(&detail::fault_switches::deduplicate_deliveries, fails, 9));
 }
 
 TEST_CASE("in every generated environment with shards, each transfer is applied once") {
@@ -137,9 +137,9 @@ TEST_CASE("without one of the rules of adoption, a transfer is lost or repeated"
     const plan p = generator::generate(seed);
     return p.has(fault_kind::shard_outage) && !transfers::scenario{p, false}.play().empty();
   };
-  CHECK(some_seed_fails_without(&fault_switches::skip_noted_rows, fails, 1));
-  CHECK(some_seed_fails_without(&fault_switches::delete_after_commit, fails, 1));
-  CHECK(some_seed_fails_without(&fault_switches::forget_after_delete, fails, 1));
+  CHECK(some_seed_fails_without(&fault_switches::skip_noted_rows, fails, 6));
+  CHECK(some_seed_fails_without(&fault_switches::delete_after_commit, fails, 9));
+  CHECK(some_seed_fails_without(&fault_switches::forget_after_delete, fails, 6));
 }
 
 TEST_CASE("a topology's seed replays the same run" * doctest::skip(seeds::replaying())) {
@@ -160,7 +160,7 @@ TEST_CASE("without one of the runtime's rules, a generated topology breaks a gua
     return p.stages[0].broker_partitions > 0 && p.stages[1].is_durable();
   }));
   CHECK(finds(&fault_switches::track_delivery_ranges, lost, 3, no_outbox));
-  CHECK(finds(&fault_switches::release_orphaned_requests, unreachable, 77, [](const plan& p) {
+  CHECK(finds(&fault_switches::release_orphaned_requests, unreachable, 175, [](const plan& p) {
     return !p.uses_outbox() && p.nodes > 1 && p.has_abrupt_faults();
   }));
   CHECK(finds(&fault_switches::waiting_is_no_attempt, needless_execution, 178, [](const plan& p) {

@@ -187,7 +187,9 @@ class scenario {
     for (const std::size_t each : everyone_) {
       if (!is_healthy("s/accounts/", each)) continue;
       senders.push_back(each);
-      const auto via = detail::message_for_inbox({}, {std::to_string(each)}, {}).partition;
+      detail::stored_message message{};
+      message.to = std::to_string(each);
+      const auto via = detail::message_for_inbox({}, message, {}).partition;
       if (is_healthy("s/accounts.inbox/", via)) receivers.push_back(each);
     }
     nodes_.store.shard_outage(down, true);
