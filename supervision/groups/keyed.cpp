@@ -346,12 +346,17 @@ void keyed_group::start_always_on() {
     }
 }
 
-std::string keyed_group::any_key(const call_mark* mark) {
+std::string keyed_group::any_key(const call_mark* mark,
+                                 const std::function<bool(const std::string&)>& is_stalled) {
   if (mark && !mark->lane.empty()) return std::to_string(route_hash(mark->lane) % limits_.always);
   constexpr std::uint32_t in_a_row = 200;  // consecutive events for one actor share a commit
   const std::uint32_t turn = turn_++ / in_a_row;
-  return std::to_string(at_home_.empty() ? turn % limits_.always
-                                         : at_home_[turn % at_home_.size()]);
+  const std::uint32_t preferred =
+      at_home_.empty() ? turn % limits_.always : at_home_[turn % at_home_.size()];
+  for (std::uint32_t i = 0; is_stalled && i < limits_.always; ++i)
+    if (std::string key = std::to_string((preferred + i) % limits_.always); !is_stalled(key))
+      return key;
+  return std::to_string(preferred);
 }
 
 void keyed_group::send_reopen(std::string key) {

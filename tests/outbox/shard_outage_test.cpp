@@ -32,6 +32,13 @@ struct expect_parcel {
   static constexpr auto key = &expect_parcel::to;
   using reply = done;
 };
+struct leaflet {
+  static constexpr std::string_view name = "shards.leaflet";
+  using reply = done;
+};
+struct paper_bin : actor<leaflet> {
+  done on(const leaflet&) { return {}; }
+};
 struct parcel_count {
   int parcels = 0;
 };
@@ -101,6 +108,7 @@ struct depot {
         return queue_spec{.id = id, .retry = {1s, 1s, 4}, .in_hand = 2};
       };
       lockers = top.keyed<locker>("lockers", &seen);
+      keyless = top.queue<leaflet>("keyless", top.add<paper_bin>("bin"));
       direct = top.queue<parcel>(options("direct"), lockers);
       plain = top.queue<parcel>(options("plain"), top.add<courier>("a", &seen, ref<parcel>{}));
       relayed =
@@ -132,6 +140,7 @@ struct depot {
   testing::memory_store shards{{.max_latency = 1ms, .shards = 3}};
   ref<parcel, expect_parcel> lockers;
   ref<parcel> direct, plain, relayed;
+  ref<leaflet> keyless;
   std::optional<supervised_tree> tree;
 };
 
@@ -167,6 +176,13 @@ TEST_CASE("partitions that lose their shard return their permits, and max_in_fli
   CHECK(d.unhandled_after_repair(1) == 0);
   CHECK(d.seen.handled.size() == parcel_total);
   CHECK(d.seen.most_running == 2);
+}
+
+TEST_CASE("a message without a key avoids the partitions of a shard that is down") {
+  depot d;
+  d.shards.shard_outage(1, true);
+  d.run.advance(2s);
+  for (int i = 0; i < 700; ++i) REQUIRE(d.run.ask(d.keyless, leaflet{}));
 }
 
 TEST_CASE("a handler's timeouts during a shard's outage make no dead letters") {
