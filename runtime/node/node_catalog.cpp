@@ -213,7 +213,10 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     });
   }
 
+  /// At the start, a healthy shard may be silent because it is connected only after the home.
   bool waits_for_silent_shard() const {
+    constexpr tick connect_wait_ms = 3'000;
+    if (!has_compared_ && cell_->now() - sampling_since_ < connect_wait_ms) return false;
     return sample_.shard() != store::home_shard && shards_.is_silent(sample_.shard());
   }
 

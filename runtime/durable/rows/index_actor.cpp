@@ -35,6 +35,7 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
     const index_rules rules{context_of(*cell_).nodes - 1, started_at_};
     for (std::size_t i = 0, count = registry_.shards().size(); i < count; ++i)
       parts_.push_back({i, index_.identity + i, rules});
+    for (index_part& part : parts_) part.reason += location(part);
   }
   void started() {
     for (const index_part& part : parts_) check_after(part, milliseconds{0});
