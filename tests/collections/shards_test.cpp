@@ -9,6 +9,7 @@
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/rows/row_scan_private.hpp>
 #include <coppice/runtime/store/shards/placement_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <set>
 
@@ -138,9 +139,11 @@ TEST_CASE_FIXTURE(sharded_site, "after a full stop, only a shard in a new epoch 
   CHECK(keys() == keys_on({0, 1, 2}));
   const std::string unchanged = status_on(0) + status_on(1);
   delete_without_mark(2);
-  store.shard_outage(2, true);  // the trust in the others must not extend to it
+  store.shard_outage(2, true);
   restart();
   run.advance(5s);
+  // Peers take over this trust, so it must not cover the unchecked shard.
+  CHECK(detail::context_of(detail::core_of(run.system())).index_peers.trusted().size() == 2);
   store.shard_outage(2, false);
   run.advance(5s);
   CHECK(keys() == keys_on({0, 1}));
