@@ -7,6 +7,7 @@
 #include <coppice/runtime/command/store.hpp>
 #include <coppice/runtime/command/store_move.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/store/detail/shard_set.hpp>
 
 #include <cstddef>
 #include <memory>
@@ -89,6 +90,7 @@ class store_flags : public std::enable_shared_from_this<store_flags> {
               return move_store_shard(*at.cluster, move_, to_);
             });
     move->add_option("--shard", move_.shard, "its position in `shards` of [store], from 0")
+        ->check(CLI::Range(0, int{store::max_shards} - 1))
         ->required();
     CLI::Option* const target =
         move->add_option("--to", move_.target, "the URL of an empty database or etcd cluster");

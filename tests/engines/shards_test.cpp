@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A store whose home and shard 1 are on PostgreSQL, and whose shard 2 is on etcd.
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/system.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/engines/etcd/layout_private.hpp>
+#include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/store/shards/backup_private.hpp>
 #include <coppice/runtime/store/shards/creation_private.hpp>
 #include <coppice/runtime/store/shards/engine_servers_private.hpp>
@@ -9,6 +13,7 @@
 
 #include <atomic>
 #include <future>
+#include <optional>
 #include <thread>
 
 #include "engine_tools.hpp"
@@ -134,4 +139,32 @@ TEST_CASE_FIXTURE(mixed_shards, "backups and moves of shards under load conserve
   CHECK(move_shard(*connect(), urls, {3, new_database("last")}).value().has_changed);
   CHECK((back_up() == backup));
   CHECK(node().reaches_all());
+}
+
+TEST_CASE_FIXTURE(mixed_shards,
+                  "a node opens the shards that its program lists, as the home admits") {
+  coppice::cluster_config config;
+  config.cluster.name = "shop";
+  config.nodes.emplace_back().name = "alpha";
+  config.store = {.password = route.options().password, .shards = urls};
+  std::optional<coppice::node_store> own;  // outlives the engines
+  coppice::system actors;
+  own.emplace(actors, "", coppice::store_servers(config, "alpha"), coppice::detail::engine_list{},
+              [](bool, const std::string&) {});
+  CHECK(coppice::detail::durable_registry::of(coppice::detail::core_of(actors)).max_value_bytes ==
+        coppice::detail::find_engine(etcd.url()).value()->max_value_bytes);
+  own->engine();
+  const auto last = own->shards().at(2).health;
+  servers::wait_until("the last shard", [&] { return last->has_connected(); });
+  CHECK(own->why_not_ready().empty());
+
+  const std::string spare = new_database("spare");
+  REQUIRE(move_shard(*connect(), urls, {2, spare}));
+  servers::wait_until("the new location", [&] { return own->shards()[2].location == spare; });
+  CHECK(last->is_admitted());
+  own->decide(false, "another");
+  CHECK_FALSE(last->is_admitted());
+
+  config.store.url = spare;
+  CHECK_THROWS_AS(coppice::store_servers(config, "alpha"), coppice::bad_result);
 }

@@ -55,7 +55,7 @@ trouble_shards() {
   export DB1=${STORE%/*} && export DB2=${DB1/127.0.0.1/localhost} && until_so grep -q ' visits$' up.log
 }
 count_exceeds() { [ "$(visits_in up.log | tail -n 1)" -gt "$1" ]; }
-# Each node has committed since, and no count has occurred twice.
+# The count keeps rising, and no count has occurred twice.
 check_counting() {
   until_so grep -q ' visits$' up.log && until_so count_exceeds $(($(visits_in up.log | tail -n 1) + 3)) &&
     until_so coppice status --strict && [ -z "$(visits_in up.log | uniq -d)" ]

@@ -73,16 +73,14 @@ class store_creation {
     return {};
   }
 
-  /// The first list of a generation stays, in case the nodes have different cluster files.
+  /// Nodes with different cluster files write different lists. Only the last one is ever used.
   result<void> write_list(const shard_list& list) {
     const auto home = servers_.open(urls_[0], home_.id());
     if (!home) return home.error();
     const auto before = (*home)->read({shard_list_key});
     if (!before) return before.error();
-    const auto stored = shard_list::in(before->value);
-    if (stored && stored->shards.front() == list.shards.front()) return {};
-    const change first{shard_list_key, before->version, list.value()};
-    const auto done = (*home)->write({&first, 1});
+    const change update{shard_list_key, before->version, list.value()};
+    const auto done = (*home)->write({&update, 1});
     if (!done) return done.error();
     if (done->front().version == 0) return changed_concurrently();
     return {};
