@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // How nodes find a new PostgreSQL primary, and what they do until it has a standby.
 #include <coppice/runtime/engines/postgresql/primary_choice_private.hpp>
+#include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/single/singleton.hpp>
 
 #include <atomic>
@@ -10,7 +11,6 @@
 #include <thread>
 
 #include "postgresql_tools.hpp"
-#include "site.hpp"
 
 using namespace postgresql_tools;
 
@@ -144,23 +144,25 @@ TEST_CASE("require_standby refuses a promoted server that is alone") {
 TEST_CASE("nodes outlast a missing standby, and their singleton starts again") {
   servers::postgresql both;
   both.add_standby();
-  site cluster;
-  coppice::cluster_config config = *cluster.config;
+  coppice::cluster_config config;
+  config.cluster = {.name = "shop", .profile = coppice::cluster_profile::loopback};
+  config.tls.insecure = true;
+  for (const char* name : {"alpha", "beta", "gamma"})
+    config.nodes.push_back({.name = name, .address = "unix:" + both.file(name)});
   config.store.url = both.url();
   config.store.password = options_of(both).password;
   config.store.require_standby = true;
-  cluster.config = std::make_shared<const coppice::cluster_config>(config);
+  coppice::node_options options;
+  options.name = "shop";
+  options.config = std::make_shared<const coppice::cluster_config>(config);
+  options.log.level = coppice::log_level::off;
   std::atomic<std::uint64_t> token{0};
+  const auto tree = [&](coppice::children& all) { all.singleton<token_holder>("holder", &token); };
   std::list<coppice::node> nodes;
   both.set_standby_names("");
-  for (const std::string& name : site::nodes) {
-    coppice::node_options options = cluster.options(name);
-    options.data.clear();
-    REQUIRE(nodes
-                .emplace_back(
-                    options,
-                    [&](coppice::children& all) { all.singleton<token_holder>("holder", &token); })
-                .start());
+  for (const coppice::node_config& each : config.nodes) {
+    options.node = each.name;
+    REQUIRE(nodes.emplace_back(options, tree).start());
   }
   both.set_standby_names("*");
   servers::wait_until("the singleton", [&] { return token != 0; });
