@@ -51,7 +51,7 @@ batch(http api api_modes client door hostile metrics public_address server strea
 batch(engines broker broker_outages broker_words health https release)
 batch(engines engines engine_records etcd etcd_large_change etcd_operation etcd_pager etcd_scan
       etcd_snapshot migration postgresql postgresql_snapshot rewind rows postgresql_standby
-      postgresql_failover)
+      postgresql_failover postgresql_batch)
 
 batch(command chaos_plan cluster groups launcher missing output queues restart_plan rolling
       watch_rules replicas failure_views

@@ -207,18 +207,33 @@ result<std::vector<written>> batcher::commit(std::size_t& count) {
   const auto leading = [this](std::size_t most) { return std::span{changes_}.first(most); };
   if (!rewinds_.should_mark(leading(count))) {
     count = all_->max_changes_per_write(leading(count));
-    return write_what_fits(*all_, leading(count));
+    return write_leading(count);
   }
   changes_.insert(changes_.begin(), rewinds_.next_marker());
   const std::size_t fitting = all_->max_changes_per_write(leading(count + 1));
   count = std::max<std::size_t>(fitting - 1, 1);
-  auto done = fitting > 1 ? write_what_fits(*all_, leading(fitting)) : write_marker_apart();
+  auto done = fitting > 1 ? write_leading(fitting) : write_marker_apart();
   if (done) {
     rewinds_.on_written(changes_.front(), done->front());
     done->erase(done->begin());
   }
   changes_.erase(changes_.begin());
   return done;
+}
+
+/// The last write takes the waiting reads along, which saves them a round trip and a standby's
+/// confirmation.
+result<std::vector<written>> batcher::write_leading(std::size_t count) {
+  const auto changes = std::span{changes_}.first(count);
+  if (count < changes_.size() || looks_.empty()) return write_what_fits(*all_, changes);
+  auto done = all_->write_and_read(changes, looks_);
+  if (done) {
+    read_with_write_ = std::move(done->records);
+    return std::move(done->changes);
+  }
+  if (done.error().code() == errc::limit) return refuse_as_full(*all_, changes);
+  if (done.error().code() != errc::invalid) return done.error();
+  return write_what_fits(*all_, changes);  // a read may be the cause
 }
 
 /// For a change that leaves no room for the marker, which is in front of it. The marker is written
@@ -268,21 +283,26 @@ bool batcher::write() {
   return true;
 }
 
+/// Returns the records of some of the leading reads.
+result<std::vector<record>> batcher::fetch(std::span<const look> looks) {
+  result<std::vector<record>> records = std::exchange(read_with_write_, {});
+  if (rewinds_.needs_check())
+    records->clear();  // their versions could predate what the check finds
+  if (auto ready = open(); !ready) return ready.error();
+  health_->await();
+  if (records->empty()) records = all_->read_together(looks);
+  for (std::size_t i = 0; records && i < records->size(); ++i)
+    if (auto added = add_epoch(*all_, looks[i], (*records)[i]); !added) return added.error();
+  return records;
+}
+
 bool batcher::read() {
   std::size_t begun = 0;
   bool succeeded = true, alone = false;
   while (begun < looks_.size()) {
     const auto since = clock::now();
     const std::size_t count = alone ? 1 : looks_.size() - begun;
-    auto found = [&]() -> result<std::vector<record>> {
-      if (auto ready = open(); !ready) return ready.error();
-      health_->await();
-      auto records = all_->read_together(std::span{looks_}.subspan(begun, count));
-      for (std::size_t i = 0; records && i < records->size(); ++i)
-        if (auto added = add_epoch(*all_, looks_[begun + i], (*records)[i]); !added)
-          return added.error();
-      return records;
-    }();
+    auto found = fetch(std::span{looks_}.subspan(begun, count));
     const auto returned = note_blocked(since);
     if (!found && handle_failure(found.error())) {
       succeeded = false;

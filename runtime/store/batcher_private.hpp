@@ -55,9 +55,11 @@ class batcher : public actor<change, look, work_now, probe_due> {
   result<void> open();
   void check_marker(const record& found);
   result<std::vector<written>> commit(std::size_t& count);
+  result<std::vector<written>> write_leading(std::size_t count);
   result<std::vector<written>> write_marker_apart();
   bool write();
   bool read();
+  result<std::vector<record>> fetch(std::span<const look> looks);
   bool handle_failure(const error& why);
   void report_available();
   std::chrono::steady_clock::time_point note_blocked(std::chrono::steady_clock::time_point since);
@@ -77,6 +79,7 @@ class batcher : public actor<change, look, work_now, probe_due> {
   std::vector<reply_slot<written>> written_;
   std::vector<look> looks_;
   std::vector<reply_slot<record>> read_;
+  std::vector<record> read_with_write_;  ///< for the leading `looks_`, from `write` to `read`
   std::optional<detail::delivery> answers_;  ///< wakes recipients after all replies are sent
   request_timer commit_timer_, read_timer_;
   arrival_times in_mailbox_;  ///< see `note_blocked`

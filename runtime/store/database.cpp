@@ -14,6 +14,13 @@ result<std::vector<record>> database::read_together(std::span<const look> all) {
   return found;
 }
 
+result<batch_outcome> database::write_and_read(std::span<const change> changes,
+                                               std::span<const look>) {
+  auto done = write(changes);
+  if (!done) return done.error();
+  return batch_outcome{std::move(*done)};
+}
+
 result<std::vector<written>> write_what_fits(database& to, std::span<const change> all) {
   if (all.empty()) return std::vector<written>{};
   auto done = to.write(all);

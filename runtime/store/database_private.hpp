@@ -23,6 +23,11 @@ constexpr bool is_tombstone(std::string_view key, std::string_view value) noexce
          value.starts_with(static_cast<char>(tombstone_format));
 }
 
+struct batch_outcome {
+  std::vector<written> changes{};
+  std::vector<record> records{};  ///< of the leading reads
+};
+
 /// Holds the records, in a file or on remote servers. Functions block. Not thread-safe.
 ///
 /// Errors: `limit`, the store is full and nothing was written; `unreachable`, it does not respond
@@ -47,6 +52,9 @@ class database {
   virtual result<record> read(const look& l) = 0;
   /// Performs as many of the leading reads as fit into one request.
   virtual result<std::vector<record>> read_together(std::span<const look> all);
+  /// Like `write`, and then performs the leading reads that fit into the same request, if any do.
+  virtual result<batch_outcome> write_and_read(std::span<const change> changes,
+                                               std::span<const look> looks);
   /// Returns a number greater than all earlier ones and than the clock in microseconds.
   virtual result<std::uint64_t> take_number() = 0;
   /// May write, to begin an epoch. A full store is no error.

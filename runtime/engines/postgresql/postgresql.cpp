@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/engines/postgresql/read_batch_private.hpp>
 #include <coppice/runtime/engines/postgresql/schema_private.hpp>
 #include <coppice/runtime/engines/postgresql/store_private.hpp>
 #include <coppice/runtime/engines/postgresql/timeline_private.hpp>
+#include <coppice/runtime/engines/postgresql/write_batch_private.hpp>
 
 #include <algorithm>
-#include <deque>
-#include <string_view>
-#include <unordered_map>
 #include <utility>
 
 namespace coppice::store {
@@ -17,12 +16,7 @@ namespace {
 constexpr std::size_t max_batch_bytes = std::size_t{16} << 20, max_batch_changes = 500;
 /// The server closes a connection that sends a message of 1 GiB.
 constexpr std::size_t max_change_bytes = std::size_t{512} << 20;
-/// Lower than for changes, because the size of the records is not known in advance.
-constexpr std::size_t max_batch_reads = 64;
-
-bool is_plain_update(const change& c) {
-  return c.seen != 0 && !c.value.empty() && !c.confirms && c.pieces.empty();
-}
+constexpr std::size_t max_batch_reads = 256;
 
 /// The records of one cluster, over one connection. Every request checks the store's identity,
 /// because a connection can outlive a restore.
@@ -39,14 +33,14 @@ class postgresql final : public database {
   }
   result<record> read(const look& l) override;
   result<std::vector<record>> read_together(std::span<const look> all) override;
+  result<batch_outcome> write_and_read(std::span<const change> changes,
+                                       std::span<const look> looks) override;
   result<std::uint64_t> take_number() override;
   result<epoch> current_epoch() override;
   result<std::uint64_t> next_version() override;
   void sweep(std::uint64_t below) override;
 
  private:
-  result<rows> apply(std::span<const change> all);
-  result<rows> run_write(query q, confirm needed);
   result<void> check_identity();
   error replaced();
 
@@ -54,6 +48,9 @@ class postgresql final : public database {
   const cluster_scope cluster_;
   connection server_{stop, options_.timeout};
   std::string id_;
+  /// Grows while the scans are small. The server also executes those that do not fit into its
+/// reply.
+  std::size_t reads_per_batch_ = read_batch::max_scan_bytes / max_row_bytes;
 };
 
 result<void> postgresql::open() {
@@ -95,99 +92,53 @@ error postgresql::replaced() {
                                "' was restored or deleted; stop all nodes, then start them"));
 }
 
-/// Appends the cluster's name and the expected identity to the parameters of `q`.
-result<rows> postgresql::run_write(query q, confirm needed) {
-  q.parameters.insert(q.parameters.end(), {cluster_.name, id_});
-  auto done = server_.transact({{lock_for_write, {cluster_.lock}}, std::move(q)}, needed);
-  if (!done) return done.error();
-  // Either all version checks failed, or the identity check did.
-  if (done->back().count() == 0)
-    if (auto same_store = check_identity(); !same_store) return same_store.error();
-  return std::move(done->back());
-}
-
-result<rows> postgresql::apply(std::span<const change> all) {
-  array keys{element::bytea, all.size()}, seen{element::bigint, all.size()},
-      values{element::bytea, all.size()};
-  for (const change& c : all) {
-    keys.add(cluster_.prefix, c.key);
-    seen.add(int8(c.seen));
-    values.add(c.value);
-  }
-  if (std::all_of(all.begin(), all.end(), is_plain_update))
-    return run_write({update_all, {keys.bytes(), seen.bytes(), values.bytes()}}, confirm::commit);
-
-  array confirms{element::integer, all.size()};
-  std::vector<std::pair<std::size_t, const piece*>> extra;
-  for (std::size_t i = 0; i < all.size(); ++i) {
-    confirms.add(int4(all[i].confirms));
-    for (const piece* p : last_of_each(all[i].pieces)) extra.emplace_back(i + 1, p);
-  }
-  array parents{element::bigint, extra.size()}, row_keys{element::bytea, extra.size()},
-      row_values{element::bytea, extra.size()};
-  for (const auto& [parent, row] : extra) {
-    parents.add(int8(parent));
-    row_keys.add(cluster_.prefix, row->key);
-    row_values.add(row->value);
-  }
-  return run_write({write_all,
-                    {keys.bytes(), seen.bytes(), values.bytes(), confirms.bytes(), parents.bytes(),
-                     row_keys.bytes(), row_values.bytes()}},
-                   std::ranges::all_of(all, &change::confirms) ? confirm::reads : confirm::commit);
-}
-
-result<std::vector<written>> postgresql::write(std::span<const change> all) {
-  for (const change& c : all)
+result<batch_outcome> postgresql::write_and_read(std::span<const change> changes,
+                                                 std::span<const look> looks) {
+  for (const change& c : changes)
     if (c.bytes() > max_change_bytes)
       return failure("a commit of " + std::to_string(c.bytes()) +
                          " bytes is too large; the limit is " + std::to_string(max_change_bytes),
                      errc::invalid);
-  const auto done = apply(all);
-  if (!done) return done.error();
+  const write_batch writes{cluster_, changes};
+  const read_batch reads{cluster_, looks.first(std::min(looks.size(), reads_per_batch_))};
+  std::vector<query> queries;
+  if (!changes.empty()) queries = {{lock_for_write, {cluster_.lock}}, writes.as_query(id_)};
+  const std::size_t first_read = queries.size();
+  reads.add_queries(queries);
+  if (changes.empty()) queries.push_back({find_store, {cluster_.name}});
+  const bool only_reads = std::ranges::all_of(changes, &change::confirms);
+  const auto results =
+      server_.transact(std::move(queries), only_reads ? confirm::reads : confirm::commit);
+  if (!results) return results.error();
+
+  batch_outcome done{.records = reads.records(std::span{*results}.subspan(first_read))};
+  if (done.records.size() < reads.size()) reads_per_batch_ = done.records.size();
+  else if (reads.size() == reads_per_batch_)
+    reads_per_batch_ = std::min(2 * reads_per_batch_, max_batch_reads);
+  if (changes.empty()) {
+    if (mark_in(results->back()).id != id_) return replaced();
+    return done;
+  }
+  // The write's lock extends its check of the identity to the reads. Without a row, either all
+  // version checks failed, or that check did.
+  const rows& passed = (*results)[first_read - 1];
+  if (passed.count() == 0)
+    if (auto same_store = check_identity(); !same_store) return same_store.error();
   options_.timeout = connection::default_timeout;
-  std::unordered_map<std::string_view, std::uint64_t> versions;
-  for (int i = 0; i < done->count(); ++i)
-    versions[done->bytes(i, 0).substr(cluster_.prefix.size())] = done->number(i, 1);
-  std::vector<written> each(all.size());
-  for (std::size_t i = 0; i < all.size(); ++i)
-    if (const auto found = versions.find(all[i].key); found != versions.end())
-      each[i].version = found->second;
-  return each;
+  done.changes = writes.outcomes(passed);
+  return done;
+}
+
+result<std::vector<written>> postgresql::write(std::span<const change> all) {
+  auto done = write_and_read(all, {});
+  if (!done) return done.error();
+  return std::move(done->changes);
 }
 
 result<std::vector<record>> postgresql::read_together(std::span<const look> all) {
-  // A scan of several rows may return a megabyte.
-  constexpr std::size_t max_large_scans = 8;
-  std::size_t count = 0;
-  for (std::size_t large = 0;
-       count < std::min(all.size(), max_batch_reads) && large < max_large_scans; ++count)
-    large += all[count].most > 1 ? 1 : 0;
-  all = all.first(count);
-  array keys{element::bytea, all.size()};
-  for (const look& l : all) keys.add(cluster_.prefix, l.key);
-  std::vector<query> queries;
-  queries.push_back({read_records, {keys.bytes()}});
-  std::deque<std::string> parameters;
-  const auto keep = [&](std::string bytes) -> const std::string& {
-    return parameters.emplace_back(std::move(bytes));
-  };
-  for (const look& l : all)
-    if (l.most > 0)
-      queries.push_back({read_rows,
-                         {keep(cluster_.prefix + l.from), keep(cluster_.prefix + l.to),
-                          keep(int8(l.most)), keep(int4(l.keys_only)), keep(int8(max_row_bytes))}});
-  queries.push_back({find_store, {cluster_.name}});
-  const auto results = server_.transact(std::move(queries), confirm::reads);
-  if (!results) return results.error();
-  if (mark_in(results->back()).id != id_) return replaced();
-
-  std::vector<record> records(all.size());
-  auto found = results->begin();
-  for (int i = 0; i < found->count(); ++i)
-    records[found->number(i, 0) - 1] = {found->number(i, 1), std::string{found->bytes(i, 2)}};
-  for (std::size_t i = 0; i < all.size(); ++i)
-    if (all[i].most > 0) records[i].rows = cluster_.records_in(*++found);
-  return records;
+  auto done = write_and_read({}, all);
+  if (!done) return done.error();
+  return std::move(done->records);
 }
 
 result<record> postgresql::read(const look& l) {

@@ -151,42 +151,42 @@ inline constexpr statement lock_for_write{R"(
 inline constexpr statement lock_for_restore{R"(
   SELECT pg_advisory_xact_lock('coppice_stores'::regclass::int4, $1::int4))"};
 
-/// Applies a batch of changes ($1 to $4) and their additional rows ($5 to $7), provided that the
-/// store of cluster $8 has identity $9. Returns key and version of each change whose version check
-/// passed. Keys are sorted to avoid deadlocks between nodes.
+/// Applies a batch of changes ($3 to $7, and $10), provided that the store of cluster $1 has
+/// identity $2. Returns key and version of each change whose version check passed.
+///
+/// A change's additional rows are a slice of $8 and $9, because a join would be a nested loop. They
+/// are sorted to avoid deadlocks between nodes; the caller sorts the changes.
 inline constexpr statement write_all{R"(
   WITH
   clock AS MATERIALIZED (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::int8 AS now),
   asked AS MATERIALIZED (
-    SELECT * FROM unnest($1::bytea[], $2::int8[], $3::bytea[], $4::int4[]) WITH ORDINALITY
-      AS a(key, seen, value, confirms, n), clock
-    WHERE EXISTS (SELECT FROM coppice_stores
-      WHERE cluster = convert_from($8::bytea, 'UTF8') AND id = $9::bytea)
-    ORDER BY key),
+    SELECT unnest($3::bytea[]) AS key, unnest($4::int8[]) AS seen, unnest($5::bytea[]) AS value,
+      unnest($6::int4[]) AS low, unnest($7::int4[]) AS high, unnest($10::int4[]) AS confirms, now
+    FROM clock WHERE EXISTS (SELECT FROM coppice_stores
+      WHERE cluster = convert_from($1::bytea, 'UTF8') AND id = $2::bytea)),
   made AS (
     INSERT INTO coppice_records AS r SELECT key, now, value FROM asked
     WHERE seen = 0 AND confirms = 0 AND value <> ''
-    ON CONFLICT (key) DO NOTHING RETURNING r.key, r.version),
+    ON CONFLICT (key) DO NOTHING RETURNING r.key, r.version, array_position($3, r.key) AS n),
   changed AS (
     UPDATE coppice_records r SET version = greatest(r.version + 1, a.now), value = a.value
     FROM asked a WHERE r.key = a.key AND r.version = a.seen AND confirms = 0 AND a.value <> ''
-    RETURNING r.key, r.version),
+    RETURNING r.key, r.version, low, high),
   dropped AS (
     DELETE FROM coppice_records r USING asked a
     WHERE r.key = a.key AND r.version = a.seen AND confirms = 0 AND a.value = ''
-    RETURNING r.key, greatest(r.version + 1, a.now) AS version),
+    RETURNING r.key, greatest(r.version + 1, a.now), low, high),
   was_none AS (
-    SELECT key, now AS version FROM asked a WHERE seen = 0 AND confirms = 0 AND value = ''
+    SELECT key, now, low, high FROM asked a WHERE seen = 0 AND confirms = 0 AND value = ''
       AND NOT EXISTS (SELECT FROM coppice_records r WHERE r.key = a.key)),
   done AS (
-    SELECT * FROM made UNION ALL SELECT * FROM changed UNION ALL SELECT * FROM dropped
-    UNION ALL SELECT * FROM was_none),
+    SELECT key, version, $6[n] AS low, $7[n] AS high FROM made
+    UNION ALL TABLE changed UNION ALL TABLE dropped UNION ALL TABLE was_none),
   beside AS MATERIALIZED (
-    SELECT p.key, p.value, d.version
-    FROM unnest($5::int8[], $6::bytea[], $7::bytea[]) AS p(of, key, value)
-      JOIN asked a ON a.n = p.of JOIN done d ON d.key = a.key ORDER BY p.key),
+    SELECT unnest(($8::bytea[])[low:high]) AS key, version, unnest(($9::bytea[])[low:high]) AS value
+    FROM done WHERE low <= high ORDER BY 1),
   put AS (
-    INSERT INTO coppice_records SELECT key, version, value FROM beside WHERE value <> ''
+    INSERT INTO coppice_records SELECT * FROM beside WHERE value <> ''
     ON CONFLICT (key) DO UPDATE SET version = excluded.version, value = excluded.value),
   cut AS (DELETE FROM coppice_records r USING beside b WHERE r.key = b.key AND b.value = '')
   SELECT key, version FROM done UNION ALL
@@ -194,15 +194,37 @@ inline constexpr statement write_all{R"(
   WHERE a.confirms <> 0 AND coalesce(r.version, 0) = a.seen)",
                                      "write_all"};
 
-/// A faster `write_all` for the common batch that only updates existing records.
+/// A faster `write_all` for the common batch whose changes all update existing records.
+inline constexpr statement update_with_rows{R"(
+  WITH
+  done AS (
+    UPDATE coppice_records r SET value = a.value, version =
+      greatest(r.version + 1, (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::int8))
+    FROM (SELECT unnest($3::bytea[]) AS key, unnest($4::int8[]) AS seen,
+      unnest($5::bytea[]) AS value, unnest($6::int4[]) AS low, unnest($7::int4[]) AS high) a
+    WHERE r.key = a.key AND r.version = a.seen
+      AND EXISTS (SELECT FROM coppice_stores
+        WHERE cluster = convert_from($1::bytea, 'UTF8') AND id = $2::bytea)
+    RETURNING r.key, r.version, low, high),
+  beside AS MATERIALIZED (
+    SELECT unnest(($8::bytea[])[low:high]) AS key, version, unnest(($9::bytea[])[low:high]) AS value
+    FROM done WHERE low <= high ORDER BY 1),
+  put AS (
+    INSERT INTO coppice_records SELECT * FROM beside WHERE value <> ''
+    ON CONFLICT (key) DO UPDATE SET version = excluded.version, value = excluded.value),
+  cut AS (DELETE FROM coppice_records r USING beside b WHERE r.key = b.key AND b.value = '')
+  SELECT key, version FROM done)",
+                                            "update_with_rows"};
+
+/// A faster `update_with_rows` for a batch without additional rows.
 inline constexpr statement update_all{R"(
   UPDATE coppice_records r SET value = a.value, version =
-    greatest(r.version + 1, (extract(epoch FROM clock_timestamp()) * 1000000)::int8)
-  FROM (SELECT * FROM unnest($1::bytea[], $2::int8[], $3::bytea[]) AS u(key, seen, value)
-    ORDER BY key) a
+    greatest(r.version + 1, (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::int8))
+  FROM (SELECT unnest($3::bytea[]) AS key, unnest($4::int8[]) AS seen,
+    unnest($5::bytea[]) AS value) a
   WHERE r.key = a.key AND r.version = a.seen
     AND EXISTS (SELECT FROM coppice_stores
-      WHERE cluster = convert_from($4::bytea, 'UTF8') AND id = $5::bytea)
+      WHERE cluster = convert_from($1::bytea, 'UTF8') AND id = $2::bytea)
   RETURNING r.key, r.version)",
                                       "update_all"};
 
@@ -223,6 +245,23 @@ inline constexpr statement read_rows{R"(
       ORDER BY key LIMIT $3::int8) l) s
   WHERE bytes <= $5::int8 OR n = 1 ORDER BY key)",
                                      "read_rows"};
+
+/// Many `read_rows` ($3 to $6) of at most $1 bytes each. Returns the number of its scan with each
+/// row. A scan is left out if the earlier ones have $2 bytes or more.
+inline constexpr statement read_ranges{R"(
+  SELECT n, key, value FROM (
+    SELECT n, key, value,
+      sum(size) OVER (ORDER BY n GROUPS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS earlier
+    FROM unnest($3::bytea[], $4::bytea[], $5::int8[], $6::int4[]) WITH ORDINALITY
+      AS a(low, high, most, keys_only, n),
+    LATERAL (
+      SELECT *, sum(size) OVER (ORDER BY key ROWS UNBOUNDED PRECEDING) AS bytes FROM (
+        SELECT key, CASE keys_only WHEN 0 THEN value ELSE '' END AS value,
+          length(key) + CASE keys_only WHEN 0 THEN length(value) ELSE 0 END AS size
+        FROM coppice_records WHERE key >= low AND key < high ORDER BY key LIMIT most) l) s
+    WHERE bytes <= $1::int8 OR bytes = size) t
+  WHERE coalesce(earlier, 0) < $2::int8)",
+                                       "read_ranges"};
 
 inline constexpr statement read_clock{
     "SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::int8"};
