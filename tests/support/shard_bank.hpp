@@ -54,9 +54,19 @@ class node {
   }
   bool write(std::size_t shard, const store::change& what) {
     if (!connect(shard)) return false;
-    const auto done = connections_[shard]->write({&what, 1});
-    if (!done) connections_[shard].reset();
-    return done && done->front().version != 0;
+    const store::look again{what.key};
+    if (random_() % 2 == 0) {
+      if (const auto done = connections_[shard]->write({&what, 1}))
+        return done->front().version != 0;
+    } else if (const auto done = connections_[shard]->write_and_read({&what, 1}, {&again, 1})) {
+      const auto version = done->changes.front().version;
+      if (version != 0 && !what.value.empty() && !done->records.empty() &&
+          done->records.front().version != version)
+        has_lost_a_commit = true;
+      return version != 0;
+    }
+    connections_[shard].reset();
+    return false;
   }
 
   void step() {

@@ -25,13 +25,18 @@ class shard_directory::connection final : public database {
   const std::string& id() const noexcept override { return engine_->id(); }
   result<std::vector<written>> write(std::span<const change> all) override {
     if (offset_ == 0) return engine_->write(all);
-    std::vector<change> own{all.begin(), all.end()};
-    for (change& c : own)
-      if (c.seen != 0)
-        c.seen = c.seen > offset_ ? c.seen - offset_ : rewind_detector::stale_version;
-    auto done = engine_->write(own);
-    if (done)
-      for (written& each : *done) add_offset(each.version);
+    auto done = engine_->write(without_offset(all));
+    if (done) add_offset(*done);
+    return done;
+  }
+  result<batch_outcome> write_and_read(std::span<const change> changes,
+                                       std::span<const look> looks) override {
+    if (auto refreshed = refresh_list(); !refreshed) return refreshed.error();
+    if (offset_ == 0) return engine_->write_and_read(changes, looks);
+    auto done = engine_->write_and_read(without_offset(changes), looks);
+    if (!done) return done;
+    add_offset(done->changes);
+    add_offset(done->records);
     return done;
   }
   std::size_t max_changes_per_write(std::span<const change> all) const override {
@@ -43,11 +48,9 @@ class shard_directory::connection final : public database {
     return std::move(found->front());
   }
   result<std::vector<record>> read_together(std::span<const look> all) override {
-    if (is_home_)
-      if (auto refreshed = of_.refresh_if_due(*engine_); !refreshed) return refreshed.error();
+    if (auto refreshed = refresh_list(); !refreshed) return refreshed.error();
     auto found = engine_->read_together(all);
-    if (found)
-      for (record& each : *found) add_offset(each.version);
+    if (found) add_offset(*found);
     return found;
   }
   result<std::uint64_t> take_number() override {
@@ -62,8 +65,18 @@ class shard_directory::connection final : public database {
   bool shrink() override { return engine_->shrink(); }
 
  private:
-  void add_offset(std::uint64_t& version) const noexcept {
-    if (version != 0) version += offset_;
+  result<void> refresh_list() { return is_home_ ? of_.refresh_if_due(*engine_) : result<void>{}; }
+  template <class Reply>
+  void add_offset(std::vector<Reply>& all) const noexcept {
+    for (Reply& each : all)
+      if (each.version != 0) each.version += offset_;
+  }
+  std::vector<change> without_offset(std::span<const change> all) const {
+    std::vector<change> own{all.begin(), all.end()};
+    for (change& c : own)
+      if (c.seen != 0)
+        c.seen = c.seen > offset_ ? c.seen - offset_ : rewind_detector::stale_version;
+    return own;
   }
 
   shard_directory& of_;
