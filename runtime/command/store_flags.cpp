@@ -5,7 +5,7 @@
 #include <coppice/runtime/command/backup.hpp>
 #include <coppice/runtime/command/replicas/replicas.hpp>
 #include <coppice/runtime/command/store.hpp>
-#include <coppice/runtime/command/store_move.hpp>
+#include <coppice/runtime/command/store_move_private.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/store/detail/shard_set.hpp>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/command/store_move.hpp>
+#include <coppice/runtime/command/store_move_private.hpp>
 
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/base/url_private.hpp>
