@@ -47,6 +47,7 @@ struct table_servers {
   int restarts = 0;
   std::size_t changes_per_write = 100;
   std::atomic<bool> is_down{false};
+  std::atomic<int> reads_with_writes{0};
 };
 
 class table_connection final : public database {
@@ -80,6 +81,15 @@ class table_connection final : public database {
     for (const look& l : all)
       if (l.key == "unreadable") return error{errc::invalid, "refused"};
     return database::read_together(all);
+  }
+  result<batch_outcome> write_and_read(std::span<const change> changes,
+                                       std::span<const look> looks) override {
+    if (auto readable = read_together(looks); !readable) return readable.error();
+    auto done = database::write_and_read(changes, looks);
+    if (!done) return done;
+    if (auto found = read_together(looks)) done->records = std::move(*found);
+    ++to_.reads_with_writes;
+    return done;
   }
 
  private:
@@ -242,6 +252,31 @@ TEST_CASE("the batcher reads after earlier changes, and a refused request fails 
   outside{alpha.home}.send(alpha.engine, look{"unreadable"});
   servers.is_down = false;
   CHECK(readable.get() == "written");
+}
+
+TEST_CASE("reads go with the last write before them, and an invalid one fails no change") {
+  table_servers servers;
+  servers.changes_per_write = 2;
+  servers.is_down = true;
+  std::atomic<int> attempts{0};
+  batcher_user alpha{
+      "alpha", [&](const std::stop_token&) {
+        ++attempts;
+        return std::unique_ptr<database>{std::make_unique<table_connection>(servers)};
+      }};
+  outside talk{alpha.home};
+  std::string first_read = "a";
+  SUBCASE("all are valid") {}
+  SUBCASE("one is invalid") { first_read = "unreadable"; }
+  for (const char* key : {"a", "b", "c"}) talk.send(alpha.engine, change{key, 0, key});
+  talk.send(alpha.engine, look{first_read});
+  const int before = attempts;
+  REQUIRE(tools::eventually([&] { return attempts > before + 3; }));  // it has taken them all
+
+  servers.is_down = false;
+
+  CHECK(alpha.read("c").value == "c");
+  CHECK(servers.reads_with_writes == (first_read == "a" ? 1 : 0));
 }
 
 TEST_CASE("a change whose deadline passes during an outage is not sent afterwards") {
