@@ -8,8 +8,8 @@ release_parts=(release:{package,upgrade,faults,servers,tsan,debian13})
 slices=8
 long_parts=(asan:{build,suites,servers,migration} tsan:{build,suites}
   gcc:{1..8} gcc:{suites,servers,migration} headers lint tidy:{1..8} seeds smoke browser
-  upgrade:{build,scenarios,examples} faults:{examples,transfers,members,reconfigure} package
-  debian13 servers13:{engines,migration} kafka-memory kubernetes fuzz real-time:{1..5})
+  upgrade:{build,scenarios,examples} faults:{examples,transfers,members,reconfigure,shards} package
+  debian13 servers13:{engines,migration} kafka-memory kubernetes fuzz real-time:{1..5} failover)
 
 parts_named() {  # parts_named PHASE[:PART]: fails if there is none
   printf '%s\n' "${release_parts[@]}" "${long_parts[@]}" |
@@ -160,12 +160,17 @@ run_part() {
     faults:transfers) build_fault_tests && step tests/examples/transfers.sh build/release ;;
     faults:members) build_fault_tests && step member_faults ;;
     faults:reconfigure) build_fault_tests && step tests/examples/reconfigure.sh build/release ;;
+    faults:shards) build_fault_tests && step tests/examples/shard_faults.sh build/release ;;
     package) need build release all && step packaged ;;
     servers13:engines) trixie_servers --tests-regex '^engines\.' --exclude-regex "$migration" ;;
     servers13:migration) trixie_servers --tests-regex '^engines\.(migration|release)_test$' ;;
     kafka-memory) kafka_memory ;;
     kubernetes)
       need build release kubernetes_programs && step tests/kubernetes/run.sh build/release
+      ;;
+    failover)
+      need build release failover_service &&
+        step tests/failover/run.sh faults build/release ${COPPICE_SEED:+--seed "$COPPICE_SEED"}
       ;;
     fuzz) fuzzed ;;
     real-time:*) real_time_round ;;

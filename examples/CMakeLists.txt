@@ -123,6 +123,7 @@ add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/transfers
                  ${PROJECT_BINARY_DIR}/tests/examples/transfers)
 add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/workers
                  ${PROJECT_BINARY_DIR}/tests/examples/workers)
+add_subdirectory(${PROJECT_SOURCE_DIR}/tests/failover ${PROJECT_BINARY_DIR}/tests/failover)
 add_subdirectory(${PROJECT_SOURCE_DIR}/tests/command/lockers
                  ${PROJECT_BINARY_DIR}/tests/command/lockers)
 if(COPPICE_TESTS)

@@ -241,6 +241,11 @@ endif()
 if(COPPICE_EXAMPLES)
   file(GLOB pages CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/docs/operating/*.md)
   list(FILTER pages EXCLUDE REGEX "/credentials.md$")  # examples/access.py runs it under load
+  list(FILTER pages EXCLUDE REGEX "/pg-auto-failover.md$")
+  add_test(NAME runbooks.pg-auto-failover
+           COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/failover/run.sh runbook ${PROJECT_BINARY_DIR})
+  set_tests_properties(runbooks.pg-auto-failover PROPERTIES
+                       TIMEOUT 900 COST 100 PROCESSORS 2 LABELS "runbooks;servers")
   foreach(page IN LISTS pages)
     cmake_path(GET page STEM name)
     set(runner run.sh)

@@ -44,7 +44,8 @@ on_three_nodes() {  # on_three_nodes PATH: prints its URL on each node
 
 open_hall auction || fail "the nodes have not come up"
 echo "1. Three nodes run examples/auction, each with the whole API."
-echo "   Dashboard: http://127.0.0.1:${ports[8100]}/"
+# With failover, the cluster is in a private network, which no browser reaches.
+[ "${COPPICE_SERVERS:-}" = failover ] || echo "   Dashboard: http://127.0.0.1:${ports[8100]}/"
 run web /auctions -d '{"id":"vase","title":"A vase","ends":"2999-01-01T00:00:00Z"}'
 
 say "2. From now on, 100 bids a second arrive. Bid n offers n cents, and is retried after a failure."
@@ -72,6 +73,11 @@ if [ "${COPPICE_SERVERS:-}" = replicated ]; then
   is_replaced() { sed -n "/member $leader has lost/,\$p" up.log | grep "member $leader serves" && well; }
   until_so is_replaced || fail "the member was not replaced"
   grep '^store member' status.txt | show
+elif [ "${COPPICE_SERVERS:-}" = failover ]; then
+  say "   The PostgreSQL primary is killed. Bids wait until a standby has taken its place."
+  run sh -c "$FAILOVER_KILL_PRIMARY"
+  show <step.txt
+  until_so well || fail "the nodes have not found the new primary"
 fi
 
 say "5. A poison bid makes its handler abort the process. Its repeats are refused, and other bids go on."

@@ -147,6 +147,8 @@ start_servers() {  # start_servers QUEUE
   case " ${COPPICE_SERVERS:-} " in *' etcd '*) start_etcd || return ;; esac
   case " ${COPPICE_SERVERS:-} " in *' replicated '*) use_replicas || return ;; esac
   case " ${COPPICE_SERVERS:-} " in *' postgresql '*) start_postgresql || return ;; esac
+  # tests/failover/demo.py has started these servers.
+  case " ${COPPICE_SERVERS:-} " in *' failover '*) served+=$'\n'$FAILOVER_STORE_TABLE ;; esac
   case " ${COPPICE_SERVERS:-} " in *' rabbitmq '*) start_rabbitmq "$1" || return ;; esac
   case " ${COPPICE_SERVERS:-} " in *' kafka '*) start_kafka "$1" || return ;; esac
 }

@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""The runbook's three servers and monitor. Every set-up and repair executes the page's commands."""
+import os
+import shutil
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+from cluster import DEADLINE, Failure, require
+from machines import Machine, run
+from page import Page
+
+PROFILE = ". /etc/pgautofailover/profile\n"
+STANDBYS = "pg_stat_replication WHERE sync_state IN ('quorum', 'sync') AND state = 'streaming'"
+STUCK_SECONDS = 45
+
+
+def within(seconds: float, condition: Callable[[], object]) -> bool:
+    """Whether the condition becomes true in time."""
+    end = time.monotonic() + seconds
+    while not condition():
+        if time.monotonic() > end:
+            return False
+        time.sleep(0.5)
+    return True
+
+
+class Formation:
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.page = Page()
+        self.servers = [Machine(f"db{n}", f"10.0.0.{n}", folder) for n in (1, 2, 3)]
+        self.witness = self.servers[2]  # has the monitor, and is never promoted
+        self.repairs: list[str] = []
+
+    def execute(self, step: str, server: Machine, **values: object) -> None:
+        self.page.check_output(step, server.shell(PROFILE + self.page.step(step, **values)))
+
+    def query(self, server: Machine, sql: str, database: str = "dbname=postgres") -> str:
+        """Returns nothing if the server does not answer."""
+        try:
+            return server.shell(f"{PROFILE}pg psql -XqAt -v ON_ERROR_STOP=1 "
+                                f"'{database} connect_timeout=2' <<'END'\n{sql}\nEND", timeout=10)
+        except Failure:
+            return ""
+
+    def states(self) -> dict[str, str]:
+        """The monitor's view. A server in transition has the state REPORTED>ASSIGNED."""
+        rows = self.query(self.witness,
+                          "SELECT nodename, concat_ws('>', reportedstate, nullif(goalstate, "
+                          "reportedstate)) FROM pgautofailover.node ORDER BY 1",
+                          "port=5433 dbname=pg_auto_failover")
+        return dict(row.split("|") for row in rows.splitlines())
+
+    def find_primary(self) -> Machine | None:
+        states = self.states()
+        return next((s for s in self.servers if states.get(s.name) == "primary"), None)
+
+    def primary(self) -> Machine:
+        found = None
+
+        def is_found() -> bool:
+            nonlocal found
+            return (found := self.find_primary()) is not None
+
+        self.wait_for("a primary", is_found)
+        assert found
+        return found
+
+    def successor(self, primary: Machine) -> Machine:
+        return next(s for s in self.servers if s not in (primary, self.witness))
+
+    def others(self, server: Machine) -> list[Machine]:
+        return [s for s in self.servers if s is not server]
+
+    def standbys_of(self, server: Machine) -> list[Machine]:
+        addresses = self.query(server, f"SELECT client_addr FROM {STANDBYS}").split()
+        return [s for s in self.servers if s.address in addresses]
+
+    def is_healthy(self) -> bool:
+        """The monitor's states lag, so the primary must confirm them."""
+        return (sorted(self.states().values()) == ["primary", "secondary", "secondary"]
+                and any(len(self.standbys_of(server)) == 2 for server in self.servers))
+
+    def wait_for(self, what: str, condition: Callable[[], object]) -> None:
+        if not within(DEADLINE, condition):
+            raise Failure(f"waited {DEADLINE:.0f} s for {what}; the states are {self.states()}")
+
+    def store_table(self) -> str:
+        """The [store] of a cluster file."""
+        return self.page.step("store").replace("/etc/coppice/", f"{self.folder}/")
+
+    def set_up(self) -> None:
+        run("bash", "-ec", self.page.step("certificates"), cwd=self.folder)
+        for server in self.servers:
+            server.connect()
+            self.install(server)
+        self.execute("monitor", self.witness)
+        self.execute("first-server", self.servers[0])
+        for server in self.servers[1:]:
+            self.execute("standby", server)
+        self.wait_for("two standbys", self.is_healthy)
+
+    def install(self, server: Machine) -> None:
+        server.format_disk()
+        for name in "ca.crt", f"{server.name}.crt", f"{server.name}.key":
+            shutil.copy(self.folder / "postgresql" / name, server.home)
+        server.shell(self.page.step("install", me=server.name, here=server.address,
+                                    priority=0 if server is self.witness else 50,
+                                    version=os.environ["POSTGRESQL_VERSION"]))
+
+    def replace_server(self, server: Machine) -> None:
+        """Puts an empty machine in the place of a killed one."""
+        self.install(server)
+        if server is self.witness:
+            self.replace_monitor(self.others(server))
+        else:
+            self.wait_for("the failover", lambda: self.find_primary() is self.successor(server))
+            self.execute("drop-server", server)
+        self.execute("standby", server)
+
+    def replace_monitor(self, survivors: list[Machine]) -> None:
+        primary = next((s for s in survivors if self.standbys_of(s)), None)
+        if not primary:
+            raise Failure("the monitor cannot be replaced, because no primary has a standby")
+        standbys = [s for s in survivors if s is not primary]
+        self.execute("erase-monitor", self.witness)
+        for server in *standbys, primary:
+            self.execute("disable-monitor", server)
+        self.execute("monitor", self.witness)
+        for server in primary, *standbys:
+            self.execute("enable-monitor", server)
+
+    def rebuild_standby(self, server: Machine) -> None:
+        for step in "erase-server", "drop-server", "standby":
+            self.execute(step, server)
+
+    def restart(self, servers: list[Machine]) -> None:
+        for server in servers:
+            self.execute("restart", server)
+
+    def recover(self) -> None:
+        """Waits for full health. If the manager is stuck, repairs it and adds that to `repairs`."""
+        for attempt in range(3):
+            if within(STUCK_SECONDS, self.is_healthy):
+                return
+            states, primary = self.states(), self.find_primary()
+            if primary and len(standbys := self.standbys_of(primary)) == 1:
+                missing = next(s for s in self.others(primary) if s not in standbys)
+                self.repairs.append(f"rebuilt {missing.name} in {states}")
+                self.rebuild_standby(missing)
+            elif attempt > 0 and any(len(self.standbys_of(s)) == 2 for s in self.servers):
+                self.repairs.append(f"replaced the monitor in {states}")
+                self.replace_monitor(self.servers)
+            else:
+                self.repairs.append(f"restarted the servers in {states}")
+                self.restart(self.servers)
+        self.wait_for("the repairs to take effect", self.is_healthy)
