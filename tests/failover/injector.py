@@ -18,6 +18,7 @@ class Injector:
         self.formation = formation
         self.workload = workload
         self.primary = formation.primary()
+        require(self.primary is not formation.witness, "the server with priority 0 was promoted")
         self.successor = formation.successor(self.primary)
         self.standby = chance.choice([self.successor, formation.witness])
         self.writer = chance.choice(workload.writers)
