@@ -14,12 +14,11 @@ from machines import network
 
 def kill_primary(formation: Formation) -> None:
     old = formation.primary()
-    new = formation.successor(old)
     begin = time.monotonic()
     old.kill()
-    formation.wait_for("the failover", lambda: formation.standbys_of(new))
+    formation.wait_for("the failover", lambda: formation.successor(old))
     print(f"{old.name} is down. After {time.monotonic() - begin:.0f} s, "
-          f"{new.name} is the primary and has a standby.")
+          f"{formation.primary().name} is the primary and has a standby.")
     old.boot()
     formation.recover()
     print(f"{old.name} has restarted, and the primary has two standbys again.",

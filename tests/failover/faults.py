@@ -6,6 +6,7 @@ Exits with 1 after a lost write or a stale read, or if the store cannot be read 
 """
 import argparse
 import contextlib
+import functools
 import random
 import statistics
 import sys
@@ -22,7 +23,6 @@ from machines import Machine, network
 from workload import Workload
 
 LONG_GAP_SECONDS = 15
-LAST_FAULT_SECONDS = 26 * 60  # leaves time to finish within 30 minutes
 
 # Polls within the server, because starting psql takes longer than the delay to be measured.
 AWAIT_STANDBY = f"""
@@ -45,15 +45,15 @@ class Outcome:
 
 
 @contextlib.contextmanager
-def watch_promotion(formation: Formation, server: Machine) -> Iterator[list[float]]:
-    """The list gets the time at which the server is first a primary with a synchronous standby."""
+def watch_promotion(formation: Formation, former: Machine) -> Iterator[list[float]]:
+    """The list gets the time at which a new primary first has a synchronous standby."""
     times: list[float] = []
 
-    def watch() -> None:
+    def watch(server: Machine) -> None:
         if not times and (wall_time := formation.query(server, AWAIT_STANDBY)):
             times.append(float(wall_time) - time.time() + time.monotonic())
 
-    with load([watch], interval=0.05):
+    with load([functools.partial(watch, s) for s in formation.others(former)], interval=0.1):
         yield times
 
 
@@ -61,7 +61,7 @@ def play(kind: str, formation: Formation, workload: Workload, chance: random.Ran
     injector = Injector(formation, workload, chance)
     token, begin = workload.singleton_token(), time.monotonic()
     fails_over = "standby" not in kind and "monitor" not in kind
-    with (watch_promotion(formation, injector.successor) if fails_over
+    with (watch_promotion(formation, injector.primary) if fails_over
           else contextlib.nullcontext([])) as promoted:
         FAULTS[kind](injector)
         formation.recover()
@@ -73,7 +73,8 @@ def play(kind: str, formation: Formation, workload: Workload, chance: random.Ran
     if within(STUCK_SECONDS, workload.singleton_token):
         singleton = "kept running" if workload.singleton_token() == token else "came back"
     end = time.monotonic()
-    delay = write_times(workload.replies, promoted[0], end)[0] - promoted[0] if promoted else None
+    writes = write_times(workload.replies, promoted[0], end) if promoted else []
+    delay = writes[0] - promoted[0] if writes else None
     return Outcome(kind, longest_gap(workload.replies, begin, end), delay, singleton,
                    needed_restart)
 
@@ -86,7 +87,7 @@ def play_all(options: argparse.Namespace, formation: Formation, workload: Worklo
     outcomes: list[Outcome] = []
     try:
         for number in range(1, options.faults + 1):
-            require(time.monotonic() < deadline, "the time is up")
+            require(time.monotonic() < deadline, "the time is up; see --minutes")
             kinds = kinds or chance.sample(options.only, len(options.only))
             print(f"{number:2} {time.strftime('%T')} {kinds[-1]:24}", end="")
             repairs, exits = len(formation.repairs), len(workload.exits)
@@ -133,7 +134,7 @@ def verify(workload: Workload) -> None:
 
 
 def check(options: argparse.Namespace) -> None:
-    deadline = time.monotonic() + LAST_FAULT_SECONDS
+    deadline = time.monotonic() + 60 * options.minutes
     program = options.build / "tests/failover/failover_service"
     require(program.exists(), f"{program} is missing; build the target failover_service")
     with network() as folder:
@@ -163,6 +164,8 @@ def main() -> None:
     parser.add_argument("--seed", type=int, default=random.randrange(1, 1_000_000),
                         help="chooses the faults' order, victims and durations")
     parser.add_argument("--faults", type=int, default=30, help="their number; default: 30")
+    parser.add_argument("--minutes", type=float, default=27,
+                        help="no fault begins after this time; default: 27")
     parser.add_argument("--only", nargs="+", choices=FAULTS, default=list(FAULTS), metavar="KIND",
                         help=", ".join(FAULTS))
     parser.add_argument("--unsafe", action="store_true",

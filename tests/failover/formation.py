@@ -10,6 +10,8 @@ from cluster import DEADLINE, Failure, require
 from machines import Machine, run
 from page import Page
 
+VERSION = os.environ["POSTGRESQL_VERSION"]
+PSQL = f"/usr/lib/postgresql/{VERSION}/bin/psql"
 PROFILE = ". /etc/pgautofailover/profile\n"
 STANDBYS = "pg_stat_replication WHERE sync_state IN ('quorum', 'sync') AND state = 'streaming'"
 STUCK_SECONDS = 45
@@ -30,7 +32,7 @@ class Formation:
         self.folder = folder
         self.page = Page()
         self.servers = [Machine(f"db{n}", f"10.0.0.{n}", folder) for n in (1, 2, 3)]
-        self.witness = self.servers[2]  # has the monitor, and is never promoted
+        self.monitor = Machine("monitor", "10.0.0.4", folder)
         self.repairs: list[str] = []
 
     def execute(self, step: str, server: Machine, **values: object) -> None:
@@ -38,15 +40,16 @@ class Formation:
 
     def query(self, server: Machine, sql: str, database: str = "dbname=postgres") -> str:
         """Returns nothing if the server does not answer."""
+        sockets = server.disk / "run/postgresql"
         try:
-            return server.shell(f"{PROFILE}pg psql -XqAt -v ON_ERROR_STOP=1 "
-                                f"'{database} connect_timeout=2' <<'END'\n{sql}\nEND", timeout=10)
+            return run(PSQL, "-XqAt", f"host={sockets} user=postgres connect_timeout=2 {database}",
+                       "-c", sql, cwd=Path("/"), timeout=10, user=sockets.stat().st_uid)
         except Failure:
             return ""
 
     def states(self) -> dict[str, str]:
         """The monitor's view. A server in transition has the state REPORTED>ASSIGNED."""
-        rows = self.query(self.witness,
+        rows = self.query(self.monitor,
                           "SELECT nodename, concat_ws('>', reportedstate, nullif(goalstate, "
                           "reportedstate)) FROM pgautofailover.node ORDER BY 1",
                           "port=5433 dbname=pg_auto_failover")
@@ -67,8 +70,9 @@ class Formation:
         assert found
         return found
 
-    def successor(self, primary: Machine) -> Machine:
-        return next(s for s in self.servers if s not in (primary, self.witness))
+    def successor(self, former: Machine) -> Machine | None:
+        """Another server that has a synchronous standby, if there is one yet."""
+        return next((s for s in self.others(former) if self.standbys_of(s)), None)
 
     def others(self, server: Machine) -> list[Machine]:
         return [s for s in self.servers if s is not server]
@@ -92,10 +96,10 @@ class Formation:
 
     def set_up(self) -> None:
         run("bash", "-ec", self.page.step("certificates"), cwd=self.folder)
-        for server in self.servers:
-            server.connect()
-            self.install(server)
-        self.execute("monitor", self.witness)
+        for machine in self.monitor, *self.servers:
+            machine.connect()
+            self.install(machine)
+        self.execute("monitor", self.monitor)
         self.execute("first-server", self.servers[0])
         for server in self.servers[1:]:
             self.execute("standby", server)
@@ -106,28 +110,27 @@ class Formation:
         for name in "ca.crt", f"{server.name}.crt", f"{server.name}.key":
             shutil.copy(self.folder / "postgresql" / name, server.home)
         server.shell(self.page.step("install", me=server.name, here=server.address,
-                                    priority=0 if server is self.witness else 50,
-                                    version=os.environ["POSTGRESQL_VERSION"]))
+                                    version=VERSION))
 
-    def replace_server(self, server: Machine) -> None:
+    def replace(self, machine: Machine) -> None:
         """Puts an empty machine in the place of a killed one."""
-        self.install(server)
-        if server is self.witness:
-            self.replace_monitor(self.others(server))
+        self.install(machine)
+        if machine is self.monitor:
+            self.replace_monitor()
         else:
-            self.wait_for("the failover", lambda: self.find_primary() is self.successor(server))
-            self.execute("drop-server", server)
-        self.execute("standby", server)
+            self.wait_for("the failover", lambda: self.find_primary() in self.others(machine))
+            self.execute("drop-server", machine)
+            self.execute("standby", machine)
 
-    def replace_monitor(self, survivors: list[Machine]) -> None:
-        primary = next((s for s in survivors if self.standbys_of(s)), None)
+    def replace_monitor(self) -> None:
+        primary = next((s for s in self.servers if self.standbys_of(s)), None)
         if not primary:
             raise Failure("the monitor cannot be replaced, because no primary has a standby")
-        standbys = [s for s in survivors if s is not primary]
-        self.execute("erase-monitor", self.witness)
+        standbys = self.others(primary)
+        self.execute("erase-monitor", self.monitor)
         for server in *standbys, primary:
             self.execute("disable-monitor", server)
-        self.execute("monitor", self.witness)
+        self.execute("monitor", self.monitor)
         for server in primary, *standbys:
             self.execute("enable-monitor", server)
 
@@ -135,8 +138,8 @@ class Formation:
         for step in "erase-server", "drop-server", "standby":
             self.execute(step, server)
 
-    def restart(self, servers: list[Machine]) -> None:
-        for server in servers:
+    def restart(self) -> None:
+        for server in self.servers:
             self.execute("restart", server)
 
     def recover(self) -> None:
@@ -151,8 +154,8 @@ class Formation:
                 self.rebuild_standby(missing)
             elif attempt > 0 and any(len(self.standbys_of(s)) == 2 for s in self.servers):
                 self.repairs.append(f"replaced the monitor in {states}")
-                self.replace_monitor(self.servers)
+                self.replace_monitor()
             else:
                 self.repairs.append(f"restarted the servers in {states}")
-                self.restart(self.servers)
+                self.restart()
         self.wait_for("the repairs to take effect", self.is_healthy)

@@ -5,10 +5,14 @@ import signal
 import time
 from collections.abc import Callable
 
-from cluster import require
-from formation import STUCK_SECONDS, Formation, within
+from formation import PROFILE, STUCK_SECONDS, Formation, within
 from machines import Host, Machine, partition
 from workload import Workload
+
+COMMIT_ALONE = """
+pg psql -c "ALTER SYSTEM SET synchronous_standby_names = ''"
+pg psql -c "SELECT pg_reload_conf()"
+"""
 
 
 class Injector:
@@ -18,16 +22,14 @@ class Injector:
         self.formation = formation
         self.workload = workload
         self.primary = formation.primary()
-        require(self.primary is not formation.witness, "the server with priority 0 was promoted")
-        self.successor = formation.successor(self.primary)
-        self.standby = chance.choice([self.successor, formation.witness])
+        self.standby = chance.choice(formation.others(self.primary))
         self.writer = chance.choice(workload.writers)
         self.seconds = chance.uniform(3, 8)
 
     def hold(self, victim: Machine) -> None:
         """A primary's fault outlasts the failover, so that the old and new primary overlap."""
         if victim is self.primary:
-            if within(STUCK_SECONDS, lambda: self.formation.standbys_of(self.successor)):
+            if within(STUCK_SECONDS, lambda: self.formation.successor(victim)):
                 self.workload.writes_within(STUCK_SECONDS)
             else:
                 self.formation.repairs.append(
@@ -47,27 +49,26 @@ class Injector:
     def wipe(self, victim: Machine) -> None:
         victim.kill()
         self.hold(victim)
-        self.formation.replace_server(victim)
+        self.formation.replace(victim)
 
     def cut(self, victim: Machine, *nodes: Host) -> None:
         """The given nodes stay with the victim, and lose their peers too."""
-        rest = [*self.formation.others(victim), *(n for n in self.workload.nodes if n not in nodes)]
+        rest = [self.formation.monitor, *self.formation.others(victim),
+                *(n for n in self.workload.nodes if n not in nodes)]
         with partition([victim, *nodes], rest):
             self.hold(victim)
 
     def cut_replication(self, unsynchronised: bool = False) -> None:
         """All nodes still reach the primary. An operator may then let it commit alone."""
-        with partition([self.primary], self.formation.others(self.primary)):
+        rest = [self.formation.monitor, *self.formation.others(self.primary)]
+        with partition([self.primary], rest):
             if unsynchronised:
-                require(self.formation.query(
-                    self.primary,
-                    "ALTER SYSTEM SET synchronous_standby_names = ''; SELECT pg_reload_conf()"),
-                    "synchronous replication could not be turned off")
+                self.primary.shell(PROFILE + COMMIT_ALONE)
             self.hold(self.primary)
 
-    def kill_ahead_of_successor(self) -> None:
-        """Only the server that cannot be promoted has the latest commits."""
-        with partition([self.primary], [self.successor]):
+    def kill_with_lag(self) -> None:
+        """Only one of the standbys has the latest commits."""
+        with partition([self.primary], [self.standby]):
             self.workload.serves_within(5)
             self.primary.kill()
         self.hold(self.primary)
@@ -76,8 +77,9 @@ class Injector:
 
 FAULTS: dict[str, Callable[[Injector], None]] = {
     "kill-primary": lambda i: i.kill(i.primary),
-    "kill-primary-with-lag": Injector.kill_ahead_of_successor,
+    "kill-primary-with-lag": Injector.kill_with_lag,
     "kill-standby": lambda i: i.kill(i.standby),
+    "kill-monitor": lambda i: i.kill(i.formation.monitor),
     "freeze-primary": lambda i: i.freeze(i.primary),
     "freeze-standby": lambda i: i.freeze(i.standby),
     "cut-primary": lambda i: i.cut(i.primary),
@@ -87,7 +89,6 @@ FAULTS: dict[str, Callable[[Injector], None]] = {
     "cut-and-commit-alone": lambda i: i.cut_replication(unsynchronised=True),
     "cut-standby": lambda i: i.cut(i.standby),
     "wipe-primary": lambda i: i.wipe(i.primary),
-    "wipe-standby": lambda i: i.wipe(i.successor),
-    "wipe-monitor": lambda i: i.formation.replace_monitor(i.formation.servers),
-    "wipe-monitor-machine": lambda i: i.wipe(i.formation.witness),
+    "wipe-standby": lambda i: i.wipe(i.standby),
+    "wipe-monitor": lambda i: i.wipe(i.formation.monitor),
 }

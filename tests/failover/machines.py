@@ -15,11 +15,12 @@ from cluster import DEADLINE, Failure, eventually, require
 UNUSED_MAC_ADDRESS = "02:00:00:00:00:ff"
 
 
-def run(*command: str | Path, cwd: Path | None = None, timeout: float = DEADLINE) -> str:
+def run(*command: str | Path, cwd: Path | None = None, timeout: float = DEADLINE,
+        user: int | None = None) -> str:
     """Returns the standard output of a command that must succeed."""
     try:
         done = subprocess.run(command, cwd=cwd, stdin=subprocess.DEVNULL, capture_output=True,
-                              text=True, timeout=timeout, check=False)
+                              text=True, timeout=timeout, user=user, check=False)
     except subprocess.TimeoutExpired as late:
         raise Failure(f"not finished after {timeout:.0f} s: {command[-1]}\n"
                       f"{(late.stderr or b'').decode()[-3000:]}") from None
@@ -40,9 +41,10 @@ def network() -> Iterator[Path]:
     ip("link add name switch address 02:00:00:00:00:01 up type bridge")
     ip("address add 10.0.0.254/24 dev switch")
     folder = Path(tempfile.mkdtemp(prefix="coppice-failover-"))
+    folder.chmod(0o711)  # the user postgres must reach its sockets
     disks = folder / "disks"
     disks.mkdir()
-    run("mount", "-t", "tmpfs", "-o", "size=4g", "none", disks)
+    run("mount", "-t", "tmpfs", "-o", "size=8g,mode=755", "none", disks)
     try:
         yield folder
     except BaseException:
@@ -122,15 +124,14 @@ class Machine(Host):
             f"lowerdir=/etc,upperdir={disk}/upper,workdir={disk}/work", "none", disk / "etc")
         shutil.copytree(Path(__file__).parent / "bin", disk / "bin")
 
-    def shell(self, script: str, timeout: float = DEADLINE) -> str:
+    def shell(self, script: str) -> str:
         """Runs a script as root. It ends at the first command that fails."""
         mounts = "".join(f"mount -n --bind ../{Path(path).name} {path}; "
                          for path in ("/etc", "/run", "/var/lib"))
         return run(*self.prefix, "unshare", "--mount", "env", "-i", f"JOURNAL={self.journal}",
                    f"POSTGRESQL_VERSION={os.environ['POSTGRESQL_VERSION']}",
                    f"PATH={self.disk}/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-                   "bash", "-ec", mounts + 'eval "$1"', self.name, script,
-                   cwd=self.home, timeout=timeout)
+                   "bash", "-ec", mounts + 'eval "$1"', self.name, script, cwd=self.home)
 
     def boot(self) -> None:
         run("find", self.disk / "run", "!", "-type", "d", "-delete")

@@ -43,7 +43,7 @@ def check_service(formation: Formation, after: str) -> None:
         return [int(count) for count in re.findall(r"/home: (\d+) visits", log)]
 
     formation.recover()
-    eventually(lambda: formation.execute("check", formation.witness))
+    eventually(lambda: formation.execute("check", formation.servers[0]))
     before = len(counts())
     eventually(lambda: require(len(counts()) > before, f"no visit is counted after {after}"))
     seen = counts()
@@ -63,15 +63,15 @@ def follow_page() -> None:
                    "--node", "alpha")
         check_service(formation, "the set-up")
 
-        for server in formation.primary(), formation.witness:
-            server.kill()
-            formation.replace_server(server)
-            check_service(formation, f"replacing {server.name}")
-        formation.replace_monitor(formation.servers)
-        check_service(formation, "replacing the monitor")
-        formation.rebuild_standby(formation.successor(formation.primary()))
+        for machine in formation.primary(), formation.monitor:
+            machine.kill()
+            formation.replace(machine)
+            check_service(formation, f"replacing the machine {machine.name}")
+        formation.replace_monitor()
+        check_service(formation, "erasing the monitor")
+        formation.rebuild_standby(formation.others(formation.primary())[0])
         check_service(formation, "rebuilding a standby")
-        formation.restart(formation.servers)
+        formation.restart()
         check_service(formation, "restarting the servers")
 
         hits.stop()
