@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Two owners of a partition adopt the rows of another shard, with all requests in any order.
-#include "../store/golden_rows.hpp"
+#include "golden_rows.hpp"
 #include "planted_fault.hpp"
 
 #include <coppice/runtime/durable/row_codec_private.hpp>
@@ -121,8 +121,8 @@ TEST_CASE("an adoption note has the bytes of the golden file") {
   const std::uint64_t scan = notes.begin_scan(1);
   REQUIRE(notes.claim("o/jobs/05/1/a", 1));
   REQUIRE(notes.claim("o/jobs/05/2/b", 1));
-  std::string digits;
-  for (const char c : row_value(notes.end_scan(scan).at(0).rows))
-    append_hex(digits, static_cast<unsigned char>(c), 2);
-  CHECK(digits == golden_store_row("q/jobs/5/n/0000000000000001"));
+  coppice::store::table golden;
+  golden_rows::load(golden, "adoption-note-row.txt");
+  CHECK(row_value(notes.end_scan(scan).at(0).rows) ==
+        golden.read({"q/jobs/5/n/0000000000000001"}).value);
 }
