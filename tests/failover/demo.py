@@ -26,7 +26,7 @@ def kill_primary(formation: Formation) -> None:
 
 
 def run_demo(build: str) -> int:
-    print("Setting up the three servers of docs/operating/pg-auto-failover.md in a private network.")
+    print("Setting up the servers of docs/operating/pg-auto-failover.md in a private network.")
     with network() as folder:
         formation = Formation(folder)
         formation.set_up()
