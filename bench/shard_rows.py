@@ -44,6 +44,9 @@ class Deployment:
         for seed, node in enumerate(self.nodes, 1):
             cluster.start_node(node, service, "--seed", str(seed))
         eventually(cluster.check_ready)
+        # A new store is scanned once for its catalog, which would otherwise overlap the samples.
+        stamp = "SELECT 1 FROM coppice_records WHERE position('/k/%epoch/catalog' IN key) > 0"
+        eventually(lambda: require(server.query(urls[-1], stamp) == "1", "the catalog is scanned"))
         self.nodes[0].call("POST", "/activate?callers=256&ms=0")
         self.await_applied()
         for work in ("queued", "transfers"):  # activates the partitions
