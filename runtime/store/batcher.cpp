@@ -8,6 +8,7 @@
 #include <sched.h>
 
 #include <algorithm>
+#include <thread>
 
 namespace coppice::store {
 
@@ -110,6 +111,11 @@ clock::time_point batcher::arrival_time() {
 
 void batcher::on(const work_now&) {
   in_mailbox_.keep_newest(cell_->depth());
+  if (const auto left = group_commit_.time_to_pause(clock::now());
+      left > 0s && all_ && all_->has_costly_commits()) {
+    std::this_thread::sleep_for(left);  // it has its own thread, and timers count milliseconds
+    return send(self(), work_now{});
+  }
   if (looks_.empty() && group_commit_.time_to_wait(changes_.size(), clock::now()) > 0s) {
     ::sched_yield();
     return send(self(), work_now{});

@@ -49,6 +49,9 @@ class database {
   virtual std::size_t max_changes_per_write(std::span<const change> all) const {
     return all.size();
   }
+  /// Whether a `write` costs far more than its changes, so that a short pause for further ones
+  /// pays.
+  virtual bool has_costly_commits() const noexcept { return false; }
   virtual result<record> read(const look& l) = 0;
   /// Performs as many of the leading reads as fit into one request.
   virtual result<std::vector<record>> read_together(std::span<const look> all);

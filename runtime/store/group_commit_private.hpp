@@ -28,6 +28,7 @@ class group_commit {
     // Some callers do not return, or share their next change with another caller.
     const std::size_t callers = changes + waiting;
     expected_ = waits ? callers - callers / 16 : 0;
+    has_late_callers_ = !waits && callers >= min_callers_for_pause;
     deadline_ = ended + std::min((ended - began) / 2, longest_wait);
   }
 
@@ -36,7 +37,16 @@ class group_commit {
     return changes < expected_ && now < deadline_ ? deadline_ - now : clock::duration::zero();
   }
 
+  /// Where each transaction costs much processor time: how long to sleep before the
+  /// next one, so that it includes some of the callers that are too slow to wait for.
+  clock::duration time_to_pause(clock::time_point now) const noexcept {
+    return has_late_callers_ && now < deadline_ ? deadline_ - now : clock::duration::zero();
+  }
+
  private:
+  static constexpr std::size_t min_callers_for_pause = 4;
+
+  bool has_late_callers_ = false;
   std::size_t expected_ = 0;
   clock::time_point deadline_{};
   unsigned failures_ = 0;  ///< consecutive waits after which callers were still missing

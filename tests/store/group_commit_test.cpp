@@ -47,3 +47,15 @@ TEST_CASE("transactions stop waiting for callers that come late, until a probe s
   CHECK(without_waiting == group_commit::probe_interval - 1);
   CHECK(waits_after(10, 0));
 }
+
+TEST_CASE("a pause replaces the waits that keep failing, unless callers are few") {
+  group_commit rule;
+  for (unsigned i = 0; i <= group_commit::max_failures; ++i) {
+    CHECK(rule.time_to_pause(began + 400us) == 0s);
+    rule.on_commit(6, 4, began, began + 400us);
+  }
+  CHECK(rule.time_to_pause(began + 450us) == 150us);
+  CHECK(rule.time_to_pause(began + 600us) == 0s);
+  rule.on_commit(2, 1, began, began + 400us);
+  CHECK(rule.time_to_pause(began + 450us) == 0s);
+}

@@ -42,6 +42,7 @@ class shard_directory::connection final : public database {
   std::size_t max_changes_per_write(std::span<const change> all) const override {
     return engine_->max_changes_per_write(all);
   }
+  bool has_costly_commits() const noexcept override { return engine_->has_costly_commits(); }
   result<record> read(const look& l) override {
     auto found = read_together({&l, 1});
     if (!found) return found.error();
