@@ -134,7 +134,7 @@ void batcher::work() {
   const auto since = clock::now();
   const auto ready = open();
   note_blocked(since);
-  if (!ready && handle_failure(ready.error())) return send_later();
+  if (!ready && handle_failure(ready.error())) return send_later(since);
   if (!health_->is_admitted()) {
     send_after("again", admission_poll, work_now{});
     return;
@@ -142,7 +142,7 @@ void batcher::work() {
   std::uint64_t none = 0;  // request ids keep increasing across restarts
   detail::context_of(*cell_).last_request_id.compare_exchange_strong(
       none, first_number_ << calls_per_number);
-  if (!write() || !read()) return send_later();
+  if (!write() || !read()) return send_later(since);
   if (const auto now = clock::now(); all_ && sweeper_.run(*all_, now)) note_blocked(now);
   if (const auto now = clock::now(); all_ && all_->shrink()) {
     note_blocked(now);
@@ -150,8 +150,32 @@ void batcher::work() {
   }
 }
 
-void batcher::send_later() {
-  send_after("again", pause_, work_now{});
+/// Callers that time out and ask again would otherwise fill the memory during a long outage.
+void batcher::drop_late_reads() {
+  const detail::tick now = cell_->home().clock.read();
+  std::size_t kept = 0;
+  for (std::size_t i = 0; i < looks_.size(); ++i) {
+    const detail::request* const asked = detail_slot::peek(read_[i]);
+    if (asked && asked->until != 0 && asked->until <= now) {
+      read_[i].answer(error{errc::timeout, "the store has not answered before the deadline"});
+    } else if (kept++ != i) {
+      looks_[kept - 1] = std::move(looks_[i]);
+      read_[kept - 1] = std::move(read_[i]);
+    }
+  }
+  if (kept == looks_.size()) return;
+  read_with_write_.clear();
+  read_timer_.answered(looks_.size() - kept, clock::now());
+  looks_.resize(kept);
+  read_.erase(read_.begin() + static_cast<std::ptrdiff_t>(kept), read_.end());
+}
+
+/// The duration of the failed attempt counts towards the backoff, so a node that has waited for a
+/// former primary turns to its successor at once.
+void batcher::send_later(clock::time_point attempted_at) {
+  drop_late_reads();
+  const auto spent = std::chrono::floor<std::chrono::milliseconds>(clock::now() - attempted_at);
+  send_after("again", std::max(pause_ - spent, first_pause), work_now{});
   pause_ = std::min(2 * pause_, longest_pause);
 }
 

@@ -51,7 +51,8 @@ class batcher : public actor<change, look, work_now, probe_due> {
 
   void gather();
   void work();
-  void send_later();
+  void send_later(std::chrono::steady_clock::time_point attempted_at);
+  void drop_late_reads();
   result<void> open();
   void check_marker(const record& found);
   result<std::vector<written>> commit(std::size_t& count);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The two store actors, against stores that go back in time or refuse requests.
+#include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/store/batcher_private.hpp>
 #include <coppice/runtime/store/rewind_detector_private.hpp>
 #include <coppice/runtime/store/sqlite/client_private.hpp>
@@ -252,6 +253,28 @@ TEST_CASE("the batcher reads after earlier changes, and a refused request fails 
   outside{alpha.home}.send(alpha.engine, look{"unreadable"});
   servers.is_down = false;
   CHECK(readable.get() == "written");
+}
+
+TEST_CASE("the batcher drops a read whose deadline passes during an outage, and keeps the others") {
+  table_servers servers;
+  batcher_user alpha{"alpha", servers};
+  REQUIRE(alpha.write({"a", 0, "kept"}) != 0);
+  servers.is_down = true;
+  auto patient = std::async(std::launch::async, [&alpha] { return alpha.read("a").value; });
+  const auto& seconds = detail::core_of(alpha.home)
+                            .metrics.own(detail::metric_kind::histogram, "coppice_store_seconds",
+                                         "", {{"operation", "read"}});
+  const auto reads_ended = [&seconds] {
+    std::uint64_t count = 0;
+    for (std::size_t i = 0; i <= detail::metric_bounds.size(); ++i) count += seconds.buckets[i];
+    return count;
+  };
+  const auto before = reads_ended();
+  CHECK(tools::eventually([&] {
+    return !outside{alpha.home}.ask(alpha.engine, look{"b"}, 20ms) && reads_ended() > before + 1;
+  }));
+  servers.is_down = false;
+  CHECK(patient.get() == "kept");
 }
 
 TEST_CASE("reads go with the last write before them, and an invalid one fails no change") {

@@ -6,7 +6,6 @@
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <cstdint>
-#include <string>
 #include <string_view>
 
 /// Where a message with a key goes. The results are stored, so they must never change.
@@ -20,11 +19,5 @@ constexpr std::uint32_t partition_for(std::string_view key) noexcept {
 constexpr std::uint64_t sender_hash(std::string_view sender) noexcept {
   return route_hash(sender) | 1;
 }
-
-class keyed_group;
-struct call_mark;
-
-/// The key of the partition for a message without a key. It avoids the shards that are silent.
-std::string any_partition(keyed_group& partitions, const call_mark* mark);
 
 }  // namespace coppice::detail

@@ -127,9 +127,7 @@ class keyed_group : public supervisor {
   bool serves(const std::string& key);
   /// Picks a key for an event that any always-on actor can handle, preferring local actors. A
   /// delivery from another queue always gets the same key, whose actor can then deduplicate it.
-  /// Other events avoid the keys for which `is_stalled`, if given, returns true.
-  std::string any_key(const call_mark* mark,
-                      const std::function<bool(const std::string&)>& is_stalled = {});
+  std::string any_key(const call_mark* mark);
 
  protected:
   void start_keyed(const std::string& key, const actor_type& type, factory_ref made_by);
