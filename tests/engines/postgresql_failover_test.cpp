@@ -132,6 +132,14 @@ TEST_CASE("a node leaves a silent primary as soon as its successor has a standby
                     << " ms after the promotion");
 }
 
+TEST_CASE("a former primary without a standby is reported as a former primary") {
+  servers::postgresql one;
+  server_options to = with_standby(options_of(one));
+  check_fails(open_servers(to), "port " + std::to_string(one.port()));
+  to.timeline = 2;
+  check_fails(open_servers(to), "this node has used timeline 2");
+}
+
 TEST_CASE("require_standby refuses a promoted server that is alone") {
   servers::postgresql both;
   both.add_standby();

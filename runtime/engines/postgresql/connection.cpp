@@ -53,7 +53,18 @@ result<void> connection::open(const server_options& to) {
   pooled_ = std::cmp_not_equal(backend->front().number(0, 0), PQbackendPID(handle_));
   if (!pooled_)
     if (auto set = execute({{apply_settings, {for_session}}}); !set) return set.error();
-  return check_standby();
+  const std::string server = std::string{PQhost(handle_)} + " port " + PQport(handle_);
+  const auto checked = check_standby();
+  if (checked) return {};
+  // The advice to give a former primary a standby would lose the newer primary's commits.
+  if (timeline_ != 0 && timeline_ < to.timeline)
+    return close(failure("the primary at " + server + " is on timeline " +
+                         std::to_string(timeline_) +
+                         " and no standby confirms it, but this node has used timeline " +
+                         std::to_string(to.timeline) +
+                         ". Bring the newer server back, and see 'A former primary' in "
+                         "docs/operating/postgresql.md before you restart nodes or add a standby"));
+  return close({checked.error().code(), checked.error().why()->what + " (at " + server + ')'});
 }
 
 /// The commit does not wait on the server, because each failed attempt would leave a backend there.
