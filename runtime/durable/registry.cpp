@@ -2,6 +2,7 @@
 #include <coppice/runtime/durable/detail/registry.hpp>
 
 #include <coppice/runtime/durable/rows/group_rows_private.hpp>
+#include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <random>
@@ -19,6 +20,14 @@ std::uint64_t random_writer_id() {
 }  // namespace
 
 durable_registry::durable_registry() : writer_id(random_writer_id()) {}
+
+void durable_registry::use_shards(core& home, std::shared_ptr<const store::shard_set> all) {
+  sharded = std::move(all);
+  context_of(home).is_key_stalled = [this](std::string_view group, std::string_view key) {
+    const std::uint32_t stalled = sharded->stalled();
+    return stalled != 0 && (stalled >> sharded->index_of(actor_record_key(group, key)) & 1) != 0;
+  };
+}
 
 store::shard_set durable_registry::shards() const {
   const store::address whole = open_store();

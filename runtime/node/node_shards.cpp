@@ -37,8 +37,12 @@ store::address node_shards::start(coppice::system& actors) {
   std::vector<store::address> engines;
   engines.reserve(health_.size());
   for (std::size_t i = 0; i < health_.size(); ++i) engines.push_back(start_engine(actors, i));
-  auto& shards = detail::durable_registry::of(detail::core_of(actors)).sharded;
-  shards = store::start_routers(actors, std::move(engines));
+  const auto shards =
+      store::start_routers(actors, std::move(engines), [all = health_](std::size_t i) {
+        return all[i]->current().state != store::availability::available;
+      });
+  detail::core& home = detail::core_of(actors);
+  detail::durable_registry::of(home).use_shards(home, shards);
   return shards->whole;
 }
 

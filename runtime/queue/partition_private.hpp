@@ -51,7 +51,7 @@ struct partition::pending_delivery : waiting {
   std::uint64_t follows = 0, follower = 0;  ///< its neighbours in a run; 0: there is none
   bool follows_failure = false;  ///< its predecessor in the run has failed
   bool is_stalled = false;  ///< it has given up its permit
-  std::uint32_t consumer_shard = 0;  ///< as a bit of `shard_set::silent`; 0: it is unknown
+  std::uint32_t consumer_shard = 0;  ///< as a bit of `shard_set::stalled`; 0: it is unknown
   std::size_t slot = 0;  ///< in `in_flight_`
 };
 

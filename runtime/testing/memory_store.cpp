@@ -257,16 +257,18 @@ void memory_store::attach(coppice::system& home, const std::string& node) {
     else engines.emplace_back(home.spawn<connection>(how, state_, i, node));
   }
   detail::durable_registry& registry = detail::durable_registry::of(core);
-  registry.sharded = has_shards ? store::start_routers(home, engines) : nullptr;
-  if (has_shards) registry.is_store_shared = true;  // as on servers
+  registry.is_shard_down = [to = state_, node](std::size_t i) {
+    return to->is_unavailable(node, i);
+  };
+  if (has_shards) {
+    registry.use_shards(core, store::start_routers(home, engines, registry.is_shard_down));
+    registry.is_store_shared = true;  // as on servers
+  }
   const store::address address = has_shards ? registry.sharded->whole : engines.front();
   registry.last_unique_id = state_->connections << 32;  // a seed replays the same keys
   detail::context_of(core).index_peers.forget_trust();
   const auto user = std::make_shared<detail::durable_registry*>(&registry);
   registry.open_store = [address, user] { return store::address{address}; };
-  registry.is_shard_down = [to = state_, node](std::size_t i) {
-    return to->is_unavailable(node, i);
-  };
   registry.on_group_added = [to = state_](const std::string& id, const detail::schema& own) {
     detail::schema_census census;
     const std::string rows = detail::catalog_prefix(id);

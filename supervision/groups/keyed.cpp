@@ -61,6 +61,7 @@ keyed_group::keyed_group(const supervisor_place& where, builder build, const key
                          bool durable, maker make, waker wake)
     : supervisor(where, std::move(build)),
       limits_(limits),
+      has_shards_(durable && context_of(*cell_).is_key_stalled),
       make_(make),
       wake_(wake),
       router_(context_of(*cell_).nodes > 1 ? new router{*this, limits.runs_here, durable}
@@ -124,6 +125,10 @@ dispatch_result keyed_group::take(request_node<stored_message>* x) {
 void keyed_group::serve(std::string&& key, node* x) {
   if (cell_->home().memory == memory_pressure::critical && !has_memory_for(key, *x)) [[unlikely]]
     return refuse(x, errc::overloaded, memory_refusal);
+  if (is_stalled(key) && !admit_stalled(key)) [[unlikely]]
+    return refuse(x, errc::limit,
+                  "the key's shard is unavailable, and a quarter of the group's `capacity` already "
+                  "waits for it; see `coppice status`");
   if (entry* const e = find_or_make(std::move(key))) {
     if (const tick now = cell_->now(); e->asked_at != now) {
       e->asked_at = now;
@@ -140,6 +145,21 @@ void keyed_group::serve(std::string&& key, node* x) {
            "the group has " + std::to_string(limits_.most) +
                " actors, the limit set by `capacity` (`most`), and all of them are busy");
   }
+}
+
+bool keyed_group::is_stalled(const std::string& key) const {
+  return has_shards_ && context_of(*cell_).is_key_stalled(cell_->id(), key);
+}
+
+/// An actor that waits for its shard cannot be passivated. Without a bound, a long outage would
+/// leave no room for the keys of the other shards.
+bool keyed_group::admit_stalled(const std::string& key) {
+  if (limits_.always > 0 || all_.contains(key)) return true;
+  while (!stalled_.empty() && !(is_busy(stalled_.front()) && is_stalled(stalled_.front())))
+    stalled_.pop_front();
+  if (stalled_.size() > limits_.most / 4) return false;
+  stalled_.push_back(key);
+  return true;
 }
 
 /// Checks that one sender's requests for a key arrive in order, even if some are retried.
@@ -346,14 +366,13 @@ void keyed_group::start_always_on() {
     }
 }
 
-std::string keyed_group::any_key(const call_mark* mark,
-                                 const std::function<bool(const std::string&)>& is_stalled) {
+std::string keyed_group::any_key(const call_mark* mark) {
   if (mark && !mark->lane.empty()) return std::to_string(route_hash(mark->lane) % limits_.always);
   constexpr std::uint32_t in_a_row = 200;  // consecutive events for one actor share a commit
   const std::uint32_t turn = turn_++ / in_a_row;
   const std::uint32_t preferred =
       at_home_.empty() ? turn % limits_.always : at_home_[turn % at_home_.size()];
-  for (std::uint32_t i = 0; is_stalled && i < limits_.always; ++i)
+  for (std::uint32_t i = 0; has_shards_ && i < limits_.always; ++i)
     if (std::string key = std::to_string((preferred + i) % limits_.always); !is_stalled(key))
       return key;
   return std::to_string(preferred);

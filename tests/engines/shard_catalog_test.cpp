@@ -162,7 +162,7 @@ TEST_CASE_FIXTURE(depot, "a node serves while a shard is down, and requests that
   await_answer("/api/topic", R"({"topic":"a","subscription":"b","action":"unsubscribe"})", down);
   await_answer("/api/catalog?store=true", {}, down);
   await_answer("/api/waiting?queue=jobs", {}, down);
-  await_answer("/api/state/pending", about_box_on(2), "only in part: later: " + down);
+  await_answer("/api/state/pending", about_box_on(2), "only in part: " + down);
   await_answer("/api/state/get", about_box_on(2), R"("size":2)");
   call(0, "/api/state/erase", about_box_on(2, R"(,"action":"erase")"));
   await_answer("/api/state/get", about_box_on(2), "has no state");

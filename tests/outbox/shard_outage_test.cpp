@@ -2,9 +2,11 @@
 // A shard that is down stops only the messages that need it.
 #include "planted_fault.hpp"
 
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/store/shards/placement_private.hpp>
+#include <coppice/runtime/store/shards/router_private.hpp>
 #include <coppice/runtime/testing/memory_store.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
@@ -45,6 +47,7 @@ struct parcel_count {
 struct observations {
   std::multiset<int> handled;
   int running = 0, most_running = 0;
+  bool throws = false, is_full = false;
 };
 
 class locker : public durable<parcel_count, parcel, expect_parcel> {
@@ -79,12 +82,33 @@ class courier : public actor<interleaved<parcel>> {
     }
     auto asked = ask(next_, x, 500ms);
     const auto outcome = co_await asked;
-    co_return outcome;
+    co_return seen_.throws ? outcome.value() : outcome;
   }
 
  private:
   observations& seen_;
   const ref<parcel> next_;
+};
+
+/// Answers reads, and refuses writes while it is full.
+class small_disk : public actor<interleaved<store::change>, interleaved<store::look>> {
+ public:
+  small_disk(observations* seen, store::address to) : seen_(*seen), to_(std::move(to)) {}
+  task<result<store::written>> on(const store::change& c) {
+    if (seen_.is_full && !c.confirms) co_return error{errc::limit, "the store is full"};
+    auto asked = ask(to_, c, 1h);
+    const auto outcome = co_await asked;
+    co_return outcome;
+  }
+  task<result<store::record>> on(const store::look& l) {
+    auto asked = ask(to_, l, 1h);
+    const auto found = co_await asked;
+    co_return found;
+  }
+
+ private:
+  observations& seen_;
+  const store::address to_;
 };
 
 constexpr int parcel_total = 90;
@@ -97,22 +121,31 @@ std::size_t shard_of_partition(const std::string& queue, int key) {
 }
 
 struct depot {
-  depot() {
+  explicit depot(bool can_be_full = false) {
     planted_fault::apply_to(run.system());
     shards.connect(run);
+    if (can_be_full) add_small_disk(1);
     start();
+  }
+  void add_small_disk(std::size_t shard) {
+    detail::core& home = detail::core_of(run.system());
+    detail::durable_registry& registry = detail::durable_registry::of(home);
+    std::vector<store::address> engines = registry.shards().each;
+    engines[shard] = run.system().spawn<small_disk>({.id = "disk"}, &seen, engines[shard]);
+    const auto is_down = [this, shard](std::size_t i) { return i == shard && seen.is_full; };
+    registry.use_shards(home, store::start_routers(run.system(), engines, is_down));
   }
   void start() {
     tree.emplace(run.system(), "depot", [this](children& top) {
       const auto options = [](const char* id) {
         return queue_spec{.id = id, .retry = {1s, 1s, 4}, .in_hand = 2};
       };
-      lockers = top.keyed<locker>("lockers", &seen);
+      lockers = top.keyed<locker>({.id = "lockers", .most = 100}, &seen);
       keyless = top.queue<leaflet>("keyless", top.add<paper_bin>("bin"));
       direct = top.queue<parcel>(options("direct"), lockers);
       plain = top.queue<parcel>(options("plain"), top.add<courier>("a", &seen, ref<parcel>{}));
-      relayed =
-          top.queue<parcel>(options("relayed"), top.add<courier>("b", &seen, ref<parcel>{lockers}));
+      relayed = top.queue<parcel>(options("relayed"),
+                                  top.keyed<courier>("b", &seen, ref<parcel>{lockers}));
     });
     run.advance(3s);
   }
@@ -166,6 +199,35 @@ TEST_CASE("a queue delivers to durable actors unless they or their partition are
   CHECK(delayed_by_outage(1) > 0);
 }
 
+TEST_CASE("a full shard delays only the messages that need it") {
+  depot d{true};
+  d.seen.is_full = true;
+  d.send_all(d.direct);
+  d.run.advance(5s);
+  CHECK(d.unhandled([](int key) {
+    return shard_of_partition("direct", key) != 1 && shard_of_actor("lockers", key) != 1;
+  }) == 0);
+  d.seen.is_full = false;
+  CHECK(d.unhandled_after_repair(1) == 0);
+}
+
+TEST_CASE("actors that wait for their shard leave room for the group's other keys") {
+  depot d;
+  for (const std::size_t down : {1U, 2U}) {
+    d.shards.shard_outage(down, true);
+    d.run.advance(1s);
+    int waiting = 0;
+    for (int i = 0; i < 600; ++i) {
+      const auto outcome = d.run.ask(d.lockers, parcel{i + 1'000 * static_cast<int>(down)}, 100ms);
+      if (shard_of_actor("lockers", i + 1'000 * static_cast<int>(down)) != down) REQUIRE(outcome);
+      else waiting += outcome.error().code() == errc::timeout;
+    }
+    CHECK(waiting == 26);
+    d.shards.shard_outage(down, false);
+    d.run.advance(1s);
+  }
+}
+
 TEST_CASE("partitions that lose their shard return their permits, and max_in_flight holds") {
   depot d;
   d.send_all(d.plain);
@@ -187,6 +249,8 @@ TEST_CASE("a message without a key avoids the partitions of a shard that is down
 
 TEST_CASE("a handler's timeouts during a shard's outage make no dead letters") {
   depot d;
+  SUBCASE("it returns them") {}
+  SUBCASE("it throws them") { d.seen.throws = true; }
   d.shards.shard_outage(2, true);
   d.send_all(d.relayed);
   d.run.advance(2min);

@@ -119,7 +119,7 @@ TEST_CASE("a slow shard gets more time, until it is fast again") {
   silence_detector detector;
   CHECK(intervals_until_silent(detector) == 2);
   detector.on_answer();
-  CHECK(intervals_until_silent(detector) == 8);
+  CHECK(intervals_until_silent(detector) == 4);
   detector.on_answer();
   REQUIRE(detector.on_interval());
   detector.on_answer();

@@ -96,10 +96,10 @@ class partition_actor final : public basic_partition_actor<E, stream_sync> {
   /// Events with the same key go to the same partition, which preserves their order.
   static std::string key_for(keyed_group& group, const E& event, const call_mark* mark) {
     if constexpr (keyed_event<E>) return std::to_string(partition_for(key_of(event)));
-    else return any_partition(group, mark);
+    else return group.any_key(mark);
   }
   static std::string key_for(keyed_group& group, const queue_stray&, const call_mark* mark) {
-    return any_partition(group, mark);
+    return group.any_key(mark);
   }
 
   using basic_partition_actor<E, stream_sync>::basic_partition_actor;

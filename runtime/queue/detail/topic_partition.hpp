@@ -66,7 +66,7 @@ class topic_partition final : public durable<topic_state, E, check_partition, to
 
   static std::string key_for(keyed_group& group, const E& event, const call_mark* mark) {
     if constexpr (keyed_event<E>) return std::to_string(partition_for(key_of(event)));
-    else return any_partition(group, mark);
+    else return group.any_key(mark);
   }
 
   explicit topic_partition(std::shared_ptr<topic_context> topic)

@@ -107,7 +107,7 @@ class pending_work_search {
       const auto found =
           cluster_.shards > 1 ? cluster_.read_shard(shard, scan) : cluster_.read(scan);
       if (!found && cluster_.shards > 1)
-        return add_gap("the outbox was searched only in part: " + found.error().message());
+        return add_gap("the outbox was searched only in part: " + to_string(found.error().why()));
       const store::record& page = found.value();
       if (page.rows.empty()) return;
       for (const store::piece& row : page.rows) take_outbox_row(row);

@@ -7,6 +7,8 @@
 #include <coppice/runtime/queue/partition_private.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 
+#include <algorithm>
+#include <array>
 #include <string>
 #include <utility>
 
@@ -20,27 +22,27 @@ partition::shard_watch::shard_watch(partition& of, std::shared_ptr<const store::
 
 bool partition::shard_watch::update(tick now) {
   constexpr tick check_interval_ms = 500;
-  const std::uint32_t silent = shards_->silent();
+  const std::uint32_t stalled = shards_->stalled();
   if (now >= next_check_) {
     next_check_ = now + check_interval_ms;
     for (auto& [shard, numbers] : waiting_)
-      if ((shard & silent) == 0)
+      if ((shard & stalled) == 0)
         for (const std::uint64_t number : std::exchange(numbers, {})) of_.schedule_.resume(number);
     // Returning a permit may change the record, which needs a turn.
-    if (silent != 0 && of_.record_.in_turn()) release_permits(silent);
+    if (stalled != 0 && of_.record_.in_turn()) release_permits(stalled);
   }
   if (of_.schedule_.size() > 0) of_.wake_at(next_check_);
-  return (own_ & silent) == 0;
+  return (own_ & stalled) == 0;
 }
 
-void partition::shard_watch::release_permits(std::uint32_t silent) {
-  const bool is_cut_off = (own_ & silent) != 0;
+void partition::shard_watch::release_permits(std::uint32_t stalled) {
+  const bool is_cut_off = (own_ & stalled) != 0;
   for (auto number = of_.reads_.after(0); is_cut_off && number; number = of_.reads_.after(0)) {
     of_.reads_.remove(*number);
     of_.give_back(*number);
   }
   for (pending_delivery* const p : std::vector{of_.in_flight_}) {
-    if (((own_ | p->consumer_shard) & silent) == 0) continue;
+    if (((own_ | p->consumer_shard) & stalled) == 0) continue;
     // A durable consumer's delivery may be part of a run, so it stays in flight. Any other must not
     // start without a permit, because `max_in_flight` protects what its handler calls.
     if (consumer_) p->is_stalled = p->is_stalled || of_.permits_.release_stalled();
@@ -63,7 +65,7 @@ std::uint32_t partition::shard_watch::shard_of_consumer(const request& message) 
 
 bool partition::shard_watch::admit(pending_delivery& p, const request& message) {
   p.consumer_shard = shard_of_consumer(message);
-  if ((p.consumer_shard & shards_->silent()) == 0) return true;
+  if ((p.consumer_shard & shards_->stalled()) == 0) return true;
   waiting_[p.consumer_shard].push_back(p.number);
   of_.schedule_.suspend(p.number);
   of_.end_search(p.number, false);
@@ -72,10 +74,16 @@ bool partition::shard_watch::admit(pending_delivery& p, const request& message) 
   return false;
 }
 
-/// Any handler may have asked an actor on the silent shard. A queue with one attempt must not
-/// repeat a handler.
-bool partition::shard_watch::explains(errc code) const {
-  return code == errc::timeout && shards_->silent() != 0 && of_.limiter_->spec.retry.tries > 1;
+/// Any handler may have asked an actor on the stalled shard, and have returned or thrown the error.
+/// A queue with one attempt must not repeat a handler.
+bool partition::shard_watch::explains(errc code, std::string_view why) const {
+  if (shards_->stalled() == 0 || of_.limiter_->spec.retry.tries <= 1) return false;
+  constexpr std::array of_waiting{errc::timeout, errc::expired, errc::limit, errc::overloaded};
+  return std::ranges::any_of(of_waiting, [&](errc each) {
+    if (code != errc::crashed) return code == each;
+    return why.find("an error was not handled: " + std::string{name(each)}) !=
+           std::string_view::npos;
+  });
 }
 
 }  // namespace coppice::detail

@@ -8,28 +8,29 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <string_view>
 #include <vector>
 
 namespace coppice::detail {
 
-/// Keeps a silent shard from delaying the messages that do not need it. A queue's partitions share
+/// Keeps a stalled shard from delaying the messages that do not need it. A queue's partitions share
 /// their permits, so a delivery that waits for its partition's or its consumer's shard must hold
-/// none. Shards are given as bits of `shard_set::silent`.
+/// none. Shards are given as bits of `shard_set::stalled`.
 class partition::shard_watch {
  public:
   shard_watch(partition& of, std::shared_ptr<const store::shard_set> shards);
 
-  /// Call it before deliveries start. False: the partition's own shard is silent, so none may.
+  /// Call it before deliveries start. False: the partition's own shard is stalled, so none may.
   bool update(tick now);
-  /// False: the consumer's shard is silent. The delivery has ended, and its message waits.
+  /// False: the consumer's shard is stalled. The delivery has ended, and its message waits.
   bool admit(pending_delivery& p, const request& message);
-  /// Whether a silent shard may have caused the failure, which then uses no attempt.
-  bool explains(errc code) const;
+  /// Whether a stalled shard may have caused the failure, which then uses no attempt.
+  bool explains(errc code, std::string_view why) const;
 
  private:
   /// 0: the consumer is not durable, or the message does not determine its actor.
   std::uint32_t shard_of_consumer(const request& message) const;
-  void release_permits(std::uint32_t silent);
+  void release_permits(std::uint32_t stalled);
 
   partition& of_;
   const std::shared_ptr<const store::shard_set> shards_;

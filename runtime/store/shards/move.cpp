@@ -61,7 +61,11 @@ class shard_mover {
 
   /// Returns the target's identity. Only a former or unfinished copy of this shard is overwritten.
   result<std::string> check_target() {
-    if (!request_.copies) return identity_at(request_.target);
+    if (!request_.copies) {
+      if (const auto found = servers_.inspect(request_.target); found && found->id.empty())
+        return error{errc::invalid, "it is empty; omit --no-copy to copy the shard there"};
+      return identity_at(request_.target);
+    }
     if (!entry_.target.empty() && entry_.target != request_.target)
       return error{errc::invalid, "the shard is already being moved to " +
                                       detail::redacted(entry_.target) +
@@ -70,10 +74,13 @@ class shard_mover {
     if (!found) return found.error();
     if (found->id.empty()) return found->id;
     const auto label = shard_label::in(found->id);
-    if (!label || !label->is_same_shard(entry_.label()))
+    if (!label || label->store != entry_.label().store)
       return error{errc::invalid,
-                   "it already holds a store or another shard of this cluster; choose an empty "
-                   "database or etcd cluster"};
+                   "it already holds another store with this cluster's name, such as one from "
+                   "before a restore; choose an empty database or etcd cluster"};
+    if (!label->is_same_shard(entry_.label()))
+      return error{errc::invalid, "it already holds shard " + std::to_string(label->index) +
+                                      " of this store; choose an empty database or etcd cluster"};
     if (label->copy == entry_.label().copy)
       return error{errc::invalid,
                    "it is the shard's own database, or a clone of it; if only the address has "

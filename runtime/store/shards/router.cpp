@@ -19,13 +19,17 @@ struct shard_probes_due {};
 /// The shell around `place` and `merged_read`. Each request to a shard has its caller's deadline.
 class shard_router final : public actor<change, look, shard_probes_due> {
  public:
-  /// With `silence`, it probes the shards, publishes the silent ones there, and leaves them out.
-  shard_router(std::vector<store::address> engines,
-               std::shared_ptr<std::atomic<std::uint32_t>> silence)
-      : engines_(std::move(engines)), silence_(std::move(silence)), detectors_(engines_.size()) {}
+  /// With `states`, it probes the shards, publishes the results there, and leaves out silent ones.
+  explicit shard_router(std::vector<store::address> engines,
+                        std::shared_ptr<shard_states> states = {},
+                        std::function<bool(std::size_t)> is_down = {})
+      : engines_(std::move(engines)),
+        states_(std::move(states)),
+        is_down_(std::move(is_down)),
+        detectors_(engines_.size()) {}
 
   void started() {
-    if (silence_) send_every(silence_detector::interval, shard_probes_due{});
+    if (states_) send_every(silence_detector::interval, shard_probes_due{});
   }
 
   void on(change whole, reply_slot<written> slot) {
@@ -49,9 +53,11 @@ class shard_router final : public actor<change, look, shard_probes_due> {
       if (detectors_[i].on_interval())
         ask(engines_[i], look{probe_key}, no_deadline).then([this, i](const result<record>&) {
           detectors_[i].on_answer();
-          *silence_ &= ~(1U << i);
+          states_->silent &= ~(1U << i);
         });
-      if (detectors_[i].is_silent()) *silence_ |= 1U << i;
+      if (detectors_[i].is_silent()) states_->silent |= 1U << i;
+      if (is_down_(i)) states_->down |= 1U << i;
+      else states_->down &= ~(1U << i);
     }
     for (auto read = reads_.begin(); read != reads_.end();) {
       omit_silent(read->second.merge);
@@ -125,21 +131,22 @@ class shard_router final : public actor<change, look, shard_probes_due> {
   }
 
   const std::vector<store::address> engines_;
-  const std::shared_ptr<std::atomic<std::uint32_t>> silence_;
+  const std::shared_ptr<shard_states> states_;
+  const std::function<bool(std::size_t)> is_down_;
   std::vector<silence_detector> detectors_;
   read_table reads_;
   std::uint64_t last_read_ = 0;
 };
 
-std::shared_ptr<const shard_set> start_routers(coppice::system& home,
-                                               std::vector<address> engines) {
+std::shared_ptr<const shard_set> start_routers(coppice::system& home, std::vector<address> engines,
+                                               std::function<bool(std::size_t)> is_down) {
   constexpr auto capacity = detail::lane::max_capacity;
-  const auto silence = std::make_shared<std::atomic<std::uint32_t>>(0);
-  return std::make_shared<const shard_set>(shard_set{
-      home.spawn<shard_router>({.id = "coppice.store", .capacity = capacity}, engines, nullptr),
-      home.spawn<shard_router>({.id = "coppice.store.reachable", .capacity = capacity}, engines,
-                               silence),
-      std::move(engines), silence});
+  const auto states = std::make_shared<shard_states>();
+  const address whole =
+      home.spawn<shard_router>({.id = "coppice.store", .capacity = capacity}, engines);
+  const address reachable = home.spawn<shard_router>(
+      {.id = "coppice.store.reachable", .capacity = capacity}, engines, states, std::move(is_down));
+  return std::make_shared<const shard_set>(shard_set{whole, reachable, std::move(engines), states});
 }
 
 }  // namespace coppice::store

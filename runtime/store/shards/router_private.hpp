@@ -3,6 +3,8 @@
 
 #include <coppice/runtime/store/detail/shard_set.hpp>
 
+#include <cstddef>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -13,6 +15,8 @@ class system;
 namespace coppice::store {
 
 /// Starts the actors that make the engines of several shards look like one store.
-std::shared_ptr<const shard_set> start_routers(coppice::system& home, std::vector<address> engines);
+/// `is_down` tells whether a shard is unreachable or full.
+std::shared_ptr<const shard_set> start_routers(coppice::system& home, std::vector<address> engines,
+                                               std::function<bool(std::size_t)> is_down);
 
 }  // namespace coppice::store

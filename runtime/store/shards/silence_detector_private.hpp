@@ -22,7 +22,8 @@ class silence_detector {
   }
   void on_answer() noexcept {
     is_probing_ = false;
-    limit_ = std::min(shortest_limit + 3 * std::exchange(waited_, 0), longest_limit);
+    // One late answer may be the end of an outage, so the limit at most doubles.
+    limit_ = std::min({shortest_limit + 3 * std::exchange(waited_, 0), 2 * limit_, longest_limit});
   }
   bool is_silent() const noexcept { return waited_ >= limit_; }
 

@@ -127,6 +127,7 @@ class keyed_group : public supervisor {
   bool serves(const std::string& key);
   /// Picks a key for an event that any always-on actor can handle, preferring local actors. A
   /// delivery from another queue always gets the same key, whose actor can then deduplicate it.
+  /// Other events avoid the actors on a stalled shard.
   std::string any_key(const call_mark* mark);
 
  protected:
@@ -162,6 +163,8 @@ class keyed_group : public supervisor {
   void forget(entry& e);
   bool passivate_oldest(bool spares_timers = false);
   bool has_memory_for(const std::string& key, const node& x);
+  bool is_stalled(const std::string& key) const;
+  bool admit_stalled(const std::string& key);
   void reclaim_memory();
   void on_alarm();
   void set_alarm();
@@ -172,6 +175,7 @@ class keyed_group : public supervisor {
   void leave(entry& e);
 
   const keyed_limits limits_;
+  const bool has_shards_;
   const maker make_;
   const waker wake_;  ///< null: no actor is always-on
   std::unordered_map<std::string, entry> all_;
@@ -180,6 +184,7 @@ class keyed_group : public supervisor {
   entry* made_ = nullptr;  ///< the entry whose actor is being created
   std::vector<std::uint32_t> at_home_;  ///< the keys of the local always-on actors
   std::uint32_t turn_ = 0;
+  std::list<std::string> stalled_;  ///< keys that were activated while their shard was stalled
   std::atomic<bool> is_reclaim_posted_{false};
   alarm alarm_;
   const std::unique_ptr<router> router_;  ///< null: there are no other nodes

@@ -74,6 +74,9 @@ class node_context final : public core::extension {
   std::atomic<std::uint64_t> last_term{0};
   /// Whether the store exists already or is configured. Null: it does if it can be opened.
   std::function<bool()> has_store;
+  /// Whether this durable actor's shard commits nothing now. Null: the store has no shards. It is
+  /// set before the first durable group is added.
+  std::function<bool(std::string_view group, std::string_view key)> is_key_stalled;
   /// Gets the builders of nested supervisors, while a program only describes itself.
   std::vector<std::function<void(children&)>>* nested_builders = nullptr;
   index_witness index_peers;
