@@ -101,7 +101,7 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
   // blame.
   if (begun && limiter_->spec.retry.tries > 1 && text.find(memory_refusal) != std::string::npos)
     code = errc::later;
-  if (begun && shard_watch_ && shard_watch_->explains(code, text)) code = errc::later;
+  if (begun && shard_watch_ && shard_watch_->explains(p, code, text)) code = errc::later;
   const bool killed_nodes =
       p.answer && ((code == errc::crashed && p.answer->stage == request_stage::lost) ||
                    (code == errc::quarantined && p.answer->stage == request_stage::declined));

@@ -127,8 +127,8 @@ void keyed_group::serve(std::string&& key, node* x) {
     return refuse(x, errc::overloaded, memory_refusal);
   if (is_stalled(key) && !admit_stalled(key)) [[unlikely]]
     return refuse(x, errc::limit,
-                  "the key's shard is unavailable, and a quarter of the group's `capacity` already "
-                  "waits for it; see `coppice status`");
+                  "the key's shard is unavailable, and the rest of the group's `capacity` is kept "
+                  "for the other shards; see `coppice status`");
   if (entry* const e = find_or_make(std::move(key))) {
     if (const tick now = cell_->now(); e->asked_at != now) {
       e->asked_at = now;
@@ -157,7 +157,8 @@ bool keyed_group::admit_stalled(const std::string& key) {
   if (limits_.always > 0 || all_.contains(key)) return true;
   while (!stalled_.empty() && !(is_busy(stalled_.front()) && is_stalled(stalled_.front())))
     stalled_.pop_front();
-  if (stalled_.size() > limits_.most / 4) return false;
+  const std::size_t quarter = limits_.most / 4;
+  if (stalled_.size() > quarter && all_.size() + quarter >= limits_.most) return false;
   stalled_.push_back(key);
   return true;
 }
@@ -253,6 +254,8 @@ void keyed_group::forget(entry& e) {
 bool keyed_group::passivate_oldest(bool spares_timers) {
   constexpr int most_looked_at = 64;
   int looked_at = 0;
+  std::size_t may_skip =
+      all_.size();  // actors that wait for their shard, which gather in long runs
   for (auto at = by_age_.begin(); at != by_age_.end() && looked_at < most_looked_at; ++looked_at) {
     entry& e = **at++;
     if (has_ended(e)) {
@@ -262,6 +265,10 @@ bool keyed_group::passivate_oldest(bool spares_timers) {
     // A busy actor goes to the back as well, or 64 of them would hide all idle ones.
     by_age_.splice(by_age_.end(), by_age_, e.place);
     e.asked_at = cell_->now();
+    if (may_skip > 0 && is_stalled(*e.key)) {
+      --may_skip;
+      --looked_at;
+    }
     if (!is_idle(e) || (spares_timers && e.actor->has_timers())) continue;
     leave(e);
     return true;

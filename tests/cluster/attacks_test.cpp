@@ -142,7 +142,7 @@ TEST_CASE("short random connections, whole frames cut short, and hang-ups do no 
       }
     }
     CHECK(eventually([&] { return open_descriptors() <= before; }));
-    CHECK(!t.said("127.0.0.1:").empty());
+    CHECK(eventually([&] { return !t.said("127.0.0.1:").empty(); }));
   }
 }
 

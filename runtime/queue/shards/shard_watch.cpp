@@ -57,9 +57,10 @@ std::uint32_t partition::shard_watch::shard_of_consumer(const request& message) 
   if (of_.policy_->schedules_by_receiver())
     actor = static_cast<const request_node<stored_message>&>(message).value.to;
   else if (consumer_->what == receiver::kind::singleton) actor = "0";
-  else if (!key_in) return 0;
-  else if (consumer_->what == receiver::kind::keyed) actor = key_in(message);
-  else actor = std::to_string(partition_for(key_in(message)));
+  else if (consumer_->what != receiver::kind::keyed)  // as in `keyed_group::any_key`
+    actor = std::to_string(partition_for(key_in ? key_in(message) : of_.names_.name()));
+  else if (key_in) actor = key_in(message);
+  else return 0;
   return 1U << shards_->index_of(actor_record_key(consumer_->backlog->id, actor));
 }
 
@@ -75,9 +76,12 @@ bool partition::shard_watch::admit(pending_delivery& p, const request& message) 
 }
 
 /// Any handler may have asked an actor on the stalled shard, and have returned or thrown the error.
-/// A queue with one attempt must not repeat a handler.
-bool partition::shard_watch::explains(errc code, std::string_view why) const {
+/// A queue with one attempt must not repeat a handler, and the timeout of an activity more likely
+/// comes from an outside service.
+bool partition::shard_watch::explains(const pending_delivery& p, errc code,
+                                      std::string_view why) const {
   if (shards_->stalled() == 0 || of_.limiter_->spec.retry.tries <= 1) return false;
+  if (of_.policy_->results() && (p.consumer_shard & shards_->stalled()) == 0) return false;
   constexpr std::array of_waiting{errc::timeout, errc::expired, errc::limit, errc::overloaded};
   return std::ranges::any_of(of_waiting, [&](errc each) {
     if (code != errc::crashed) return code == each;

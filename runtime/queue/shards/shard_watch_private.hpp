@@ -25,7 +25,7 @@ class partition::shard_watch {
   /// False: the consumer's shard is stalled. The delivery has ended, and its message waits.
   bool admit(pending_delivery& p, const request& message);
   /// Whether a stalled shard may have caused the failure, which then uses no attempt.
-  bool explains(errc code, std::string_view why) const;
+  bool explains(const pending_delivery& p, errc code, std::string_view why) const;
 
  private:
   /// 0: the consumer is not durable, or the message does not determine its actor.
