@@ -164,7 +164,8 @@ list(FILTER simulations INCLUDE REGEX "^simulation\\.")
 set_tests_properties(${simulations} PROPERTIES TIMEOUT 900 COST 50)
 
 # So do the longest of the others.
-set_tests_properties(outbox.calendar_test queue.partition_schedule_test PROPERTIES TIMEOUT 900 COST 40)
+set_tests_properties(outbox.calendar_test outbox.deferral_test queue.partition_schedule_test
+                     routes.presence_test PROPERTIES TIMEOUT 900 COST 40)
 
 target_include_directories(test_simulation PRIVATE simulation)
 target_include_directories(test_examples PRIVATE ${PROJECT_SOURCE_DIR}/examples)

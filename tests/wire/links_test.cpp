@@ -136,10 +136,12 @@ TEST_CASE("a reader that stands still bounds what is taken, and then gets 64 MiB
   const pattern stream;
   for (const over kind : kinds) {
     CAPTURE(name(kind));
-    pair_of_nodes nodes{kind};
     std::atomic<bool> go = false;
     std::atomic<std::size_t> arrived = 0;
     std::atomic<bool> good = true;
+    std::mutex guard;
+    std::size_t sent = 0;
+    pair_of_nodes nodes{kind};  // last, because its threads use the variables above
     nodes.stock.ear.when_bytes = [&](wire::link&, std::span<const std::byte> bytes) {
       go.wait(false);
       const std::string_view text{reinterpret_cast<const char*>(bytes.data()), bytes.size()};
@@ -147,8 +149,6 @@ TEST_CASE("a reader that stands still bounds what is taken, and then gets 64 MiB
       arrived += text.size();
       arrived.notify_all();
     };
-    std::mutex guard;
-    std::size_t sent = 0;
     const auto write_more = [&](wire::link& to) {
       std::lock_guard lock{guard};
       while (sent < all) {
@@ -170,7 +170,7 @@ TEST_CASE("a reader that stands still bounds what is taken, and then gets 64 MiB
     go.notify_all();
     for (std::size_t n = arrived; n < all; n = arrived) arrived.wait(n);
     CHECK(good);
-    CHECK(nodes.intake.ear.now().writable > 0);
+    CHECK(nodes.intake.ear.until([](const ear::heard& h) { return h.writable > 0; }));
   }
 }
 
@@ -179,10 +179,10 @@ TEST_CASE("what one write takes stays together, whoever else writes meanwhile") 
   constexpr std::size_t largest = 40'000;
   for (const over kind : {over::tcp, over::tls}) {
     CAPTURE(name(kind));
-    pair_of_nodes nodes{kind};
     std::array<std::atomic<int>, writers> seen{};
     std::atomic<bool> good = true;
     std::string rest;  // of the reader: a letter, three digits, then so many of the letter
+    pair_of_nodes nodes{kind};  // last, because its threads use the variables above
     nodes.stock.ear.when_bytes = [&](wire::link&, std::span<const std::byte> bytes) {
       rest.append(reinterpret_cast<const char*>(bytes.data()), bytes.size());
       for (;;) {
