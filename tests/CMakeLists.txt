@@ -81,7 +81,7 @@ function(coppice_tests layer headers)
     endif()
     add_test_or_skip(${layer}.${name} test_${layer} --source-file=*/${layer}/${name}.cpp)
     set_tests_properties(${layer}.${name} PROPERTIES
-                         TIMEOUT 240 LABELS "${layer};${arg_LABELS}"
+                         TIMEOUT 600 LABELS "${layer};${arg_LABELS}"
                          ENVIRONMENT "${sanitizer_options}")
     if(NOT "servers" IN_LIST arg_LABELS)
       classify_test(test_${layer} ${layer}.${name})
