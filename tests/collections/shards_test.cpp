@@ -215,15 +215,15 @@ TEST_CASE_FIXTURE(sharded_site, "each shard lists its schemas, and unlisting rea
 
 TEST_CASE_FIXTURE(sharded_site, "a sample that skips a shard is incomplete, and forgets nothing") {
   turn(key_on(2), {stores("p", "1")});
-  const detail::stored_schemas all = sample_without({}).summary(false);
-  CHECK(all.is_complete);
-  CHECK(all.has_records("lockers/parcels"));
+  const detail::stored_schemas whole = sample_without({}).summary(false);
+  CHECK(whole.is_complete);
+  CHECK(whole.has_records("lockers/parcels"));
   CHECK(sample_without(1).summary(true).has_records("lockers/parcels"));
   const detail::catalog_scan partial = sample_without(2);
   CHECK(partial.skipped_shards() == 0b100);
   CHECK_FALSE(partial.summary(true).is_complete);
   CHECK_FALSE(partial.summary(true).has_records("lockers/parcels"));
-  CHECK(partial.summary(true, all).entries.size() == all.entries.size());
+  CHECK(partial.summary(true, whole).entries.size() == whole.entries.size());
 }
 
 TEST_CASE_FIXTURE(sharded_site,
