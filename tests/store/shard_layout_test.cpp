@@ -348,7 +348,7 @@ TEST_CASE("no version matches across a move") {
     REQUIRE(node.write(1, {"a", versions.back(), std::to_string(i)}));
     const std::string target = i % 2 == 0 ? "pg://d" : "pg://b";
     REQUIRE(x.move({1, target}));
-    REQUIRE(x.servers[target].records.read({"a"}).version == 1);  // each server begins anew
+    REQUIRE(x.servers[target].records.read({"a"}).version == 1);  // versions restart at 1
     CHECK_FALSE(node.write(1, {"b", 0, "on the fenced copy"}));
     REQUIRE(node.reaches_all());
     for (const std::uint64_t old : versions) REQUIRE_FALSE(node.write(1, {"a", old, "stale"}));
