@@ -254,8 +254,8 @@ void keyed_group::forget(entry& e) {
 bool keyed_group::passivate_oldest(bool spares_timers) {
   constexpr int most_looked_at = 64;
   int looked_at = 0;
-  std::size_t may_skip =
-      all_.size();  // actors that wait for their shard, which gather in long runs
+  // Actors that wait for their shard do not count, or a run of them would hide the idle ones.
+  std::size_t may_skip = all_.size();
   for (auto at = by_age_.begin(); at != by_age_.end() && looked_at < most_looked_at; ++looked_at) {
     entry& e = **at++;
     if (has_ended(e)) {
