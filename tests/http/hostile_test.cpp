@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "descriptors.hpp"
 #include "tools.hpp"
 
 using namespace coppice;
@@ -217,19 +218,21 @@ TEST_CASE("when all places are taken by clients at work, one more is told so") {
 
 TEST_CASE("without file descriptors the server waits, does not spin, and goes on") {
   const auto s = serve();
-  CHECK(still_serves(*s));
+  // It stays open, because the server would close its own end at an unknown time.
+  peer first{s->address()};
+  first.send(get + "\r\n");
+  REQUIRE(first.received("200 OK"));
+  peer gap;
   std::vector<peer> crowd;
   for (int i = 0; i < 12; ++i) crowd.emplace_back();
+  gap.close();
   rlimit before{};
   REQUIRE(::getrlimit(RLIMIT_NOFILE, &before) == 0);
-  // Room for a few more descriptors than there are.
-  const int next = ::dup(0);
-  ::close(next);
   rlimit few = before;
-  few.rlim_cur = static_cast<rlim_t>(next) + 4;
+  few.rlim_cur = tools::limit_with_free_descriptors(4);
   REQUIRE(::setrlimit(RLIMIT_NOFILE, &few) == 0);
   for (peer& p : crowd) p.connect(s->address());
-  const bool accepted = tools::eventually([&] { return s->counts().connections >= 4; });
+  const bool accepted = tools::eventually([&] { return s->counts().connections == 1 + 4; });
   const std::clock_t begin = std::clock();
   const bool silent = !crowd.back().receive(400ms);
   const std::clock_t used = std::clock() - begin;

@@ -12,6 +12,7 @@
 #include <thread>
 
 #include "carriers.hpp"
+#include "descriptors.hpp"
 #include "folder.hpp"
 #include "skip.hpp"
 
@@ -519,13 +520,10 @@ TEST_CASE("without file descriptors the node waits, does not spin, says so once,
   side node{plain()};
   const std::string address = node.start();
   std::vector<raw_socket> visitors(12);
-  // Room for a few more descriptors than there are.
-  const int highest = ::dup(visitors.back().descriptor());
-  ::close(highest);
   bool reported = false, waited = false;
   std::clock_t used = 0;
   {
-    const rlimit_guard few{static_cast<rlim_t>(highest) + 4};
+    const rlimit_guard few{tools::limit_with_free_descriptors(4)};
     for (const raw_socket& one : visitors) CHECK(one.connect(address));
     reported = node.ear.until([](const ear::heard& h) { return !h.reports.empty(); });
     const std::clock_t begin = std::clock();
