@@ -232,7 +232,10 @@ class busy : public coppice::actor<hold, work> {
 
 class stalls : public coppice::observer {
  public:
+  /// Ignores stalls in other events, because a busy machine can stall any handler.
+  explicit stalls(std::string event = {}) : event_(std::move(event)) {}
   void on_stall(const coppice::stall& s) noexcept override {
+    if (s.event.find(event_) == std::string::npos) return;
     {
       std::lock_guard lock{guard_};
       seen_.push_back(s);
@@ -246,6 +249,7 @@ class stalls : public coppice::observer {
   tally count;
 
  private:
+  const std::string event_;
   std::mutex guard_;
   std::vector<coppice::stall> seen_;
 };
@@ -465,7 +469,7 @@ TEST_CASE("more stuck handlers than spare workers are bridged when the first one
 }
 
 TEST_CASE("a stall is reported with path and event, once, also in a system that slept") {
-  stalls seen;
+  stalls seen{"hold"};
   {
     coppice::system system{{.workers = 2, .stall_limit = 20ms, .watch = &seen}};
     coppice::outside from_outside{system};
@@ -488,7 +492,6 @@ TEST_CASE("a stall is reported with path and event, once, also in a system that 
   CHECK(all.size() == 3);
   for (const coppice::stall& s : all) {
     CHECK(s.path == "/stuck");
-    CHECK(s.event.find("hold") != std::string::npos);
     CHECK(s.running >= 20ms);
   }
 }

@@ -44,7 +44,7 @@ def kinds_of_crash() -> None:
             require(re.findall(r"killed by (\w+)", cluster.log())[-1] == name, "the exit status has changed")
         shows(cluster.log(), r"crash report \w+: node node-0 crashed with SIGSEGV .*" + FRAME)
         shows(cluster.coppice("status"), "crashed with SIGSEGV", FRAME)
-        shows(request(cluster.admin, "GET", "/api/dashboard/timeline")[1], "process_crash", FRAME)
+        eventually(lambda: shows(request(cluster.admin, "GET", "/api/dashboard/timeline")[1], "process_crash", FRAME))
         shows(request(cluster.admin, "GET", "/metrics")[1], r'coppice_last_crash_timestamp_seconds\S+ [1-9]')
         require(b"overflow" not in (cluster.folder / "test.node-0.crashes").read_bytes(), "it has a payload")
 

@@ -232,7 +232,8 @@ def held_back() -> None:
         shows(cluster.restart("node-0", "--accept-unreadable"), "serves although")
         require(500 in [cluster.report() for _ in range(20)], "no key is unreadable")
         shows(cluster.coppice("status"), "'lockers' has unreadable records", "this build cannot read")
-        shows(request(cluster.admin + 1, "GET", "/api/dashboard/cluster")[1], "has unreadable records")
+        eventually(lambda: shows(request(cluster.admin + 1, "GET", "/api/dashboard/cluster")[1],
+                                 "has unreadable records"))
         for number in range(20):
             cluster.succeed(f"new{number}")
         request(cluster.admin + 1, "POST", "/api/restart", "{}")

@@ -54,8 +54,8 @@ def poison_in_a_cluster() -> None:
         eventually(lambda: shows(cluster.coppice("queue", "dead", "risky", "--json"), "SIGABRT", r"crashing.cpp:\d+"))
         shows(cluster.coppice("quarantine"), "Nothing is quarantined")
         shows(cluster.coppice("crashes", "--json"), r'"crashes":\[\]')
-        shows(request(cluster.admin, "GET", "/api/dashboard/nodes/node-0/children?path=/crashing")[1],
-              r'"pid":\d+,"memory_bytes":[1-9]')
+        children = "/api/dashboard/nodes/node-0/children?path=/crashing"
+        eventually(lambda: shows(request(cluster.admin, "GET", children)[1], r'"pid":\d+,"memory_bytes":[1-9]'))
 
 
 def killed_node() -> None:

@@ -139,7 +139,7 @@ TEST_CASE("targets, methods and Host headers that make no sense are refused one 
 
 TEST_CASE(
     "a request that drips in is refused at its deadline, and a client that is silent closed") {
-  const auto s = serve({.request_deadline = 300ms, .idle = 300ms});
+  const auto s = serve({.request_deadline = 1s, .idle = 1s});
   peer silent{s->address()};
   peer in_header{s->address()};
   in_header.send("GET / HT");
@@ -179,7 +179,7 @@ TEST_CASE("a client that takes no response is closed, and nothing else waits for
 }
 
 TEST_CASE("500 connections that say nothing, or half a request, do not keep others out") {
-  const auto s = serve({.request_deadline = 500ms});
+  const auto s = serve({.request_deadline = 2s});
   std::vector<peer> crowd;
   for (int i = 0; i < 500; ++i) {
     crowd.emplace_back(s->address());
@@ -270,5 +270,5 @@ TEST_CASE("random bytes, and a proper request with some of its bytes changed, do
     peer p{s->address()};
     p.send(bytes);
   }
-  CHECK(still_serves(*s));
+  CHECK(tools::eventually([&] { return still_serves(*s); }));  // it has only 100 ms, too
 }

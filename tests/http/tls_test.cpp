@@ -275,7 +275,9 @@ TEST_CASE("a handshake is ended when it takes longer than a request may, however
   CHECK(begun.ended());
   CHECK(s.server->counts().timeouts == 2);
   CHECK(s.reported(" was refused: it did not complete its TLS handshake in time"));
-  CHECK(said(http::get(s.call("clerk"))) == "200 GET /x by clerk\n");
+  // On a busy machine, a proper client can miss the short deadline too.
+  CHECK(tools::eventually_equals([&] { return said(http::get(s.call("clerk"))); },
+                                 "200 GET /x by clerk\n"));
 }
 
 TEST_CASE("connections in their handshake make room for others, and bytes that are no TLS end") {

@@ -205,9 +205,10 @@ TEST_CASE("a door and a client that are killed under load leave nobody without a
     if (i % 2) s.talk.exit(s.front, exit_reason::killed());
     else s.talk.exit(s.web, exit_reason::killed());
   }
+  const std::uint64_t answered_before = well;
+  CHECK(tools::eventually([&] { return well > answered_before; }));
   over = true;
   for (auto& u : users) u.join();
-  CHECK(well > 0);
   MESSAGE(well.load(), " were answered, ", told.load(), " were told why not");
   CHECK(s.get("http://" + s.address() + "/well") == "200 /well");
 }

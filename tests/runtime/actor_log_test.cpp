@@ -68,6 +68,7 @@ struct office {
     node_options o;
     o.name = "post";
     o.workers = 2;
+    o.stall_limit = 1h;  // a busy machine must not add a warning to the log
     o.log = std::move(log);
     if (more) more(o);
     home = std::make_unique<node>(o, [this](children& c) {

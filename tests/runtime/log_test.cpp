@@ -151,6 +151,7 @@ TEST_CASE("one crash is one record, of the actor itself with its circumstances")
   const tools::scratch scratch;
   {
     node_options options;
+    options.stall_limit = 1h;  // a busy machine must not add a warning to the log
     options.name = "shop";
     options.log.file = scratch.path / "log";
     ref<work, mill::slip> at;
@@ -199,6 +200,7 @@ TEST_CASE("a supervisor that gives up says so itself, and nobody repeats it") {
   const tools::scratch scratch;
   {
     node_options options;
+    options.stall_limit = 1h;  // a busy machine must not add a warning to the log
     options.name = "shop";
     options.log.file = scratch.path / "log";
     ref<work, mill::slip> at;

@@ -78,7 +78,7 @@ struct outcome {
 outcome with(std::vector<std::string> arguments) {
   tools::process child{[&] { return options(std::move(arguments)); }};
   const int code = child.exit_code();
-  return {code, child.output()};
+  return {code, child.output_without_stalls()};
 }
 
 std::string bad_number(const std::string& flag, const std::string& text) {

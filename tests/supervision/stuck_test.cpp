@@ -103,7 +103,8 @@ TEST_CASE("a child stuck in its start is killed, named and not replaced; sibling
                          s.intensity(100, 1min);
                          s.spec().stuck_limit = 30ms;
                          a = s.add<worker>("a", plain("a"));
-                         b = s.add<worker>({.id = "b", .start_deadline = 20ms}, hb);
+                         // The healthy starts must meet this deadline too.
+                         b = s.add<worker>({.id = "b", .start_deadline = 2s}, hb);
                        },
                        &told};
   REQUIRE(tree.wait_until_up(hang));

@@ -20,6 +20,8 @@
 #include <thread>
 #include <vector>
 
+#include "eventually.hpp"
+
 using namespace coppice;
 using namespace std::chrono_literals;
 
@@ -73,21 +75,18 @@ struct stage {
   }
   /// Until the polling thread has run an actor itself: it does when it sees all workers asleep.
   bool runs_one_itself(const ref<work>& to) {
-    for (const auto limit = std::chrono::steady_clock::now() + 10s;
-         std::chrono::steady_clock::now() < limit;)
-      if (arrives(to).get() == "coppice-wire") return true;
-    return false;
+    return tools::eventually([&] { return arrives(to).get() == "coppice-wire"; });
   }
 
   /// One that does not return before `go_on`, on the thread that polls.
   bool blocks(const ref<work>& to, std::promise<void>& go_on) {
     // It may be handed to a worker after all; then once more.
-    for (int i = 0; i < 100; ++i) {
+    return tools::eventually([&] {
       go_on = {};
       if (arrives(to, go_on.get_future()).get() == "coppice-wire") return true;
       go_on.set_value();
-    }
-    return false;
+      return false;
+    });
   }
 
   stall_watch told;
@@ -148,10 +147,7 @@ TEST_CASE("an actor that blocks there is reported as a stall, once") {
     std::lock_guard lock{s.told.guard};
     return std::count(s.told.paths.begin(), s.told.paths.end(), "/blocks");
   };
-  for (const auto limit = std::chrono::steady_clock::now() + 10s;
-       times() == 0 && std::chrono::steady_clock::now() < limit;)
-    std::this_thread::yield();
-  CHECK(times() == 1);
+  CHECK(tools::eventually_equals(times, 1));
   go_on.set_value();
 }
 
