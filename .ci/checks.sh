@@ -9,7 +9,7 @@ slices=8
 long_parts=(asan:{build,suites,servers,migration} tsan:{build,suites}
   gcc:{1..8} gcc:{suites,servers,migration} headers lint tidy:{1..8} seeds smoke browser
   upgrade:{build,scenarios,examples} faults:{examples,transfers,members,reconfigure,shards} package
-  debian13 servers13:{engines,migration} kafka-memory kubernetes fuzz real-time:{1..5} failover)
+  debian13 servers13:{engines,migration} kafka-memory kubernetes fuzz real-time:{1..5} delays failover)
 
 parts_named() {  # parts_named PHASE[:PART]: fails if there is none
   printf '%s\n' "${release_parts[@]}" "${long_parts[@]}" |
@@ -118,10 +118,17 @@ real_time_round() {
   kill $busy
 }
 
+# LD_PRELOAD cannot take a path with spaces, so the loader searches for the library.
+delayed_threads() {
+  need build test threaded_tests thread_delays || return
+  LD_LIBRARY_PATH=$PWD/build/test/tests${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH} \
+    LD_PRELOAD=libthread_delays.so suite test --label-regex '^threads$' --repeat until-fail:3
+}
+
 run_part() {
   local part=${1#*:}
   # With this variable, simulations play more seeds and the migration moves more keys.
-  [[ $1 == release:* || $1 == real-time:* ]] || local -x COPPICE_CHECK=1
+  [[ $1 == release:* || $1 == real-time:* || $1 == delays ]] || local -x COPPICE_CHECK=1
   case $1 in
     release:package) step packaged ;;
     release:upgrade) release_upgrades ;;
@@ -174,5 +181,6 @@ run_part() {
       ;;
     fuzz) fuzzed ;;
     real-time:*) real_time_round ;;
+    delays) delayed_threads ;;
   esac
 }

@@ -32,6 +32,10 @@ set(threaded_clusters cluster.crowds_test command.store_test dashboard.nodes_tes
 add_custom_target(threaded_tests)
 add_dependencies(threaded_tests coppice_command)
 
+# `./dev check delays` preloads this library into them.
+add_library(thread_delays MODULE EXCLUDE_FROM_ALL delays/thread_delays.cpp)
+target_compile_options(thread_delays PRIVATE -O2)
+
 function(real_time_tests)
   set_property(TEST ${ARGN} APPEND PROPERTY LABELS real_time)
   set_tests_properties(${ARGN} PROPERTIES RESOURCE_GROUPS real_time:1 COST 60)
