@@ -278,7 +278,10 @@ tick cell::deadline_in(std::int64_t ms) const noexcept {
 }
 
 void cell::mark(cell* running) noexcept {
-  if (this_worker.mark) this_worker.mark->running.store(running, std::memory_order_release);
+  slice_mark* const slice = this_worker.mark;
+  if (!slice) return;
+  if (running) slice->event.store(nullptr, std::memory_order_relaxed);  // the previous slice's
+  slice->running.store(running, std::memory_order_release);
 }
 
 bool cell::run(std::uint32_t budget, std::uint32_t& handled) {

@@ -23,6 +23,7 @@
 #include <caf/all.hpp>
 
 #include "child_process.hpp"
+#include "eventually.hpp"
 
 using namespace std::chrono_literals;
 
@@ -494,6 +495,37 @@ TEST_CASE("a stall is reported with path and event, once, also in a system that 
     CHECK(s.path == "/stuck");
     CHECK(s.running >= 20ms);
   }
+}
+
+TEST_CASE("a stall before an actor's first handler does not name the previous actor's event") {
+  struct slow_observer : coppice::observer {
+    void on_dead_letter(const coppice::dead_letter&) noexcept override {
+      entered.add();
+      static_cast<void>(released.wait_for(1));
+    }
+    tally entered, released;
+  } watch;
+  coppice::system system{{.workers = 1, .spare_workers = 0, .stall_limit = 20ms, .watch = &watch}};
+  coppice::outside from_outside{system};
+  const auto first = system.spawn<holder>({.id = "first"});
+  const auto second = system.spawn<noting>(
+      {.id = "second", .capacity = 1, .on_full = coppice::overflow::drop_oldest});
+  const auto seen = std::make_shared<tally>();
+  from_outside.send(second, note{seen});
+  REQUIRE(seen->wait_for(1));
+  const auto entered = std::make_shared<tally>(), open = std::make_shared<tally>();
+  from_outside.send(first, hold{entered, open, 1});
+  REQUIRE(entered->wait_for(1));
+  from_outside.send(second, note{seen});  // the worker drops it, and blocks in the observer
+  from_outside.send(second, note{seen});
+  open->add();
+  REQUIRE(watch.entered.wait_for(1));
+
+  std::vector<coppice::stall> found;
+  REQUIRE(tools::eventually([&] { return (found = system.stalls()).size() == 1; }));
+  watch.released.add();
+  CHECK(found[0].path == "/second");
+  CHECK_MESSAGE(found[0].event.empty(), found[0].event);
 }
 
 TEST_CASE("a stall is among those of the moment for as long as it lasts, and no longer") {
