@@ -17,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "eventually.hpp"
 #include "ports.hpp"
 #include "process.hpp"
 #include "tools.hpp"
@@ -243,9 +244,7 @@ TEST_CASE_FIXTURE(two_nodes, "a node is killed by its API if nobody here runs it
   const auto done = tools::coppice({"kill", "--config", file, "beta"});
   CHECK_MESSAGE(done.code == 0, done.err);
   CHECK(done.out == "beta: has been killed\n");
-  const auto until = std::chrono::steady_clock::now() + 10s;
-  while (!beta.killed_node && std::chrono::steady_clock::now() < until) ::sched_yield();
-  CHECK(beta.killed_node);
+  CHECK(tools::eventually([this] { return beta.killed_node.load(); }));
   CHECK(tools::coppice({"kill", "--config", file, "gamma"}).code == 2);
 }
 
@@ -274,7 +273,8 @@ TEST_CASE_FIXTURE(two_nodes,
   int status = 0;
   ::waitpid(number, &status, 0);
   CHECK(WTERMSIG(status) == SIGKILL);
-  CHECK(beta.killed_node);  // the node is asked as well, so that it writes the audit record
+  // The node is asked as well, so that it writes the audit record. It answers before it acts.
+  CHECK(tools::eventually([this] { return beta.killed_node.load(); }));
 }
 
 TEST_CASE_FIXTURE(two_nodes, "a node is asked to stop") {

@@ -223,7 +223,8 @@ TEST_CASE("a tree that cannot start exits with 1 and names the child") {
     return call(p, {"--log-level", "off"}, [](children& c) { c.add<broken>("printer"); });
   }};
   CHECK(child.exit_code() == 1);
-  CHECK_MESSAGE(child.output().starts_with("shop: could not start: "), child.output());
+  CHECK_MESSAGE(child.output_without_stalls().starts_with("shop: could not start: "),
+                child.output());
   CHECK_MESSAGE(child.output().find("/shop/printer") != std::string::npos, child.output());
   CHECK_MESSAGE(child.output().find("no ink") != std::string::npos, child.output());
 }
@@ -306,6 +307,7 @@ TEST_CASE("what a program sets for its node is the default, and the command line
     tools::process child{[given] {
       program p{"shop", "Sells paper."};
       p.node().workers = 3;
+      p.node().stall_limit = 1h;  // a stall would add a spare worker
       p.node().stop_deadline = 7s;
       p.node().log.level = log_level::off;
       p.when_up([&p](node& n) {

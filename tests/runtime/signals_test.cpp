@@ -276,7 +276,9 @@ TEST_CASE("two programs of one process both hear a signal, and leave the handler
   tools::process child{[] {
     ::signal(SIGTERM, SIG_DFL);
     int codes[] = {-1, -1};
-    std::thread first{[&] { codes[0] = shop(); }}, second{[&] { codes[1] = shop(); }};
+    const auto quiet = [](program& p) { p.node().stall_limit = 1h; };
+    std::thread first{[&] { codes[0] = shop({}, {}, quiet); }},
+        second{[&] { codes[1] = shop({}, {}, quiet); }};
     first.join();
     second.join();
     return codes[0] == 0 && codes[1] == 0 && ::signal(SIGTERM, SIG_DFL) == SIG_DFL ? 0 : 1;
@@ -336,7 +338,7 @@ TEST_CASE("the first process of a container ends by signals, and with the right 
     REQUIRE(child.printed("up\n"));
     ::kill(first, SIGTERM);
     CHECK(child.exit_code() == 0);
-    CHECK(child.output().ends_with("clerk stops\n"));
+    CHECK(child.output_without_stalls().ends_with("clerk stops\n"));
   }
   SUBCASE("when somebody loses patience") {
     tools::process child{[] {
