@@ -10,14 +10,13 @@
 #include <coppice/runtime/base/engine_private.hpp>
 #include <coppice/runtime/engines/etcd/etcd_private.hpp>
 #include <coppice/runtime/engines/etcd/protocol_private.hpp>
+#include <coppice/runtime/engines/rabbitmq/amqp_private.hpp>
 #include <coppice/runtime/engines/rabbitmq/rabbitmq_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/store/batcher_private.hpp>
 #include <coppice/runtime/store/servers_private.hpp>
 
-#include <amqp.h>
-#include <amqp_tcp_socket.h>
 #include <libpq-fe.h>
 
 #include <algorithm>

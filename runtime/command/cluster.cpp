@@ -126,7 +126,7 @@ result<std::string> answer_of(const cluster_config& config, const node_config& n
 }
 
 std::string refusal_in(const http::response& answer) {
-  boost::json::error_code failed;
+  boost::system::error_code failed;
   const auto body = boost::json::parse(answer.body, failed);
   if (!failed && body.is_object()) {
     const auto text = [&](const char* key) {

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include <boost/json.hpp>
-#include <CLI/App.hpp>
+#include <CLI/CLI.hpp>
 
 namespace coppice::command {
 

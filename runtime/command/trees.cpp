@@ -84,7 +84,7 @@ void follow(const cluster_config& config, const node_config& node, const std::st
 }  // namespace
 
 std::string change_text(std::string_view line) {
-  json::error_code failed;
+  boost::system::error_code failed;
   const json::value told = json::parse(line, failed);
   if (failed || !told.is_object()) return {};
   const json::object& record = told.get_object();

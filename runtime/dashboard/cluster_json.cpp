@@ -18,7 +18,7 @@ namespace {
 
 /// Empty if the body is not an object.
 json::object object_in(const node_reply& reply) {
-  json::error_code failure;
+  boost::system::error_code failure;
   json::value parsed = json::parse(reply.body, failure);
   return parsed.is_object() ? std::move(parsed.get_object()) : json::object{};
 }

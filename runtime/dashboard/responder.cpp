@@ -27,7 +27,7 @@ std::optional<std::size_t> number_or(const parameters& query, const std::string&
 }
 
 bool names_a_node(const std::string& body) {
-  boost::json::error_code failure;
+  boost::system::error_code failure;
   const boost::json::value parsed = boost::json::parse(body, failure);
   return parsed.is_object() && parsed.get_object().contains("node");
 }

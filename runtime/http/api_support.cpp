@@ -60,7 +60,7 @@ std::optional<std::map<std::string, std::string>> texts_in(const std::string& bo
                                                            std::string& why) {
   std::map<std::string, std::string> texts;
   if (body.empty()) return texts;
-  json::error_code failed;
+  boost::system::error_code failed;
   json::parse_options strict;
   strict.max_depth = 4;
   const json::value parsed = json::parse(body, failed, {}, strict);

@@ -77,7 +77,7 @@ std::string to_otlp(std::span<const span_record> spans, const span_source& sourc
 }
 
 std::uint64_t rejected_spans(std::string_view response) {
-  json::error_code failed;
+  boost::system::error_code failed;
   const json::value parsed = json::parse(response, failed);
   const json::value* const count = parsed.find_pointer("/partialSuccess/rejectedSpans", failed);
   if (!count) return 0;

@@ -30,7 +30,7 @@ struct json_answer {
 
   /// Null if there is nothing at this JSON pointer.
   boost::json::value operator[](const std::string& pointer) const {
-    boost::json::error_code failure;
+    boost::system::error_code failure;
     const boost::json::value* const found = body.find_pointer(pointer, failure);
     return found ? *found : boost::json::value{};
   }

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // What RabbitMQ and its owners do to a queue: each event that was answered is handled all the same.
-#include <amqp.h>
-#include <amqp_tcp_socket.h>
 #include <coppice/actors/metrics.hpp>
+#include <coppice/runtime/engines/rabbitmq/amqp_private.hpp>
 
 #include "broker_tools.hpp"
 

@@ -186,7 +186,7 @@ TEST_CASE("a mutated body is either refused, or read to a value that is written 
     constexpr std::string_view letters = "0123456789-+.eETZ:,\"[]{}";
     std::string text{complete};
     text[random() % text.size()] = letters[random() % letters.size()];
-    boost::json::error_code invalid;
+    boost::system::error_code invalid;
     boost::json::parse(text, invalid);
     if (invalid) continue;
     const std::string first = round_trip<everything>(text);

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/url_private.hpp>
+#include <coppice/runtime/engines/rabbitmq/amqp_private.hpp>
 #include <coppice/runtime/engines/rabbitmq/health_private.hpp>
 #include <coppice/runtime/engines/rabbitmq/rabbitmq_private.hpp>
 #include <coppice/runtime/engines/rabbitmq/watch_thread_private.hpp>
 
-#include <amqp.h>
-#include <amqp_ssl_socket.h>
-#include <amqp_tcp_socket.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>

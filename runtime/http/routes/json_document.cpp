@@ -17,7 +17,7 @@ namespace {
 class json_tree_builder {
  public:
   using text = boost::json::string_view;
-  using failure = boost::json::error_code;
+  using failure = boost::system::error_code;
   static constexpr std::size_t max_object_size = boost::json::object::max_size(),
                                max_array_size = boost::json::array::max_size(),
                                max_key_size = boost::json::string::max_size(),
@@ -121,7 +121,7 @@ result<void> json_document::parse(std::string_view text, std::uint32_t max_depth
   boost::json::parse_options limits;
   limits.max_depth = max_depth;
   boost::json::basic_parser<json_tree_builder> parser{limits, &arena_, numbers_};
-  boost::json::error_code failure;
+  boost::system::error_code failure;
   const std::size_t end = parser.write_some(false, text.data(), text.size(), failure);
   if (!failure && end < text.size()) failure = boost::json::error::extra_data;
   if (!failure) {
