@@ -32,6 +32,8 @@ write_basic_package_version_file(
 install(FILES ${PROJECT_BINARY_DIR}/coppice-config.cmake
               ${PROJECT_BINARY_DIR}/coppice-config-version.cmake
               ${PROJECT_SOURCE_DIR}/cmake/FindCAF.cmake
+              ${PROJECT_SOURCE_DIR}/cmake/FindCctz.cmake
+              ${PROJECT_SOURCE_DIR}/cmake/FindLibbacktrace.cmake
               ${PROJECT_SOURCE_DIR}/cmake/FindRdKafka.cmake
               ${PROJECT_SOURCE_DIR}/cmake/check_coroutines.cmake
         DESTINATION ${package_dir})

@@ -13,10 +13,20 @@ if [ ${#rows[@]} -eq 0 ]; then
   echo "usage: packages.sh SECTION...; $list has the sections"
   exit 2
 fi
+# Without apt, only the programs of a build are checked here. CMake names the missing libraries.
 if ! command -v apt-cache >/dev/null; then
-  echo "This is not Debian: make sure that you have the like of"
-  printf '  %s\n' "${rows[@]}"
-  exit 0
+  declare -A program_of=([g++]=${CXX:-c++} [cmake]=cmake [ninja-build]=ninja [curl]=curl
+    [clang]=clang++ [lld]=ld.lld)
+  missing=()
+  for row in "${rows[@]}"; do
+    program=${program_of[$row]:-}
+    [ -z "$program" ] || command -v "${program%% *}" >/dev/null || missing+=("$program")
+  done
+  [ ${#missing[@]} -gt 0 ] || exit 0
+  echo "This system has no apt, so nothing was installed. These programs are missing:"
+  printf '  %s\n' "${missing[@]}"
+  echo "Install them, or use the development container. docs/platforms.md describes both ways."
+  exit 1
 fi
 
 # look: $missing is the packages to install, $unknown the rows of which apt knows none.

@@ -24,7 +24,7 @@ function(coppice_objects name folder)
     set_source_files_properties(${sources} PROPERTIES UNITY_GROUP rest)  # for modules with groups
   endif()
   target_include_directories(coppice_${name} PUBLIC ${PROJECT_BINARY_DIR}/include/runtime)
-  target_link_libraries(coppice_${name} PUBLIC coppice_supervision PRIVATE ${ARGN})
+  target_link_libraries(coppice_${name} PUBLIC coppice_supervision PRIVATE Cctz::cctz ${ARGN})
 endfunction()
 
 function(coppice_module module)
@@ -53,11 +53,6 @@ coppice_module(base Boost::headers)
 coppice_module(config tomlplusplus::tomlplusplus)
 coppice_module(wire Boost::headers OpenSSL::SSL OpenSSL::Crypto)
 coppice_module(crash)
-# libbacktrace comes with g++. Its header lies among the compiler's own, which clang must not see.
-execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libbacktrace.a
-                OUTPUT_VARIABLE backtrace_library OUTPUT_STRIP_TRAILING_WHITESPACE)
-cmake_path(GET backtrace_library PARENT_PATH backtrace_folder)
-find_file(COPPICE_BACKTRACE_HEADER backtrace.h HINTS ${backtrace_folder}/include REQUIRED)
 target_compile_definitions(coppice_crash
                            PRIVATE COPPICE_BACKTRACE_HEADER="${COPPICE_BACKTRACE_HEADER}")
 coppice_module(cluster)
@@ -114,9 +109,11 @@ endif()
 foreach(library coppice_runtime coppice_runtime_core)
   target_link_libraries(${library} PRIVATE
                         spdlog::spdlog OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core
-                        SQLite::SQLite3 CURL::libcurl backtrace cctz
+                        SQLite::SQLite3 CURL::libcurl Libbacktrace::backtrace Cctz::cctz
                         $<BUILD_INTERFACE:CLI11::CLI11>
                         $<BUILD_INTERFACE:tomlplusplus::tomlplusplus>)
+  # Private headers include it, and the command and the tests include those.
+  target_link_libraries(${library} INTERFACE $<BUILD_INTERFACE:Cctz::cctz>)
 endforeach()
 
 coppice_library(runtime_testing LAYER runtime
@@ -133,7 +130,7 @@ target_link_libraries(coppice_command_parts PUBLIC coppice_runtime
                       PRIVATE CLI11::CLI11 Boost::headers CURL::libcurl)
 target_compile_definitions(coppice_command_parts PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
 add_executable(coppice_command command/main.cpp)
-set_target_properties(coppice_command PROPERTIES OUTPUT_NAME coppice)
+set_target_properties(coppice_command PROPERTIES OUTPUT_NAME coppice INSTALL_RPATH_USE_LINK_PATH ON)
 target_link_libraries(coppice_command PRIVATE coppice_command_parts)
 coppice_instrument(coppice_command)
 install(TARGETS coppice_command)

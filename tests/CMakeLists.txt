@@ -18,9 +18,6 @@ elseif(COPPICE_SANITIZE MATCHES "thread")
   add_compile_definitions(UNDER_THREAD_SANITIZER)
 endif()
 
-find_package(doctest REQUIRED)
-find_package(rapidcheck REQUIRED)
-
 add_library(doctest_main OBJECT main.cpp)
 target_link_libraries(doctest_main PUBLIC doctest::doctest)
 target_include_directories(doctest_main PUBLIC . support)

@@ -4,10 +4,6 @@
 # builds them as fuzz_<name>; `./dev check` runs each. In all other builds the same function is a
 # test, fuzz.<name>, that replays the corpus: what a fuzzer once found stays found.
 
-find_path(MPACK_INCLUDE_DIR mpack.h REQUIRED)
-find_library(MPACK_LIBRARY mpack REQUIRED)
-mark_as_advanced(MPACK_INCLUDE_DIR MPACK_LIBRARY)
-
 add_custom_target(fuzzers)
 
 file(GLOB sources CONFIGURE_DEPENDS *_fuzz.cpp)
