@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: BSD-3-Clause
-# One doctest program per layer, test_<layer>, from tests/<layer>/*.cpp; in ctest one test per
-# source file, <layer>.<file>, labelled with the layer.
+# The files tests/<layer>/*.cpp form the doctest programs test_<layer> and test_<layer>_real_time, which
+# the target <layer>_tests builds. ctest has one test per file, <layer>.<file>, labelled with the layer.
+#
+# `./dev test` builds the target deterministic_tests, and .ci/phases.sh lists the labels that it omits.
+# Its tests have no TIMEOUT of their own, because a busy machine must not fail them.
 #
 # The label `concurrency`, built by the target concurrency_tests, is what also has to pass under
 # ThreadSanitizer in CI: the scheduler and all that is lock-free. The other tests that start threads
@@ -18,11 +21,13 @@ elseif(COPPICE_SANITIZE MATCHES "thread")
   add_compile_definitions(UNDER_THREAD_SANITIZER)
 endif()
 
-add_library(doctest_main OBJECT main.cpp)
+add_library(doctest_main OBJECT main.cpp determinism.cpp)
 target_link_libraries(doctest_main PUBLIC doctest::doctest)
 target_include_directories(doctest_main PUBLIC . support)
 target_include_directories(doctest_main PRIVATE ${PROJECT_BINARY_DIR}/include/actors)
+target_link_options(doctest_main INTERFACE LINKER:--wrap=socket,--wrap=socketpair,--wrap=nanosleep)
 
+add_custom_target(deterministic_tests)
 add_custom_target(concurrency_tests)
 include(real_time.cmake)
 
@@ -30,21 +35,7 @@ include(real_time.cmake)
 # Supervisors find it by the stack's addresses, and what they say is what is tested.
 set(sanitizer_options UBSAN_OPTIONS=print_stacktrace=1 ASAN_OPTIONS=detect_stack_use_after_return=0)
 
-# These tests cannot run under ThreadSanitizer. The first three files say why. The others use
-# librdkafka, whose C11 threads the sanitizer does not intercept, and in which it crashes.
-set(skipped_under_tsan actors.interop_test actors.printer_test runtime.memory_keeper_test
-                       .*kafka.* smoke.prometheus)
-list(JOIN skipped_under_tsan | skipped_under_tsan)
-
-# add_test_or_skip(NAME COMMAND...)
-function(add_test_or_skip name)
-  if(COPPICE_SANITIZE STREQUAL "thread" AND name MATCHES "^(${skipped_under_tsan})$")
-    add_test(NAME ${name} COMMAND sh -c "exit 77")
-    set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
-  else()
-    add_test(NAME ${name} COMMAND ${ARGN})
-  endif()
-endfunction()
+include(suites.cmake)
 
 # The tests of actors and supervisors define names that the headers of higher layers also declare.
 set(test_headers <doctest/doctest.h> <coppice/actors/outside.hpp> <chrono> <filesystem> <fstream>
@@ -57,42 +48,13 @@ coppice_header_set(durable_tests PROGRAM ${test_headers} LINKS coppice_runtime)
 list(APPEND test_headers <coppice/runtime/queue/queue.hpp> <coppice/runtime/testing/simulation.hpp>)
 coppice_header_set(simulation_tests PROGRAM ${test_headers} LINKS coppice_runtime)
 
-# coppice_tests(LAYER HEADER_SET LINKS LIBRARY... [LABELS LABEL...])
-function(coppice_tests layer headers)
-  cmake_parse_arguments(PARSE_ARGV 2 arg "" "" "LINKS;LABELS")
-  file(GLOB sources CONFIGURE_DEPENDS ${layer}/*.cpp)
-  if(NOT sources)
-    return()
-  endif()
-  add_executable(test_${layer} ${sources})
-  target_link_libraries(test_${layer} PRIVATE doctest_main ${arg_LINKS})
-  target_compile_definitions(test_${layer} PRIVATE
-    COPPICE_SOURCE_DIR="${PROJECT_SOURCE_DIR}" COPPICE_BUILD_DIR="${PROJECT_BINARY_DIR}")
-  coppice_instrument(test_${layer})
-  coppice_use_headers(${headers}_tests test_${layer})
-  foreach(source IN LISTS sources)
-    cmake_path(GET source STEM name)
-    file(STRINGS ${source} cases REGEX "^TEST_CASE" LIMIT_COUNT 1)
-    if(NOT cases AND NOT name MATCHES "_test$")
-      continue()  # support code
-    endif()
-    add_test_or_skip(${layer}.${name} test_${layer} --source-file=*/${layer}/${name}.cpp)
-    set_tests_properties(${layer}.${name} PROPERTIES
-                         TIMEOUT 600 LABELS "${layer};${arg_LABELS}"
-                         ENVIRONMENT "${sanitizer_options}")
-    if(NOT "servers" IN_LIST arg_LABELS)
-      classify_test(test_${layer} ${layer}.${name})
-    endif()
-  endforeach()
-endfunction()
-
 coppice_tests(actors actor LINKS coppice_actors_testing LABELS concurrency)
 coppice_tests(supervision actor LINKS coppice_supervision coppice_actors_testing rapidcheck)
 coppice_tests(config tree LINKS coppice_runtime)
 coppice_tests(wire tree LINKS coppice_runtime_core coppice_actors_testing)
-coppice_tests(cluster tree LINKS coppice_runtime_core coppice_actors_testing)
+coppice_tests(cluster tree LINKS coppice_runtime_core coppice_actors_testing INCLUDES wire)
 coppice_tests(http tree LINKS coppice_runtime_core OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core
-              coppice_actors_testing)
+              coppice_actors_testing INCLUDES wire)
 coppice_tests(store tree LINKS coppice_runtime_core coppice_actors_testing SQLite::SQLite3
               Boost::headers)
 foreach(layer durable queue single)
@@ -108,16 +70,11 @@ coppice_tests(engines tree LINKS coppice_runtime coppice_actors_testing rabbitmq
 coppice_tests(command tree LINKS coppice_runtime coppice_command_parts)
 coppice_tests(runtime tree LINKS coppice_runtime coppice_actors_testing)
 coppice_tests(dashboard tree LINKS coppice_runtime_core Boost::headers)
-if(NOT COPPICE_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")  # `./dev simulate` uses it
-  coppice_header_set(seeded_tests PROGRAM ${test_headers} LINKS coppice_runtime OPTIONS -O1)
-  coppice_tests(simulation seeded LINKS coppice_runtime_testing)
-  target_compile_options(test_simulation PRIVATE -O1)
-else()
-  coppice_tests(simulation simulation LINKS coppice_runtime_testing)
-endif()
+coppice_tests(simulation simulation LINKS coppice_runtime_testing INCLUDES simulation)
 # Its class `store` is ambiguous with a namespace in the precompiled headers.
 set_source_files_properties(simulation/scenario_test.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
-coppice_tests(examples simulation LINKS coppice_runtime_testing)
+coppice_tests(examples simulation LINKS coppice_runtime_testing
+              INCLUDES ${PROJECT_SOURCE_DIR}/examples)
 
 # Compiles only if no released header declares a name that a released program may have.
 add_library(released_names OBJECT upgrade/released_names.cpp)
@@ -127,6 +84,15 @@ target_link_libraries(released_names PRIVATE coppice_runtime_testing)
 if("$CACHE{CMAKE_UNITY_BUILD}" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   include(batches.cmake)
 endif()
+
+# The simulations again, for `./dev simulate`. Optimising them pays off only over many seeds.
+coppice_header_set(optimised_tests PROGRAM ${test_headers} LINKS coppice_runtime OPTIONS -O1)
+test_program(simulator optimised coppice_runtime_testing)
+get_target_property(simulation_sources test_simulation SOURCES)
+target_sources(simulator PRIVATE ${simulation_sources})
+target_include_directories(simulator PRIVATE simulation)
+target_compile_options(simulator PRIVATE -O1)
+set_target_properties(simulator PROPERTIES EXCLUDE_FROM_ALL ON EXPORT_COMPILE_COMMANDS OFF)
 
 # The tests against real servers are built only when one is run.
 set_target_properties(test_engines PROPERTIES EXCLUDE_FROM_ALL ON)
@@ -154,35 +120,19 @@ list(FILTER server_tests INCLUDE REGEX "^(engines|smoke)\\.")
 set_tests_properties(${server_tests} PROPERTIES TIMEOUT 900 FIXTURES_REQUIRED server_tests)
 set_tests_properties(engines.migration_test PROPERTIES TIMEOUT 3600)  # a million keys
 
-# The timeout only ends a hang. Under ThreadSanitizer, a simulation can take over four minutes.
 get_directory_property(simulations TESTS)
 list(FILTER simulations INCLUDE REGEX "^simulation\\.")
 # With a cost they begin early, so that none runs alone at the end.
-set_tests_properties(${simulations} PROPERTIES TIMEOUT 900 COST 50)
+set_tests_properties(${simulations} PROPERTIES COST 50)
 
 # So do the longest of the others.
 set_tests_properties(outbox.calendar_test outbox.deferral_test queue.partition_schedule_test
-                     routes.presence_test PROPERTIES TIMEOUT 900 COST 40)
+                     routes.presence_test PROPERTIES COST 40)
 
-target_include_directories(test_simulation PRIVATE simulation)
-target_include_directories(test_examples PRIVATE ${PROJECT_SOURCE_DIR}/examples)
-
-# Odd certificates are made with the tools of the wire.
-if(TARGET test_http)
-  target_include_directories(test_http PRIVATE wire)
-endif()
-
-# Clusters are attacked with the tools with which links are.
-if(TARGET test_cluster)
-  target_include_directories(test_cluster PRIVATE wire)
-endif()
-
-if(TARGET test_actors)
-  add_dependencies(concurrency_tests test_actors)
-  # Long, and of one thread only.
-  set_tests_properties(actors.codec_test actors.codec_peers_test actors.wheel_test
-                       PROPERTIES LABELS actors)
-endif()
+add_dependencies(concurrency_tests actors_tests)
+# Long, and of one thread only.
+set_tests_properties(actors.codec_test actors.wheel_test PROPERTIES LABELS actors)
+set_tests_properties(actors.codec_peers_test PROPERTIES LABELS "actors;real_time")
 
 # g++ 12 gets coroutines wrong, so these run with it each time, too.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
@@ -198,18 +148,21 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
                        ENVIRONMENT "${sanitizer_options}")
 endif()
 
-# Scripts that run whole programs: tests/examples/<name>_test.sh BUILD_DIRECTORY. `./dev test` builds
-# only the target quick_examples, and leaves the tests with the label `long` to `./dev ci`.
+# Scripts that run whole programs: tests/examples/<name>_test.sh BUILD_DIRECTORY. `./dev test --all`
+# builds only the target quick_examples, and leaves the tests with the label `long` to `./dev ci`.
 if(COPPICE_EXAMPLES)
   add_custom_target(quick_examples)
   add_dependencies(quick_examples coppice_command auction auction_test first hits sensor tickets)
+  add_dependencies(deterministic_tests auction_test)
   file(GLOB scripts CONFIGURE_DEPENDS examples/*_test.sh)
   foreach(script IN LISTS scripts)
     cmake_path(GET script STEM name)
     add_test(NAME examples.${name} COMMAND ${script} ${PROJECT_BINARY_DIR})
     # Long enough for machines that have much else to do; the scripts end what hangs long before.
     set_tests_properties(examples.${name} PROPERTIES TIMEOUT 600 LABELS examples)
-    if(NOT name STREQUAL "core_libraries_test")  # which only inspects files
+    if(name STREQUAL "core_libraries_test")  # which only inspects files
+      set_property(TEST examples.${name} APPEND PROPERTY LABELS tools)
+    else()
       cluster_tests(examples.${name})
     endif()
     if(NOT name MATCHES "^(auction|core_libraries|sensor|tickets)_test$")
@@ -235,6 +188,7 @@ if(COPPICE_EXAMPLES)
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/store/flush_test.sh $<TARGET_FILE:hits>)
   set_tests_properties(store.flush PROPERTIES TIMEOUT 120 LABELS store)
   real_time_tests(store.flush)
+  add_dependencies(store_tests hits)
 endif()
 
 # The pages of docs/operating, each run as it stands.

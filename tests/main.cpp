@@ -1,24 +1,21 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The main function of all test programs. Unlike doctest's own, it does not report success when the
 // filters select no test case or when a test case could not run. For COPPICE_ONE_THREAD, see
-// real_time.cmake.
+// determinism.hpp.
 #define DOCTEST_CONFIG_IMPLEMENT
 #include <doctest/doctest.h>
 
 #include <coppice/actors/detail/replica_entry.hpp>
 
-#include <sys/resource.h>
-#include <sys/single_threaded.h>
-
 #include <cstdio>
 #include <cstdlib>
 
+#include "determinism.hpp"
 #include "skip.hpp"
 
 namespace {
 
 constexpr int skipped_exit_code = 77;
-constexpr int low_priority = 10;
 
 bool any_skipped = false;
 bool none_selected = false;
@@ -44,12 +41,6 @@ struct selection_listener : doctest::IReporter {
   void test_case_skipped(const doctest::TestCaseData&) override {}
 };
 
-bool has_started_threads_or_processes() {
-  rusage children{};
-  ::getrusage(RUSAGE_CHILDREN, &children);
-  return __libc_single_threaded == 0 || children.ru_minflt > 0;
-}
-
 }  // namespace
 
 void skip_test(const char* reason) {
@@ -60,16 +51,15 @@ void skip_test(const char* reason) {
 int main(int argc, char** argv) {
   coppice::detail::enter_replica();
   const bool one_thread = std::getenv("COPPICE_ONE_THREAD") != nullptr;
-  if (one_thread) ::setpriority(PRIO_PROCESS, 0, low_priority);
+  if (one_thread) determinism::limit_processor_time();
   doctest::registerReporter<selection_listener>("selection", 0, /*isReporter=*/false);
   if (const int code = doctest::Context{argc, argv}.run()) return code;
   if (none_selected) {
     std::fputs("error: the filters select no test case\n", stderr);
     return 1;
   }
-  if (one_thread && has_started_threads_or_processes()) {
-    std::fputs("error: this test starts threads or processes; list it in tests/real_time.cmake\n",
-               stderr);
+  if (const char* const use = one_thread ? determinism::use_of_real_time() : nullptr) {
+    std::fprintf(stderr, "error: this test %s; mark it as tests/real_time.cmake describes\n", use);
     return 1;
   }
   return any_skipped ? skipped_exit_code : 0;

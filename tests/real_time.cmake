@@ -1,29 +1,47 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # Which tests use real time, and how they share the cores.
 #
-#   label `threads`    a doctest file that starts threads or processes; it runs under TSan
+#   label `threads`    doctest cases that use threads, processes, sockets or the clock; they run
+#                      under TSan
 #   label `real_time`  those, and the scripts that run programs; not the tests with `servers`
 #
-# These tests share the five slots of real_time.json, and one that runs a cluster takes two. Their
-# costs make them start first. The presets allow seven jobs, so other tests use the cores while they
-# wait. Every other doctest file gets COPPICE_ONE_THREAD: it then runs at a low priority, and fails
-# if it starts a thread or a process.
+# These tests share the five slots of real_time.json, and one that runs a cluster takes two. All other
+# doctest cases run with COPPICE_ONE_THREAD; see determinism.hpp.
+#
+# A file whose cases mostly use real time is listed here. In any other file, such a case is marked:
+#
+#   TEST_CASE("..." * doctest::test_suite("real_time")) {
 
 set(CTEST_RESOURCE_SPEC_FILE ${CMAKE_CURRENT_LIST_DIR}/real_time.json CACHE INTERNAL "")
 
-set(threaded_tests
-    "(actors|command|dashboard|http|process|runtime)\\..*"
-    "cluster\\.(attacks|cluster|configuration|crowds|liveness_suspended|members|silent)_test"
-    "cluster\\.supervisor_calls_test"
-    "config\\.(kafka|keys|mutation|reference)_test"
-    "durable\\.(cluster|durable)_test"
-    "queue\\.(node_stop|watch_thread)_test"
-    "routes\\.frames_test"
-    "single\\.(killed|single)_test"
-    "store\\.(client|engine|killed|layout|rewind|serving|store)_test"
-    "supervision\\.(backoff|children|feed|group|pool_scaling|restart|shutdown|stuck|tree)_test"
-    "trace\\.node_test"
-    "wire\\.(backlog|certificates|links|poller|tls)_test")
+# real_time_files(LAYER NAME...): tests/LAYER/NAME_test.cpp is part of test_LAYER_real_time.
+function(real_time_files layer)
+  list(TRANSFORM ARGN REPLACE ".+" "${layer}.\\0_test")
+  set(wholly_real_time ${wholly_real_time} ${ARGN} PARENT_SCOPE)
+endfunction()
+
+real_time_files(actors codec_peers coroutine_constructs deferred_work eventually handler_times
+                lifetime missing_threads outside own_thread printer scheduler stress
+                using_namespace)
+real_time_files(cluster attacks cluster configuration crowds liveness_suspended members silent
+                supervisor_calls)
+real_time_files(command backup bring_up failure_views load modes output pids remote store
+                store_check store_faults up whole_nodes)
+real_time_files(config kafka mutation)
+real_time_files(dashboard nodes)
+real_time_files(durable cluster durable)
+real_time_files(http client door fetch hostile origins overload protocol server stream tls trouble)
+real_time_files(process external faults isolated)
+real_time_files(queue node_stop watch_thread)
+real_time_files(routes frames)
+real_time_files(runtime actor_log flood log log_writer memory_keeper metrics node node_settings
+                orphan_reaper program recorded_keys service_manager signals strategies throw_sites
+                two_files)
+real_time_files(single killed)
+real_time_files(store client engine killed layout rewind serving store)
+real_time_files(supervision stuck)
+real_time_files(trace node)
+real_time_files(wire certificates links poller tls)
 
 set(threaded_clusters cluster.crowds_test command.store_test dashboard.nodes_test
                       queue.node_stop_test single.killed_test)
@@ -50,20 +68,16 @@ endfunction()
 # uses_threads(PROGRAM TEST...)
 function(uses_threads program)
   set_property(TEST ${ARGN} APPEND PROPERTY LABELS threads)
+  set_tests_properties(${ARGN} PROPERTIES TIMEOUT 600)
   real_time_tests(${ARGN})
   add_dependencies(threaded_tests ${program})
 endfunction()
 
-# classify_test(PROGRAM TEST): applies the lists above to one doctest file.
-function(classify_test program test)
-  foreach(pattern IN LISTS threaded_tests)
-    if(test MATCHES "^${pattern}$")
-      uses_threads(${program} ${test})
-      if(test IN_LIST threaded_clusters)
-        cluster_tests(${test})
-      endif()
-      return()
-    endif()
-  endforeach()
-  set_property(TEST ${test} APPEND PROPERTY ENVIRONMENT COPPICE_ONE_THREAD=1)
+# program_of(VARIABLE LAYER NAME): the program that contains tests/LAYER/NAME.cpp.
+function(program_of variable layer name)
+  if(${layer}.${name} IN_LIST wholly_real_time)
+    set(${variable} test_${layer}_real_time PARENT_SCOPE)
+  else()
+    set(${variable} test_${layer} PARENT_SCOPE)
+  endif()
 endfunction()

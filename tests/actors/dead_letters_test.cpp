@@ -201,7 +201,8 @@ TEST_CASE("what is sent to an actor that is held stopped is counted as `stopped`
   *shop.address = {};
 }
 
-TEST_CASE("a CAF message that no event was named for is counted as `unknown_event`") {
+TEST_CASE("a CAF message that no event was named for is counted as `unknown_event`" *
+          doctest::test_suite("real_time")) {
   coppice::system system{{.workers = 1}};
   coppice::caf_events<dead_letters_stranger>(system);
   const auto handled = std::make_shared<int>(0);
@@ -231,7 +232,7 @@ TEST_CASE("the stream is limited to ten records a second and tells what it left 
   f.expect(dead_letter_reason::gone, 28);
 }
 
-TEST_CASE("dead letters from many threads are all counted") {
+TEST_CASE("dead letters from many threads are all counted" * doctest::test_suite("real_time")) {
   constexpr int threads = 3, each = 5'000;
   coppice::detail::dead_letter_office office;
   std::vector<std::thread> senders;

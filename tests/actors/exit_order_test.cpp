@@ -216,7 +216,7 @@ TEST_CASE("with restarts each incarnation has its notice, and its events stay be
   CHECK(incarnations > 10'000);
 }
 
-TEST_CASE("the order of end notices holds between threads") {
+TEST_CASE("the order of end notices holds between threads" * doctest::test_suite("real_time")) {
   for (int round = 0; round < 20; ++round) {
     CAPTURE(round);
     coppice::system system{{.workers = 3}};

@@ -118,7 +118,8 @@ TEST_CASE("a long text is cut between two characters, and says how long it was")
   }
 }
 
-TEST_CASE("a handler that ends its thread ends its actor; the thread goes on") {
+TEST_CASE("a handler that ends its thread ends its actor; the thread goes on" *
+          doctest::test_suite("real_time")) {
   std::string told;
   bool went_on = false;
   std::thread worker{[&] {

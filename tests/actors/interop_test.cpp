@@ -150,7 +150,8 @@ template <class Ref>
 
 // ---- CAF actors talk to ours ----------------------------------------------------------------
 
-TEST_CASE("a scoped_actor sends, requests and gets answers and errors") {
+TEST_CASE("a scoped_actor sends, requests and gets answers and errors" *
+          doctest::test_suite("real_time")) {
   coppice::system system{{.workers = 2}};
   name_events(system);
   const auto stock = system.spawn<inventory>({.id = "stock"}, 10);
@@ -313,7 +314,8 @@ TEST_CASE("a CAF monitor of an address that has ended fires at once, with what C
   }
 }
 
-TEST_CASE("between threads, a handle for CAF and the end of its actor do not miss each other") {
+TEST_CASE("between threads, a handle for CAF and the end of its actor do not miss each other" *
+          doctest::test_suite("real_time")) {
   constexpr std::uint64_t times = 2'000;
   coppice::system home{{.workers = 2}};
   std::atomic<std::uint64_t> told{0}, told_why{0};
@@ -644,7 +646,8 @@ TEST_CASE("a CAF request to an actor of ours times out in virtual time") {
   CHECK(to->lines.size() == 1);
 }
 
-TEST_CASE("between threads, CAF actors and ours ask each other many times at once") {
+TEST_CASE("between threads, CAF actors and ours ask each other many times at once" *
+          doctest::test_suite("real_time")) {
   coppice::system system{{.workers = 3}};
   name_events(system);
   const auto ours = system.spawn<inventory>({.id = "ours"}, 100'000);

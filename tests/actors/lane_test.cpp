@@ -214,7 +214,8 @@ TEST_CASE("a system list gives what was pushed in order, and refuses once it has
   CHECK(l.take_and_end() == nullptr);
 }
 
-TEST_CASE("no wake-up is lost and no node is doubled between many pushers and one consumer") {
+TEST_CASE("no wake-up is lost and no node is doubled between many pushers and one consumer" *
+          doctest::test_suite("real_time")) {
   constexpr int pushers = 3, each = 20'000;
   constexpr std::uint32_t room = 64;
   lane l;
@@ -262,7 +263,8 @@ TEST_CASE("no wake-up is lost and no node is doubled between many pushers and on
   CHECK(l.depth() == 0);
 }
 
-TEST_CASE("of events, signals and suspensions from many threads each signal is seen, none lost") {
+TEST_CASE("of events, signals and suspensions from many threads each signal is seen, none lost" *
+          doctest::test_suite("real_time")) {
   constexpr int senders = 2, each = 10'000;
   lane l;
   system_list commands;
@@ -318,7 +320,8 @@ TEST_CASE("of events, signals and suspensions from many threads each signal is s
   CHECK(signals == senders * each);
 }
 
-TEST_CASE("pushers that race with the end of an actor keep what was refused: nothing is lost") {
+TEST_CASE("pushers that race with the end of an actor keep what was refused: nothing is lost" *
+          doctest::test_suite("real_time")) {
   constexpr int pushers = 3, each = 200;
   for (int round = 0; round < 50; ++round) {
     lane l;

@@ -157,7 +157,7 @@ TEST_CASE("of a text that is too long as much is kept as the short ones beside i
   CHECK(text.size() < 2'500);
 }
 
-TEST_CASE("a test keeps what an actor's own threads log, too") {
+TEST_CASE("a test keeps what an actor's own threads log, too" * doctest::test_suite("real_time")) {
   constexpr int each = 2'000;
   CHECK(logged([](speaker& me) {
           std::vector<std::thread> threads;
@@ -192,7 +192,8 @@ TEST_CASE("a test's own observer hears what it wants to hear, and the test keeps
         std::vector<std::string>{"debug /till#1 counts", "warning /till#1 short of change"});
 }
 
-TEST_CASE("an observer that does not listen, or none, hears nothing of a log") {
+TEST_CASE("an observer that does not listen, or none, hears nothing of a log" *
+          doctest::test_suite("real_time")) {
   listener deaf{log_level::off};
   for (observer* const watch : {static_cast<observer*>(nullptr), static_cast<observer*>(&deaf)}) {
     actor_runtime runtime{{.workers = 1, .watch = watch}};
@@ -239,7 +240,7 @@ TEST_CASE("in a test an actor's time is virtual: an hour passes at once, and the
   CHECK(run.wall_time() == dates[3]);
 }
 
-TEST_CASE("outside of tests an actor's time is the clocks'") {
+TEST_CASE("outside of tests an actor's time is the clocks'" * doctest::test_suite("real_time")) {
   actor_runtime runtime{{.workers = 1}};
   std::atomic<bool> looked = false;
   std::chrono::steady_clock::time_point steady;

@@ -155,7 +155,8 @@ TEST_CASE("what is more than 1000 series is counted, and those that are there go
   CHECK(all.read().size() == 2);
 }
 
-TEST_CASE("threads find the same series, add to it and read it at the same time") {
+TEST_CASE("threads find the same series, add to it and read it at the same time" *
+          doctest::test_suite("real_time")) {
   constexpr int each = 10'000;
   metric_registry all;
   std::vector<std::thread> threads;

@@ -68,7 +68,8 @@ TEST_CASE("many blocks at once are distinct, and so are they after they were fre
   }
 }
 
-TEST_CASE("blocks that one thread allocates and another frees are never handed out twice") {
+TEST_CASE("blocks that one thread allocates and another frees are never handed out twice" *
+          doctest::test_suite("real_time")) {
   std::mutex guard;
   std::condition_variable changed;
   std::vector<block> on_the_way;
@@ -110,7 +111,8 @@ TEST_CASE("blocks that one thread allocates and another frees are never handed o
   CHECK(wrong == 0);
 }
 
-TEST_CASE("a thread that ends hands its free blocks on" * doctest::skip(COPPICE_POOL == 0)) {
+TEST_CASE("a thread that ends hands its free blocks on" * doctest::test_suite("real_time") *
+          doctest::skip(COPPICE_POOL == 0)) {
   // A size of its own class that no other test keeps blocks of.
   constexpr std::size_t size = largest - 1;
   std::set<void*> seen;

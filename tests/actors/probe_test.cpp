@@ -100,7 +100,7 @@ TEST_CASE("several probes live in one system under names of their own") {
   CHECK(second.count<ping>() == 1);
 }
 
-TEST_CASE("a probe works in a system with threads") {
+TEST_CASE("a probe works in a system with threads" * doctest::test_suite("real_time")) {
   coppice::system s{{.workers = 2}};
   testing::probe<ping, pong> seen{s};
   const auto one = s.spawn<door>({.id = "door"}, seen.address());

@@ -109,7 +109,8 @@ TEST_CASE("the first version's quota stands in two files, at the top in a contai
   CHECK(usable_processors(machine.root) == allowed());
 }
 
-TEST_CASE("a thread that is bound to one processor may use one") {
+TEST_CASE("a thread that is bound to one processor may use one" *
+          doctest::test_suite("real_time")) {
   unsigned found = 0;
   std::thread{[&] {
     cpu_set_t all, one;

@@ -72,7 +72,8 @@ TEST_CASE("the ring goes round for ever") {
   CHECK(q.empty());
 }
 
-TEST_CASE("no job is lost or run twice by its owner, thieves and one that empties the slot") {
+TEST_CASE("no job is lost or run twice by its owner, thieves and one that empties the slot" *
+          doctest::test_suite("real_time")) {
   constexpr std::size_t total = 60'000, thieves = 2;
   queue q;
   std::vector<job> jobs(total);
@@ -121,7 +122,8 @@ TEST_CASE("no job is lost or run twice by its owner, thieves and one that emptie
   CHECK(q.empty());
 }
 
-TEST_CASE("a job in the slot of an owner that does not return is run by another thread") {
+TEST_CASE("a job in the slot of an owner that does not return is run by another thread" *
+          doctest::test_suite("real_time")) {
   queue q;
   job waiting;
   q.put_next(&waiting);
@@ -132,7 +134,8 @@ TEST_CASE("a job in the slot of an owner that does not return is run by another 
   CHECK(q.take_next() == nullptr);
 }
 
-TEST_CASE("a job in the slot is taken once by its owner and by one that empties it all the time") {
+TEST_CASE("a job in the slot is taken once by its owner and by one that empties it all the time" *
+          doctest::test_suite("real_time")) {
   constexpr std::size_t total = 20'000, enough = 5'000;
   queue q;
   std::atomic<bool> owner_done{false};

@@ -47,7 +47,8 @@ TEST_CASE("slabs that have become empty go back to the system, but for one") {
   CHECK(slabs_in_use() <= before + 1);
 }
 
-TEST_CASE("what one thread allocates another may free, and nobody gets a block twice") {
+TEST_CASE("what one thread allocates another may free, and nobody gets a block twice" *
+          doctest::test_suite("real_time")) {
   constexpr std::size_t places = 512;
   std::vector<std::atomic<std::uint64_t*>> shared(places);
   std::atomic<bool> wrong{false};

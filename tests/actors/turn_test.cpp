@@ -700,12 +700,14 @@ int stage_after(bool late, bool kill) {
 
 }  // namespace
 
-TEST_CASE("stop and kill raise the stop token while a slice runs") {
+TEST_CASE("stop and kill raise the stop token while a slice runs" *
+          doctest::test_suite("real_time")) {
   CHECK(stage_after(false, false) == 3);
   CHECK(stage_after(false, true) == 3);
 }
 
-TEST_CASE("a stop token that is taken after the stop was asked for is raised already") {
+TEST_CASE("a stop token that is taken after the stop was asked for is raised already" *
+          doctest::test_suite("real_time")) {
   CHECK(stage_after(true, false) == 3);
   CHECK(stage_after(true, true) == 3);
 }

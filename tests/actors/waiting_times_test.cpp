@@ -140,7 +140,8 @@ TEST_CASE("timed events take no other one's room, and are counted when they are 
   }
 }
 
-TEST_CASE("events of several threads show how long they have waited for a busy actor") {
+TEST_CASE("events of several threads show how long they have waited for a busy actor" *
+          doctest::test_suite("real_time")) {
   constexpr int threads = 4, each = 2'000;
   std::atomic<bool> free{false};
   std::atomic<int> done{0};

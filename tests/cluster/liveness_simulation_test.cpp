@@ -17,6 +17,8 @@
 #include <variant>
 #include <vector>
 
+#include "seeds.hpp"
+
 using coppice::liveness_options;
 using coppice::loopback_liveness;
 using coppice::node_incarnation;
@@ -511,19 +513,13 @@ class world {
   time_point now_ = origin;
 };
 
-/// Also where the machine has no time to give.
-constexpr std::uint64_t fewest_seeds = 10;
-
-/// Worlds until the time is over. `COPPICE_SEED` replays one of them, aloud.
-void simulate(world::weather kind, milliseconds budget, const std::string& name) {
-  const char* only = std::getenv("COPPICE_SEED");
-  const bool soak = std::getenv("COPPICE_SOAK") != nullptr;
-  std::uint64_t seed = only ? std::strtoull(only, nullptr, 10) : soak ? std::random_device{}() : 1;
-  const auto until = std::chrono::steady_clock::now() + (soak ? 20 * budget : budget);
-  std::uint64_t seeds = 0, told = 0;
-  do {
+/// Runs one world for each of `count` seeds. `COPPICE_SEED` replays one of them, aloud.
+void simulate(world::weather kind, std::uint64_t count, const std::string& name) {
+  const seeds range{count, 20 * count};
+  std::uint64_t told = 0;
+  for (std::uint64_t seed = range.first; seed < range.end; ++seed) {
     try {
-      world w{seed, kind, only != nullptr};
+      world w{seed, kind, seeds::replaying()};
       w.run();
       told += w.told();
     } catch (const failure& f) {
@@ -531,26 +527,24 @@ void simulate(world::weather kind, milliseconds budget, const std::string& name)
                   << " test_cluster --source-file='*liveness_simulation_test.cpp' --test-case='"
                   << name << "'");
     }
-    ++seeds;
-    ++seed;
-  } while (!only && (seeds < fewest_seeds || std::chrono::steady_clock::now() < until));
+  }
   std::printf("%s: %llu seeds, %llu opinions\n", name.c_str(),
-              static_cast<unsigned long long>(seeds), static_cast<unsigned long long>(told));
+              static_cast<unsigned long long>(range.count()),
+              static_cast<unsigned long long>(told));
 }
 
 }  // namespace
 
 TEST_CASE("opinions follow the truth through cuts, stops, deaths and restarts") {
-  simulate(world::weather::rough, 1'200ms,
+  simulate(world::weather::rough, 50,
            "opinions follow the truth through cuts, stops, deaths and restarts");
 }
 
 TEST_CASE("a peer that one node alone does not hear is suspect for long, and up for all others") {
-  simulate(world::weather::one_way, 400ms,
+  simulate(world::weather::one_way, 15,
            "a peer that one node alone does not hear is suspect for long, and up for all others");
 }
 
 TEST_CASE("nodes with mere delay and jitter never suspect one another") {
-  simulate(world::weather::calm, 400ms,
-           "nodes with mere delay and jitter never suspect one another");
+  simulate(world::weather::calm, 15, "nodes with mere delay and jitter never suspect one another");
 }

@@ -63,7 +63,7 @@ TEST_CASE("a refusal is told with its hint, or by its number") {
     CHECK(refusal_in({.status = 502, .body = body}) == "answered with status 502");
 }
 
-TEST_CASE("an address is here if it is one of this machine's") {
+TEST_CASE("an address is here if it is one of this machine's" * doctest::test_suite("real_time")) {
   const auto here = [](std::string address) { return is_here({.address = std::move(address)}); };
   CHECK(here("127.0.0.1:71"));
   CHECK(here("localhost:71"));

@@ -95,7 +95,8 @@ TEST_CASE("a file without mistakes is said to be so, a wrong one is told with al
   CHECK(wrong.err.ends_with("\n"));
 }
 
-TEST_CASE("an address that other machines cannot reach is warned of") {
+TEST_CASE("an address that other machines cannot reach is warned of" *
+          doctest::test_suite("real_time")) {
   const tools::folder f;
   const std::string file = f.file("shop.toml", R"(
 [cluster]

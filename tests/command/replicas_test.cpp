@@ -156,7 +156,8 @@ TEST_CASE("the record of the members overrides the nodes' hosts, and no part of 
     CHECK_FALSE(parse_membership(text.substr(0, size)));
 }
 
-TEST_CASE("members that start together all get their directory") {
+TEST_CASE("members that start together all get their directory" *
+          doctest::test_suite("real_time")) {
   const auto root =
       std::filesystem::temp_directory_path() / ("coppice-members-" + std::to_string(::getpid()));
   for (int round = 0; round < 20; ++round) {
@@ -173,7 +174,7 @@ TEST_CASE("members that start together all get their directory") {
   CHECK_FALSE(coppice::make_directories(COPPICE_SOURCE_DIR "/README.md"));
 }
 
-TEST_CASE("flags and warnings follow the release of etcd") {
+TEST_CASE("flags and warnings follow the release of etcd" * doctest::test_suite("real_time")) {
   struct expected {
     const char* version;
     bool has_new_flag, is_tested, keeps_entries;

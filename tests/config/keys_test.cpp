@@ -135,7 +135,8 @@ TEST_CASE("each default and each default under loopback is within its key's rang
     });
 }
 
-TEST_CASE("each number is taken at both ends of its range, and refused one beyond") {
+TEST_CASE("each number is taken at both ends of its range, and refused one beyond" *
+          doctest::test_suite("real_time")) {
   each_key([](const section& s, const key& k) {
     if (k.field.type != key_type::whole && k.field.type != key_type::real) return;
     for (const std::int64_t n : {k.range.least, k.range.most}) {
@@ -166,7 +167,8 @@ TEST_CASE("each range fits into its member") {
   });
 }
 
-TEST_CASE("each text is taken at its longest, and refused one byte longer") {
+TEST_CASE("each text is taken at its longest, and refused one byte longer" *
+          doctest::test_suite("real_time")) {
   each_key([](const section& s, const key& k) {
     if (k.field.type != key_type::text) return;
     const auto longest = static_cast<std::size_t>(k.range.most);
@@ -228,7 +230,7 @@ TEST_CASE("each choice takes each of its words and nothing else") {
   });
 }
 
-TEST_CASE("each key refuses each type that is not its own") {
+TEST_CASE("each key refuses each type that is not its own" * doctest::test_suite("real_time")) {
   const std::string values[] = {"true", "7", "7.5", "\"x y\"", "[1]", "{}", "1979-05-27"};
   each_key([&values](const section& s, const key& k) {
     int taken = 0;
@@ -242,7 +244,7 @@ TEST_CASE("each key refuses each type that is not its own") {
   });
 }
 
-TEST_CASE("each example is taken") {
+TEST_CASE("each example is taken" * doctest::test_suite("real_time")) {
   each_key([](const section& s, const key& k) {
     if (k.example.empty() || k.field.type == key_type::count) return;  // see ranges_test.cpp
     const auto parsed = tools::parse(file_with(s, k, std::string{k.example}));

@@ -43,7 +43,8 @@ TEST_CASE("the reference file is read to the defaults") {
   CHECK(*read == expected);
 }
 
-TEST_CASE("the reference file with its examples taken in is read too, and has every key") {
+TEST_CASE("the reference file with its examples taken in is read too, and has every key" *
+          doctest::test_suite("real_time")) {
   const std::string text = tools::reference_with_examples();
   const auto read = tools::parse(text);
   REQUIRE_MESSAGE(read, tools::said(read));

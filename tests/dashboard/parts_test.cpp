@@ -116,7 +116,8 @@ TEST_CASE("a read is sent once while it is in flight or fresh") {
   }
 }
 
-TEST_CASE("a worker refuses jobs beyond its limit and after its stop") {
+TEST_CASE("a worker refuses jobs beyond its limit and after its stop" *
+          doctest::test_suite("real_time")) {
   std::promise<void> begun, released;
   worker one;
   REQUIRE(one.submit([&] {

@@ -5,6 +5,8 @@
 # test, fuzz.<name>, that replays the corpus: what a fuzzer once found stays found.
 
 add_custom_target(fuzzers)
+add_custom_target(fuzz_tests)
+add_dependencies(deterministic_tests fuzz_tests)
 
 file(GLOB sources CONFIGURE_DEPENDS *_fuzz.cpp)
 foreach(source IN LISTS sources)
@@ -19,9 +21,10 @@ foreach(source IN LISTS sources)
     set(target replay_${name})
     add_executable(${target} ${source} replay.cpp)
     add_test(NAME fuzz.${name} COMMAND ${target} ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
-    set_tests_properties(fuzz.${name} PROPERTIES TIMEOUT 240 COST 30 LABELS fuzz
+    set_tests_properties(fuzz.${name} PROPERTIES COST 30 LABELS fuzz
                          ENVIRONMENT UBSAN_OPTIONS=print_stacktrace=1)
     coppice_instrument(${target})
+    add_dependencies(fuzz_tests ${target})
   endif()
   target_include_directories(${target} PRIVATE ${PROJECT_SOURCE_DIR}/tests/actors
                                                ${PROJECT_SOURCE_DIR}/tests/wire)

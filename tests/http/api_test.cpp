@@ -194,7 +194,8 @@ TEST_CASE_FIXTURE(fixture, "a node's health says whether it lives and is ready, 
 }
 
 // A probe with a limit of a second failed while somebody looked at a tree with a busy supervisor.
-TEST_CASE_FIXTURE(fixture, "a node's health is told while somebody waits for its tree") {
+TEST_CASE_FIXTURE(fixture, "a node's health is told while somebody waits for its tree" *
+                               doctest::test_suite("real_time")) {
   node.busy = true;
   std::thread looking{[&] { get("/api/tree"); }};
   while (!node.asked) std::this_thread::yield();
@@ -458,7 +459,8 @@ TEST_CASE("of changes a snapshot shows those that its rows have seen") {
   CHECK(!shown(change(8, "/shop", "till")));
 }
 
-TEST_CASE_FIXTURE(fixture, "who follows the tree gets a snapshot and then what changes") {
+TEST_CASE_FIXTURE(fixture, "who follows the tree gets a snapshot and then what changes" *
+                               doctest::test_suite("real_time")) {
   follower f{api};
   CHECK(f.client->received("{\"snapshot\":" + to_json(node.top) + "}\n"));
   CHECK(f.client->text().find("Content-Type: application/x-ndjson\r\n") != std::string::npos);
@@ -475,7 +477,8 @@ TEST_CASE_FIXTURE(fixture, "where there is no tree yet nobody can follow it, and
   CHECK(get("/api/tree/follow") == "409 {\"error\":\"there is no tree yet\"}\n");
 }
 
-TEST_CASE_FIXTURE(fixture, "a browser follows by server-sent events") {
+TEST_CASE_FIXTURE(fixture,
+                  "a browser follows by server-sent events" * doctest::test_suite("real_time")) {
   follower f{api, "/api/tree/follow", "text/event-stream"};
   CHECK(f.client->received("Content-Type: text/event-stream\r\n"));
   CHECK(f.client->received("data: {\"snapshot\":"));
@@ -483,7 +486,8 @@ TEST_CASE_FIXTURE(fixture, "a browser follows by server-sent events") {
   CHECK(f.client->received("data: {\"version\":6,"));
 }
 
-TEST_CASE_FIXTURE(fixture, "who follows a part of the tree is spared the rest") {
+TEST_CASE_FIXTURE(fixture, "who follows a part of the tree is spared the rest" *
+                               doctest::test_suite("real_time")) {
   follower f{api, "/api/tree/follow?path=/shop"};
   CHECK(f.client->received("{\"snapshot\":"));
   node.changes(change(6, "/shopper", "other"));
@@ -494,8 +498,8 @@ TEST_CASE_FIXTURE(fixture, "who follows a part of the tree is spared the rest") 
   CHECK(wrong.client->received("HTTP/1.1 404 "));
 }
 
-TEST_CASE_FIXTURE(fixture,
-                  "one feed serves all who follow, and is given up with the last of them") {
+TEST_CASE_FIXTURE(fixture, "one feed serves all who follow, and is given up with the last of them" *
+                               doctest::test_suite("real_time")) {
   follower a{api};
   follower b{api};
   CHECK(a.client->received("snapshot"));
@@ -519,7 +523,8 @@ TEST_CASE_FIXTURE(fixture,
 }
 
 TEST_CASE_FIXTURE(fixture,
-                  "who is too slow is told how many changes are missing, and gets a snapshot") {
+                  "who is too slow is told how many changes are missing, and gets a snapshot" *
+                      doctest::test_suite("real_time")) {
   node.capacity = 1'000'000;
   follower f{api, "/api/tree/follow", "*/*", {.stream_bytes = 20'000}};
   CHECK(f.client->received("{\"snapshot\":"));
@@ -542,7 +547,8 @@ TEST_CASE_FIXTURE(fixture,
   CHECK(f.client->received("\"version\":50001"));
 }
 
-TEST_CASE_FIXTURE(fixture, "what the feed itself has lost is mended by a snapshot") {
+TEST_CASE_FIXTURE(fixture, "what the feed itself has lost is mended by a snapshot" *
+                               doctest::test_suite("real_time")) {
   node.capacity = 2;
   follower f{api};
   CHECK(f.client->received("{\"snapshot\":"));
@@ -553,7 +559,7 @@ TEST_CASE_FIXTURE(fixture, "what the feed itself has lost is mended by a snapsho
   }));
 }
 
-TEST_CASE("an API that ends ends its streams") {
+TEST_CASE("an API that ends ends its streams" * doctest::test_suite("real_time")) {
   auto f = std::make_unique<fixture>();
   follower client{f->api};
   CHECK(client.client->received("snapshot"));

@@ -37,7 +37,8 @@ std::map<std::string, std::string> effective(const property_list& list) {
 
 }  // namespace
 
-TEST_CASE("tuning properties are accepted, and override the defaults") {
+TEST_CASE("tuning properties are accepted, and override the defaults" *
+          doctest::test_suite("real_time")) {
   CHECK(verdict("'compression.type=lz4', 'message.max.bytes=5000000', 'client.rack=a', "
                 "'partition.assignment.strategy=cooperative-sticky'") == "");
   auto all = effective(tuning_properties({.properties = {"linger.ms=20"}}, RD_KAFKA_PRODUCER));
@@ -97,7 +98,8 @@ TEST_CASE("a property with a key of its own names that key, and no secret is sho
   }
 }
 
-TEST_CASE("unknown properties, invalid values and invalid combinations are reported") {
+TEST_CASE("unknown properties, invalid values and invalid combinations are reported" *
+          doctest::test_suite("real_time")) {
   check_contains(verdict("'lingering.ms=5'"), "does not know");
   check_contains(verdict("'linger.ms=soon'"), "refuses the value");
   check_contains(verdict("'delivery.timeout.ms=0'"), "wait forever");

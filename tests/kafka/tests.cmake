@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-# The Kafka suite. Only kafka.rules_test, which needs no server, is part of `./dev test`.
+# The Kafka suite. Only test_kafka_rules needs no server.
 add_executable(test_kafka_rules kafka/rules_test.cpp kafka/backlog_test.cpp)
 add_executable(test_kafka_client EXCLUDE_FROM_ALL kafka/producer_test.cpp kafka/consumer_test.cpp
                                                   kafka/health_test.cpp kafka/resend_test.cpp)
@@ -9,9 +9,9 @@ foreach(program test_kafka_rules test_kafka_client)
 endforeach()
 target_compile_definitions(test_kafka_client PRIVATE KAFKA_MOCK="$<TARGET_FILE:kafka_mock>")
 add_dependencies(test_kafka_client kafka_mock)
-add_test_or_skip(kafka.rules_test test_kafka_rules)
-set_tests_properties(kafka.rules_test PROPERTIES TIMEOUT 240 LABELS kafka)
-real_time_tests(kafka.rules_test)
+foreach(name rules_test backlog_test)
+  add_test_file(kafka.${name} kafka test_kafka_rules ${CMAKE_CURRENT_LIST_DIR}/${name}.cpp)
+endforeach()
 
 foreach(program kafka_service test_kafka_client)
   add_test(NAME build_${program}

@@ -18,5 +18,5 @@ if(COPPICE_TESTS)
            COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/chart_test.py
                    $<TARGET_FILE:coppice_command>)
   set_tests_properties(kubernetes.chart PROPERTIES
-                       TIMEOUT 300 LABELS kubernetes SKIP_RETURN_CODE 77)
+                       TIMEOUT 300 LABELS "kubernetes;tools" SKIP_RETURN_CODE 77)
 endif()

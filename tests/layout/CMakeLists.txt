@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
-# Rules that no compiler run of ours would notice.
+# Rules that no compiler run of ours would notice. The tests with the label `lint` need git or
+# clang-tidy, so `./dev lint` runs them instead of `./dev test`.
 
 # upward_include LAYER ABOVE: with exactly the include directories that LAYER is compiled with, a
 # header of ABOVE is not found.
@@ -15,8 +16,7 @@ function(upward_include layer above)
                    coppice/${header}
                    "$<TARGET_PROPERTY:coppice_${layer},INCLUDE_DIRECTORIES>"
                    "$<TARGET_PROPERTY:coppice_${above},INCLUDE_DIRECTORIES>")
-  set_tests_properties(layout.${layer}_cannot_include_${above} PROPERTIES
-                       TIMEOUT 120 LABELS layout)
+  set_tests_properties(layout.${layer}_cannot_include_${above} PROPERTIES LABELS layout)
 endfunction()
 
 upward_include(actors supervision)
@@ -27,32 +27,30 @@ add_test(NAME layout.includes
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/includes.sh ${PROJECT_SOURCE_DIR})
 add_test(NAME layout.includes_refuses_what_it_should
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_includes.sh)
-set_tests_properties(layout.includes layout.includes_refuses_what_it_should PROPERTIES
-                     TIMEOUT 120 LABELS layout)
+set_tests_properties(layout.includes layout.includes_refuses_what_it_should PROPERTIES LABELS layout)
 
 add_test(NAME layout.top_level
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/top_level.sh ${PROJECT_SOURCE_DIR})
-set_tests_properties(layout.top_level PROPERTIES TIMEOUT 60 LABELS layout SKIP_RETURN_CODE 77)
+set_tests_properties(layout.top_level PROPERTIES LABELS lint SKIP_RETURN_CODE 77)
 
 # What is installed stays: so nothing is by chance.
 add_test(NAME layout.headers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/headers.sh ${PROJECT_SOURCE_DIR})
-set_tests_properties(layout.headers PROPERTIES TIMEOUT 60 LABELS layout)
+set_tests_properties(layout.headers PROPERTIES LABELS layout)
 
 add_test(NAME layout.reference
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/reference.sh ${PROJECT_SOURCE_DIR})
 add_test(NAME layout.reference_refuses_what_it_should
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_reference.sh)
-set_tests_properties(layout.reference layout.reference_refuses_what_it_should PROPERTIES
-                     TIMEOUT 60 LABELS layout)
+set_tests_properties(layout.reference layout.reference_refuses_what_it_should PROPERTIES LABELS layout)
 
 # What the documents show is cut from files that are built and run.
 add_test(NAME layout.snippets
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/snippets.sh ${PROJECT_SOURCE_DIR})
-set_tests_properties(layout.snippets PROPERTIES TIMEOUT 60 LABELS layout)
+set_tests_properties(layout.snippets PROPERTIES LABELS layout)
 
 # Relative links in the Markdown files lead to existing files and headings.
 add_test(NAME layout.links COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/links.sh ${PROJECT_SOURCE_DIR})
-set_tests_properties(layout.links PROPERTIES TIMEOUT 60 LABELS layout)
+set_tests_properties(layout.links PROPERTIES LABELS layout)
 
 # The two excluded files break the rules on purpose.
 add_test(NAME layout.coroutine_rules
@@ -62,23 +60,25 @@ add_test(NAME layout.coroutine_rules
 add_test(NAME layout.coroutine_rules_refuse_what_they_should
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_coroutines.sh)
 set_tests_properties(layout.coroutine_rules layout.coroutine_rules_refuse_what_they_should
-                     PROPERTIES TIMEOUT 120 LABELS layout)
+                     PROPERTIES LABELS layout)
 
 add_test(NAME layout.new_code_refuses_what_it_should
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_new_code.sh)
-set_tests_properties(layout.new_code_refuses_what_it_should PROPERTIES
-                     TIMEOUT 120 COST 40 LABELS layout)
+set_tests_properties(layout.new_code_refuses_what_it_should PROPERTIES COST 40 LABELS lint)
 
 # Each row of the semantics names its test.
 add_test(NAME layout.semantics
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/semantics.sh ${PROJECT_SOURCE_DIR})
-set_tests_properties(layout.semantics PROPERTIES TIMEOUT 60 COST 40 LABELS layout)
+set_tests_properties(layout.semantics PROPERTIES COST 40 LABELS layout)
 
 add_executable(planted_outcomes planted_outcomes.cpp)
 target_link_libraries(planted_outcomes PRIVATE doctest_main)
+add_custom_target(layout_tests)
+add_dependencies(layout_tests planted_outcomes)
+add_dependencies(deterministic_tests layout_tests)
 add_test(NAME layout.empty_and_skipped_runs_do_not_pass
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_outcomes.sh $<TARGET_FILE:planted_outcomes>)
-set_tests_properties(layout.empty_and_skipped_runs_do_not_pass PROPERTIES TIMEOUT 60 LABELS layout)
+set_tests_properties(layout.empty_and_skipped_runs_do_not_pass PROPERTIES LABELS layout)
 
 add_test(NAME layout.check_status COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_status.sh)
-set_tests_properties(layout.check_status PROPERTIES TIMEOUT 60 LABELS layout)
+set_tests_properties(layout.check_status PROPERTIES LABELS lint)

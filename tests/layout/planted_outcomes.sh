@@ -19,7 +19,10 @@ expect 77 --test-case=passes,skips
 expect 1 --test-case=fails,skips
 expect 1 --test-case=missing
 expect 1 '--source-file=*/missing_test.cpp'
-expect 0 '--test-case=starts a thread'
-COPPICE_ONE_THREAD=1 expect 1 '--test-case=starts a thread'
+for use in 'starts a thread' 'opens a socket' sleeps; do
+  expect 0 "--test-case=$use"
+  COPPICE_ONE_THREAD=1 expect 1 "--test-case=$use"
+done
+COPPICE_ONE_THREAD=1 expect 0 '--test-case=has limited processor time'
 COPPICE_ONE_THREAD=1 expect 0 --test-case=passes
 exit $failed

@@ -60,7 +60,8 @@ TEST_CASE("the mode file is beside the store file, or in systemd's state directo
   CHECK(detail::mode_file_path("/srv/x.db", "shop", "a") == "/srv/shop.a.modes");
 }
 
-TEST_CASE("a failed write of the mode file is reported, and the last of many writes is kept") {
+TEST_CASE("a failed write of the mode file is reported, and the last of many writes is kept" *
+          doctest::test_suite("real_time")) {
   const tools::scratch folder;
   const std::filesystem::path path = folder.path / "later" / "shop.a.modes";
   std::vector<std::string> warnings;

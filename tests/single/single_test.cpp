@@ -112,7 +112,8 @@ TEST_CASE("a durable single starts unasked, and goes on with its state") {
   }
 }
 
-TEST_CASE("a node without peers creates no store for its terms, and uses one that exists") {
+TEST_CASE("a node without peers creates no store for its terms, and uses one that exists" *
+          doctest::test_suite("real_time")) {
   const tools::scratch folder;
   const coppice::node_options options{.name = "site", .data = folder.path / "site.db"};
   const auto next_term = [&options] {

@@ -550,7 +550,8 @@ TEST_CASE("a backoff that cannot be meant is refused with what to change") {
               "supervisor, which may have a backoff too");
 }
 
-TEST_CASE("on threads a service goes on while what one of its children needs is away") {
+TEST_CASE("on threads a service goes on while what one of its children needs is away" *
+          doctest::test_suite("real_time")) {
   std::atomic<bool> there{false};
   std::atomic<int> reached{0};
   /// Throws at each look, as clients do, until what it looks for is there.

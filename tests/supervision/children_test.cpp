@@ -171,7 +171,8 @@ TEST_CASE("a factory that throws fails the start with its words and where it was
         "std::runtime_error: no paper (at /shop/printer#1)");
 }
 
-TEST_CASE("a child on a thread of its own is refused when none is left") {
+TEST_CASE("a child on a thread of its own is refused when none is left" *
+          doctest::test_suite("real_time")) {
   coppice::system home{{.workers = 1, .own_threads = 1}};
   supervised_tree tree{home, "shop", [](children& s) {
                          s.add<worker>({.id = "a", .own_thread = true}, std::make_shared<habit>());

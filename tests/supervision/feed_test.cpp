@@ -167,7 +167,8 @@ TEST_CASE("changes below a supervisor's former incarnation do not show in a late
 
 // ---- the stream ---------------------------------------------------------------------------------
 
-TEST_CASE("changes are numbered without gaps, and tell each state of each child in order") {
+TEST_CASE("changes are numbered without gaps, and tell each state of each child in order" *
+          doctest::test_suite("real_time")) {
   for (const auto seed : seeds) {
     CAPTURE(seed);
     for (const auto& rules : both_rules()) {
@@ -195,7 +196,8 @@ TEST_CASE("changes are numbered without gaps, and tell each state of each child 
   }
 }
 
-TEST_CASE("a reader that is too slow is told how many changes it has lost: the oldest") {
+TEST_CASE("a reader that is too slow is told how many changes it has lost: the oldest" *
+          doctest::test_suite("real_time")) {
   family w{1, patient({}), {{.id = "a"}}};
   auto feed = w.tree->follow(4);
   auto patient_one = w.tree->follow(1'000);
@@ -320,7 +322,8 @@ struct turmoil : world {
 
 }  // namespace
 
-TEST_CASE("whatever happens, a view that is fed by the stream equals a fresh snapshot at rest") {
+TEST_CASE("whatever happens, a view that is fed by the stream equals a fresh snapshot at rest" *
+          doctest::test_suite("real_time")) {
   for (std::uint64_t seed = 1; seed <= 60; ++seed)
     for (const auto& rules : both_rules()) {
       CAPTURE(seed);
@@ -341,7 +344,8 @@ TEST_CASE("whatever happens, a view that is fed by the stream equals a fresh sna
     }
 }
 
-TEST_CASE("on threads a view that follows a tree equals its snapshot at rest") {
+TEST_CASE("on threads a view that follows a tree equals its snapshot at rest" *
+          doctest::test_suite("real_time")) {
   for (const auto& rules : both_rules()) {
     coppice::system home{{.workers = 2}};
     const auto h = std::make_shared<habit>();

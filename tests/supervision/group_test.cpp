@@ -301,7 +301,8 @@ TEST_CASE("a copy may ask its own group: another one answers, and if each waits 
   }
 }
 
-TEST_CASE("threads ask a group whose copies crash, and each ask has one end") {
+TEST_CASE("threads ask a group whose copies crash, and each ask has one end" *
+          doctest::test_suite("real_time")) {
   sheet paper;
   reports told;
   coppice::system home;
@@ -368,7 +369,7 @@ class desk : public actor<visitor> {
 
 }  // namespace
 
-TEST_CASE("a group's ref is handed out like any other") {
+TEST_CASE("a group's ref is handed out like any other" * doctest::test_suite("real_time")) {
   const auto build = [](children& shop) {
     // Each blocks while it reads, so each has a thread, and one ask at a time.
     const ref<fetch> files = shop.replicas<archive>(

@@ -2,6 +2,7 @@
 // Random trees live through random failures and calls, and all that can be seen of them is compared
 // with a reference model of OTP after each step.
 #include "scripted_tree.hpp"
+#include "seeds.hpp"
 
 #include <doctest/doctest.h>
 #include <rapidcheck.h>
@@ -576,20 +577,16 @@ void play_queue(const genome& g) {
   played.steps += q.steps;
 }
 
-// ---- by time budget ---------------------------------------------------------------------------
+// ---- by seed ----------------------------------------------------------------------------------
 
 constexpr auto longest_shrinking = 20s;
 
-/// Cases until the time is over. `COPPICE_MODEL_SEED` is what a failure tells to repeat it.
+/// Checks 50 cases for each of `count` seeds.
 template <class F>
-void check_for(milliseconds budget, const std::string& what, F property) {
-  const char* only = std::getenv("COPPICE_MODEL_SEED");
-  const bool soak = std::getenv("COPPICE_SOAK") != nullptr;
-  std::uint64_t seed = only ? std::strtoull(only, nullptr, 10) : soak ? std::random_device{}() : 1;
-  const auto begun = std::chrono::steady_clock::now();
-  const auto until = begun + (soak ? 20 * budget : budget);
+void check_for(std::uint64_t count, const std::string& what, F property) {
+  const seeds range{count, 20 * count};
   played = {};
-  do {
+  for (std::uint64_t seed = range.first; seed < range.end; ++seed) {
     rc::detail::TestParams with;
     with.seed = seed;
     with.maxSuccess = 50;
@@ -612,28 +609,25 @@ void check_for(milliseconds budget, const std::string& what, F property) {
         rc::detail::checkTestable(until_enough, rc::detail::TestMetadata{what, what}, with, silent,
                                   std::unordered_map<std::string, rc::detail::Reproduce>{});
     if (!smallest.empty()) {
-      FAIL(smallest << "\nrepeat: COPPICE_MODEL_SEED=" << seed
+      FAIL(smallest << "\nrepeat: COPPICE_SEED=" << seed
                     << " test_supervision --source-file=*model_test.cpp --test-case='" << what
                     << "'");
     }
     REQUIRE_MESSAGE(found.template is<rc::detail::SuccessResult>(), "seed " << seed);
-    ++seed;
-  } while (!only && std::chrono::steady_clock::now() < until);
-  const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begun;
-  std::printf("%s: %llu cases, %llu steps, %.0f steps a second\n", what.c_str(),
+  }
+  std::printf("%s: %llu cases, %llu steps\n", what.c_str(),
               static_cast<unsigned long long>(played.cases),
-              static_cast<unsigned long long>(played.steps),
-              static_cast<double>(played.steps) / took.count());
+              static_cast<unsigned long long>(played.steps));
 }
 
 }  // namespace
 
 TEST_CASE("a random tree in random trouble does what OTP does") {
-  check_for(4s, "a random tree in random trouble does what OTP does",
+  check_for(50, "a random tree in random trouble does what OTP does",
             [] { play(*any_genome(13, 30)); });
 }
 
 TEST_CASE("what comes while a supervisor under otp is busy waits its turn") {
-  check_for(2s, "what comes while a supervisor under otp is busy waits its turn",
+  check_for(35, "what comes while a supervisor under otp is busy waits its turn",
             [] { play_queue(*any_genome(6, 30)); });
 }

@@ -192,7 +192,8 @@ TEST_CASE("a pool does not grow while the scheduler's threads are saturated") {
   CHECK(s.state().copies > 4);
 }
 
-TEST_CASE("the scheduler is saturated while all its workers run handlers") {
+TEST_CASE("the scheduler is saturated while all its workers run handlers" *
+          doctest::test_suite("real_time")) {
   stage::barrier gate;
   coppice::system home{{.workers = 2, .spare_workers = 0}};
   const std::atomic<detail::tick>& saturated = detail::core_of(home).saturated_time;

@@ -651,7 +651,8 @@ TEST_CASE("nothing of an incarnation arrives after its end notice, over restarts
   }
 }
 
-TEST_CASE("nothing of an incarnation arrives after its end notice, on threads") {
+TEST_CASE("nothing of an incarnation arrives after its end notice, on threads" *
+          doctest::test_suite("real_time")) {
   const auto lines = std::make_shared<std::vector<line>>();
   diary gone;
   {
@@ -790,7 +791,8 @@ TEST_CASE("whatever befalls the children, the tree agrees with a small model") {
   }
 }
 
-TEST_CASE("a child on a thread of its own is restarted on one like any other") {
+TEST_CASE("a child on a thread of its own is restarted on one like any other" *
+          doctest::test_suite("real_time")) {
   diary log;
   reports told;
   auto h = std::make_shared<habit>();

@@ -418,7 +418,8 @@ TEST_CASE("no child survives its system") {
   }
 }
 
-TEST_CASE("on threads stop(deadline) keeps its deadline with a child that ignores the request") {
+TEST_CASE("on threads stop(deadline) keeps its deadline with a child that ignores the request" *
+          doctest::test_suite("real_time")) {
   auto h = std::make_shared<habit>();
   coppice::system home{{.workers = 2}};
   address a;
@@ -436,7 +437,8 @@ TEST_CASE("on threads stop(deadline) keeps its deadline with a child that ignore
   CHECK(h->own_alive == 0);
 }
 
-TEST_CASE("on threads a tree starts, restarts and stops from several threads at once") {
+TEST_CASE("on threads a tree starts, restarts and stops from several threads at once" *
+          doctest::test_suite("real_time")) {
   std::atomic<int> alive{0};
   const auto h = std::make_shared<habit>();
   h->alive = &alive;

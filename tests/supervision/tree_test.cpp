@@ -161,7 +161,8 @@ TEST_CASE("whatever a reason contains, the JSON is valid") {
   CHECK(to_json(n).find("gr\xc3\xbc\xc3\x9f") != std::string::npos);
 }
 
-TEST_CASE("a snapshot shows states, incarnations, restarts with their cause, and counters") {
+TEST_CASE("a snapshot shows states, incarnations, restarts with their cause, and counters" *
+          doctest::test_suite("real_time")) {
   coppice::system home{{.workers = 2}};
   address a, t;
   supervised_tree tree{home, "shop", [&](children& s) {
@@ -213,7 +214,8 @@ TEST_CASE("a snapshot shows states, incarnations, restarts with their cause, and
   CHECK(after.children.empty());
 }
 
-TEST_CASE("a supervisor that starts or waits for its restart is not waited for by a snapshot") {
+TEST_CASE("a supervisor that starts or waits for its restart is not waited for by a snapshot" *
+          doctest::test_suite("real_time")) {
   coppice::system home{{.workers = 2}};
   auto slow = std::make_shared<habit>();
   slow->start_takes = 1h;
@@ -240,7 +242,8 @@ struct blocking : supervision_observer {
 
 }  // namespace
 
-TEST_CASE("a supervisor that does not answer is shown without children as no answer") {
+TEST_CASE("a supervisor that does not answer is shown without children as no answer" *
+          doctest::test_suite("real_time")) {
   blocking watch;
   coppice::system home{{.workers = 2, .stall_limit = 20ms}};
   address a;
@@ -267,7 +270,8 @@ TEST_CASE("a supervisor that does not answer is shown without children as no ans
   REQUIRE(tree.stop(hang));
 }
 
-TEST_CASE("a worker that its spec or its id calls a supervisor is a worker all the same") {
+TEST_CASE("a worker that its spec or its id calls a supervisor is a worker all the same" *
+          doctest::test_suite("real_time")) {
   coppice::system home{{.workers = 2}};
   const child_spec spec{.id = "supervisor", .kind = child_kind::supervisor};
   supervised_tree tree{home, "shop",
@@ -308,7 +312,8 @@ TEST_CASE("trees of one name have paths that differ while they live") {
   CHECK(path_of(second) == '/' + longest.substr(2) + "-2");
 }
 
-TEST_CASE("a tree whose end has been told leaves its name free at once") {
+TEST_CASE("a tree whose end has been told leaves its name free at once" *
+          doctest::test_suite("real_time")) {
   coppice::system home{{.workers = 2}};
   for (int i = 0; i < 50; ++i) {
     const auto h = std::make_shared<habit>();
@@ -320,7 +325,8 @@ TEST_CASE("a tree whose end has been told leaves its name free at once") {
   }
 }
 
-TEST_CASE("the largest duration there is waits for as long as it takes") {
+TEST_CASE("the largest duration there is waits for as long as it takes" *
+          doctest::test_suite("real_time")) {
   constexpr auto for_ever = milliseconds::max();
   coppice::system home{{.workers = 2}};
   supervised_tree tree{home, "shop",

@@ -94,7 +94,8 @@ TEST_CASE("short messages count for what they take while they wait") {
   CHECK(waiting.bytes() > 100 * sizeof(std::vector<std::byte>));
 }
 
-TEST_CASE("who takes some does not wait for another one who is at it") {
+TEST_CASE("who takes some does not wait for another one who is at it" *
+          doctest::test_suite("real_time")) {
   wire::backlog waiting;
   const std::byte one{1};
   waiting.add(wire::lane::user, {&one, 1});
@@ -109,7 +110,8 @@ TEST_CASE("who takes some does not wait for another one who is at it") {
   CHECK_FALSE(waiting.take_some(1, [](wire::lane, std::span<const std::byte>) {}));
 }
 
-TEST_CASE("a thread that adds and two that take find each message once, in order") {
+TEST_CASE("a thread that adds and two that take find each message once, in order" *
+          doctest::test_suite("real_time")) {
   wire::backlog waiting;
   std::vector<int> taken;  // by one at a time
   std::atomic<bool> over{false};

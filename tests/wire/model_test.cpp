@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Nodes that send to each other at random live through random faults of the network and of each
-// other. COPPICE_SEED=N replays one run, and tells it; COPPICE_SECONDS=N gives the test more time.
+// other. COPPICE_SEED=N replays one run, and tells it; seeds.hpp has the other variables.
+#include "seeds.hpp"
 #include "simulation.hpp"
 
 #include <doctest/doctest.h>
@@ -93,11 +94,6 @@ void run(std::uint64_t seed, tally& counts, bool traced) {
   expect_agreement(w);
 }
 
-double number_in(const char* variable, double otherwise) {
-  const char* text = std::getenv(variable);
-  return text ? std::atof(text) : otherwise;
-}
-
 }  // namespace
 
 TEST_CASE("whatever happens to links and nodes, a session loses, doubles and reorders nothing") {
@@ -106,14 +102,9 @@ TEST_CASE("whatever happens to links and nodes, a session loses, doubles and reo
     CHECK_NOTHROW(run(std::strtoull(one, nullptr, 10), counts, true));
     return;
   }
-  const auto until = std::chrono::steady_clock::now() +
-                     std::chrono::duration<double>{number_in("COPPICE_SECONDS", 2)};
   tally counts;
-  std::uint64_t seed =
-      static_cast<std::uint64_t>(std::chrono::system_clock::now().time_since_epoch().count());
-  seed %= 1'000'000'000;
-  std::uint64_t seeds = 0;
-  for (; std::chrono::steady_clock::now() < until; ++seed, ++seeds) {
+  const seeds range{25, 500};
+  for (std::uint64_t seed = range.first; seed < range.end; ++seed) {
     try {
       run(seed, counts, false);
     } catch (const failure& wrong) {
@@ -121,12 +112,13 @@ TEST_CASE("whatever happens to links and nodes, a session loses, doubles and reo
            " test_wire --source-file=*/wire/model_test.cpp");
     }
   }
-  std::printf(
-      "%llu seeds: %llu messages, %llu links by %llu dials, %llu resumed, %llu unconfirmed",
-      static_cast<unsigned long long>(seeds), static_cast<unsigned long long>(counts.messages),
-      static_cast<unsigned long long>(counts.links), static_cast<unsigned long long>(counts.dials),
-      static_cast<unsigned long long>(counts.resumed),
-      static_cast<unsigned long long>(counts.unconfirmed));
+  std::printf("%llu seeds: %llu messages, %llu links by %llu dials, %llu resumed, %llu unconfirmed",
+              static_cast<unsigned long long>(range.count()),
+              static_cast<unsigned long long>(counts.messages),
+              static_cast<unsigned long long>(counts.links),
+              static_cast<unsigned long long>(counts.dials),
+              static_cast<unsigned long long>(counts.resumed),
+              static_cast<unsigned long long>(counts.unconfirmed));
   std::printf("; full %llu, skipped %llu", static_cast<unsigned long long>(counts.full),
               static_cast<unsigned long long>(counts.skipped));
   for (const auto& [why, times] : counts.ended)
@@ -134,5 +126,5 @@ TEST_CASE("whatever happens to links and nodes, a session loses, doubles and reo
   for (const auto& [code, times] : counts.refusals)
     std::printf("; refused: %s %llu", code.c_str(), static_cast<unsigned long long>(times));
   std::printf("\n");
-  CHECK(seeds > 0);
+  CHECK(counts.messages > 0);
 }

@@ -20,12 +20,14 @@ struct seeds {
       end = first + 1;
       return;
     }
-    const std::uint64_t count = std::getenv("COPPICE_SOAK")    ? many
+    const std::uint64_t usual = std::getenv("COPPICE_SOAK")    ? many
                                 : std::getenv("COPPICE_CHECK") ? 3 * few
                                                                : few;
     first = variable("COPPICE_FIRST_SEED").value_or(1);
-    end = first + variable("COPPICE_SEEDS").value_or(count);
+    end = first + variable("COPPICE_SEEDS").value_or(usual);
   }
+
+  std::uint64_t count() const { return end - first; }
 
   static bool replaying() { return variable("COPPICE_SEED").has_value(); }
 
