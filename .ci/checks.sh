@@ -4,12 +4,13 @@
 # takes less than 30 minutes on two cores if the parts before it in its phase have run.
 # shellcheck disable=SC2154 # installed_targets
 
-release_parts=(release:{package,upgrade,faults,servers,tsan,debian13})
+release_parts=(release:{package,upgrade,faults,servers,tsan,seeds,debian13})
 slices=8
 long_parts=(asan:{build,suites,servers,migration} tsan:{build,suites}
   gcc:{1..8} gcc:{suites,servers,migration} headers lint tidy:{1..8} seeds smoke browser
   upgrade:{build,scenarios,examples} faults:{examples,transfers,members,reconfigure,shards} package
-  debian13 servers13:{engines,migration} kafka-memory kubernetes fuzz real-time:{1..5} delays failover)
+  debian13 unstable arm64 caf servers13:{engines,migration} kafka-memory kubernetes fuzz
+  real-time:{1..5} delays failover)
 
 parts_named() {  # parts_named PHASE[:PART]: fails if there is none
   printf '%s\n' "${release_parts[@]}" "${long_parts[@]}" |
@@ -48,7 +49,7 @@ kafka_memory() {
 migration='^engines\.migration_test$'  # a million keys under COPPICE_CHECK
 sanitizer_part() {  # sanitizer_part PRESET PART
   case $2 in
-    suites) need build "$1" all && suite "$1" --label-exclude '^servers$' ;;
+    suites) need build "$1" all && both_kinds "$1" servers ;;
     servers) server_tests "$1" --exclude-regex "$migration" ;;
     migration) server_tests "$1" --tests-regex "$migration" ;;
   esac
@@ -125,10 +126,16 @@ delayed_threads() {
     LD_PRELOAD=libthread_delays.so suite test --label-regex '^threads$' --repeat until-fail:3
 }
 
+# Without CAF_ROOT the script skips. With it, the default build must still find the default CAF.
+other_caf() {
+  [ -z "${CAF_ROOT:-}" ] || CAF_ROOT='' need build test coppice_command auction || return
+  step tests/systems/caf.sh build/test
+}
+
 run_part() {
   local part=${1#*:}
   # With this variable, simulations play more seeds and the migration moves more keys.
-  [[ $1 == release:* || $1 == real-time:* || $1 == delays ]] || local -x COPPICE_CHECK=1
+  [[ $1 =~ ^(release:.*|real-time:.*|delays|arm64|caf)$ ]] || local -x COPPICE_CHECK=1
   case $1 in
     release:package) step packaged ;;
     release:upgrade) release_upgrades ;;
@@ -141,7 +148,10 @@ run_part() {
       need build tsan threaded_tests &&
         suite tsan --label-regex '^threads$' --label-exclude '^(concurrency|config)$'
       ;;
-    release:debian13 | debian13) step tests/systems/debian.sh trixie ./dev demo ;;
+    release:debian13 | debian13) step tests/systems/container.sh sh -c './dev demo && ./dev test' ;;
+    unstable) step tests/systems/debian.sh sid ./dev demo ;;
+    arm64) need build test coppice_command starter && step tests/systems/arm64.sh build/test ;;
+    caf) other_caf ;;
     asan:build) compiles asan all "${server_programs[@]}" ;;
     asan:*) sanitizer_part asan "$part" ;;
     tsan:build) compiles tsan all ;;
@@ -155,7 +165,7 @@ run_part() {
     headers) compiles gcc-asan all_verify_interface_header_sets ;;
     lint) linted ;;
     tidy:*) step tidy_slice "$part" ;;
-    seeds) simulate 500 1 ;;
+    release:seeds | seeds) simulate 500 1 ;;
     smoke) smoke_tests ;;
     browser) browser_test ;;
     upgrade:build) step build_upgrades ;;

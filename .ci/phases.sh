@@ -1,7 +1,8 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: BSD-3-Clause
-# The phases of `./dev test` and `./dev ci`: sourced after running.sh and seeds.sh.
+# The phases of `./dev test` and `./dev ci`: sourced after running.sh, seeds.sh and install.sh.
 # No build runs beside tests, because its disk writes delay the tests that use real time.
+# shellcheck disable=SC2154 # installed_targets
 
 sources() { git ls-files -co --exclude-standard -- "$@"; }
 formatted() {
@@ -16,8 +17,10 @@ scripts_checked() {
     xargs shellcheck -x -S warning -P SCRIPTDIR
 }
 styled() {
+  [ -e .git ] || fatal "the lint needs a git checkout; ./dev test --all works without one"
   step formatted
   step scripts_checked
+  need configure test && suite test --label-regex '^lint$'
 }
 
 new_code_tidy() { configure lint && cmake/fast_allocator.sh tests/layout/new_code.sh build/lint; }
@@ -33,16 +36,48 @@ linted() {
   step new_code_alone
 }
 
-quick() {
-  need build test tests/all quick_examples &&
-    suite test --label-exclude '^(compile_fail|install|long|runbooks|servers)$'
+# The labels that no form of `./dev test` runs, and those that only a pattern selects.
+other_commands='compile_fail|install|lint|servers'
+slow='long|runbooks'
+
+deterministic() {
+  need build test deterministic_tests &&
+    suite test --parallel "$(nproc)" --label-exclude "^(real_time|tools|$slow|$other_commands)\$"
 }
-# The tests with the labels `layout` and `kubernetes` check files, so `quick` has covered them.
-sanitized() {
-  need build asan all && suite asan --label-exclude '^(compile_fail|install|kubernetes|layout|servers)$'
+with_real_time() {
+  need build test tests/all quick_examples && both_kinds test "$slow|$other_commands"
 }
+# Reads the names of tests, and prints the targets that build their programs.
+targets_of_tests() {
+  local known layer
+  known=$(ninja -C build/test -t targets all)
+  cut -d . -f 1 | sort -u | while read -r layer; do
+    if [ "$layer" != examples ] && grep -q "^${layer}_tests:" <<<"$known"; then
+      echo "${layer}_tests"
+    else
+      echo all
+    fi
+  done
+}
+matching() {  # matching PATTERN
+  local selection=(--tests-regex "$1" --label-exclude "^($other_commands)\$") targets
+  need configure test || return
+  mapfile -t targets < <(ctest --preset test --show-only "${selection[@]}" 2>/dev/null |
+    sed -nE 's/^ +Test +#[0-9]+: //p' | targets_of_tests)
+  [ ${#targets[@]} -gt 0 ] || fatal "the regular expression '$1' matches no test of ./dev test.
+Tests are named SUITE.FILE, as in supervision.restart_test. See docs/internals/testing.md."
+  need build test "${targets[@]}" && suite test "${selection[@]}"
+}
+
+# Under ASan, the flood has a weaker memory bound, and the allocators are off. The chart's test only
+# checks files.
+unsanitized() {
+  need build test test_runtime_real_time test_actors coppice_command &&
+    suite test --parallel 1 \
+      --tests-regex '^(runtime\.flood_test|actors\.(pool|slab)_test\.real_time|kubernetes\.chart)$'
+}
+sanitized() { need build asan all && both_kinds asan "kubernetes|layout|$other_commands"; }
 concurrent() { need build tsan concurrency_tests && suite tsan --label-regex concurrency; }
-installed_targets=(coppice_{runtime_testing,command,etcd,postgresql,rabbitmq,kafka})
 # What users have: the libraries, the command, the examples. And coroutines, which g++ 12 gets wrong.
 shipped() {
   need build gcc "${installed_targets[@]}" examples/all &&
@@ -58,16 +93,11 @@ browser_test() {
     suite asan --label-regex '^browser$'
 }
 
-test_phases() {
-  phase "clang-format, shellcheck" styled
-  phase "tests, clang" quick
-}
-
 # These checks only compute, so they use the cores while the tests of CI wait.
 background_checks() {
   step new_code_tidy
   step new_code_alone
-  simulate 500 1
+  simulate 150 1
 }
 # Debian has no Helm. Without it, the test of the chart reports a skip.
 provide_helm() {
@@ -78,7 +108,10 @@ provide_helm() {
 }
 ci_phases() {
   provide_helm
-  test_phases
+  phase "clang-format, shellcheck" styled
+  phase "./dev test" deterministic
+  phase "the other tests without sanitizers" unsanitized
+  phase "the optimised simulations" need build test simulator
   start background when_idle all_pass background_checks
   phase "ASan and UBSan, clang" sanitized
   phase "etcd, PostgreSQL, RabbitMQ, Prometheus" smoke_tests

@@ -6,6 +6,11 @@ passed=0 failed=0 skipped=0
 build_seconds=0
 test_times=()  # of the current phase, each as "SECONDS NAME"
 
+fatal() {
+  echo "error: $1" >&2
+  exit 1
+}
+
 packages() { cmake/packages.sh "$@" || exit 1; }
 
 configure() {  # configure PRESET
@@ -23,9 +28,15 @@ building() {
   build_seconds=$((build_seconds + SECONDS - begin))
   return $code
 }
+# One compiler for each core, as long as each gets about 2 GiB of memory.
+build_jobs() {
+  awk -v cores="$(nproc)" '$1 == "MemTotal:" { fit = int($2 / 2097152) + 1
+    print (fit < cores ? fit : cores) }' /proc/meminfo
+}
 build() {  # build PRESET TARGET...
   building configure "$1" &&
-    building cmake --build --preset "$1" --parallel "$(nproc)" --target "${@:2}"
+    building cmake --build --preset "$1" --target "${@:2}" \
+      --parallel "${CMAKE_BUILD_PARALLEL_LEVEL:-$(build_jobs)}"
 }
 
 # Runs a command where the sanitizers' shadow memory can be mapped: a kernel may randomize
@@ -36,11 +47,12 @@ calmly() { if setarch -R true 2>/dev/null; then setarch -R "$@"; else "$@"; fi; 
 suite() {  # suite PRESET CTEST-ARGS...
   local preset=$1 log=build/$1/ctest.log code total bad=0 skips builds
   shift
-  calmly ctest --preset "$preset" --no-tests=error "$@" 2>&1 | tee "$log"
+  calmly ctest --preset "$preset" --no-tests=error --no-label-summary "$@" 2>&1 | tee "$log"
   code=${PIPESTATUS[0]}
-  # The output of a failed test can contain a summary too.
-  if [[ $(grep '% tests passed' "$log" | tail -n 1) =~ ([0-9]+)\ tests\ failed\ out\ of\ ([0-9]+) ]]; then
-    bad=${BASH_REMATCH[1]} total=${BASH_REMATCH[2]}
+  # The output of a failed test can contain a summary too. CTest 4.4 omits "0 tests failed".
+  local summary='passed(, ([0-9]+) tests failed)? out of ([0-9]+)'
+  if [[ $(grep '% tests passed' "$log" | tail -n 1) =~ $summary ]]; then
+    bad=${BASH_REMATCH[2]:-0} total=${BASH_REMATCH[3]}
     # ctest counts skipped tests as passed, and also the fixtures that only build.
     skips=$(grep -cE '^\s+[0-9]+ - \S+ \(Skipped\)' "$log")
     builds=$(grep -cE ' Test +#[0-9]+: build_\S+ \.* +Passed' "$log")
@@ -50,6 +62,12 @@ suite() {  # suite PRESET CTEST-ARGS...
   failed=$((failed + bad))
   mapfile -t -O ${#test_times[@]} test_times < <(
     sed -nE 's/^.* Test +#[0-9]+: (\S+) .* ([0-9]+)\.[0-9]+ sec$/\2 \1/p' "$log")
+}
+
+# Runs the tests that only compute, one on each core, and then those that use real time.
+both_kinds() {  # both_kinds PRESET EXCLUDED-LABELS CTEST-ARGS...
+  suite "$1" --parallel "$(nproc)" --label-exclude "^(real_time|$2)\$" "${@:3}"
+  suite "$1" --label-regex '^real_time$' --label-exclude "^($2)\$" "${@:3}"
 }
 
 count_test() {  # count_test EXIT-CODE SECONDS NAME

@@ -10,7 +10,7 @@ play_seeds() {  # play_seeds NAME COUNT FIRST
   # The timeout only ends a simulation that hangs. In CI, a simulation also waits for builds.
   env -u COPPICE_SEED COPPICE_SEEDS="$2" COPPICE_FIRST_SEED="$3" \
     timeout --foreground $((1200 + 5 * $2)) cmake/fast_allocator.sh \
-    "build/$seeds_preset/tests/test_simulation" --source-file="*/$1.cpp" >"$log" 2>&1
+    "build/$seeds_preset/tests/simulator" --source-file="*/$1.cpp" >"$log" 2>&1
   code=$?
   echo "$1, seeds $3 to $(($3 + $2 - 1)): exit code $code after $((SECONDS - begin)) s"
   [ $code -ne 0 ] || return 0
@@ -20,7 +20,7 @@ play_seeds() {  # play_seeds NAME COUNT FIRST
 }
 simulate() {  # simulate COUNT FIRST: each core plays an equal share of each simulation
   local share=$((($1 - 1) / $(nproc) + 1)) end=$(($2 + $1)) names name from
-  need build "$seeds_preset" test_simulation || return
+  need build "$seeds_preset" simulator || return
   names=$(simulations)
   need test -n "$names" || return
   echo "Playing $1 seeds from $2; to repeat: ./dev simulate $1 $2"
@@ -35,7 +35,7 @@ coverage_report() {
   local folder=build/coverage
   llvm-profdata merge -sparse "$folder"/profiles/*.profraw -o "$folder/all.profdata" &&
     llvm-cov export -format=lcov -skip-functions -instr-profile="$folder/all.profdata" \
-      "$folder/tests/test_simulation" >"$folder/all.lcov" &&
+      "$folder/tests/simulator" >"$folder/all.lcov" &&
     tests/simulation/coverage.py "$folder/missed.txt" <"$folder/all.lcov"
 }
 

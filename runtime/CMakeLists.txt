@@ -144,8 +144,8 @@ set(common_headers <coppice/actors/actor.hpp> <coppice/actors/outside.hpp> <algo
                    <condition_variable> <deque> <filesystem> <fstream> <functional> <future> <map>
                    <random> <set> <sstream> <thread> <unordered_map>)
 coppice_header_set(library LIBRARY ${common_headers} LINKS coppice_actors)
-foreach(name wire crash cluster store durable queue single process runtime_testing etcd_objects
-             postgresql_objects rabbitmq_objects kafka_objects)
+foreach(name supervision wire crash cluster store durable queue single process runtime_testing
+             etcd_objects postgresql_objects rabbitmq_objects kafka_objects)
   if(TARGET coppice_${name})
     coppice_use_headers(library coppice_${name})
   endif()

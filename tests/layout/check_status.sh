@@ -63,6 +63,11 @@ recorded example ctest_of build_it=true 'first=exit 77'
 shows 'skipped .*' "ctest only builds"
 recorded example ctest_of 'first=echo 100% tests passed, 0 tests failed out of 3; false'
 shows 'FAILED .*' "a failed test prints a summary of its own"
+(
+  calmly() { echo '100% tests passed out of 3'; }
+  recorded example suite mock >/dev/null
+)
+shows 'passed .*' "the summary of CTest 4.4"
 (recorded example exit 1)
 shows 'unfinished .*' "an interrupted run replaces a pass"
 
