@@ -9,7 +9,8 @@
 set -euo pipefail
 root=$(realpath "$(dirname "$0")/../..")
 pattern=${1:-.}
-releases=(0.1:60d9538 0.2:6398330 0.3:9174f75 0.4:2876c72)
+# shellcheck source=tests/upgrade/releases.sh
+source "$root/tests/upgrade/releases.sh"
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

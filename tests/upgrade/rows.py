@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""Runs rows_service.cpp, which has journals, a table and an index, with earlier releases and the
+"""Runs rows_service.cpp, which has journals, a table and an index, with an earlier release and the
 current version in turn and together. Started by run.sh."""
 import argparse
 import itertools
@@ -14,9 +14,11 @@ from cluster import Cluster, Node, eventually, request, require, run_scenarios, 
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("work", type=Path, help="has the installations and the services")
+parser.add_argument("release", help="the commit of the earlier release")
 parser.add_argument("scenario", nargs="?")
 OPTIONS = parser.parse_args()
 RELEASE_0_3, RELEASE_0_4, CURRENT = "9174f75", "2876c72", "current"
+RELEASE: str = OPTIONS.release
 KEYS = [f"m{n:02}" for n in range(40)]
 FIRST_SWEEP = 12  # seconds after a start, by which the sweeper has made a pass
 
@@ -144,42 +146,39 @@ class Model:
         self.check()
 
 
-def roll_with_0_4() -> None:
+def roll() -> None:
     """Both versions write in every mix, during an upgrade and during its rollback."""
     with Meters() as cluster:
         model = Model(cluster)
-        cluster.start_version(RELEASE_0_4)
+        cluster.start_version(RELEASE)
         model.change_and_check()
-        for version in (CURRENT, RELEASE_0_4):
+        for version in (CURRENT, RELEASE):
             for node in cluster.nodes:
                 cluster.replace([node], version)
                 if node is cluster.nodes[0]:
                     cluster.store.stop()
                     cluster.start_store(cluster.command(version))
                 model.change_and_check()
-            if version == CURRENT:
+            if version != RELEASE_0_4:
                 model.create_erased()
             time.sleep(FIRST_SWEEP)
             model.check()
         cluster.stop()
 
 
-def take_turns_with_0_4() -> None:
+def take_turns() -> None:
     """After a full stop or a kill, each version continues with what the other has written."""
     with Meters() as cluster:
         model = Model(cluster)
-        for turn, version in enumerate((RELEASE_0_4, CURRENT) * 2 + (RELEASE_0_4,)):
+        for turn, version in enumerate((RELEASE, CURRENT) * 2 + (RELEASE,)):
             cluster.start_version(version)
             if turn > 0:
                 model.check()
-            if version == CURRENT:
+            if version != RELEASE_0_4:
                 model.create_erased()
             model.change_and_check()
             cluster.stop(signal.SIGTERM if turn < 2 else signal.SIGKILL)
 
 
-sys.exit(run_scenarios({
-    "rows-0.3": roll_back_to_0_3,
-    "rows-0.4-rolling": roll_with_0_4,
-    "rows-0.4-in-turn": take_turns_with_0_4,
-}, OPTIONS.scenario))
+sys.exit(run_scenarios({"rows-0.3": roll_back_to_0_3} if RELEASE == RELEASE_0_3
+                       else {"rows-rolling": roll, "rows-in-turn": take_turns}, OPTIONS.scenario))

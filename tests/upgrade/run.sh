@@ -1,19 +1,31 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
 # Tests upgrades and rollbacks between real builds of the releases and the current tree. upgrade.py,
-# outbox.py and rows.py describe the scenarios.
+# outbox.py, rows.py and workflow.py describe the scenarios.
 #
-# Usage: run.sh BUILD_DIRECTORY [SCENARIO | --build-only]
+# Usage: run.sh BUILD_DIRECTORY [--release NUMBER] [SCENARIO | --build-only]
 #   BUILD_DIRECTORY  a release build of the current tree; its libraries are brought up to date
+#   --release        builds and tests only that release, such as 0.5
 # The scenarios mostly wait, so one more than there are processors run at a time.
 # A release is built and installed in build/upgrade/COMMIT, unless that folder exists.
 # Exits with 77 (skipped) if a release has to be built and is not in this clone.
 set -euo pipefail
-releases=(6398330 9174f75 2876c72)
-recent_releases=("${releases[@]:1}")  # since 0.3, which has the outbox and JSON routes
-build=$(realpath -e "${1:?usage: run.sh BUILD_DIRECTORY [SCENARIO | --build-only]}")
-scenario=${2:-}
+usage='usage: run.sh BUILD_DIRECTORY [--release NUMBER] [SCENARIO | --build-only]'
+build=$(realpath -e "${1:?$usage}")
+shift
+only_release='' scenario='' build_only=false
+while [ $# -gt 0 ]; do
+  case $1 in
+    --release) only_release=${2:?$usage} && shift ;;
+    --build-only) build_only=true ;;
+    -*) echo "$usage" >&2 && exit 2 ;;
+    *) scenario=$1 ;;
+  esac
+  shift
+done
 root=$(realpath "$(dirname "$0")/../..")
+# shellcheck source=tests/upgrade/releases.sh
+source "$root/tests/upgrade/releases.sh"
 work=$root/build/upgrade
 jobs=${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}
 mkdir -p "$work"
@@ -60,40 +72,58 @@ deploy_over() {  # deploy_over RELEASE SCENARIO
   "$root/tests/examples/deployments_test.sh" "$build" --old "$work/lockers-$1" --only "$2" |
     sed "s/^/$1: /"
 }
-reconfigure_under_old_launcher() {
-  "$root/tests/examples/reconfigure.sh" "$build" --old-coppice "$work/6398330/bin/coppice" \
+reconfigure_under_old_launcher() {  # reconfigure_under_old_launcher RELEASE
+  "$root/tests/examples/reconfigure.sh" "$build" --old-coppice "$work/$1/bin/coppice" \
     --only old_up
 }
 
-# Each element of these arrays is a call of a function above. The longest scenarios come first.
-programs=() scenarios=()
-if [[ $scenario == '' || $scenario == --build-only || $scenario == rows-* ]]; then
-  for version in current "${recent_releases[@]}"; do
-    programs+=("compile rows-$version $version rows_service.cpp")
+commits_from() {  # commits_from FIRST [LAST]: those of the selected releases in that range
+  printf '%s\n' "${releases[@]}" | awk -F : -v first="$1:" -v last="${2:-}:" -v only="$only_release:" '
+    $1 ":" == first, $1 ":" == last { if (only == ":" || $1 ":" == only) print $2 }'
+}
+
+# The keys of `programs` and the elements of `scenarios` are calls of the functions above.
+declare -A programs=() needed_commits=()
+scenarios=()
+plan() {  # plan SCRIPT PROGRAM SOURCE FIRST_RELEASE [LAST_RELEASE]
+  local commit
+  for commit in $(commits_from "${@:4}"); do
+    needed_commits[$commit]=1
+    programs["compile $2-current current $3"]=1
+    programs["compile $2-$commit $commit $3"]=1
+    scenarios+=("play $1 $commit $scenario")
   done
-  scenarios+=("play rows.py $scenario")
+}
+
+# The longest scenarios come first.
+if [[ $scenario =~ ^($|activities-|shards-) ]]; then
+  plan workflow.py workflow workflow_service.cpp 0.5
 fi
-if [[ $scenario != outbox-* && $scenario != rows-* ]]; then
-  programs+=("compile service-appended current service.cpp -DAPPENDED_FIELD")
-  for version in current "${releases[@]}"; do
-    programs+=("compile service-$version $version service.cpp")
-  done
-  for release in "${releases[@]}"; do scenarios+=("play upgrade.py $release $scenario"); done
+case $scenario in
+  '') plan rows.py rows rows_service.cpp 0.3 ;;
+  rows-0.3) plan rows.py rows rows_service.cpp 0.3 0.3 ;;
+  rows-*) plan rows.py rows rows_service.cpp 0.4 ;;
+esac
+if [[ ! $scenario =~ ^(activities|shards|rows|outbox)- ]]; then
+  programs["compile service-appended current service.cpp -DAPPENDED_FIELD"]=1
+  plan upgrade.py service service.cpp 0.2
 fi
-if [[ $scenario == '' || $scenario == --build-only || $scenario == outbox-* ]]; then
-  for version in current "${recent_releases[@]}"; do
-    programs+=("compile outbox-$version $version outbox_service.cpp")
-  done
-  for release in "${recent_releases[@]}"; do scenarios+=("play outbox.py $release $scenario"); done
-fi
+if [[ $scenario =~ ^($|outbox-) ]]; then plan outbox.py outbox outbox_service.cpp 0.3; fi
 targets=(coppice_{command,runtime_testing,etcd,postgresql,rabbitmq,kafka})
-if [[ $scenario == '' || $scenario == --build-only ]]; then
-  targets+=(tickets lockers)
-  for release in "${recent_releases[@]}"; do
-    programs+=("compile lockers-$release $release ../command/lockers/lockers.cpp")
-    scenarios+=("deploy_over $release there_and_back" "deploy_over $release bad_builds")
+if [ -z "$scenario" ]; then
+  for commit in $(commits_from 0.3); do
+    targets+=(lockers)
+    programs["compile lockers-$commit $commit ../command/lockers/lockers.cpp"]=1
+    scenarios+=("deploy_over $commit there_and_back" "deploy_over $commit bad_builds")
   done
-  scenarios+=(reconfigure_under_old_launcher)
+  for commit in $(commits_from 0.2 0.2); do
+    targets+=(tickets)
+    scenarios+=("reconfigure_under_old_launcher $commit")
+  done
+fi
+if [ ${#scenarios[@]} -eq 0 ]; then
+  echo "there is no scenario ${scenario:+$scenario }for release $only_release" >&2
+  exit 2
 fi
 
 export root work build PYTHONPATH=$root/tests/examples
@@ -102,9 +132,9 @@ in_parallel() {  # in_parallel COUNT CALL...: fails if any call fails
   printf '%s\n' "${@:2}" | xargs -d '\n' -n 1 -P "$1" bash -o pipefail -c || exit 1
 }
 
-for release in "${releases[@]}"; do [ -d "$work/$release" ] || build_release "$release"; done
+for commit in "${!needed_commits[@]}"; do [ -d "$work/$commit" ] || build_release "$commit"; done
 rm -rf "$work/current"
 quietly cmake --build "$build" --parallel "$jobs" --target "${targets[@]}"
 quietly cmake --install "$build" --prefix "$work/current"
-in_parallel "$jobs" "${programs[@]}"
-[ "$scenario" = --build-only ] || in_parallel $((jobs + 1)) "${scenarios[@]}"
+in_parallel "$jobs" "${!programs[@]}"
+$build_only || in_parallel $((jobs + 1)) "${scenarios[@]}"
