@@ -14,6 +14,7 @@
 #include <coppice/actors/codec/reader.hpp>
 #include <coppice/actors/codec/shape.hpp>
 #include <coppice/actors/codec/writer.hpp>
+#include <coppice/actors/detail/portable_integer.hpp>
 #include <coppice/actors/detail/versioned_codec.hpp>
 
 /// Events as MessagePack: an aggregate is an array of its fields, nothing is declared twice.
@@ -81,7 +82,7 @@ struct wire<T, wire_kind::boolean> : wire_value {
 /// The type whose range counts: a `char` is its byte, whatever its sign is on this machine.
 template <class T>
 struct wire_integer : wire_value {
-  using carried = std::conditional_t<std::is_same_v<T, char>, unsigned char, T>;
+  using carried = std::conditional_t<std::is_same_v<T, char>, unsigned char, portable_integer<T>>;
   static std::byte* put(writer& w, std::byte* at, T x) {
     const auto value = static_cast<carried>(x);
     if constexpr (std::is_signed_v<carried>) return w.integer(at, value);

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/portable_integer.hpp>
+
 #include <algorithm>
 #include <array>
 #include <cstddef>
@@ -58,7 +60,7 @@ struct enum_table {
 /// The value's number, in two's complement.
 template <class Enum>
 constexpr std::uint64_t enum_bits(Enum x) noexcept {
-  return static_cast<std::uint64_t>(+static_cast<std::underlying_type_t<Enum>>(x));
+  return static_cast<std::uint64_t>(detail::portable_number(x));
 }
 
 constexpr bool is_valid_enumerator(const enum_table::entry& x) noexcept {
@@ -99,7 +101,7 @@ struct checked_enum {
                 "coppice: a name in `enumerator_names` is empty or looks like a number, which JSON "
                 "would take for another value: use a word");
 
-  using limits = std::numeric_limits<std::underlying_type_t<Enum>>;
+  using limits = std::numeric_limits<portable_integer<std::underlying_type_t<Enum>>>;
   static constexpr enum_table table{entries, limits::min(), limits::max()};
 };
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/portable_integer.hpp>
 #include <coppice/runtime/durable/detail/index_spec.hpp>
 #include <coppice/runtime/durable/detail/ordered_bytes.hpp>
 #include <coppice/runtime/durable/durable.hpp>
@@ -43,7 +44,7 @@ class index_value {
   index_value(T x) : bytes_(detail::ordered_real(static_cast<double>(x))) {}
   template <class T>
     requires std::is_enum_v<T>
-  index_value(T x) : index_value(+static_cast<std::underlying_type_t<T>>(x)) {}
+  index_value(T x) : index_value(detail::portable_number(x)) {}
   template <std::integral Count, class Unit>
   index_value(std::chrono::duration<Count, Unit> x) : bytes_("d") {
     // Both parts have the sign of `x`, so they sort as it does.

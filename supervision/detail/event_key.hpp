@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/portable_integer.hpp>
 #include <coppice/actors/event.hpp>
 
 #include <concepts>
@@ -20,7 +21,7 @@ template <class K>
 std::string key_part_text(const K& x) {
   static_assert(key_part<K>, "coppice: the key of an event must be a std::string or an integer");
   if constexpr (std::same_as<K, std::string>) return x;
-  else return std::to_string(x);
+  else return std::to_string(detail::portable_number(x));
 }
 
 /// A single part is the key. Several are separated by `:`, with `:` and `%` escaped as in a URL.

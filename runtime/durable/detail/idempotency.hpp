@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/detail/deferral_scope.hpp>
+#include <coppice/actors/detail/portable_integer.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
@@ -34,7 +35,7 @@ std::string idempotency_key_text(const Key& key) {
   if constexpr (kind_of<Key>() == wire_kind::optional) {
     return key ? idempotency_key_text(*key) : std::string{};
   } else if constexpr (std::integral<Key>) {
-    return std::to_string(key);
+    return std::to_string(portable_number(key));
   } else {
     static_assert(std::is_same_v<Key, std::string>,
                   "coppice: an idempotency key must be a std::string or an integer, or a "

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/portable_integer.hpp>
+
 #include <concepts>
 #include <cstdint>
 #include <string>
@@ -16,9 +18,12 @@ inline constexpr std::size_t ordered_integer_bytes = 9;
 std::string ordered_integer(bool is_negative, std::uint64_t bits);
 template <std::integral T>
 std::string ordered_integer(T x) {
-  if constexpr (std::signed_integral<T>)
-    return ordered_integer(x < 0, static_cast<std::uint64_t>(std::int64_t{x}));
-  else return ordered_integer(false, x);
+  if constexpr (std::signed_integral<portable_integer<T>>) {
+    const std::int64_t number{portable_number(x)};
+    return ordered_integer(number < 0, static_cast<std::uint64_t>(number));
+  } else {
+    return ordered_integer(false, x);
+  }
 }
 /// Of the integer with which `encoded` ends, in two's complement.
 std::uint64_t ordered_bits(std::string_view encoded) noexcept;

@@ -4,6 +4,7 @@
 #include <coppice/actors/codec/encodable.hpp>
 #include <coppice/actors/detail/enum_table.hpp>
 #include <coppice/actors/detail/field_names.hpp>
+#include <coppice/actors/detail/portable_integer.hpp>
 #include <coppice/runtime/http/detail/json_value.hpp>
 
 #include <algorithm>
@@ -107,7 +108,7 @@ void write_json(std::string& to, const T& x) {
   if constexpr (kind == boolean) {
     to += x ? "true" : "false";
   } else if constexpr (kind == integer) {
-    to += std::to_string(+x);
+    to += std::to_string(detail::portable_number(x));
   } else if constexpr (named_enum<T>) {
     append_json_enumerator(to, checked_enum<T>::table, detail::enum_bits(x));
   } else if constexpr (kind == enumeration) {
@@ -254,9 +255,9 @@ void read_json(const json_value& from, T& into) {
   constexpr wire_kind kind = json_kind<T>();
   if constexpr (kind == boolean) {
     into = from.boolean();
-  } else if constexpr (kind == integer && std::is_signed_v<T>) {
-    into =
-        static_cast<T>(from.integer(std::numeric_limits<T>::min(), std::numeric_limits<T>::max()));
+  } else if constexpr (kind == integer && std::is_signed_v<portable_integer<T>>) {
+    using limits = std::numeric_limits<portable_integer<T>>;
+    into = static_cast<T>(from.integer(limits::min(), limits::max()));
   } else if constexpr (kind == integer) {
     into = static_cast<T>(from.natural(std::numeric_limits<T>::max()));
   } else if constexpr (named_enum<T>) {

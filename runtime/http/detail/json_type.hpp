@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/codec/codec.hpp>
+#include <coppice/actors/detail/portable_integer.hpp>
 #include <coppice/runtime/http/detail/json.hpp>
 
 #include <chrono>
@@ -111,7 +112,8 @@ json_type json_type_of() {
   constexpr wire_kind kind = json_kind<T>();
   if constexpr (kind == boolean) return {as::boolean};
   else if constexpr (kind == integer)
-    return {std::numeric_limits<T>::min(), std::numeric_limits<T>::max()};
+    return {std::numeric_limits<portable_integer<T>>::min(),
+            std::numeric_limits<portable_integer<T>>::max()};
   else if constexpr (named_enum<T>) return json_enum_of<T>();
   else if constexpr (kind == enumeration) return json_type_of<std::underlying_type_t<T>, false>();
   else if constexpr (kind == duration) return json_type_of<typename T::rep, false>();

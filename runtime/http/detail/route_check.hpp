@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/portable_integer.hpp>
 #include <coppice/runtime/http/detail/route.hpp>
 
 #include <cstdint>
@@ -21,8 +22,7 @@ std::string text_of_caller_field(const Field& x) {
   std::string text;
   if constexpr (std::is_same_v<Field, std::string>) text = x;
   // Always the number: the text can become a key, which must not change when an enum gets names.
-  else if constexpr (std::is_enum_v<Field>)
-    text = std::to_string(+static_cast<std::underlying_type_t<Field>>(x));
+  else if constexpr (std::is_enum_v<Field>) text = std::to_string(detail::portable_number(x));
   else write_json(text, x);
   return text;
 }
