@@ -3,18 +3,23 @@
 #
 # A port that is merely unused can be taken before the server binds it. So each script leases blocks
 # of 100 ports from 20000 to 31999, below the range of outgoing connections. A lease is a lock on a
-# file, and ends when the script and its children have exited. tests/examples/ports.py and
+# folder, and ends when the script and its children have exited. tests/examples/ports.py and
 # tests/support/ports.hpp take the same locks.
+#
+# All users of a machine share the folders, so TMPDIR does not move them. A lock needs only read
+# access, and fs.protected_regular does not apply to folders. An unreadable folder counts as leased,
+# because another user has just created it.
 
 last_tried_port=0 last_leased_port=0
 
 lease_ports() {
-  local tried first file lock
+  local tried first folder lock
   for ((tried = 0; tried < 120; ++tried)); do
     first=$((20000 + ($$ + tried) % 120 * 100))
-    file=/run/lock/coppice-ports-$first
-    [ -e "$file" ] || : >>"$file"
-    exec {lock}<"$file" || exit 1
+    folder=/tmp/coppice-ports-$first
+    (umask 022 && mkdir -p "$folder") || exit 1
+    [ -r "$folder" ] || continue
+    exec {lock}<"$folder" || exit 1
     if flock --nonblock $lock; then
       last_tried_port=$((first - 1)) last_leased_port=$((first + 99))
       return

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Ports that no other test uses. examples/tickets/ports.sh describes the leases."""
+import contextlib
 import fcntl
 import os
 import socket
@@ -22,8 +23,14 @@ def leased_free_ports() -> Iterator[int]:
     """Leases each block when it reaches it, until this process exits."""
     for tried in range(BLOCKS):
         first = FIRST_PORT + (os.getpid() + tried) % BLOCKS * BLOCK_SIZE
-        path = f"/run/lock/coppice-ports-{first}"
-        lock = os.open(path, os.O_RDONLY | (0 if os.path.exists(path) else os.O_CREAT), 0o644)
+        path = f"/tmp/coppice-ports-{first}"
+        with contextlib.suppress(FileExistsError):
+            os.mkdir(path)
+            os.chmod(path, 0o755)  # whatever the umask is
+        try:
+            lock = os.open(path, os.O_RDONLY)
+        except PermissionError:
+            continue
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:

@@ -6,8 +6,10 @@
 #include <netinet/in.h>
 #include <sys/file.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <cstdint>
 #include <mutex>
 #include <stdexcept>
@@ -26,9 +28,11 @@ inline constexpr int blocks = 120;
 inline int lease_block() {
   for (int tried = 0; tried < blocks; ++tried) {
     const int first = first_port + (::getpid() + tried) % blocks * block_size;
-    const std::string path = "/run/lock/coppice-ports-" + std::to_string(first);
-    const int create = ::access(path.c_str(), F_OK) == 0 ? 0 : O_CREAT;
-    const int lock = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | create, 0644);
+    const std::string path = "/tmp/coppice-ports-" + std::to_string(first);
+    if (::mkdir(path.c_str(), 0755) == 0) ::chmod(path.c_str(), 0755);  // whatever the umask is
+    else if (errno != EEXIST) throw std::runtime_error("cannot create " + path);
+    const int lock = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+    if (lock < 0 && errno == EACCES) continue;
     if (lock < 0) throw std::runtime_error("cannot open " + path);
     if (::flock(lock, LOCK_EX | LOCK_NB) == 0) return first;
     ::close(lock);
