@@ -20,7 +20,7 @@ constexpr std::size_t events_per_slice = 64;
 
 }  // namespace
 
-class delivery::unit final : public caf::execution_unit {
+class delivery::unit final : public execution_unit {
  public:
   explicit unit(core& home)
       : execution_unit(&home.scheduler->system()),
@@ -95,7 +95,7 @@ class delivery::unit final : public caf::execution_unit {
  private:
   core& home_;
   handler_times times_;
-  caf::scheduler::abstract_coordinator& to_;
+  scheduler_base& to_;
   scheduler* const ours_;  ///< null: under the deterministic one, which runs everything itself
   std::shared_ptr<scheduler::guest_list> guests_;
   scheduler::guest guest_;

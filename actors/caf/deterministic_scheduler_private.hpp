@@ -7,8 +7,6 @@
 
 #include <caf/actor_system.hpp>
 #include <caf/detail/test_actor_clock.hpp>
-#include <caf/execution_unit.hpp>
-#include <caf/scheduler/abstract_coordinator.hpp>
 
 #include <coppice/actors/caf/printer_private.hpp>
 #include <coppice/actors/caf/scheduler_private.hpp>
@@ -17,10 +15,10 @@ namespace coppice::detail {
 
 /// One thread, the caller's; virtual time; the next job drawn from a seed. Cells and CAF actors
 /// run on it unchanged.
-class deterministic_scheduler final : public caf::scheduler::abstract_coordinator {
+class deterministic_scheduler final : public scheduler_base {
  public:
   explicit deterministic_scheduler(caf::actor_system& system)
-      : abstract_coordinator(system),
+      : scheduler_base(system),
         home_(*static_cast<const caf_config&>(system.config()).home),
         unit_(*this) {}
   static caf::actor_system::module* make(caf::actor_system& system, caf::detail::type_list<>) {
@@ -62,7 +60,7 @@ class deterministic_scheduler final : public caf::scheduler::abstract_coordinato
   }
 
   static constexpr tick first_tick = 1;
-  struct unit final : caf::execution_unit {
+  struct unit final : execution_unit {
     explicit unit(deterministic_scheduler& s) : execution_unit(&s.system()), owner(s) {}
     void exec_later(caf::resumable* job) override { owner.enqueue(job); }
     deterministic_scheduler& owner;

@@ -4,7 +4,6 @@
 #include <cstddef>
 #include <unordered_map>
 
-#include <caf/execution_unit.hpp>
 #include <caf/resumable.hpp>
 
 #include <coppice/actors/caf/shell_private.hpp>

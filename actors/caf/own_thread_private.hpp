@@ -10,7 +10,7 @@
 namespace coppice::detail {
 
 /// A thread dedicated to one cell, so that its handlers may block.
-class scheduler::own_thread final : public caf::execution_unit {
+class scheduler::own_thread final : public execution_unit {
  public:
   explicit own_thread(scheduler& owner);
   ~own_thread() override;

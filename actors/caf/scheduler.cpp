@@ -23,7 +23,7 @@ constexpr tick spare_retry_ms = 1'000;
 }  // namespace
 
 scheduler::scheduler(caf::actor_system& system)
-    : abstract_coordinator(system),
+    : scheduler_base(system),
       home_(*static_cast<const caf_config&>(system.config()).home),
       options_(*static_cast<const caf_config&>(system.config()).options) {}
 

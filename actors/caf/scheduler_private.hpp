@@ -13,10 +13,9 @@
 #include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>
 #include <caf/detail/thread_safe_actor_clock.hpp>
-#include <caf/execution_unit.hpp>
 #include <caf/resumable.hpp>
-#include <caf/scheduler/abstract_coordinator.hpp>
 
+#include <coppice/actors/caf/adapter_private.hpp>
 #include <coppice/actors/caf/threads_private.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/run_queue.hpp>
@@ -46,7 +45,7 @@ struct handler_watch {
 /// while, then parks; a thread that adds a job wakes one worker unless one searches already. A
 /// clock thread drives the tick and the wheels and looks after workers that do not come back; it
 /// sleeps while all workers sleep.
-class scheduler final : public caf::scheduler::abstract_coordinator {
+class scheduler final : public scheduler_base {
  public:
   static constexpr std::size_t max_workers = 64;
 

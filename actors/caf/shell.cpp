@@ -9,7 +9,6 @@
 
 #include <caf/actor_config.hpp>
 #include <caf/actor_system.hpp>
-#include <caf/scheduler/abstract_coordinator.hpp>
 
 #include <coppice/actors/caf/interop.hpp>
 #include <coppice/actors/detail/slab.hpp>

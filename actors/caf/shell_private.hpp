@@ -4,6 +4,7 @@
 #include <caf/monitorable_actor.hpp>
 #include <caf/resumable.hpp>
 
+#include <coppice/actors/caf/adapter_private.hpp>
 #include <coppice/actors/detail/cell.hpp>
 #include <coppice/actors/detail/core.hpp>
 

@@ -59,7 +59,7 @@ system::implementation::implementation(system_options given, bool is_determinist
     caf::logger::set_current_actor_system(nullptr);
   });
   caf_system->await_actors_before_shutdown(false);
-  scheduler = &caf_system->scheduler();
+  scheduler = static_cast<detail::scheduler_base*>(&caf_system->scheduler());
   if (const detail::scheduler* s = threads(); s && s->start_failure()) {
     const error why = *s->start_failure();
     end_caf();

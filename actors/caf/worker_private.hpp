@@ -8,7 +8,7 @@
 namespace coppice::detail {
 
 /// A thread that runs ready jobs: first its own, then jobs stolen from other workers.
-class scheduler::worker final : public caf::execution_unit {
+class scheduler::worker final : public execution_unit {
  public:
   worker(scheduler& owner, std::size_t id)
       : execution_unit(&owner.system()), owner_(owner), id_(id), times_(owner.home_) {}

@@ -26,16 +26,11 @@
 #include <coppice/actors/detail/wheel.hpp>
 #include <coppice/actors/observer.hpp>
 
-namespace caf {
-class execution_unit;
-namespace scheduler {
-class abstract_coordinator;
-}
-}  // namespace caf
-
 namespace coppice::detail {
 
+class execution_unit;
 class failure_account;
+class scheduler_base;
 
 /// What a thread runs at the moment, written by the thread, read by the watchdog.
 struct slice_mark {
@@ -84,7 +79,7 @@ class after_slice {
 struct thread_context {
   core* home = nullptr;
   cell* running = nullptr;
-  caf::execution_unit* unit = nullptr;
+  execution_unit* unit = nullptr;
   slice_mark* mark = nullptr;
   std::uint32_t shard = 0;  ///< which timing wheel this thread enters deadlines into
   std::uint32_t handled = 0;  ///< events handled by the last job, for the fairness limit
@@ -225,7 +220,7 @@ struct core {
 
   /// Where jobs from outside of its workers go. CAF's own way to it is a few cold cache lines
   /// long, which the thread that wakes an idle system would wait for.
-  caf::scheduler::abstract_coordinator* scheduler = nullptr;
+  scheduler_base* scheduler = nullptr;
   std::atomic<bool> is_screening{false};  ///< `screen` may refuse something
   std::atomic<memory_pressure> memory{memory_pressure::none};
   std::shared_ptr<message_screen> screen;  ///< set before the tree starts; null without a node
