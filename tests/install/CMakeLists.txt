@@ -65,6 +65,15 @@ add_test(NAME install.bash_completion
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/bash_completion.py
                  ${prefix}/${CMAKE_INSTALL_DATADIR}/bash-completion/completions/coppice)
 
+add_test(NAME install.dev_command
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/dev_install.sh ${CMAKE_COMMAND} ${PROJECT_SOURCE_DIR}
+                 ${PROJECT_BINARY_DIR})
+add_test(NAME install.dependencies
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/dependencies.sh ${CMAKE_COMMAND} ${CMAKE_CXX_COMPILER}
+                 ${PROJECT_SOURCE_DIR} ${COPPICE_CCTZ_LIBRARY} ${COPPICE_BACKTRACE_LIBRARY}
+                 ${COPPICE_BACKTRACE_HEADER})
+set_tests_properties(install.dev_command install.dependencies PROPERTIES TIMEOUT 300 LABELS install)
+
 # In a stranger's build, too, what g++ 12 gets wrong is refused.
 add_test(NAME install.check_coroutines
          COMMAND ${CMAKE_CTEST_COMMAND}

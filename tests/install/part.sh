@@ -23,6 +23,14 @@ check() {  # check WHAT SHOULD IS
 configure "$@"
 check "what is built" 'libcoppice_actors.a libcoppice_runtime.a libcoppice_supervision.a' "$(libraries)"
 check "what would be installed" 0 "$(grep -c coppice-build "$build/cmake_install.cmake")"
+in_batches() {  # in_batches TARGET
+  if grep -q "/$1\.dir/Unity/" "$build/build.ninja"; then echo yes; else echo no; fi
+}
+check "Coppice is compiled in batches" yes "$(in_batches coppice_durable)"
+check "the project is compiled in batches" no "$(in_batches part)"
+
+configure "$@" -DCMAKE_UNITY_BUILD=OFF
+check "Coppice is compiled in batches that are turned off" no "$(in_batches coppice_durable)"
 
 configure "$@" -DCOPPICE_INSTALL=ON
 check "what is built with COPPICE_INSTALL" "$(printf 'libcoppice_%s.a ' \

@@ -13,7 +13,7 @@
 #   <!-- first terminal: Ctrl-C -->       which it has to survive with 0
 #   <!-- first terminal prints -->        lines that it prints after what was last done, in any
 #                                         order but the last one, which comes after the others
-#   <!-- checked: installed -->           install.prefix does it; here it is only configured
+#   <!-- checked: installed -->           PREFIX replaces it; install.dev_command tests the command
 #   <!-- from FILE -->                    layout.snippets compares it
 #   ```diff                               applied
 # Times, ids, counts of handled messages and the width of columns may differ; `...` is anything.
@@ -162,8 +162,7 @@ block() {  # block LANGUAGE MARK TEXT
       until_so said "$text" || fail "the first terminal does not print:" "$text" "$log"
       ;;
     'sh:checked: installed')
-      (cd "$source" && eval "${text%%$'\n'*} -B $scratch/coppice") >"$out" 2>&1 &&
-        ! grep -q 'not used' "$out" || fail "this does not work:" "$text" "$out"
+      [ "$text" = './dev install ~/.local' ] || fail "this test assumes another installation:" "$text"
       ;;
     diff:)
       patch -p0 <<<"$text" >"$out" 2>&1 || fail "this does not apply:" "$text" "$out"

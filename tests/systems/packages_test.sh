@@ -59,4 +59,15 @@ check 0 'boost' build
 known='g++ curl'
 check 1 '' build
 check 2 '' nothing
+
+# Without apt, the missing programs are named, and no others.
+mkdir "$scratch/no-apt"
+ln -s "$(command -v awk)" "$(command -v dirname)" "$scratch/no-apt/"
+ln -s "$scratch/bin/sudo" "$scratch/no-apt/c++"
+without_apt() { CXX='' PATH=$scratch/no-apt "$scratch/cmake/packages.sh" "$@"; }
+without_apt build || failed=1
+if output=$(without_apt build test) || [[ $output != *curl*container* || $output == *++* ]]; then
+  echo "without apt and curl: $output"
+  failed=1
+fi
 exit $failed
