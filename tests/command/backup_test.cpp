@@ -9,14 +9,13 @@
 
 #include <doctest/doctest.h>
 
-#include <sched.h>
-#include <sys/mount.h>
 #include <sys/resource.h>
 
 #include <filesystem>
 #include <iostream>
 #include <map>
 
+#include "private_disk.hpp"
 #include "process.hpp"
 #include "skip.hpp"
 #include "tools.hpp"
@@ -196,11 +195,7 @@ TEST_CASE_FIXTURE(backed_up, "a backup or restore that fails or is killed halfwa
 }
 
 TEST_CASE_FIXTURE(backed_up, "a backup reaches a directory that the store process cannot see") {
-  auto serving = spawn({"serve"}, [&] {
-    return ::unshare(::geteuid() == 0 ? CLONE_NEWNS : CLONE_NEWUSER | CLONE_NEWNS) == 0 &&
-           ::mount("none", "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0 &&
-           ::mount("none", backups.c_str(), "tmpfs", 0, nullptr) == 0;
-  });
+  auto serving = spawn({"serve"}, [&] { return tools::mount_private_disk(backups); });
   if (!serving.printed("durable actors keep") && serving.exit_code() == 77)
     return skip_test("mount namespaces are not available");
   SUBCASE("through the backup socket") {}

@@ -95,17 +95,18 @@ TEST_CASE("a signal goes to exactly the process that is meant") {
 }
 
 TEST_CASE("a process of somebody else may not be signalled, which is not to have ended") {
-  if (::geteuid() != 0) return skip_test("switching to another user requires root");
   sleeper s;
   const auto id = identify(s.number);
   REQUIRE(id);
   tools::process other{[&id] {
-    if (::setresuid(65'534, 65'534, 65'534) != 0) return 9;
+    if (::geteuid() != 0 || ::setresuid(65'534, 65'534, 65'534) != 0) return 77;
     const auto sent = send_signal(*id, SIGKILL);
     std::puts(sent ? "sent" : sent.error().message().c_str());
     return 0;
   }};
-  CHECK(other.exit_code() == 0);
+  const int code = other.exit_code();
+  if (code == 77) return skip_test("this user cannot switch to another user");
+  CHECK(code == 0);
   CHECK(other.output() == "denied: process " + std::to_string(id->number) +
                               " is running as another user: no permission to signal it\n");
 }

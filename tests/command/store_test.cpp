@@ -8,9 +8,7 @@
 
 #include <doctest/doctest.h>
 
-#include <sched.h>
 #include <signal.h>
-#include <sys/mount.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -20,6 +18,7 @@
 #include <string>
 #include <thread>
 
+#include "private_disk.hpp"
 #include "process.hpp"
 #include "skip.hpp"
 #include "tools.hpp"
@@ -138,15 +137,12 @@ TEST_CASE("a damaged store is replaced by a copy, and kept") {
 TEST_CASE("a store that finds the disk full exits with a code after which it is restarted") {
   const tools::folder f;
   tools::process full{[&] {
-    if (::unshare(CLONE_NEWNS) != 0 ||
-        ::mount("none", "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0 ||
-        ::mount("none", f.path.c_str(), "tmpfs", 0, "nr_inodes=1") != 0)
-      return 77;
+    if (!tools::mount_private_disk(f.path, "nr_inodes=1")) return 77;
     return tools::coppice({"store", "serve", "--data", f.path + "/new/s.db"},
                           {std::cout, std::cerr});
   }};
   const int code = full.exit_code();
-  if (code == 77) return skip_test("needs root and mount namespaces");
+  if (code == 77) return skip_test("this user cannot mount a small disk");
   CHECK(contains(full.output(), "No space left on device"));
   CHECK(code == 1);
   CHECK(tools::coppice({"store", "serve", "--data", f.file("text", "") + "/s.db"}).code == 2);

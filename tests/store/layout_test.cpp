@@ -10,9 +10,7 @@
 
 #include <doctest/doctest.h>
 
-#include <sched.h>
 #include <sys/eventfd.h>
-#include <sys/mount.h>
 
 #include <atomic>
 #include <csignal>
@@ -20,6 +18,7 @@
 #include <fstream>
 #include <thread>
 
+#include "private_disk.hpp"
 #include "process.hpp"
 #include "skip.hpp"
 
@@ -87,12 +86,6 @@ struct test_file {
   bool is_sound() const { return select("PRAGMA integrity_check") == "ok"; }
   bool logged(const char* text) const { return log.find(text) != std::string::npos; }
   std::uint64_t bytes() const { return fs::file_size(path()) + fs::file_size(path() + "-wal"); }
-  /// For a child process: puts the directory on a disk that only this process sees.
-  bool mount_disk(const char* size) const {
-    return ::unshare(::geteuid() == 0 ? CLONE_NEWNS : CLONE_NEWUSER | CLONE_NEWNS) == 0 &&
-           ::mount("none", "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0 &&
-           ::mount("none", directory.c_str(), "tmpfs", 0, size) == 0;
-  }
   void fill_disk(std::uint64_t leave_bytes) const {
     const std::uint64_t available = fs::space(directory).available;
     std::ofstream{directory + "/ballast", std::ios::app}
@@ -243,7 +236,7 @@ TEST_CASE_FIXTURE(test_file, "a full disk postpones the migration, and the store
   SUBCASE("it fills up during the copy") { room = 500'000; }
   SUBCASE("it fills up during the commit") { room = 1'500'000; }
   tools::process child{[&] {
-    if (!mount_disk("size=8m")) return cannot_run;
+    if (!tools::mount_private_disk(directory, "size=8m")) return cannot_run;
     make_old(100);
     const std::size_t before = content_hash();
     if (is_known) fill_disk(room);
@@ -365,7 +358,7 @@ TEST_CASE_FIXTURE(test_file, "an idle store shrinks its file") {
 
 TEST_CASE_FIXTURE(test_file, "the file shrinks on a full disk") {
   tools::process child{[&] {
-    if (!mount_disk("size=64m")) return cannot_run;
+    if (!tools::mount_private_disk(directory, "size=64m")) return cannot_run;
     auto file = open();
     for (int i = 0; i < 44; ++i)
       if (!set_all(*file, std::to_string(i) + '/', 1, mebibyte)) return 1;

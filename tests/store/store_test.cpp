@@ -7,8 +7,6 @@
 
 #include <doctest/doctest.h>
 
-#include <sched.h>
-#include <sys/mount.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -19,7 +17,9 @@
 #include <string>
 #include <thread>
 
+#include "private_disk.hpp"
 #include "process.hpp"
+#include "skip.hpp"
 #include "store_model.hpp"
 
 using namespace std::chrono_literals;
@@ -213,11 +213,7 @@ TEST_CASE(
       std::puts(what);
       return 1;
     };
-    // A disk of its own, which only this process sees.
-    if (::unshare(::geteuid() == 0 ? CLONE_NEWNS : CLONE_NEWUSER | CLONE_NEWNS) != 0 ||
-        ::mount("none", "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0 ||
-        ::mount("none", here.path.c_str(), "tmpfs", 0, "size=1m") != 0)
-      return fail("no disk of its own");
+    if (!tools::mount_private_disk(here.path, "size=1m")) return 77;
     std::ofstream{here.file("ballast")} << std::string(600'000, 'x');
     auto file = sqlite_file::open(here.file(), 0ms);
     if (!file) return fail("not opened");
@@ -243,7 +239,9 @@ TEST_CASE(
       if (!file || (*file)->read({key})->value.size() != 20'000) return fail("something is lost");
     return 0;
   }};
-  CHECK(child.exit_code() == 0);
+  const int code = child.exit_code();
+  if (code == 77) return skip_test("this user cannot mount a small disk");
+  CHECK(code == 0);
   CHECK(child.output() == "");
 }
 
