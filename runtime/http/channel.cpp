@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/channel_private.hpp>
+#include <coppice/runtime/http/server_clock_private.hpp>
 
 #include <poll.h>
 #include <sys/ioctl.h>
@@ -64,7 +65,7 @@ void channel::receive(std::function<void(error_code)> then) {
   socket_.async_read_some(
       asio::buffer(received_),
       [me = shared_from_this(), then = std::move(then)](error_code failed, std::size_t n) {
-        me->last_received_ = std::chrono::steady_clock::now();
+        me->last_received_ = server_clock::now();
         me->was_filled_ = n == me->received_.size();
         if (!failed) me->tls_->feed(std::span{me->received_}.first(n));
         then(failed);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/runtime/http/server_private.hpp>
 #include <coppice/runtime/http/websocket_private.hpp>
 
@@ -21,7 +22,7 @@ namespace coppice::http {
 /// One client connection. All members run on the server's I/O thread.
 class connection : public std::enable_shared_from_this<connection> {
  public:
-  using clock = std::chrono::steady_clock;
+  using clock = server_clock;
 
   /// `is_surplus`: it is above the limit, and the server has counted it as refused. It only reads
   /// one header, because a browser needs a refusal that fits its request.

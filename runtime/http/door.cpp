@@ -11,6 +11,7 @@
 #include <coppice/runtime/http/error_status_private.hpp>
 #include <coppice/runtime/http/http_spans_private.hpp>
 #include <coppice/runtime/http/origin_registry_private.hpp>
+#include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/runtime/http/slot_queue_private.hpp>
 #include <coppice/runtime/wire/tls_expiry_private.hpp>
 
@@ -23,7 +24,6 @@
 namespace coppice::http {
 
 using std::chrono::milliseconds;
-using std::chrono::steady_clock;
 
 namespace {
 
@@ -80,13 +80,13 @@ constexpr std::uint32_t extra_preflights = 32;
 struct door::arrival {
   request what;
   way_back answer;
-  steady_clock::time_point until;
+  server_clock::time_point until;
   detail::owned_span trace{};
   std::uint16_t flow = slot_queue<request>::flow_of(what.path);
   detail::request_traits traits = detail::request_traits::of(what);
 
   milliseconds time_left() const {
-    return std::chrono::duration_cast<milliseconds>(until - steady_clock::now());
+    return std::chrono::duration_cast<milliseconds>(until - server_clock::now());
   }
 };
 
@@ -135,7 +135,7 @@ door::door(const door_options& options, ref<request> to)
     detail::owned_span trace = server_span(*here, r);
     std::lock_guard lock{incoming->mutex};
     incoming->arrived.push_back(
-        {std::move(r), std::move(back), steady_clock::now() + within, std::move(trace)});
+        {std::move(r), std::move(back), server_clock::now() + within, std::move(trace)});
     if (incoming->arrived.size() > 1) return;
     auto* const bell = new detail::event_node<door_bell>({});
     if (here->push(bell) == detail::lane::outcome::put) return;

@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/assert.hpp>
 #include <coppice/runtime/http/connection_private.hpp>
 #include <coppice/runtime/http/message_private.hpp>
+#include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/runtime/http/target_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
@@ -22,7 +23,6 @@ using boost::system::error_code;
 
 namespace {
 
-constexpr std::chrono::milliseconds tick{50};
 constexpr std::size_t max_surplus_connections = 64;
 
 }  // namespace
@@ -150,7 +150,7 @@ bool server::implementation::make_room_to_refuse() {
 /// them to block others, must not keep the monitoring out.
 bool server::implementation::make_room() {
   // A connection that has just been opened is idle too, but its request is about to arrive.
-  const auto recently = std::chrono::steady_clock::now() - std::chrono::seconds{1};
+  const auto recently = server_clock::now() - std::chrono::seconds{1};
   const auto rank = [recently](const connection& c) {
     return std::tuple{!c.waiting() || c.since() > recently, c.since()};
   };
@@ -166,11 +166,11 @@ bool server::implementation::make_room() {
 void server::implementation::keep_time() {
   if (keeping_time || stopping) return;
   keeping_time = true;
-  timer.expires_after(tick);
+  timer.expires_after(server_clock::tick);
   timer.async_wait([this](error_code) {
     keeping_time = false;
     if (stopping) return;
-    const auto now = std::chrono::steady_clock::now();
+    const auto now = server_clock::now();
     const std::vector<std::shared_ptr<connection>> all(open.begin(), open.end());
     for (const auto& client : all) client->on_tick(now);
     if (now >= next_credential_check && (tls || options.read_token)) {

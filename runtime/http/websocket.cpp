@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/metric_registry.hpp>
 #include <coppice/runtime/http/channel_stream_private.hpp>
 #include <coppice/runtime/http/client_link_private.hpp>
+#include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/runtime/http/websocket_state_private.hpp>
 
 #include <boost/beast/core/flat_buffer.hpp>
@@ -15,7 +16,7 @@ namespace coppice::http {
 class beast_session final : public websocket_session,
                             public std::enable_shared_from_this<beast_session> {
  public:
-  using clock = std::chrono::steady_clock;
+  using clock = server_clock;
   using failure = boost::system::error_code;
   using action = websocket_state::action;
 

@@ -4,6 +4,7 @@
 #include <coppice/actors/outside.hpp>
 #include <coppice/runtime/http/fetch.hpp>
 #include <coppice/runtime/http/listener.hpp>
+#include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <doctest/doctest.h>
@@ -37,7 +38,7 @@ class visitor : public actor<http::look_at_door> {
       : door_(std::move(door)), web_(std::move(web)) {}
 
   task<result<http::door_state>> on(const http::look_at_door&) {
-    auto looking = ask(door_, http::look_at_door{}, 1s);
+    auto looking = ask(door_, http::look_at_door{}, 10s);
     auto there = co_await looking;
     if (!there) co_return there.error();
     const std::string url = "http://" + there->address + "/eve";
@@ -66,7 +67,7 @@ class site : public actor<interleaved<http::request>> {
       co_await working;
     }
     if (r.path == "/hang") {
-      auto working = pause(1s);  // longer than whoever waits for it
+      auto working = pause(1h);  // longer than whoever waits for it
       co_await working;
     }
     --inside_;
@@ -100,7 +101,8 @@ struct service {
     at.address = "127.0.0.1:0";
     tree.emplace(actors, "site", [&, at](children& top) {
       top.intensity(100, 5s);
-      front = top.add<http::door>("door", at, top.add<site>("pages", &most));
+      front =
+          top.add<http::door>("door", at, top.add<site>({.id = "pages", .shutdown = 10ms}, &most));
       web = top.add<http::client>("web", how);
     });
     REQUIRE(tree->wait_until_up(10s));
@@ -174,7 +176,8 @@ TEST_CASE("a door answers many requests at a time") {
 }
 
 TEST_CASE("errors have their statuses, and strangers learn nothing of what is inside") {
-  service s{{.deadline = 300ms}};
+  http::manual_server_clock time;
+  service s{{.deadline = 1h}};
   CHECK(s.page("/fail") == "400 {\"error\":\"no such page\"}\n");
   const auto later = s.get({.url = s.url("/later")});
   REQUIRE(later);
@@ -183,7 +186,11 @@ TEST_CASE("errors have their statuses, and strangers learn nothing of what is in
   for (const auto& [name, value] : later->headers)
     told = told || (name == "retry-after" && value == "1");
   CHECK(told);
-  CHECK(s.page("/hang").starts_with("504 "));
+  auto hanging = std::async(std::launch::async, [&] { return s.page("/hang"); });
+  REQUIRE(tools::eventually_equals(
+      [&] { return s.talk.ask(s.front, http::look_at_door{}, 5s).value().in_hand; }, 1));
+  time.advance(1h);
+  CHECK(hanging.get().starts_with("504 "));
   const std::string crashed = s.page("/crash");
   CHECK(crashed.starts_with("500 "));
   CHECK(crashed.find("secret") == std::string::npos);

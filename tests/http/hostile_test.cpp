@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/client.hpp>
 #include <coppice/runtime/http/http.hpp>
+#include <coppice/runtime/http/server_clock_private.hpp>
 
 #include <doctest/doctest.h>
 
@@ -139,21 +140,24 @@ TEST_CASE("targets, methods and Host headers that make no sense are refused one 
 
 TEST_CASE(
     "a request that drips in is refused at its deadline, and a client that is silent closed") {
-  const auto s = serve({.request_deadline = 1s, .idle = 1s});
+  http::manual_server_clock time;
+  const auto s = serve({.request_deadline = 1h, .idle = 2h, .write_deadline = 24h});
   peer silent{s->address()};
   peer in_header{s->address()};
   in_header.send("GET / HT");
   peer in_body{s->address()};
   in_body.send(post + "Content-Length: 10\r\n\r\n1");
   peer dripping{s->address()};
-  std::size_t sent = 0;
-  const std::string long_one = get + "X: " + std::string(5'000, 'x');
-  CHECK(tools::eventually([&] {  // a byte at a time does not extend the deadline
-    dripping.send(long_one.substr(sent++, 1));
-    std::this_thread::sleep_for(1ms);
-    return s->counts().timeouts == 4;
-  }));
-  CHECK(sent < long_one.size());
+  peer idle{s->address()};
+  idle.send(get + "\r\n");
+  CHECK(idle.received("200 OK"));
+  for (const char* byte : {"G", "E", "T"}) {  // a byte at a time does not extend the deadline
+    dripping.send(byte);
+    CHECK(still_serves(*s));  // by now, the server has also read what the others have sent
+    CHECK(s->counts().timeouts == 0);
+    time.advance(20min);
+  }
+  CHECK(tools::eventually_equals([&] { return s->counts().timeouts; }, 4));
   CHECK(in_header.ended());
   CHECK(refused(in_header.text(), 408, "not complete in time"));
   CHECK(in_body.ended());
@@ -161,14 +165,13 @@ TEST_CASE(
   CHECK(dripping.received("HTTP/1.1 408 "));
   CHECK(silent.ended());
   CHECK(silent.text().empty());
-  peer idle{s->address()};
-  idle.send(get + "\r\n");
-  CHECK(idle.received("200 OK"));
+  time.advance(1h);
   CHECK(idle.ended());
   CHECK(still_serves(*s));
 }
 
 TEST_CASE("a client that takes no response is closed, and nothing else waits for it") {
+  // This case shows that deadlines also pass on the real clock.
   http::server s{{.limits = {.write_deadline = 300ms}}, [](const http::request&) {
                    return http::response{.body = std::string(16'000'000, 'x')};
                  }};
@@ -179,7 +182,8 @@ TEST_CASE("a client that takes no response is closed, and nothing else waits for
 }
 
 TEST_CASE("500 connections that say nothing, or half a request, do not keep others out") {
-  const auto s = serve({.request_deadline = 2s});
+  http::manual_server_clock time;
+  const auto s = serve({.request_deadline = 1h});
   std::vector<peer> crowd;
   for (int i = 0; i < 500; ++i) {
     crowd.emplace_back(s->address());
@@ -188,7 +192,8 @@ TEST_CASE("500 connections that say nothing, or half a request, do not keep othe
   // All places are taken by clients that wait for nothing: the oldest goes.
   CHECK(still_serves(*s));
   for (auto& p : crowd) p.send("GET / HTTP/1.1\r\nHost: loc");
-  CHECK(tools::eventually([&] { return still_serves(*s); }));
+  CHECK(still_serves(*s));
+  time.advance(1h);
   for (auto& p : crowd) CHECK(p.ended());
 }
 
@@ -258,7 +263,7 @@ TEST_CASE("a client that hangs up in the middle of anything does no harm") {
 }
 
 TEST_CASE("random bytes, and a proper request with some of its bytes changed, do no harm") {
-  const auto s = serve({.request_deadline = 100ms});
+  const auto s = serve();
   const unsigned seed = 20'240'601;
   CAPTURE(seed);
   std::mt19937 random{seed};
@@ -270,5 +275,5 @@ TEST_CASE("random bytes, and a proper request with some of its bytes changed, do
     peer p{s->address()};
     p.send(bytes);
   }
-  CHECK(tools::eventually([&] { return still_serves(*s); }));  // it has only 100 ms, too
+  CHECK(still_serves(*s));
 }

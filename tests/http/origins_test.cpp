@@ -5,12 +5,14 @@
 #include <coppice/runtime/http/origin_policy_private.hpp>
 #include <coppice/runtime/http/origin_registry_private.hpp>
 #include <coppice/runtime/http/routes.hpp>
+#include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <doctest/doctest.h>
 
 #include <chrono>
 #include <deque>
+#include <future>
 #include <memory>
 #include <optional>
 #include <string>
@@ -100,6 +102,15 @@ struct cors_site {
     return text.substr(9, 3) +
            (tools::count_of(text, "Access-Control-Allow-Origin: " + origin) == 1 ? " shared" : "");
   }
+  /// The outcome of a request that finds no slot, and is shed at once or within a second.
+  std::string outcome_after_wait(const std::string& start, const std::string& origin,
+                                 const std::string& headers = "") {
+    auto answer = std::async(std::launch::async, [&] { return outcome(start, origin, headers); });
+    REQUIRE(tools::eventually(
+        [&] { return state().waiting == 1 || answer.wait_for(0s) == std::future_status::ready; }));
+    time.advance(1s);
+    return answer.get();
+  }
   /// Takes one connection and one slot.
   void occupy() {
     occupant.connect(state().address);
@@ -107,6 +118,7 @@ struct cors_site {
     REQUIRE(tools::eventually_equals([this] { return state().in_hand; }, 1));
   }
 
+  http::manual_server_clock time;
   coppice::system actors;
   outside talk{actors};
   ref<http::get_listener_state> listener;
@@ -172,18 +184,13 @@ TEST_CASE(
     "only an allowed origin can read the listener's own errors, and its preflight is not shed") {
   for (const handler kind : {handler::router, handler::replicas, handler::front_actor}) {
     CAPTURE(kind);
-    cors_site site{{.max_in_flight = 1, .body_bytes = 10, .max_wait = 1ms}, kind};
+    cors_site site{{.max_in_flight = 1, .body_bytes = 10, .max_wait = 500ms}, kind};
     CHECK(site.outcome("PUT /page", allowed, "Content-Length: 11\r\n") == "413 shared");
     CHECK(site.outcome("PUT /page", foreign, "Content-Length: 11\r\n") == "413");
-    // On a busy machine, even the request that is to take the slot can exceed `max_wait`.
-    std::deque<tools::peer> hanging;
-    REQUIRE(tools::eventually([&] {
-      hanging.emplace_back(site.state().address).send("GET /hang HTTP/1.1\r\nHost: a\r\n\r\n");
-      return site.state().in_hand == 1;
-    }));
-    CHECK(site.outcome("GET /page", allowed) == "503 shared");
-    CHECK(site.outcome("GET /page", foreign) == "503");
-    CHECK(site.outcome("OPTIONS /page", foreign, asks_to_put) == "503");
+    site.occupy();
+    CHECK(site.outcome_after_wait("GET /page", allowed) == "503 shared");
+    CHECK(site.outcome_after_wait("GET /page", foreign) == "503");
+    CHECK(site.outcome_after_wait("OPTIONS /page", foreign, asks_to_put) == "503");
     for (int i = 0; i < 40; ++i)  // more than may be in flight
       CHECK(site.outcome("OPTIONS /page", allowed, asks_to_put) == "204 shared");
   }
@@ -195,6 +202,7 @@ TEST_CASE("a listener shares nothing on behalf of another router, or of a handle
 }
 
 TEST_CASE("at the listener's deadline, a page reads the 504, and an event stream reconnects") {
+  // The server's clock is stopped, so only the ask of the hanging handler can time out.
   cors_site site{{.deadline = 500ms}, handler::front_actor};
   CHECK(site.outcome("GET /hang", allowed) == "504 shared");
   CHECK(site.exchange("GET /hang", "", wants_events).ends_with("\nretry: 3000\n\n"));
@@ -220,11 +228,18 @@ TEST_CASE("silent clients above the connection limit are refused 64 at a time") 
   cors_site site{{.connections = 1}};
   site.occupy();
   const std::string address = site.state().address;
-  const auto begin = std::chrono::steady_clock::now();
+  const auto begin = http::server_clock::now();
   std::deque<tools::peer> silent;
   for (int i = 0; i < 2 * 64 + 1; ++i) silent.emplace_back(address);
-  for (tools::peer& client : silent) CHECK(client.received("too many connections"));
-  CHECK(std::chrono::steady_clock::now() - begin >= 3 * 250ms);
+  for (tools::peer& client : silent) {
+    REQUIRE(tools::eventually([&] {
+      if (client.receive(60ms)) return true;
+      site.time.advance(50ms);
+      return false;
+    }));
+    CHECK(client.received("too many connections"));
+  }
+  CHECK(http::server_clock::now() - begin >= 3 * 250ms);
   site.occupant.close();
   CHECK(tools::eventually([&] { return site.outcome("GET /page", "") == "200"; }));
 }

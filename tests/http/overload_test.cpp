@@ -5,11 +5,13 @@
 #include <coppice/actors/testing/executor.hpp>
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/http/routes.hpp>
+#include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/runtime/http/slot_queue_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <deque>
@@ -105,35 +107,61 @@ std::string status_of(tools::peer& client) {
   return client.received("\r\n\r\n") ? client.text().substr(9, 3) : std::string{};
 }
 
+/// Lets a second pass once the client's request waits for a slot, unless it is shed at once.
+void wait_a_second(overloaded_site& site, tools::peer& client, http::manual_server_clock& time) {
+  REQUIRE(tools::eventually([&] { return site.look().waiting == 1 || client.receive(1ms); }));
+  time.advance(1s);
+}
+
 }  // namespace
 
 TEST_CASE("a request that has waited for max_wait gets 503 with Retry-After, and is not executed") {
-  http::door_options options;
-  group_spec pages{.id = "pages"};
-  SUBCASE("for its key's actor") { pages.max_wait = 200ms; }
-  SUBCASE("for a slot of the listener") { options = {.in_hand = 1, .max_wait = 50ms}; }
-  overloaded_site site{options, pages};
-  site.is_blocked = true;
-  std::optional<tools::peer> first;
-  // On a slow machine even the first request may wait for too long.
-  REQUIRE(tools::eventually([&] {
-    if (!first || first->receive(1ms)) first.emplace(site.get("/hot"));
-    return site.started == 1;
-  }));
+  SUBCASE("for its key's actor") {
+    site_state state;
+    state.is_blocked = true;
+    testing::executor run;
+    ref<http::request> router;
+    const supervised_tree tree{
+        run.system(), "site", [&](children& top) {
+          http::routes api;
+          api.get<visit_page>("/{page}",
+                              top.keyed<slow_page>({.id = "pages", .max_wait = 200ms}, &state));
+          router = top.add<http::router>("router", api);
+        }};
+    run.advance(1ms);
+    const http::request hot{"GET", "/hot"};
+    CHECK_FALSE(run.ask(router, hot, 10ms));  // its handler keeps the actor busy
 
-  for (int i = 0; i < 3; ++i) {
-    tools::peer refused = site.get("/hot");
-    CHECK(status_of(refused) == "503");
-    CHECK(refused.text().find("\r\nRetry-After: 1\r\n") != std::string::npos);
+    const std::pair<std::string, std::string> retry_after{"Retry-After", "1"};
+    for (int i = 0; i < 3; ++i) {
+      const http::response refused = run.ask(router, hot, 10s).value();
+      CHECK(refused.status == 503);
+      CHECK(std::ranges::count(refused.headers, retry_after) == 1);
+    }
+    state.is_blocked = false;
+    run.advance(1s);
+    CHECK(run.ask(router, hot, 10s).value().status == 200);
+    CHECK(state.started == 2);
   }
-  site.is_blocked = false;
-  CHECK(status_of(*first) == "200");
-  int succeeded = 1;
-  CHECK(tools::eventually([&] {
+  SUBCASE("for a slot of the listener") {
+    http::manual_server_clock time;
+    overloaded_site site{{.in_hand = 1, .max_wait = 500ms}, {.id = "pages"}};
+    site.is_blocked = true;
+    tools::peer first = site.get("/hot");
+    REQUIRE(tools::eventually_equals([&] { return site.started.load(); }, 1));
+
+    for (int i = 0; i < 3; ++i) {
+      tools::peer refused = site.get("/hot");
+      wait_a_second(site, refused, time);
+      CHECK(status_of(refused) == "503");
+      CHECK(refused.text().find("\r\nRetry-After: 1\r\n") != std::string::npos);
+    }
+    site.is_blocked = false;
+    CHECK(status_of(first) == "200");
     tools::peer later = site.get("/hot");
-    return (succeeded += status_of(later) == "200") == 2;
-  }));
-  CHECK(site.started == 2);
+    CHECK(status_of(later) == "200");
+    CHECK(site.started == 2);
+  }
 }
 
 TEST_CASE("a listener with an invalid max_wait does not start, and says what to choose") {
@@ -222,12 +250,14 @@ TEST_CASE("requests for one path do not keep all connections from other clients"
 }
 
 TEST_CASE("a browser's event stream that is shed is told to reconnect") {
+  http::manual_server_clock time;
   overloaded_site site{{.in_hand = 1, .max_wait = 500ms}, {.id = "pages"}};
   site.is_blocked = true;
   const tools::peer first = site.get("/hot");
   REQUIRE(tools::eventually_equals([&] { return site.started.load(); }, 1));
   tools::peer browser{site.address};
   REQUIRE(browser.send("GET /feed HTTP/1.1\r\nHost: test\r\nAccept: text/event-stream\r\n\r\n"));
+  wait_a_second(site, browser, time);
   CHECK(status_of(browser) == "200");
   CHECK(browser.received("\nretry: 3000\n\n"));
 }

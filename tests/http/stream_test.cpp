@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/client.hpp>
 #include <coppice/runtime/http/http.hpp>
+#include <coppice/runtime/http/server_clock_private.hpp>
 
 #include <doctest/doctest.h>
 
@@ -134,6 +135,7 @@ TEST_CASE("what finds no room is left out, and the client is told how much at th
 }
 
 TEST_CASE("a client that does not read holds its stream's bytes and no more, and is closed") {
+  http::manual_server_clock time;
   newspaper n{{.write_deadline = 500ms, .stream_bytes = 10'000}};
   peer p{n.server.address()};
   p.send(get);
@@ -142,6 +144,7 @@ TEST_CASE("a client that does not read holds its stream's bytes and no more, and
   std::size_t taken = 0, left_out = 0;
   const auto is_closed_after_push = [&] {
     (n.news->push(record) ? taken : left_out)++;
+    if (left_out > 0) time.advance(1ms);
     return n.news->closed();
   };
   CHECK(tools::eventually(is_closed_after_push, {.interval = 0ms}));

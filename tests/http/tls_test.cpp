@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/client.hpp>
 #include <coppice/runtime/http/http.hpp>
+#include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/runtime/wire/certificates.hpp>
 
 #include <doctest/doctest.h>
@@ -268,16 +269,18 @@ TEST_CASE("a stream goes through TLS while it lasts, and ends with its client") 
 }
 
 TEST_CASE("a handshake is ended when it takes longer than a request may, however it drips") {
-  shop s{{.limits = {.request_deadline = 200ms}}};
+  http::manual_server_clock time;
+  shop s{{.limits = {.request_deadline = 1h, .idle = 24h, .write_deadline = 24h}}};
   peer silent{s.server->address()}, begun{s.server->address()};
   begun.send(std::string{"\x16\x03\x01\x02\x00\x01", 6});
+  // Clients are accepted in order, so both deadlines are set when a third client is answered.
+  CHECK(said(http::get(s.call("clerk"))) == "200 GET /x by clerk\n");
+  time.advance(1h);
   CHECK(silent.ended());
   CHECK(begun.ended());
   CHECK(s.server->counts().timeouts == 2);
   CHECK(s.reported(" was refused: it did not complete its TLS handshake in time"));
-  // On a busy machine, a proper client can miss the short deadline too.
-  CHECK(tools::eventually_equals([&] { return said(http::get(s.call("clerk"))); },
-                                 "200 GET /x by clerk\n"));
+  CHECK(said(http::get(s.call("clerk"))) == "200 GET /x by clerk\n");
 }
 
 TEST_CASE("connections in their handshake make room for others, and bytes that are no TLS end") {

@@ -17,7 +17,7 @@
 
 #include "eventually.hpp"
 
-/// A client that says what no proper client would, byte by byte. Waits at most 10 s.
+/// A client that says what no proper client would, byte by byte. Waits at most 60 s.
 namespace tools {
 
 using std::chrono::steady_clock;
@@ -66,7 +66,7 @@ class peer {
     }
     return true;
   }
-  /// Until `enough` of what has come, or its end, or 10 s.
+  /// Until `enough` of what has come, or its end, or 60 s.
   bool until(const std::function<bool(const std::string&)>& enough) {
     while (!enough(received_))
       if (!receive()) return enough(received_);
@@ -86,7 +86,7 @@ class peer {
   const std::string& text() const { return received_; }
   void forget() { received_.clear(); }
 
-  /// Reads some. False: the end, or nothing within what is left of 10 s.
+  /// Reads some. False: the end, or nothing within what is left of 60 s.
   bool receive() {
     return receive(
         std::chrono::duration_cast<std::chrono::milliseconds>(until_ - steady_clock::now()));
@@ -112,7 +112,7 @@ class peer {
   bool closed_ = false;
   bool was_reset_ = false;
   std::string received_;
-  steady_clock::time_point until_ = steady_clock::now() + std::chrono::seconds{10};
+  steady_clock::time_point until_ = steady_clock::now() + std::chrono::seconds{60};
 };
 
 inline std::size_t count_of(const std::string& text, std::string_view what) {

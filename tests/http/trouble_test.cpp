@@ -3,6 +3,7 @@
 #include <coppice/actors/outside.hpp>
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/http/fetch.hpp>
+#include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <doctest/doctest.h>
@@ -38,7 +39,7 @@ struct site {
       http::door_options at;
       at.address = "127.0.0.1:0";
       at.body_bytes = 1'000;
-      at.deadline = 500ms;
+      at.deadline = 20s;
       at.connections = 100;
       front = top.add<http::door>({.id = "door"}, at, top.add<echo>("echo"));
       web = top.add<http::client>("web", http::client_options{.body_bytes = 10'000});
@@ -164,6 +165,7 @@ TEST_CASE("a host that hangs holds up no others") {
 }
 
 TEST_CASE("slow, cut and oversized requests harm nobody") {
+  http::manual_server_clock time;
   site s;
   const std::string at = s.address(), url = "http://" + at + "/well";
   std::vector<peer> strangers;
@@ -174,11 +176,12 @@ TEST_CASE("slow, cut and oversized requests harm nobody") {
     if (i % 9 == 8) p.reset();
   }
   for (int i = 0; i < 20; ++i) CHECK(s.get(url) == "200 /well");
-  peer large{at};
-  large.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1001\r\n\r\n");
-  CHECK(large.received("HTTP/1.1 413 "));
   peer slow{at};
   slow.send("GET / HTTP/1.1\r\nHo");
+  peer large{at};  // its answer shows that the server has read from the earlier client too
+  large.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1001\r\n\r\n");
+  CHECK(large.received("HTTP/1.1 413 "));
+  time.advance(20s);
   CHECK(slow.received("HTTP/1.1 408 "));
   CHECK(s.get(url) == "200 /well");
   CHECK(s.get(url + "?tag=a&tag=b&text=a%0Ab&off=100%") == "200 /well");  // as forms send it

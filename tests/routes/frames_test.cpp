@@ -5,6 +5,7 @@
 #include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/http/routes.hpp>
+#include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <doctest/doctest.h>
@@ -15,6 +16,8 @@
 #include <atomic>
 #include <future>
 #include <thread>
+
+#include "eventually.hpp"
 
 using namespace coppice;
 using namespace std::chrono_literals;
@@ -106,9 +109,31 @@ struct peer {
   }
   void hold() const {
     write(frame('\x81', R"({"t":"hold"})"));
-    for (int i = 0; i < 30'000 && !is_held; ++i) std::this_thread::sleep_for(1ms);
+    REQUIRE(tools::eventually([this] { return is_held.load(); }));
+  }
+  /// Waits until the server has read its input and checked its deadlines. Its thread does both
+  /// before it closes a connection that was opened after a tick was due.
+  void await_tick() const {
+    std::this_thread::sleep_for(http::server_clock::tick);
+    const unique_fd probe{::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
+    REQUIRE(connects(probe));
+    ::shutdown(probe.get(), SHUT_WR);
+    char byte = 0;
+    REQUIRE(::recv(probe.get(), &byte, 1, 0) == 0);
+  }
+  void advance(std::chrono::milliseconds by) {
+    time.advance(by);
+    await_tick();
+  }
+  /// Whether the server releases the socket within 20 s of its clock, which is less than the
+  /// default write deadline.
+  bool is_released_in_time() {
+    const auto is_released = [this] { return metrics::value(home, "coppice_http_sockets") == 0; };
+    for (int i = 0; i < 20 && !is_released(); ++i) advance(1s);
+    return tools::eventually(is_released);
   }
 
+  http::manual_server_clock time;
   std::atomic<bool> is_held{false};
   coppice::system home;
   std::optional<supervised_tree> tree;
@@ -153,15 +178,18 @@ TEST_CASE("a frame that breaks a rule closes the socket with that rule's code") 
 
 TEST_CASE("a client that reads late gets its answer, although its next frame closes the socket") {
   for (const char opcode : {'\x81', '\x82'}) {
-    const peer client;
+    peer client;
     std::string more;
     for (int i = 0; i < 300; ++i) more += peer::frame('\x81', std::string(100, ' '));
     client.write(peer::frame('\x81', R"({"t":"large"})") + peer::frame(opcode, "\xff") + more);
-    // One wait beyond the grace period shows that the kernel reports the unacknowledged bytes.
-    std::this_thread::sleep_for(opcode == '\x81' ? 1'500ms : 200ms);
+    constexpr std::size_t header_bytes = 10;
+    REQUIRE_FALSE(client.read(header_bytes).empty());
+    client.await_tick();
+    // A wait beyond the grace period shows that the kernel reports the unacknowledged bytes.
+    client.advance(1'500ms);
     client.write(more);
-    constexpr std::size_t header_and_json_bytes = 22;
-    CHECK(client.read(large_reply_bytes + header_and_json_bytes).ends_with("x\"}"));
+    constexpr std::size_t json_bytes = 12;
+    CHECK(client.read(large_reply_bytes + json_bytes).ends_with("x\"}"));
     CHECK(client.next() == (opcode == '\x81' ? "1007" : "1003"));
   }
 }
@@ -175,20 +203,16 @@ TEST_CASE_FIXTURE(peer, "a closed socket is released although its client keeps t
     write(frame('\x82', ""));
     CHECK(next() == "1003");
   }
-  for (int i = 0; i < 2'000 && metrics::value(home, "coppice_http_sockets") != 0; ++i)
-    std::this_thread::sleep_for(10ms);
-  CHECK(metrics::value(home, "coppice_http_sockets") == 0);
+  CHECK(is_released_in_time());
 }
 
 TEST_CASE("a client that is still sending a frame need not answer a ping") {
-  const peer client{1s};
-  for (const char byte : peer::frame('\x81', R"({"t":"x"})" + std::string(45, ' '))) {
+  peer client{1s};
+  for (const char byte : peer::frame('\x81', R"({"t":"x"})")) {
+    client.advance(250ms);
     client.write({byte});
-    std::this_thread::sleep_for(50ms);
   }
-  std::string answer = client.next();
-  while (answer == "9 ") answer = client.next();
-  CHECK(answer == R"(1 {"reply":"x"})");
+  CHECK(client.next() == R"(1 {"reply":"x"})");
 }
 
 TEST_CASE("neither a ping nor a write times out behind answers that the client is reading") {
@@ -201,17 +225,19 @@ TEST_CASE("neither a ping nor a write times out behind answers that the client i
   for (int i = 0; i < frames; ++i) client.write(peer::frame('\x81', R"({"t":"large"})"));
   for (int i = 0; i < 30; ++i) {
     REQUIRE_FALSE(client.read(large_reply_bytes / 10).empty());
-    std::this_thread::sleep_for(100ms);
+    client.advance(100ms);
   }
   CHECK(metrics::value(client.home, "coppice_http_socket_timeouts_total") == 0);
-  for (int i = 0; i < 3'000 && metrics::value(client.home, "coppice_http_sockets") != 0; ++i)
-    std::this_thread::sleep_for(10ms);
+  CHECK(client.is_released_in_time());
   CHECK(metrics::value(client.home, "coppice_http_socket_timeouts_total") == 1);
 }
 
 TEST_CASE("a client that does not answer a ping is disconnected") {
-  peer client{100ms};
+  peer client{1s};
+  client.await_tick();
+  client.advance(1s);
   CHECK(client.next() == "9 ");
+  CHECK(client.is_released_in_time());
   CHECK(client.next().empty());
   CHECK(metrics::value(client.home, "coppice_http_socket_timeouts_total") == 1);
 }
