@@ -256,7 +256,6 @@ void check_counters(const failing_shop& shop, kind_counts n) {
   CHECK(shop.alpha->metrics().crashes == crashes);
   CHECK(shop.alpha->metrics().start_errors == n["start"]);
   CHECK(tools::eventually_equals([&] { return shop.row().restarts; }, crashes));
-  REQUIRE(shop.cluster.sees("alpha", 0, "ok"));  // a slow node has no summary yet
   const tools::json_answer overview = shop.cluster.get("alpha", "cluster");
   const std::string counters = "/nodes/0/summary/counters/";
   CHECK(overview[counters + "crashes"] == crashes);

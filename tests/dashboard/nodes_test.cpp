@@ -176,6 +176,7 @@ TEST_CASE("a paused peer is slow, a killed one is unreachable, and its failover 
                        std::string{"/nodes/0/summary/groups/0/places/"} + place + "/state", "up"));
   REQUIRE(shop.sees("alpha", 2, "ok"));
 
+  shop.paused_node = "gamma";
   gamma.signal(SIGSTOP);
   CHECK(shop.sees("alpha", 2, "slow"));
   CHECK(shop.sees("alpha", 1, "ok"));

@@ -6,6 +6,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <chrono>
 #include <fstream>
 #include <map>
@@ -16,6 +17,7 @@
 #include <boost/json.hpp>
 
 #include "eventually.hpp"
+#include "node_defaults.hpp"
 #include "ports.hpp"
 #include "scratch.hpp"
 
@@ -33,6 +35,11 @@ struct json_answer {
     boost::system::error_code failure;
     const boost::json::value* const found = body.find_pointer(pointer, failure);
     return found ? *found : boost::json::value{};
+  }
+  /// Empty if there is no array at this JSON pointer.
+  boost::json::array array_at(const std::string& pointer) const {
+    const boost::json::value found = (*this)[pointer];
+    return found.is_array() ? found.get_array() : boost::json::array{};
   }
   bool mentions(const std::string& text) const {
     return boost::json::serialize(body).find(text) != std::string::npos;
@@ -54,7 +61,7 @@ struct shop_cluster {
   }
 
   coppice::node_options options(const std::string& name) const {
-    coppice::node_options o;
+    coppice::node_options o = node_defaults();
     o.name = "shop";
     o.node = name;
     o.config = std::make_shared<const coppice::cluster_config>(config);
@@ -79,14 +86,15 @@ struct shop_cluster {
             .tls = tls,
             .deadline = std::chrono::seconds{60}};
   }
-  /// Repeats a request that a busy machine has delayed.
+  /// Waits until every connected node, except `paused_node`, has contributed to the answer. The
+  /// dashboard itself waits only briefly, and then omits a node.
   json_answer get(const std::string& name, const std::string& route) const {
     json_answer answer;
-    const auto is_answered = [&] {
-      answer = parsed(coppice::http::get(call(name, "/api/dashboard/" + route)));
-      return answer.status != 504;
+    const auto is_complete = [&] {
+      answer = get_once(name, route);
+      return answer.status != 504 && !omits_live_node(name, answer);
     };
-    eventually(is_answered, slow_polling);
+    REQUIRE(eventually(is_complete, slow_polling));
     return answer;
   }
   json_answer post(const std::string& name, const std::string& route,
@@ -123,11 +131,26 @@ struct shop_cluster {
   scratch folder;
   coppice::cluster_config config;
   coppice::log_level log_level = coppice::log_level::info;
+  std::string paused_node;  ///< `get` does not wait for it
   std::optional<std::string> token;
   std::optional<coppice::http::certificates> tls;
   std::map<std::string, std::unique_ptr<coppice::node>> nodes;
 
  private:
+  json_answer get_once(const std::string& name, const std::string& route) const {
+    return parsed(coppice::http::get(call(name, "/api/dashboard/" + route)));
+  }
+  /// The overview marks a late node as slow. Merged views list it as missing, but they also list
+  /// the nodes that are down.
+  bool omits_live_node(const std::string& name, const json_answer& answer) const {
+    const boost::json::array missing = answer.array_at("/missing");
+    const json_answer overview = missing.empty() ? answer : get_once(name, "cluster");
+    return std::ranges::any_of(overview.array_at("/nodes"), [&](const boost::json::value& node) {
+      if (node.at("name").as_string() == paused_node) return false;
+      return node.at("status") == "slow" ||
+             (node.at("status") == "ok" && std::ranges::count(missing, node.at("name")) > 0);
+    });
+  }
   static json_answer parsed(const coppice::result<coppice::http::response>& answer) {
     REQUIRE(answer);
     return {answer->status, boost::json::parse(answer->body)};

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "eventually.hpp"
+#include "node_defaults.hpp"
 #include "ports.hpp"
 #include "scratch.hpp"
 
@@ -65,10 +66,9 @@ using post::act;
 
 struct office {
   explicit office(log_options log, std::function<void(node_options&)> more = {}) {
-    node_options o;
+    node_options o = tools::node_defaults();
     o.name = "post";
     o.workers = 2;
-    o.stall_limit = 1h;  // a busy machine must not add a warning to the log
     o.log = std::move(log);
     if (more) more(o);
     home = std::make_unique<node>(o, [this](children& c) {
@@ -239,7 +239,7 @@ TEST_CASE("the log tells of a child that waits, is parked and runs again, and me
   const std::string file = place.path / "log";
   std::atomic<bool> road = false;
   {
-    node_options o;
+    node_options o = tools::node_defaults();
     o.name = "post";
     o.workers = 2;
     o.log.file = file;

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include "node_defaults.hpp"
 #include "ports.hpp"
 #include "process.hpp"
 #include "scratch.hpp"
@@ -104,7 +105,7 @@ TEST_CASE("100,000 crashes make a bounded log, and what it left out adds up exac
   node_metrics counted;
   std::chrono::steady_clock::duration taken{};
   {
-    node_options options;
+    node_options options = tools::node_defaults();
     options.name = "shop";
     options.log.file = scratch.path / "log";
     ref<work> at;
@@ -150,8 +151,7 @@ TEST_CASE("a log file on a full disk harms nothing") {
 TEST_CASE("one crash is one record, of the actor itself with its circumstances") {
   const tools::scratch scratch;
   {
-    node_options options;
-    options.stall_limit = 1h;  // a busy machine must not add a warning to the log
+    node_options options = tools::node_defaults();
     options.name = "shop";
     options.log.file = scratch.path / "log";
     ref<work, mill::slip> at;
@@ -177,7 +177,7 @@ TEST_CASE("one crash is one record, of the actor itself with its circumstances")
 TEST_CASE("the end of a child that did not crash is told by its supervisor") {
   const tools::scratch scratch;
   {
-    node_options options;
+    node_options options = tools::node_defaults();
     options.name = "shop";
     options.log.file = scratch.path / "log";
     ref<mill::give_up> at;
@@ -199,8 +199,7 @@ TEST_CASE("the end of a child that did not crash is told by its supervisor") {
 TEST_CASE("a supervisor that gives up says so itself, and nobody repeats it") {
   const tools::scratch scratch;
   {
-    node_options options;
-    options.stall_limit = 1h;  // a busy machine must not add a warning to the log
+    node_options options = tools::node_defaults();
     options.name = "shop";
     options.log.file = scratch.path / "log";
     ref<work, mill::slip> at;

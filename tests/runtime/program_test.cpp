@@ -78,7 +78,7 @@ struct outcome {
 outcome with(std::vector<std::string> arguments) {
   tools::process child{[&] { return options(std::move(arguments)); }};
   const int code = child.exit_code();
-  return {code, child.output_without_stalls()};
+  return {code, child.output()};
 }
 
 std::string bad_number(const std::string& flag, const std::string& text) {
@@ -92,20 +92,21 @@ int service(std::vector<std::string> arguments, std::vector<order> first = {},
             std::chrono::milliseconds stuck_limit = 30s) {
   program p{"shop", "Sells paper."};
   ref<order> at;
+  const bool blocks = !first.empty() && first.back().n == 0;
   p.when_up([&](node& n) {
     for (const order& o : first) n.outside().send(at, o);
-    const bool blocks = !first.empty() && first.back().n == 0;
     if (!blocks) (void)n.outside().room(at, 10s);  // the crashes are over
     std::printf("up\n");
     std::fflush(stdout);
   });
   p.before_stop([](node&) {
     std::printf("closing\n");
+    std::fflush(stdout);
     return 0;
   });
   return call(p, std::move(arguments), [&](children& c) {
     c.spec().stuck_limit = stuck_limit;
-    at = c.add<printer>({.id = "printer", .shutdown = 200ms});
+    at = c.add<printer>({.id = "printer", .shutdown = blocks ? 200ms : 20s});
   });
 }
 
@@ -187,7 +188,7 @@ TEST_CASE("SIGTERM and SIGINT stop a program in order: exit code 0") {
     REQUIRE(child.printed("up\n"));
     child.signal(number);
     CHECK(child.exit_code() == 0);
-    CHECK(child.output_without_stalls() == "up\nclosing\n");
+    CHECK(child.output() == "up\nclosing\n");
   }
 }
 
@@ -223,8 +224,7 @@ TEST_CASE("a tree that cannot start exits with 1 and names the child") {
     return call(p, {"--log-level", "off"}, [](children& c) { c.add<broken>("printer"); });
   }};
   CHECK(child.exit_code() == 1);
-  CHECK_MESSAGE(child.output_without_stalls().starts_with("shop: could not start: "),
-                child.output());
+  CHECK_MESSAGE(child.output().starts_with("shop: could not start: "), child.output());
   CHECK_MESSAGE(child.output().find("/shop/printer") != std::string::npos, child.output());
   CHECK_MESSAGE(child.output().find("no ink") != std::string::npos, child.output());
 }
@@ -267,7 +267,7 @@ TEST_CASE("a program that is told to end while its tree starts does") {
   REQUIRE(child.printed("starting\n"));
   child.signal(SIGTERM);
   CHECK(child.exit_code() == 0);
-  CHECK(child.output_without_stalls() == "starting\n");
+  CHECK(child.output() == "starting\n");
 }
 
 TEST_CASE("SIGTERM may be repeated while a program stops") {
@@ -322,7 +322,7 @@ TEST_CASE("what a program sets for its node is the default, and the command line
       return call(p, std::move(arguments), [](children& c) { c.add<printer>("printer"); });
     }};
     CHECK(child.exit_code() == 0);
-    CHECK(child.output_without_stalls() == (given ? "2 8000 4\n" : "3 7000 5\n"));
+    CHECK(child.output() == (given ? "2 8000 4\n" : "3 7000 5\n"));
   }
 }
 
@@ -342,14 +342,14 @@ TEST_CASE("a flag of the node's gives way to the program's own of that name") {
                 [](children& c) { c.add<printer>("printer"); });
   }};
   CHECK(child.exit_code() == 0);
-  CHECK(child.output_without_stalls() == "a 12 1\n");
+  CHECK(child.output() == "a 12 1\n");
 }
 
 TEST_CASE("a SIGINT that follows another signal ends the process at once: 130") {
   tools::process child{[] { return service({"--stop-deadline-ms", "25000"}, {{0}}); }};
   REQUIRE(child.printed("blocked\n"));
   child.signal(SIGTERM);
-  REQUIRE(child.printed("path=/shop/printer"));
+  REQUIRE(child.printed("closing\n"));
   child.signal(SIGINT);
   CHECK(child.exit_code() == 130);
 }

@@ -75,9 +75,8 @@ int shop(const std::function<void()>& at_work = {}, std::vector<std::string> arg
   std::vector<char*> argv;
   for (std::string& a : arguments) argv.push_back(a.data());
   argv.push_back(nullptr);
-  return p.run(static_cast<int>(arguments.size()), argv.data(), [&](children& c) {
-    at = c.add<clerk>({.id = "clerk", .shutdown = 200ms}, at_work);
-  });
+  return p.run(static_cast<int>(arguments.size()), argv.data(),
+               [&](children& c) { at = c.add<clerk>("clerk", at_work); });
 }
 
 [[noreturn]] void never_return() {
@@ -135,7 +134,7 @@ TEST_CASE("signals stop a program in order whatever threads were there before it
     REQUIRE(child.printed("up\n"));
     child.signal(number);
     CHECK(child.exit_code() == 0);
-    CHECK(child.output_without_stalls() == "up\nclerk stops\n");
+    CHECK(child.output() == "up\nclerk stops\n");
   }
 }
 
@@ -197,7 +196,7 @@ TEST_CASE("a fork that an actor makes is ended by SIGTERM, and the program is no
   REQUIRE(child.printed("ended \n"));
   child.signal(SIGTERM);
   CHECK(child.exit_code() == 0);
-  CHECK(child.output_without_stalls() == "ended \nclerk stops\n");
+  CHECK(child.output() == "ended \nclerk stops\n");
 }
 
 TEST_CASE("a fork that leaves the program does not make its parent deaf") {
@@ -276,9 +275,7 @@ TEST_CASE("two programs of one process both hear a signal, and leave the handler
   tools::process child{[] {
     ::signal(SIGTERM, SIG_DFL);
     int codes[] = {-1, -1};
-    const auto quiet = [](program& p) { p.node().stall_limit = 1h; };
-    std::thread first{[&] { codes[0] = shop({}, {}, quiet); }},
-        second{[&] { codes[1] = shop({}, {}, quiet); }};
+    std::thread first{[&] { codes[0] = shop(); }}, second{[&] { codes[1] = shop(); }};
     first.join();
     second.join();
     return codes[0] == 0 && codes[1] == 0 && ::signal(SIGTERM, SIG_DFL) == SIG_DFL ? 0 : 1;
@@ -338,7 +335,7 @@ TEST_CASE("the first process of a container ends by signals, and with the right 
     REQUIRE(child.printed("up\n"));
     ::kill(first, SIGTERM);
     CHECK(child.exit_code() == 0);
-    CHECK(child.output_without_stalls().ends_with("clerk stops\n"));
+    CHECK(child.output().ends_with("clerk stops\n"));
   }
   SUBCASE("when somebody loses patience") {
     tools::process child{[] {
@@ -371,7 +368,7 @@ TEST_CASE("the stop that SIGTERM asks for has one deadline for all, before_stop 
   REQUIRE(child.printed("up\n"));
   child.signal(SIGTERM);
   CHECK(child.exit_code() == 70);
-  CHECK(child.output_without_stalls() ==
+  CHECK(child.output() ==
         "up\nblocked\nshop: not stopped within 100 ms of the signal: it waits for "
         "before_stop to return\n");
 }

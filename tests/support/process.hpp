@@ -10,8 +10,8 @@
 
 #include <chrono>
 #include <functional>
-#include <sstream>
 #include <string>
+#include <string_view>
 
 /// What ends a process is tested in a process of its own: a fork of the test, which must have no
 /// other threads at that moment.
@@ -74,18 +74,19 @@ class process {
     waited_ = true;
     return WIFEXITED(status) ? WEXITSTATUS(status) : -2;
   }
+  /// Stall warnings are omitted, because a busy machine can stall any handler.
   const std::string& output() const { return output_; }
-  /// For exact comparisons: on a busy machine, a node can warn that any handler has stalled.
-  std::string output_without_stalls() const {
-    std::string kept;
-    std::istringstream lines{output_};
-    for (std::string line; std::getline(lines, line);)
-      if (line.find(" stalls: its handler has been running for ") == std::string::npos)
-        kept += lines.eof() ? line : line + '\n';
-    return kept;
-  }
 
  private:
+  void append_output(std::string_view text) {
+    constexpr std::string_view stall_warning = " stalls: its handler has been running for ";
+    for (const char c : text) {
+      output_ += c;
+      if (c != '\n') continue;
+      if (output_.find(stall_warning, line_start_) != std::string::npos) output_.erase(line_start_);
+      line_start_ = output_.size();
+    }
+  }
   bool read_some() {
     pollfd readable{out_, POLLIN, 0};
     const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(
@@ -98,7 +99,7 @@ class process {
       at_end_ = true;
       return false;
     }
-    output_.append(some, static_cast<std::size_t>(got));
+    append_output({some, static_cast<std::size_t>(got)});
     return true;
   }
 
@@ -106,6 +107,7 @@ class process {
   int out_ = -1;
   bool waited_ = false, at_end_ = false;
   std::string output_;
+  std::size_t line_start_ = 0;  ///< of the incomplete line at the end of `output_`
   std::chrono::steady_clock::time_point until_ =
       std::chrono::steady_clock::now() + std::chrono::seconds{100};
 };
