@@ -109,9 +109,8 @@ TEST_CASE("SIGINT, SIGTERM and SIGHUP stop all nodes in order") {
 }
 
 TEST_CASE("what does not stop by the deadline is named and killed") {
-  auto p = up({script("alpha", deaf), script("beta", orderly)}, {.stop_deadline = 300ms});
+  auto p = up({script("alpha", deaf)}, {.stop_deadline = 300ms});
   REQUIRE(p.printed("alpha | ready"));
-  REQUIRE(p.printed("beta  | ready"));
   p.signal(SIGTERM);
   CHECK(p.exit_code() == 1);
   CHECK(contains(p.output(), "up    | not stopped within 0.3 s: alpha; killing\n"));

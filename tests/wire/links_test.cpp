@@ -318,17 +318,24 @@ TEST_CASE("a dial to where nobody listens is refused, over TCP and over Unix soc
 
 TEST_CASE("a dial into a black hole ends by its deadline and holds up no other") {
   const black_hole hole;
-  socket_options quick = plain();
-  quick.connect_deadline = 2s;
-  side node{quick}, healthy{plain()};
+  socket_options patient = plain();
+  patient.connect_deadline = 1h;
+  side node{patient}, healthy{plain()};
   node.start("");
   const std::string address = healthy.start();
   node.carrier.dial("hole", hole.address);
   node.carrier.dial("healthy", address);
-  CHECK(node.ear.until([](const ear::heard& h) { return h.order.size() == 2; }));
-  CHECK(node.ear.now().order == std::vector<std::string>{"healthy", "hole"});
-  CHECK(node.ear.now().dials_failed ==
-        std::vector<std::string>{"hole: no connection to " + hole.address + " within 2000 ms"});
+  node.ear.opened();
+  CHECK(node.ear.now().order == std::vector<std::string>{"healthy"});
+
+  socket_options quick = plain();
+  quick.connect_deadline = 200ms;
+  side hurried{quick};
+  hurried.start("");
+  hurried.carrier.dial("hole", hole.address);
+  CHECK(hurried.ear.until([](const ear::heard& h) { return !h.dials_failed.empty(); }));
+  CHECK(hurried.ear.now().dials_failed ==
+        std::vector<std::string>{"hole: no connection to " + hole.address + " within 200 ms"});
 }
 
 TEST_CASE("a host is found by its name, and one that does not exist is no refusal") {

@@ -663,19 +663,26 @@ TEST_CASE("500 idle visitors push each other out, the oldest first, and a node s
 
 TEST_CASE("an acceptor that stays silent ends a dial by the deadline and holds up no other") {
   const shop files;
-  socket_options quick = files.options("intake");
-  quick.handshake_deadline = 2s;
-  side intake{quick}, stock{files.options("stock")};
+  socket_options patient = files.options("intake");
+  patient.handshake_deadline = 1h;
+  side intake{patient}, stock{files.options("stock")};
   const std::string address = stock.start();
   intake.start("");
   const raw_socket silent;
   const std::string silent_at = silent.listen(5);
   for (int i = 0; i < 3; ++i) intake.carrier.dial("silent", silent_at);
   intake.carrier.dial("stock", address);
-  CHECK(intake.ear.until([](const ear::heard& h) { return h.order.size() == 4; }));
-  CHECK(intake.ear.now().order[0] == "stock");
-  CHECK(intake.ear.now().dials_failed[0] ==
-        "silent: it did not finish the TLS handshake within 2000 ms");
+  intake.ear.opened();
+  CHECK(intake.ear.now().order == std::vector<std::string>{"stock"});
+
+  socket_options quick = files.options("intake");
+  quick.handshake_deadline = 200ms;
+  side hurried{quick};
+  hurried.start("");
+  hurried.carrier.dial("silent", silent_at);
+  REQUIRE(hurried.ear.until([](const ear::heard& h) { return !h.dials_failed.empty(); }));
+  CHECK(hurried.ear.now().dials_failed[0] ==
+        "silent: it did not finish the TLS handshake within 200 ms");
 }
 
 TEST_CASE("random and truncated bytes on the port harm nobody else") {
