@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A library for LD_PRELOAD that delays threads at random where they hand work to each other. This
-// makes races that need a preemption at such a point more frequent.
+// makes races that need a preemption at such a point more frequent. A few delays are long pauses,
+// which exceed the default stall limit and short deadlines, as on a busy machine.
 #include <dlfcn.h>
 #include <pthread.h>
 #include <sys/epoll.h>
@@ -9,6 +10,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <cstdint>
@@ -20,6 +22,17 @@ namespace {
 using namespace std::chrono_literals;
 using std::chrono::steady_clock;
 
+constexpr auto long_pause = 150ms;
+constexpr unsigned delays_per_long_pause = 50;
+
+/// Allows one long pause per second in a process, so that they take at most 15 % of its time.
+bool claim_long_pause() {
+  static std::atomic<steady_clock::time_point> allowed_from{};
+  const auto now = steady_clock::now();
+  auto from = allowed_from.load();
+  return now >= from && allowed_from.compare_exchange_strong(from, now + 1s);
+}
+
 /// Chooses the delays of one thread.
 class delay_schedule {
  public:
@@ -29,6 +42,7 @@ class delay_schedule {
   std::chrono::microseconds next(std::uintptr_t site) {
     const std::uint64_t visits = ++visits_.at(site % visits_.size());
     if (random_() % (visits + 3) != 0) return 0us;
+    if (random_() % delays_per_long_pause == 0 && claim_long_pause()) return long_pause;
     return 125us * (1U << (random_() % 7));
   }
 
