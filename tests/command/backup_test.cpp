@@ -220,7 +220,8 @@ TEST_CASE_FIXTURE(backed_up, "a symlinked store keeps its place and its mode") {
 }
 
 TEST_CASE_FIXTURE(backed_up, "root's restore keeps the owner, and missing permissions are named") {
-  if (::chown(here.path.c_str(), service_user, service_user) != 0) return skip_test("needs root");
+  if (::geteuid() != 0 || ::chown(here.path.c_str(), service_user, service_user) != 0)
+    return skip_test("needs root");
   ::chmod(db.c_str(), 0600);
   for (const std::vector<std::string>& arguments :
        {std::vector<std::string>{"serve"}, {"backup", here.path + "/b.db"}, {"restore", copy}}) {

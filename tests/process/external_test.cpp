@@ -92,8 +92,9 @@ TEST_CASE("a program that does not become ready fails its start with the reason"
   supervised missing{{.id = "p"}, {.command = {"no-such-program"}, .ready_line = "x"}};
   CHECK(has(missing.start_error(), "exited with code 127"));
 #else
-  supervised missing{{.id = "p"}, {.command = {"no-such-program"}}};
-  CHECK(has(missing.start_error(), "cannot run 'no-such-program': No such file"));
+  // A search of PATH would report "Permission denied" if this user cannot enter one of its entries.
+  supervised missing{{.id = "p"}, {.command = {"/no-such-program"}}};
+  CHECK(has(missing.start_error(), "cannot run '/no-such-program': No such file"));
 #endif
   CHECK(has(supervised({.id = "p"}, script("true")).start_error(),
             "exited with code 0 before it printed"));
