@@ -21,7 +21,7 @@ function(real_time_files layer)
 endfunction()
 
 real_time_files(actors codec_peers coroutine_constructs deferred_work eventually handler_times
-                lifetime missing_threads outside own_thread printer scheduler stress
+                lifetime missing_threads outside own_thread printer scheduler stall stress
                 using_namespace)
 real_time_files(cluster attacks cluster configuration crowds liveness_suspended members silent
                 supervisor_calls)
