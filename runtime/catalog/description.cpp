@@ -8,6 +8,7 @@
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
+#include <coppice/runtime/durable/type_spelling_private.hpp>
 #include <coppice/runtime/durable/unknown_fields_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
@@ -130,6 +131,11 @@ std::string conflict_of(const catalog_entry& entry, const declared_type& type, b
                                         : std::string{};
 }
 
+bool is_of_request(const catalog_entry& entry, std::string_view name) {
+  return (entry.role == data_role::request || entry.role == data_role::reply) &&
+         is_hash_of_event_name(hex_in<std::uint64_t>(entry.event), name);
+}
+
 }  // namespace
 
 std::string encode_report(const catalog_report& report) { return row_value(report); }
@@ -215,8 +221,9 @@ const declared_type* reader_of(const catalog_entry& entry, const build_descripti
     const catalog_entry& own = type.written;
     // Earlier releases did not record the name of a queue's event.
     const bool is_event = own.event == entry.event || own.event.empty() || entry.event.empty();
-    if (own.role == declared_role(entry.role) && is_event &&
-        (entry.role == data_role::state ? entry.id == own.id : belongs_to(entry.id, own.id)))
+    if (own.role == declared_role(entry.role) &&
+        (entry.role == data_role::state ? entry.id == own.id : belongs_to(entry.id, own.id)) &&
+        (is_event || is_of_request(entry, type.name)))
       return &type;
   }
   return nullptr;

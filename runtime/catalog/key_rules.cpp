@@ -5,6 +5,7 @@
 #include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/durable/detail/catalog_entry.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
+#include <coppice/runtime/durable/type_spelling_private.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -47,6 +48,11 @@ bool may_reach_records(const stored_keys& stored, const key_definition& next) {
   return parts == 1 || stored.part_counts.empty() || stored.part_counts.contains(parts);
 }
 
+key_definitions::const_iterator definition_of(std::string_view event, const key_definitions& all) {
+  return std::ranges::find_if(
+      all, [event](const key_definition& x) { return is_same_event_name(x.event, event); });
+}
+
 std::string key_fields_text(const key_definition& of) {
   constexpr std::size_t longest = 200;
   std::string text;
@@ -71,7 +77,7 @@ void stored_keys::add_record(std::string_view key) {
 std::string key_change(const stored_keys& stored, const key_definitions& next) {
   const key_definitions& recorded = stored.recorded.events;
   for (const key_definition& key : next)
-    if (const auto before = std::ranges::find(recorded, key.event, &key_definition::event);
+    if (const auto before = definition_of(key.event, recorded);
         before != recorded.end() && !keeps_key(*before, key))
       return "the `key` of the event '" + key.event + "' changes from " + key_fields_text(*before) +
              " to " + key_fields_text(key);
@@ -80,7 +86,7 @@ std::string key_change(const stored_keys& stored, const key_definitions& next) {
   if (astray == next.end()) return {};
   // An added event may have any key, unless it may be a renamed one.
   const auto is_kept = [&next](const key_definition& before) {
-    return std::ranges::count(next, before.event, &key_definition::event) > 0;
+    return definition_of(before.event, next) != next.end();
   };
   if (std::ranges::all_of(recorded, is_kept) && std::ranges::any_of(next, reaches)) return {};
   return "the `key` of the event '" + astray->event + "' is " + key_fields_text(*astray) +

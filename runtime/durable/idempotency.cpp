@@ -7,9 +7,11 @@
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/durable/detail/receiver.hpp>
+#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/fingerprint_private.hpp>
 #include <coppice/runtime/durable/key_lookahead_private.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
+#include <coppice/runtime/durable/type_spelling_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
@@ -65,6 +67,21 @@ deferral_tag listed_tag(const idempotency_record& row, const schema& own, std::u
       return {1, is_comparable && sent.further == 0 ? content : content + number};
   }
   return {};
+}
+
+/// A row may have a type name that no event of its group has: the struct was renamed, or its
+/// spelling cannot be translated. Returns the unnamed events that have the fields of such a row.
+std::vector<std::string_view> events_by_fields(persister& of, const idempotency_record& row) {
+  auto types = durable_registry::of(of.here().home()).all_types();
+  std::vector<std::string_view> found;
+  for (const schema_use& use : types[std::string{of.group_id()}].events) {
+    if (use.role != data_role::request) continue;
+    if (is_hash_of_event_name(row.fingerprint.front(), use.request)) return {};
+    const bool has_fields = row.event_shape.empty() ||
+                            (row.event_shape == use.of->shape && row.event_names == use.of->names);
+    if (use.of->event.empty() && has_fields) found.push_back(use.request);
+  }
+  return found;
 }
 
 }  // namespace
@@ -227,7 +244,17 @@ bool idempotent_turn::is_own_request() const {
 void idempotent_turn::check_content() {
   const idempotency_record& first = *stored_;
   if (first.fingerprint.empty()) return;
-  if (first.fingerprint.front() == fingerprint_.front()) {
+  bool is_same_event = is_hash_of_event_name(first.fingerprint.front(), request_);
+  if (!is_same_event && event_schema_.event.empty()) {
+    const std::vector<std::string_view> possible = events_by_fields(persister_, first);
+    is_same_event = std::ranges::count(possible, request_) > 0;
+    if (is_same_event && possible.size() > 1)
+      return refuse({errc::unanswered,
+                     "a request with the idempotency key '" + clipped(key_, 64) +
+                         "' was executed, but this build cannot identify its event, because "
+                         "several events without a `name` have its fields"});
+  }
+  if (is_same_event) {
     const std::string conflict =
         first.event_shape.empty()
             ? std::string{}
