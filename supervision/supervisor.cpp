@@ -150,7 +150,8 @@ void supervisor::build() {
   detail::address_book& book = *book_;
   // What a builder that threw has left behind stays to be taken over, or ended.
   book.turn_the_page();
-  children all{scope_, book, *cell_, __builtin_frame_address(0)};
+  // The top of this frame. With g++ on arm64, `all` lies above `__builtin_frame_address(0)`.
+  children all{scope_, book, *cell_, __builtin_dwarf_cfa()};
   if (book.as_built) all.repeat(*book.as_built);
   else build_(all);
   if (const auto valid = validate(all.spec_); !valid) throw bad_result{valid.error()};

@@ -295,6 +295,9 @@ TEST_CASE("a builder that refers to a variable of the function around it is refu
           });
         }) == why);
   CHECK(failure([](children& s) {
+          s.supervise("workers", [&s](children&) { static_cast<void>(s); });
+        }) == why);
+  CHECK(failure([](children& s) {
           int orders = 0;
           s.dynamic<open_branch>("workers", [&](children&, const open_branch&) { ++orders; });
         }) == why);
