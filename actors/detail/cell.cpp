@@ -281,6 +281,9 @@ void cell::mark(cell* running) noexcept {
   slice_mark* const slice = this_worker.mark;
   if (!slice) return;
   if (running) slice->event.store(nullptr, std::memory_order_relaxed);  // the previous slice's
+  // This store must be visible before `release_last` loads `inspection::under_way`, or the stall
+  // inspector could read a freed cell. C++ does not order a release store before a later `seq_cst`
+  // load. On arm64 `stlr` and `ldar` do, and on x86-64 the locked decrement between them does.
   slice->running.store(running, std::memory_order_release);
 }
 
