@@ -17,6 +17,12 @@ namespace coppice::detail {
 
 namespace {
 
+#if defined(__x86_64__)
+constexpr bool can_repeat_system_calls = true;
+#else
+constexpr bool can_repeat_system_calls = false;
+#endif
+
 struct system_call {
   std::int64_t number = -1;  ///< negative: the thread is in none
   std::array<std::uint64_t, 6> arguments{};
@@ -80,6 +86,29 @@ bool may_be_cut_short(const system_call& call) {
   }
 }
 
+bool has_receive_timeout(std::uint64_t descriptor) {
+  timeval timeout{};
+  socklen_t size = sizeof timeout;
+  ::getsockopt(static_cast<int>(descriptor), SOL_SOCKET, SO_RCVTIMEO, &timeout, &size);
+  return timeout.tv_sec != 0 || timeout.tv_usec != 0;
+}
+
+/// False only for the calls to which `SA_RESTART` is known to apply. See signal(7).
+bool may_fail_with_eintr(const system_call& call) {
+  switch (call.number) {
+    case SYS_wait4:
+    case SYS_waitid:
+    case SYS_flock:
+    case SYS_fcntl: return false;
+    case SYS_futex: return call.arguments[3] != 0;  // its timeout
+    case SYS_read:
+    case SYS_readv:
+    case SYS_recvfrom:
+    case SYS_recvmsg: return has_receive_timeout(call.arguments[0]);
+    default: return call.number >= 0;
+  }
+}
+
 /// The kernel shows no call for a thread that is on a processor, as it is at times during a long
 /// transfer. So a thread counts as computing only after several attempts.
 system_call blocking_call_of(int thread) {
@@ -127,6 +156,7 @@ std::optional<thread_sample> sample_thread(const stalled_handler& of) {
   const std::lock_guard lock{mutex};
   const system_call call = blocking_call_of(of.thread);
   if (may_be_cut_short(call)) return std::nullopt;
+  if (!can_repeat_system_calls && may_fail_with_eintr(call)) return std::nullopt;
   struct sigaction before {
   }, ours{};
   ::sigaction(SIGURG, nullptr, &before);

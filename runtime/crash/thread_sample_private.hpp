@@ -14,8 +14,8 @@ struct thread_sample {
 };
 
 /// Interrupts the handler's thread with SIGURG, and waits for at most 100 ms. Empty: the handler
-/// has returned, the thread takes no signals or is transferring data, or the program uses that
-/// signal itself.
+/// has returned, the thread takes no signals or is in a system call whose result a signal would
+/// change, or the program uses that signal itself.
 std::optional<thread_sample> sample_thread(const stalled_handler& of);
 
 }  // namespace coppice::detail

@@ -82,17 +82,19 @@ def poison_message() -> None:
 
 
 def blocked_replica() -> None:
+    # Only on x86-64 does a node take the stack trace of a handler that sleeps.
+    blocking = "/pool/ann/block" if os.uname().machine == "x86_64" else "/pool/ann/join"
     with Launched(BUILD, SERVICE, (2, 2)) as cluster:
-        shows(post(cluster, "/pool/ann/block"), "^504")
+        shows(post(cluster, blocking), "^504")
         eventually(lambda: shows(cluster.coppice("status"), "/crashing/pool/1 .* is overdue", FRAME))
         for node in (0, 1) * 3:
-            shows(post(cluster, "/pool/ann/block", node), "^503 .*blocks a replica")
+            shows(post(cluster, blocking, node), "^503 .*blocks a replica")
             shows(post(cluster, "/pool/ann/none", node), "^20")
         eventually(lambda: shows(request(cluster.admin, "GET", "/api/dashboard/cluster")[1], "is overdue", FRAME))
         (cluster.folder / "unblocked").touch()
         eventually(lambda: require("overdue" not in cluster.coppice("status"), "it is still shown"))
-        eventually(lambda: shows(post(cluster, "/pool/ann/block"), "^20"))
-        require(os.uname().machine != "x86_64" or not (cluster.folder / "interrupted").exists(),
+        eventually(lambda: shows(post(cluster, blocking), "^20"))
+        require(not (cluster.folder / "interrupted").exists(),
                 "taking the stack trace has ended the handler's sleep")
 
 

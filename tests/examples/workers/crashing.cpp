@@ -60,6 +60,7 @@ void misbehave(const std::string& fault) {
   if (fault == "overflow") descend(0);
   if (fault == "terminate") std::terminate();
   if (fault == "thread") std::thread{misbehave, "segv"}.join();
+  if (fault == "join") std::thread{misbehave, "block"}.join();
   while (fault == "block" && !std::filesystem::exists("unblocked"))
     if (::sleep(2) != 0)
       std::filesystem::create_directory("interrupted");  // NOLINT(concurrency-mt-unsafe)
