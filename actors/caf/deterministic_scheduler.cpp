@@ -39,24 +39,22 @@ void deterministic_scheduler::advance(tick ms, std::uint64_t max_steps) {
     const tick before = home_.clock.now();
     tick next = until;
     if (const auto due = home_.clock.next()) next = std::min(next, std::max(*due, before));
-    if (!clock_.schedule().empty()) {
-      const auto due = clock_.schedule().begin()->first - clock_.current_time;
-      const auto ms_left = std::chrono::ceil<std::chrono::milliseconds>(due).count();
+    if (const auto due = next_caf_timeout(system())) {
+      const auto ms_left = std::chrono::ceil<std::chrono::milliseconds>(*due).count();
       next = std::clamp<tick>(before + ms_left, before, next);
     }
     home_.clock.set(next);
-    clock_.advance_time(std::chrono::milliseconds{next - before});
+    advance_caf_clock(system(), std::chrono::milliseconds{next - before});
     home_.clock.fire(next);
     home_.overloads.advance(next);
     if (next == until && ready_.empty()) return;
   }
 }
 
-void deterministic_scheduler::stop() {
+void deterministic_scheduler::stop(const caf::actor& printer) {
   while (step()) {
   }
-  // Not `stop_actors`: it waits for the printer, which only runs when it is stepped.
-  caf::anon_send_exit(utility_actors_[printer_id], caf::exit_reason::user_shutdown);
+  caf::anon_send_exit(printer, caf::exit_reason::user_shutdown);
   while (step()) {
   }
   home_.clock.sleeping(true);

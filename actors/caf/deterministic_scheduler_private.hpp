@@ -6,9 +6,7 @@
 #include <vector>
 
 #include <caf/actor_system.hpp>
-#include <caf/detail/test_actor_clock.hpp>
 
-#include <coppice/actors/caf/printer_private.hpp>
 #include <coppice/actors/caf/scheduler_private.hpp>
 
 namespace coppice::detail {
@@ -21,13 +19,8 @@ class deterministic_scheduler final : public scheduler_base {
       : scheduler_base(system),
         home_(*static_cast<const caf_config&>(system.config()).home),
         unit_(*this) {}
-  static caf::actor_system::module* make(caf::actor_system& system, caf::detail::type_list<>) {
-    return new deterministic_scheduler(system);
-  }
 
   void enqueue(caf::resumable* job) override { ready_.push_back(job); }
-  caf::detail::test_actor_clock& clock() noexcept override { return clock_; }
-  bool detaches_utility_actors() const override { return false; }
 
   void seed(std::uint64_t value) { order_.seed(value); }
   /// Runs one ready job. False: there was none.
@@ -47,12 +40,12 @@ class deterministic_scheduler final : public scheduler_base {
   }
 
  protected:
-  void start() override {
+  result<void> start() override {
     home_.clock.set(first_tick);
     home_.clock.sleeping(false);
-    utility_actors_[printer_id] = system().spawn<aout_printer, caf::hidden>();
+    return {};
   }
-  void stop() override;
+  void stop(const caf::actor& printer) override;
 
  private:
   std::chrono::milliseconds since_start() const noexcept {
@@ -68,7 +61,6 @@ class deterministic_scheduler final : public scheduler_base {
 
   core& home_;
   unit unit_;
-  caf::detail::test_actor_clock clock_;
   std::vector<caf::resumable*> ready_;
   std::mt19937_64 order_{0};
   tick timed_at_ = 0;  ///< when an actor was last told to time an event, see `handler_times`

@@ -5,7 +5,7 @@
 
 namespace coppice::detail {
 
-caf::resumable::resume_result handler_times::timed(caf::resumable& job, caf::execution_unit& unit,
+caf::resumable::resume_result handler_times::timed(caf::resumable& job, execution_unit& unit,
                                                    std::size_t budget) {
   auto* const x = dynamic_cast<shell*>(&job);
   if (!x) return job.resume(&unit, budget);

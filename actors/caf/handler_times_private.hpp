@@ -20,7 +20,7 @@ class handler_times {
   explicit handler_times(core& home) noexcept : home_(home) {}
 
   /// Runs a slice of the job, in place of `job.resume`.
-  caf::resumable::resume_result resume(caf::resumable& job, caf::execution_unit& unit,
+  caf::resumable::resume_result resume(caf::resumable& job, execution_unit& unit,
                                        std::size_t budget) {
     const tick now = home_.clock.now();
     if (now == last_) [[likely]]
@@ -30,7 +30,7 @@ class handler_times {
   }
 
  private:
-  caf::resumable::resume_result timed(caf::resumable& job, caf::execution_unit& unit,
+  caf::resumable::resume_result timed(caf::resumable& job, execution_unit& unit,
                                       std::size_t budget);
   metric_series& of(const actor_type& type);
 

@@ -27,9 +27,8 @@ void confirm(cell& to, node* event, caf::mailbox_element& message) {
   result<void> taken;
   const auto outcome = to.push_offered(event);
   if (outcome != lane::outcome::put) taken = refuse_offer(to, event, outcome);
-  message.sender->enqueue(show_to_caf(to), message.mid.response_id(),
-                          taken ? caf::make_message() : caf::make_message(to_caf(taken.error())),
-                          nullptr);
+  reply_to_caf(message.sender, show_to_caf(to), message.mid.response_id(),
+               taken ? caf::make_message() : caf::make_message(to_caf(taken.error())));
 }
 
 }  // namespace
@@ -44,7 +43,7 @@ void caf_bridge::deliver(cell& to, caf::mailbox_element_ptr message) {
   }
   if (content.match_elements<caf::down_msg>()) return;
   if (to.state() == cell_state::ended) {
-    caf::detail::sync_request_bouncer bounce{caf::exit_reason::user_shutdown};
+    caf::detail::sync_request_bouncer bounce{caf::sec::request_receiver_down};
     bounce(*message);
     return;
   }
@@ -61,9 +60,8 @@ void caf_bridge::deliver(cell& to, caf::mailbox_element_ptr message) {
     }
   }
   if (message->mid.is_request() && message->sender) {
-    message->sender->enqueue(show_to_caf(to), message->mid.response_id(),
-                             caf::make_message(caf::make_error(caf::sec::unexpected_message)),
-                             nullptr);
+    reply_to_caf(message->sender, show_to_caf(to), message->mid.response_id(),
+                 caf::make_message(caf::make_error(caf::sec::unexpected_message)));
     return;
   }
   to.home().dead(dead_letter_reason::unknown_event, nullptr, &to);

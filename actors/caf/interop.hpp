@@ -23,8 +23,9 @@
 ///     caf::actor stock = coppice::caf_handle(inventory);    // send, request, monitor, link
 ///
 /// For CAF the events must be message types of its own (`CAF_ALLOW_UNSAFE_MESSAGE_TYPE(reserve)`
-/// is enough within a process). A CAF monitor of an actor fires when its address ends, with
-/// `caf::exit_reason::unknown` if that was before CAF had a handle of it.
+/// is enough within a process; CAF 1.1 also needs a registered type id). A CAF monitor of an actor
+/// fires when its address ends, with `caf::exit_reason::unknown` if that was before CAF had a
+/// handle of it.
 namespace coppice {
 
 namespace detail {
@@ -55,6 +56,9 @@ caf::error to_caf(const error& e);
 caf::strong_actor_ptr show_to_caf(cell& x) noexcept;
 caf::actor_system& caf_system_of(cell& x) noexcept;
 tick far_deadline(const cell& x) noexcept;
+/// Sends the response with this `id` to a CAF actor.
+void reply_to_caf(const caf::strong_actor_ptr& asker, caf::strong_actor_ptr from,
+                  caf::message_id id, caf::message reply);
 
 /// Answers a CAF actor's request.
 template <class E>
@@ -67,10 +71,9 @@ struct caf_sink final : answer_sink {
     std::unique_ptr<request_node<E>> node{static_cast<request_node<E>*>(x)};
     auto outcome = node->outcome();
     if (!asker) return;
-    asker->enqueue(self, id,
-                   outcome ? caf::make_message(std::move(*outcome))
-                           : caf::make_message(to_caf(outcome.error())),
-                   nullptr);
+    reply_to_caf(asker, self, id,
+                 outcome ? caf::make_message(std::move(*outcome))
+                         : caf::make_message(to_caf(outcome.error())));
   }
 
   caf::strong_actor_ptr self, asker;
@@ -118,6 +121,10 @@ template <class... Es>
 caf::actor caf_handle(const ref<Es...>& x) {
   return caf::actor_cast<caf::actor>(detail::show_to_caf(*detail_ref::get(x)));
 }
+
+// CAF 1.1 deprecates `anon_send` and `request`, and CAF 0.17 lacks their replacements.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
 
 /// A plain CAF actor as a child behind a stable address: it is spawned when the child starts; its
 /// end is the end of the incarnation. A stop tells it to exit and waits for that within the
@@ -182,5 +189,7 @@ class caf_child : public actor<Es..., detail::caf_child_ended> {
   caf::actor child_;
   std::shared_ptr<std::atomic<bool>> child_ended_ = std::make_shared<std::atomic<bool>>(false);
 };
+
+#pragma GCC diagnostic pop
 
 }  // namespace coppice

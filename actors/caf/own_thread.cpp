@@ -35,7 +35,7 @@ scheduler::own_thread::~own_thread() {
 result<void> scheduler::own_thread::begin() {
   return start_thread(thread_, [this] {
     caf::detail::set_thread_name("coppice.own");
-    owner_.system().thread_started();
+    announce_thread(owner_.system());
     this_worker.home = &owner_.home_;
     this_worker.unit = this;
     this_worker.mark = &mark;

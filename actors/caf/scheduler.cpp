@@ -2,7 +2,6 @@
 #include <coppice/actors/caf/scheduler_private.hpp>
 
 #include <coppice/actors/caf/own_thread_private.hpp>
-#include <coppice/actors/caf/printer_private.hpp>
 #include <coppice/actors/caf/shell_private.hpp>
 #include <coppice/actors/caf/worker_private.hpp>
 #include <coppice/actors/detail/processors.hpp>
@@ -12,6 +11,8 @@
 #include <utility>
 
 #include <caf/detail/set_thread_name.hpp>
+#include <caf/scoped_actor.hpp>
+#include <caf/send.hpp>
 
 namespace coppice::detail {
 
@@ -28,10 +29,6 @@ scheduler::scheduler(caf::actor_system& system)
       options_(*static_cast<const caf_config&>(system.config()).options) {}
 
 scheduler::~scheduler() = default;
-
-caf::actor_system::module* scheduler::make(caf::actor_system& system, caf::detail::type_list<>) {
-  return new scheduler(system);
-}
 
 void scheduler::inject(std::span<caf::resumable* const> jobs) {
   if (jobs.empty()) return;
@@ -100,30 +97,15 @@ result<void> scheduler::add_worker() {
   return {};
 }
 
-void scheduler::start() {
+result<void> scheduler::start() {
   home_.clock.rouse = [this] { clock_parker_.wake(); };
   home_.clock.set(home_.clock.read());
   home_.clock.sleeping(false);
-  if (auto started = start_threads(); !started) {
-    start_failure_ = started.error();
-    return;
-  }
-  utility_actors_[printer_id] = system().spawn<aout_printer, caf::hidden>();
-}
-
-result<void> scheduler::start_threads() {
   const unsigned spare = std::min<unsigned>(options_.spare_workers, max_workers - 1);
   const unsigned n = std::clamp(options_.workers ? options_.workers : usable_processors(), 1u,
                                 static_cast<unsigned>(max_workers) - spare);
   for (unsigned i = 0; i < n; ++i)
     if (auto added = add_worker(); !added) return added;
-  auto clock = start_thread(caf_clock_thread_, [this] {
-    caf::detail::set_thread_name("coppice.cafclk");
-    system().thread_started();
-    caf_clock_.run_dispatch_loop();
-    system().thread_terminates();
-  });
-  if (!clock) return clock;
   return start_thread(clock_thread_, [this] {
     caf::detail::set_thread_name("coppice.clock");
     run_clock();
@@ -233,8 +215,12 @@ void scheduler::add_spare(worker& beside, tick now) {
   if (options_.watch) options_.watch->on_missing_worker(added.error().message());
 }
 
-void scheduler::stop() {
-  if (!start_failure_) stop_actors();
+void scheduler::stop(const caf::actor& printer) {
+  if (worker_count() > 0) {
+    const caf::scoped_actor waiter{system(), /*hide=*/true};
+    caf::anon_send_exit(printer, caf::exit_reason::user_shutdown);
+    waiter->wait_for(printer);
+  }
   stopping_.store(true, std::memory_order_seq_cst);
   clock_parker_.wake();
   if (clock_thread_.joinable()) clock_thread_.join();
@@ -287,14 +273,12 @@ void scheduler::stop() {
     for (int slices = 1'000'000; slices > 0 && !injected_.empty(); --slices) {
       caf::resumable* job = injected_.front();
       injected_.pop_front();
-      if (!dynamic_cast<shell*>(job)) cleanup_and_release(job);
+      if (!dynamic_cast<shell*>(job)) discard_job(job);
       else if (job->resume(nullptr, 1) == caf::resumable::resume_later) injected_.push_back(job);
     }
   }
   home_.clock.sleeping(true);
   home_.clock.rouse = nullptr;
-  caf_clock_.cancel_dispatch_loop();
-  if (caf_clock_thread_.joinable()) caf_clock_thread_.join();
 }
 
 }  // namespace coppice::detail

@@ -11,8 +11,6 @@
 #include <unordered_map>
 
 #include <caf/actor_system.hpp>
-#include <caf/actor_system_config.hpp>
-#include <caf/detail/thread_safe_actor_clock.hpp>
 #include <caf/resumable.hpp>
 
 #include <coppice/actors/caf/adapter_private.hpp>
@@ -25,7 +23,7 @@
 namespace coppice::detail {
 
 /// CAF's configuration object, which leads from any actor to our core.
-struct caf_config : caf::actor_system_config {
+struct caf_config : adapter_config {
   core* home = nullptr;
   const system_options* options = nullptr;
 };
@@ -51,22 +49,17 @@ class scheduler final : public scheduler_base {
 
   explicit scheduler(caf::actor_system& system);
   ~scheduler() override;
-  static caf::actor_system::module* make(caf::actor_system& system, caf::detail::type_list<>);
 
   void enqueue(caf::resumable* job) override { inject(job); }
   void inject(caf::resumable* job) { inject(std::span{&job, 1}); }
   /// One worker is woken for all of them, and wakes the next.
   void inject(std::span<caf::resumable* const> jobs);
-  caf::detail::thread_safe_actor_clock& clock() noexcept override { return caf_clock_; }
 
   /// Runs a cell on the thread it has to itself.
   void run_on_own_thread(cell& x);
   /// Starts a thread, then makes a cell that has it to itself. Throws `bad_result` when there are
   /// as many as there may be, or the thread cannot be started.
   cell_ptr make_with_own_thread(const std::function<cell_ptr()>& make);
-
-  /// Why the system cannot work: CAF starts its parts where nothing can be thrown.
-  const std::optional<error>& start_failure() const noexcept { return start_failure_; }
 
   std::uint32_t worker_count() const noexcept {
     return static_cast<std::uint32_t>(count_.load(std::memory_order_acquire));
@@ -109,8 +102,8 @@ class scheduler final : public scheduler_base {
   std::vector<std::string> running();
 
  protected:
-  void start() override;
-  void stop() override;
+  result<void> start() override;
+  void stop(const caf::actor& printer) override;
 
  private:
   class worker;
@@ -118,7 +111,6 @@ class scheduler final : public scheduler_base {
 
   std::size_t take_injected(std::array<caf::resumable*, 32>& into);
   void wake_one() noexcept;
-  result<void> start_threads();
   result<void> add_worker();
   void run_clock();
   void sample_saturation(tick now);
@@ -131,8 +123,7 @@ class scheduler final : public scheduler_base {
 
   core& home_;
   const system_options& options_;
-  caf::detail::thread_safe_actor_clock caf_clock_;
-  std::thread caf_clock_thread_, clock_thread_;
+  std::thread clock_thread_;
   parker clock_parker_;
   std::atomic<bool> clock_asleep_{false};
 
@@ -156,7 +147,6 @@ class scheduler final : public scheduler_base {
 
   const std::shared_ptr<guest_list> guests_ = std::make_shared<guest_list>();
 
-  std::optional<error> start_failure_;
   std::atomic<std::uint32_t> spares_{0};
   std::chrono::milliseconds stop_deadline_{5'000};
   /// Threads that did not return from an actor before the stop's deadline. Unless zero, the process

@@ -83,14 +83,14 @@ void cell_layout::replace_factory(cell& x, void* factory) noexcept {
 shell::shell(caf::actor_config& config, core& home, const actor_type& type,
              const factory_type& made_by, const cell_options& options, cell* parent,
              std::uint32_t index)
-    : monitorable_actor(config), cell(home, type, made_by, options, parent, index) {}
+    : shell_base(config), cell(home, type, made_by, options, parent, index) {}
 
 shell::~shell() {
   const factory_type& f = cell_layout::factory_of(*this);
   f.destroy(base_of(*this) + cell_layout::factory_at(f));
 }
 
-caf::resumable::resume_result shell::resume(caf::execution_unit*, std::size_t) {
+caf::resumable::resume_result shell::resume(job_context*, std::size_t) {
   return run_slice(events_per_slice);
 }
 
@@ -103,13 +103,9 @@ caf::resumable::resume_result shell::run_slice(std::uint32_t events) {
   return again ? resume_later : awaiting_message;
 }
 
-void shell::intrusive_ptr_add_ref_impl() {}
-
-void shell::intrusive_ptr_release_impl() {}
-
 void shell::clean_up(caf::error why) { cleanup(std::move(why), this_worker.unit); }
 
-void shell::enqueue(caf::mailbox_element_ptr message, caf::execution_unit*) {
+void shell::receive_from_caf(caf::mailbox_element_ptr message) {
   caf_bridge::of(home()).deliver(*this, std::move(message));
 }
 

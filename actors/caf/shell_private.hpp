@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <caf/monitorable_actor.hpp>
-#include <caf/resumable.hpp>
-
 #include <coppice/actors/caf/adapter_private.hpp>
 #include <coppice/actors/detail/cell.hpp>
 #include <coppice/actors/detail/core.hpp>
@@ -12,23 +9,20 @@ namespace coppice::detail {
 
 /// A cell as CAF sees it: an actor that its schedulers resume, its handles refer to, and its
 /// monitors and links observe. All our refs together hold one of CAF's references.
-class shell final : public caf::monitorable_actor, public caf::resumable, public cell {
+class shell final : public shell_base, public cell {
  public:
   shell(caf::actor_config& config, core& home, const actor_type& type, const factory_type& made_by,
         const cell_options& options, cell* parent, std::uint32_t index);
   ~shell() override;
 
-  subtype_t subtype() const override { return scheduled_actor; }
-  resume_result resume(caf::execution_unit* unit, std::size_t budget) override;
+  subtype_t subtype() const noexcept override { return scheduled_actor; }
+  resume_result resume(job_context* unit, std::size_t budget) override;
   /// Events handled before a cell gives its worker back; a pair that plays ping-pong and their
   /// mailboxes together stay under the scheduler's fairness limit of 256.
   static constexpr std::uint32_t events_per_slice = 64;
   /// Handles so many events at most.
   resume_result run_slice(std::uint32_t events);
-  void intrusive_ptr_add_ref_impl() override;
-  void intrusive_ptr_release_impl() override;
-  void enqueue(caf::mailbox_element_ptr message, caf::execution_unit* unit) override;
-  void on_destroy() override {}
+  void receive_from_caf(caf::mailbox_element_ptr message) override;
   const char* name() const override { return "coppice.cell"; }
 
   /// Tells CAF's monitors and links.

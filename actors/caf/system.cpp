@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <ctime>
 
+#include <caf/actor_registry.hpp>
 #include <caf/logger.hpp>
 
 #include <coppice/actors/detail/apart.hpp>
@@ -39,6 +40,11 @@ void beside_other_systems(const caf::logger* ours, const F& f) {
   else f();
 }
 
+template <class Scheduler>
+std::unique_ptr<detail::scheduler_base> make_scheduler(caf::actor_system& home) {
+  return std::make_unique<Scheduler>(home);
+}
+
 }  // namespace
 
 system::implementation::implementation(system_options given, bool is_deterministic)
@@ -49,41 +55,25 @@ system::implementation::implementation(system_options given, bool is_determinist
   watch = options.watch;
   config.home = this;
   config.options = &options;
-  // Unlimited by default: a busy CAF actor would keep its worker.
-  config.set("scheduler.max-throughput", std::size_t{64});
-  if (deterministic) config.load<detail::deterministic_scheduler>();
-  else config.load<detail::scheduler>();
-  beside_other_systems(nullptr, [this] {
-    caf_system = std::make_unique<caf::actor_system>(config);
-    // Another thread may end it.
-    caf::logger::set_current_actor_system(nullptr);
-  });
-  caf_system->await_actors_before_shutdown(false);
-  scheduler = static_cast<detail::scheduler_base*>(&caf_system->scheduler());
-  if (const detail::scheduler* s = threads(); s && s->start_failure()) {
-    const error why = *s->start_failure();
-    end_caf();
-    throw bad_result{why};
-  }
+  config.has_virtual_time = deterministic;
+  config.make_scheduler = deterministic ? &make_scheduler<detail::deterministic_scheduler>
+                                        : &make_scheduler<detail::scheduler>;
+  beside_other_systems(nullptr, [this] { caf_system = detail::start_caf_system(config); });
+  scheduler = &detail::scheduler_of(*caf_system);
 }
 
 system::implementation::~implementation() {
   overloads.clear();
   clock.clear();
-  end_caf();
-}
-
-void system::implementation::end_caf() {
   beside_other_systems(&caf_system->logger(), [this] { caf_system.reset(); });
 }
 
 detail::scheduler* system::implementation::threads() noexcept {
-  return deterministic ? nullptr : static_cast<detail::scheduler*>(&caf_system->scheduler());
+  return deterministic ? nullptr : static_cast<detail::scheduler*>(scheduler);
 }
 
 detail::deterministic_scheduler* system::implementation::steps() const noexcept {
-  return deterministic ? static_cast<detail::deterministic_scheduler*>(&caf_system->scheduler())
-                       : nullptr;
+  return deterministic ? static_cast<detail::deterministic_scheduler*>(scheduler) : nullptr;
 }
 
 void system::implementation::root_ended(detail::cell* root) noexcept {

@@ -29,7 +29,6 @@ struct system::implementation final : detail::core {
   detail::scheduler* threads() noexcept;
   detail::deterministic_scheduler* steps() const noexcept;
   std::vector<std::string> stop_all(std::chrono::milliseconds deadline);
-  void end_caf();
 
   system_options options;
   bool deterministic;
@@ -40,7 +39,7 @@ struct system::implementation final : detail::core {
   std::vector<detail::cell_ptr> roots;
   bool stopped = false;
   std::vector<std::string> stuck;
-  std::unique_ptr<caf::actor_system> caf_system;
+  detail::caf_system_ptr caf_system;
 };
 
 namespace detail {

@@ -46,11 +46,15 @@ result<void> start_thread(std::thread& into, std::function<void()> body) {
     }};
     return {};
   } catch (const std::exception& e) {
-    return error{errc::limit,
-                 "no thread could be started (" + std::string{e.what()} +
-                     "): raise the process's thread limit (ulimit -u, TasksMax of its service, "
-                     "pids.max of its container) or memory limit, or use fewer threads"};
+    return thread_start_error(e);
   }
+}
+
+error thread_start_error(const std::exception& cause) {
+  return error{errc::limit,
+               "no thread could be started (" + std::string{cause.what()} +
+                   "): raise the process's thread limit (ulimit -u, TasksMax of its service, "
+                   "pids.max of its container) or memory limit, or use fewer threads"};
 }
 
 }  // namespace coppice::detail

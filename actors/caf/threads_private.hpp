@@ -4,6 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <exception>
 #include <functional>
 #include <thread>
 
@@ -28,5 +29,7 @@ class parker {
 
 /// Fails with `limit` if the operating system refuses another thread.
 result<void> start_thread(std::thread& into, std::function<void()> body);
+/// The error for an exception that the constructor of `std::thread` has thrown.
+error thread_start_error(const std::exception& cause);
 
 }  // namespace coppice::detail

@@ -36,7 +36,7 @@ void relax() noexcept {
 result<void> scheduler::worker::begin() {
   return start_thread(thread_, [this] {
     caf::detail::set_thread_name("coppice.worker");
-    owner_.system().thread_started();
+    announce_thread(owner_.system());
     this_worker.home = &owner_.home_;
     this_worker.unit = this;
     this_worker.mark = &mark;

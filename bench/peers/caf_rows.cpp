@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 
-// The rows on raw CAF 0.17.6, written as a CAF user who cares about speed would write them:
+// The rows on raw CAF, written as a CAF user who cares about speed would write them:
 // `event_based_actor`, plain integers as messages, nothing looked up twice.
 // Usage: bench_caf_rows ROW [stealing|sharing]
 
@@ -25,6 +25,24 @@
 #include <utility>
 #include <vector>
 
+#if CAF_MAJOR_VERSION == 0
+using crash_atom = caf::atom_constant<caf::atom("crash")>;
+using start_atom = caf::atom_constant<caf::atom("start")>;
+using stop_atom = caf::atom_constant<caf::atom("stop")>;
+constexpr crash_atom crash_atom_v;
+constexpr start_atom start_atom_v;
+constexpr stop_atom stop_atom_v;
+#else
+// The rows use the functions that both versions have, and CAF 1.1 deprecates several of them.
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+
+CAF_BEGIN_TYPE_ID_BLOCK(bench, caf::first_custom_type_id)
+CAF_ADD_ATOM(bench, crash_atom)
+CAF_ADD_ATOM(bench, start_atom)
+CAF_ADD_ATOM(bench, stop_atom)
+CAF_END_TYPE_ID_BLOCK(bench)
+#endif
+
 namespace {
 
 using namespace coppice::bench;
@@ -33,10 +51,6 @@ using caf::actor_config;
 using caf::behavior;
 using caf::event_based_actor;
 using std::uint64_t;
-
-using crash_atom = caf::atom_constant<caf::atom("crash")>;
-using start_atom = caf::atom_constant<caf::atom("start")>;
-using stop_atom = caf::atom_constant<caf::atom("stop")>;
 
 void end(const actor& which) { caf::anon_send_exit(which, caf::exit_reason::user_shutdown); }
 
@@ -294,7 +308,7 @@ class tester : public event_based_actor {
             },
             [this](const actor& child) {
               if (--left_ == 0) done_.open();
-              else if (crash_) caf::anon_send(child, crash_atom::value);
+              else if (crash_) caf::anon_send(child, crash_atom_v);
             }};
   }
 
@@ -319,7 +333,7 @@ void bytes(caf::actor_system& system) {
   auto start_batch = [&](uint64_t first) {
     caf::anon_send(watcher, batch, false);
     for (uint64_t i = first; i < first + batch; ++i)
-      caf::anon_send(parent, start_atom::value, child_id(i));
+      caf::anon_send(parent, start_atom_v, child_id(i));
     done.wait();
   };
   start_batch(0);  // what is needed once is not a child's cost
@@ -339,10 +353,10 @@ void restart_1(caf::actor_system& system) {
   auto parent = system.spawn<supervisor>(watcher);
   stopwatch watch;
   caf::anon_send(watcher, restart_crashes + 1, true);
-  caf::anon_send(parent, start_atom::value, child_id(0));
+  caf::anon_send(parent, start_atom_v, child_id(0));
   done.wait();
   report("restart_1", static_cast<double>(restart_crashes) / watch.seconds(), "restarts/s");
-  caf::anon_send(parent, stop_atom::value);
+  caf::anon_send(parent, stop_atom_v);
   end(watcher);
 }
 
@@ -400,7 +414,7 @@ class drill : public event_based_actor {
 
   static void crash(target& which) {
     --which.crashes_left;
-    caf::anon_send(which.handle, crash_atom::value);
+    caf::anon_send(which.handle, crash_atom_v);
   }
 
   gate& done_;
@@ -485,13 +499,13 @@ void restart_1000(caf::actor_system& system) {
   gate done;
   auto tester = system.spawn<drill>(std::ref(done), restart_children);
   auto parent = system.spawn<group_supervisor>(strategy::one_for_one, tester);
-  caf::anon_send(parent, start_atom::value, restart_children);
+  caf::anon_send(parent, start_atom_v, restart_children);
   done.wait();
   stopwatch watch;
-  caf::anon_send(tester, crash_atom::value, restart_children, crashes_per_child, crashes);
+  caf::anon_send(tester, crash_atom_v, restart_children, crashes_per_child, crashes);
   done.wait();
   report("restart_1000", static_cast<double>(crashes) / watch.seconds(), "restarts/s");
-  caf::anon_send(parent, stop_atom::value);
+  caf::anon_send(parent, stop_atom_v);
   end(tester);
 }
 
@@ -499,17 +513,17 @@ void one_for_all(caf::actor_system& system) {
   gate done;
   auto tester = system.spawn<drill>(std::ref(done), group_children);
   auto parent = system.spawn<group_supervisor>(strategy::one_for_all, tester);
-  caf::anon_send(parent, start_atom::value, group_children);
+  caf::anon_send(parent, start_atom_v, group_children);
   done.wait();
   std::vector<double> samples;
   for (uint64_t i = 0; i < group_restarts; ++i) {
     stopwatch watch;
-    caf::anon_send(tester, crash_atom::value, uint64_t{1}, uint64_t{1}, group_children);
+    caf::anon_send(tester, crash_atom_v, uint64_t{1}, uint64_t{1}, group_children);
     done.wait();
     samples.push_back(1e3 * watch.seconds());
   }
   report("one_for_all", percentile(samples, 50), "ms");
-  caf::anon_send(parent, stop_atom::value);
+  caf::anon_send(parent, stop_atom_v);
   end(tester);
 }
 
@@ -570,7 +584,7 @@ void start(caf::actor_system& system) {
   auto tester = system.spawn<drill>(std::ref(done), dynamic_children);
   auto parent = system.spawn<dynamic_supervisor>(tester, std::ref(done));
   stopwatch watch;
-  caf::anon_send(parent, start_atom::value, uint64_t{0}, dynamic_children);
+  caf::anon_send(parent, start_atom_v, uint64_t{0}, dynamic_children);
   done.wait();
   report("start", 1e6 * watch.seconds() / static_cast<double>(dynamic_children), "us");
   std::_Exit(0);  // as in `bytes`
@@ -584,13 +598,13 @@ void stop(caf::actor_system& system) {
   auto parent = system.spawn<dynamic_supervisor>(tester, std::ref(done));
   for (uint64_t first = 0; first < dynamic_children; first += batch) {
     caf::anon_send(tester, batch);
-    caf::anon_send(parent, start_atom::value, first, batch);
+    caf::anon_send(parent, start_atom_v, first, batch);
     done.wait();
   }
   end(tester);  // with the last handles besides the supervisor's
   caf::scoped_actor(system)->wait_for(tester);
   stopwatch watch;
-  caf::anon_send(parent, stop_atom::value);
+  caf::anon_send(parent, stop_atom_v);
   done.wait();
   report("stop", 1e6 * watch.seconds() / static_cast<double>(dynamic_children), "us");
 }
@@ -650,10 +664,15 @@ constexpr row<caf::actor_system&> rows[] = {
 
 struct config : caf::actor_system_config {
   explicit config(std::string_view policy) {
-    set("scheduler.policy", policy == "sharing" ? caf::atom("sharing") : caf::atom("stealing"));
     // CAF's own default is at least 4 threads, which makes it slower on 2 cores.
-    set("scheduler.max-threads",
-        static_cast<uint64_t>(std::max(1U, std::thread::hardware_concurrency())));
+    const uint64_t threads = std::max(1U, std::thread::hardware_concurrency());
+#if CAF_MAJOR_VERSION == 0
+    set("scheduler.policy", policy == "sharing" ? caf::atom("sharing") : caf::atom("stealing"));
+    set("scheduler.max-threads", threads);
+#else
+    set("caf.scheduler.policy", std::string{policy});
+    set("caf.scheduler.max-threads", threads);
+#endif
   }
 };
 
@@ -667,7 +686,7 @@ int main(int argc, char** argv) {
     return 0;
   }
   if (argc == 2 && name == "--version") {
-    std::printf("CAF %d.%d.%d\n", CAF_VERSION / 10000, CAF_VERSION / 100 % 100, CAF_VERSION % 100);
+    std::printf("CAF %d.%d.%d\n", CAF_MAJOR_VERSION, CAF_MINOR_VERSION, CAF_PATCH_VERSION);
     return 0;
   }
   auto* found = find_row(rows, name);
@@ -675,6 +694,10 @@ int main(int argc, char** argv) {
     std::fprintf(stderr, "usage: bench_caf_rows ROW [stealing|sharing] | --list | --version\n");
     return 2;
   }
+#if CAF_MAJOR_VERSION >= 1
+  caf::core::init_global_meta_objects();
+  caf::init_global_meta_objects<caf::id_block::bench>();
+#endif
   config settings(policy);
   caf::actor_system system(settings);
   found->run(system);

@@ -12,8 +12,7 @@
 #include <thread>
 #include <vector>
 
-#include <caf/all.hpp>
-
+#include "caf_support.hpp"
 #include "keeper.hpp"
 #include "tools.hpp"
 
@@ -27,6 +26,14 @@ struct dead_letters_stranger {
   int number;
 };
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(dead_letters_stranger)
+
+#if CAF_MAJOR_VERSION >= 1
+CAF_BEGIN_TYPE_ID_BLOCK(dead_letters_test, tools::dead_letters_type_ids)
+CAF_ADD_TYPE_ID(dead_letters_test, (dead_letters_stranger))
+CAF_END_TYPE_ID_BLOCK(dead_letters_test)
+
+const tools::caf_type_registration<caf::id_block::dead_letters_test> dead_letters_types;
+#endif
 
 namespace {
 

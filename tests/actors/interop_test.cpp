@@ -14,12 +14,11 @@
 #include <string>
 #include <thread>
 
-#include <caf/all.hpp>
-
 #include <coppice/actors/caf/interop.hpp>
 #include <coppice/actors/testing/executor.hpp>
 #include <coppice/actors/testing/probe.hpp>
 
+#include "caf_support.hpp"
 #include "eventually.hpp"
 #include "scripted_actor.hpp"
 
@@ -63,6 +62,19 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(interop::restock)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(interop::give_up)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(interop::unheard_of)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(interop::unlisted)
+
+#if CAF_MAJOR_VERSION >= 1
+CAF_BEGIN_TYPE_ID_BLOCK(interop_test, tools::interop_type_ids)
+CAF_ADD_TYPE_ID(interop_test, (interop::reserved))
+CAF_ADD_TYPE_ID(interop_test, (interop::reserve))
+CAF_ADD_TYPE_ID(interop_test, (interop::restock))
+CAF_ADD_TYPE_ID(interop_test, (interop::give_up))
+CAF_ADD_TYPE_ID(interop_test, (interop::unheard_of))
+CAF_ADD_TYPE_ID(interop_test, (interop::unlisted))
+CAF_END_TYPE_ID_BLOCK(interop_test)
+
+const tools::caf_type_registration<caf::id_block::interop_test> interop_types;
+#endif
 
 using namespace interop;
 
@@ -425,19 +437,18 @@ TEST_CASE("a handle keeps the address's memory, not the actor") {
 namespace {
 
 /// A CAF actor that does what `inventory` does.
-caf::behavior caf_inventory(caf::stateful_actor<int>* self, int stock, heard_ptr to) {
-  self->state = stock;
+caf::behavior caf_inventory(caf::event_based_actor* self, int stock, heard_ptr to) {
+  const auto left = std::make_shared<int>(stock);
   self->attach_functor([to](const caf::error& why) { to->lines.push_back(text(why)); });
   return {
-      [self](const reserve& r) -> caf::result<reserved> {
+      [self, left](const reserve& r) -> caf::result<reserved> {
         if (r.quantity < 0) throw std::runtime_error{"who takes less than nothing?"};
         if (r.sku == "never") return self->make_response_promise();
-        if (r.quantity > self->state)
-          return caf::make_error(caf::sec::invalid_argument, "too much");
-        self->state -= r.quantity;
-        return reserved{r.sku, self->state};
+        if (r.quantity > *left) return caf::make_error(caf::sec::invalid_argument, "too much");
+        *left -= r.quantity;
+        return reserved{r.sku, *left};
       },
-      [self](const restock& r) { self->state += r.quantity; },
+      [left](const restock& r) { *left += r.quantity; },
       [self](const give_up&) { self->quit(); },
   };
 }

@@ -19,8 +19,7 @@
 #include <thread>
 #include <vector>
 
-#include <caf/all.hpp>
-
+#include "caf_support.hpp"
 #include "child_process.hpp"
 
 using namespace std::chrono_literals;
@@ -69,6 +68,13 @@ bool works(caf::actor_system& s) {
   return answer == 42;
 }
 
+/// What a program does before it starts a CAF system of its own.
+void prepare_caf() {
+#if CAF_MAJOR_VERSION >= 1
+  caf::core::init_global_meta_objects();
+#endif
+}
+
 /// A program's own CAF system, which it never destroys, and a look at it at the very end.
 caf::actor_system* theirs = nullptr;
 struct last_look {
@@ -112,6 +118,7 @@ TEST_CASE("a system in a global ends with the process") {
 }
 
 TEST_CASE("child: leaves a system in a global beside one of CAF" * doctest::skip()) {
+  prepare_caf();
   static caf::actor_system_config config;
   theirs = new caf::actor_system{config};
   global = std::make_unique<coppice::system>();
@@ -148,6 +155,7 @@ TEST_CASE("a system may be destroyed by another thread than the one that made it
 
 TEST_CASE("systems of ours and of CAF come and go on one thread in any order" *
           doctest::skip(under_thread_sanitizer)) {
+  prepare_caf();
   caf::actor_system_config config;
   for (int order = 0; order < 4; ++order) {
     CAPTURE(order);

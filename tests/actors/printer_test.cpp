@@ -14,8 +14,7 @@
 #include <string>
 #include <vector>
 
-#include <caf/all.hpp>
-
+#include "caf_support.hpp"
 #include "child_process.hpp"
 
 namespace {
@@ -92,6 +91,31 @@ TEST_CASE("what a living CAF actor has written of a line is there when the syste
   const auto child = child_process::run("child: a CAF actor leaves a line unfinished");
   REQUIRE(child.is_clean());
   CHECK(lines_with(child.output, "so far").size() == 1);
+}
+
+TEST_CASE("child: CAF actors that have written outlast the printer" * doctest::skip()) {
+  coppice::system system{{.workers = 2}};
+  caf::actor_system& of_caf = coppice::caf_system(system);
+  const caf::scoped_actor self{of_caf};
+  // The scheduler releases the busy actor, and the clock releases the waiting one.
+  for (const bool is_busy : {true, false}) {
+    const caf::actor lives = of_caf.spawn(
+        [](caf::event_based_actor* actor, bool busy) -> caf::behavior {
+          caf::aout(actor) << "still here" << std::endl;
+          if (busy) actor->send(actor, true);
+          else actor->delayed_send(actor, std::chrono::hours{1}, true);
+          return {[actor](bool) { actor->send(actor, true); }, [](int n) { return n; }};
+        },
+        is_busy);
+    self->request(lives, std::chrono::seconds{60}, 1)
+        .receive([](int) {}, [](const caf::error&) { FAIL("no answer"); });
+  }
+}
+
+TEST_CASE("a system ends cleanly while CAF actors that have written are busy or wait for a timer") {
+  const auto child = child_process::run("child: CAF actors that have written outlast the printer");
+  REQUIRE(child.is_clean());
+  CHECK(lines_with(child.output, "still here").size() == 2);
 }
 
 #endif

@@ -18,8 +18,7 @@
 #include <thread>
 #include <vector>
 
-#include <caf/all.hpp>
-
+#include "caf_support.hpp"
 #include "child_process.hpp"
 #include "scheduler_tools.hpp"
 

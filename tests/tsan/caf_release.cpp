@@ -19,6 +19,9 @@ extern "C" const char* __tsan_default_suppressions() {
          "race:caf::scheduled_actor::\n";
 }
 
+// CAF 1.1 releases actors differently: use a library that was built with ThreadSanitizer.
+#if CAF_MAJOR_VERSION == 0
+
 namespace caf {
 
 void intrusive_ptr_release_weak(actor_control_block* x) {
@@ -33,3 +36,5 @@ void intrusive_ptr_release(actor_control_block* x) {
 }
 
 }  // namespace caf
+
+#endif
