@@ -50,7 +50,10 @@ void limit_processor_time() {
 }
 
 const char* use_of_real_time() {
+  // Every system of CAF 1.1 has an idle thread that joins the threads of detached actors.
+#if !defined(COPPICE_CAF_STARTS_A_THREAD)
   if (__libc_single_threaded == 0) return "starts a thread";
+#endif
   rusage children{};
   ::getrusage(RUSAGE_CHILDREN, &children);
   if (children.ru_minflt > 0) return "starts a process";
