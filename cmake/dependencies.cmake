@@ -12,7 +12,10 @@ macro(coppice_needs description package)
 endmacro()
 
 find_package(Threads REQUIRED)
-coppice_needs("CAF" CAF 0.17...<0.18)
+find_package(CAF MODULE QUIET)
+if(NOT CAF_FOUND)
+  string(APPEND missing_dependencies "  CAF: ${CAF_NOT_FOUND_MESSAGE}\n")
+endif()
 find_package(Boost 1.81 CONFIG QUIET)  # Boost's own package: CMake 3.30 has given its module up
 if(NOT Boost_FOUND)
   coppice_needs("Boost 1.81 or later" Boost 1.81)

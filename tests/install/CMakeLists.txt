@@ -41,7 +41,8 @@ add_test(NAME install.pkg_config
 
 add_test(NAME install.headers
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/headers.sh ${CMAKE_CXX_COMPILER}
-                 ${prefix}/${CMAKE_INSTALL_INCLUDEDIR} ${PROJECT_SOURCE_DIR}/docs/compatibility.md)
+                 ${prefix}/${CMAKE_INSTALL_INCLUDEDIR} ${PROJECT_SOURCE_DIR}/docs/compatibility.md
+                 ${CAF_INCLUDE_DIR})
 
 add_test(NAME install.readme
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/readme.sh ${CMAKE_CXX_COMPILER} "${flags} ${link_flags}"
@@ -98,13 +99,8 @@ add_test(NAME install.part_of_a_project
                  ${PROJECT_SOURCE_DIR} ${CMAKE_CURRENT_BINARY_DIR}/part)
 
 add_test(NAME install.refuses_another_caf
-         COMMAND ${CMAKE_COMMAND} --fresh -G ${CMAKE_GENERATOR}
-                 -S ${PROJECT_SOURCE_DIR}/examples/starter -B ${CMAKE_CURRENT_BINARY_DIR}/refused
-                 -Dcoppice_DIR=${package_dir} -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER}
-                 -DCAF_ROOT=${CMAKE_CURRENT_SOURCE_DIR}/caf-0.18)
-# CMake breaks its messages into lines where it likes.
-string(REPLACE " " "[ \n]+" sentence "Coppice needs CAF 0.17 and found CAF 0.18.6 in ")
-set_tests_properties(install.refuses_another_caf PROPERTIES PASS_REGULAR_EXPRESSION "${sentence}")
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/caf_versions.sh ${CMAKE_COMMAND} ${CMAKE_CXX_COMPILER}
+                 ${package_dir} ${CAF_VERSION})
 
 set(tests install.headers install.cmake_package install.pkg_config install.readme install.check_coroutines
           install.check_coroutines_exemptions install.refuses_another_caf install.man_page
