@@ -39,17 +39,24 @@ install(FILES ${PROJECT_BINARY_DIR}/coppice-config.cmake
         DESTINATION ${package_dir})
 install(PROGRAMS ${PROJECT_SOURCE_DIR}/cmake/coroutine_rules.sh DESTINATION ${package_dir})
 
-# CAF has no pkg-config file. An installation outside the compiler's own folders is named in full,
-# so that programs do not get the system's CAF instead.
+# CAF, libbacktrace and cctz have no pkg-config files. An installation outside the compiler's own
+# folders is named in full, so that programs find it and do not get the system's instead.
 set(pc_caf_cflags "")
-set(pc_caf_libs -lcaf_core)
 if(NOT CAF_INCLUDE_DIR IN_LIST CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES)
   set(pc_caf_cflags " -isystem \"${CAF_INCLUDE_DIR}\"")
 endif()
-cmake_path(GET CAF_CORE_LIBRARY PARENT_PATH caf_library_dir)
-if(NOT caf_library_dir IN_LIST CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES)
-  set(pc_caf_libs "\"${CAF_CORE_LIBRARY}\" \"-Wl,-rpath,${caf_library_dir}\"")
-endif()
+set(pc_libraries "")
+function(add_pc_library name file)
+  cmake_path(GET file PARENT_PATH folder)
+  if(folder IN_LIST CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES)
+    set(pc_libraries "${pc_libraries} -l${name}" PARENT_SCOPE)
+  else()
+    set(pc_libraries "${pc_libraries} \"${file}\" \"-Wl,-rpath,${folder}\"" PARENT_SCOPE)
+  endif()
+endfunction()
+add_pc_library(caf_core "${CAF_CORE_LIBRARY}")
+add_pc_library(backtrace "${COPPICE_BACKTRACE_LIBRARY}")
+add_pc_library(cctz "${COPPICE_CCTZ_LIBRARY}")
 
 # Relative to the file itself, so that the installation can be moved.
 string(REGEX REPLACE "[^/]+" ".." up ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
