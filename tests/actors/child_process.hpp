@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include <cstddef>
+#include <cstdlib>
+#include <filesystem>
 #include <string>
 
 /// What ends its process, or happens at its end, is a test case of its own that is skipped but for
@@ -26,12 +28,18 @@ inline outcome run(const char* test_case) {
   int ends[2];
   REQUIRE(pipe(ends) == 0);
   const std::string filter = std::string{"--test-case="} + test_case;
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): nothing changes the environment
+  const char* const emulator = std::getenv("COPPICE_EMULATOR");  // see tests/systems/arm64.sh
+  const std::filesystem::path self = std::filesystem::read_symlink("/proc/self/exe");
   const pid_t child = fork();
   if (child == 0) {
     alarm(hang_seconds);
     dup2(ends[1], STDOUT_FILENO);
     dup2(ends[1], STDERR_FILENO);
     close(ends[0]);
+    if (emulator)
+      execl(emulator, emulator, self.c_str(), "--no-skip", filter.c_str(),
+            static_cast<char*>(nullptr));
     execl("/proc/self/exe", "child", "--no-skip", filter.c_str(), static_cast<char*>(nullptr));
     _exit(127);
   }
