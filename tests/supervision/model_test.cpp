@@ -584,7 +584,7 @@ constexpr auto longest_shrinking = 20s;
 /// Checks 50 cases for each of `count` seeds.
 template <class F>
 void check_for(std::uint64_t count, const std::string& what, F property) {
-  const seeds range{count, 20 * count};
+  const ::seeds range{count, 20 * count};
   played = {};
   for (std::uint64_t seed = range.first; seed < range.end; ++seed) {
     rc::detail::TestParams with;
