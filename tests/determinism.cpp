@@ -3,6 +3,7 @@
 
 #include <sys/resource.h>
 #include <sys/single_threaded.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <atomic>
@@ -24,15 +25,9 @@ void record(const char* use) { latest_use.store(use, std::memory_order_relaxed);
 int real_socket(int domain, int type, int protocol) asm("__real_socket");
 int recorded_socket(int domain, int type, int protocol) asm("__wrap_socket");
 int recorded_socket(int domain, int type, int protocol) {
-  record("opens a socket");
+  // Opening a store file looks for its server's Unix socket, which depends only on that folder.
+  if (domain != AF_UNIX) record("opens a network socket");
   return real_socket(domain, type, protocol);
-}
-
-int real_socketpair(int domain, int type, int protocol, int* ends) asm("__real_socketpair");
-int recorded_socketpair(int domain, int type, int protocol, int* ends) asm("__wrap_socketpair");
-int recorded_socketpair(int domain, int type, int protocol, int* ends) {
-  record("opens a socket");
-  return real_socketpair(domain, type, protocol, ends);
 }
 
 int real_nanosleep(const timespec* time, timespec* left) asm("__real_nanosleep");

@@ -9,7 +9,7 @@ namespace determinism {
 /// core.
 void limit_processor_time();
 
-/// What the process has done so far that a deterministic test must not do, as in "opens a socket".
+/// What the process has done so far that a deterministic test must not do, as in "starts a thread".
 /// Null if there is nothing. Sockets and sleeps inside shared libraries are not seen.
 const char* use_of_real_time();
 

@@ -19,7 +19,7 @@ TEST_CASE("starts a thread") {
   std::thread{[&ran] { ran = true; }}.join();
   CHECK(ran);
 }
-TEST_CASE("opens a socket") { CHECK(::close(::socket(AF_UNIX, SOCK_STREAM, 0)) == 0); }
+TEST_CASE("opens a socket") { CHECK(::close(::socket(AF_INET, SOCK_STREAM, 0)) == 0); }
 TEST_CASE("sleeps") { CHECK_NOTHROW(std::this_thread::sleep_for(std::chrono::microseconds{1})); }
 TEST_CASE("has limited processor time") {
   rlimit limit{};

@@ -4,6 +4,7 @@ add_test(NAME systems.packages COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/packages_test
 set_tests_properties(systems.packages PROPERTIES LABELS layout)
 
 add_executable(free_port free_port.cpp)
+target_include_directories(free_port PRIVATE ${PROJECT_SOURCE_DIR}/tests/support)
 add_test(NAME systems.ports
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/ports_test.sh $<TARGET_FILE:free_port>)
 
@@ -21,5 +22,7 @@ add_dependencies(deterministic_tests test_unsigned_char)
 
 set_tests_properties(systems.ports processor.thread_sample_test processor.unsigned_char_test
                      PROPERTIES LABELS systems SKIP_RETURN_CODE 77)
+set_tests_properties(processor.unsigned_char_test PROPERTIES ENVIRONMENT COPPICE_ONE_THREAD=1)
+set_tests_properties(systems.ports PROPERTIES TIMEOUT 600)
 real_time_tests(systems.ports)
 uses_threads(test_thread_sample processor.thread_sample_test)

@@ -2,7 +2,7 @@
 // Prints a leased port, for ports_test.sh.
 #include <cstdio>
 
-#include "../support/ports.hpp"
+#include "ports.hpp"
 
 int main() try {
   std::printf("%d\n", test_ports::free_port());
