@@ -43,6 +43,7 @@ function(_caf_search accepted output)
   endif()
   if(root)
     unset(CAF_INCLUDE_DIR CACHE)
+    unset(CAF_CORE_LIBRARY CACHE)
     find_path(CAF_INCLUDE_DIR caf/actor_system.hpp PATHS ${root} PATH_SUFFIXES include NO_DEFAULT_PATH)
     set(place " in ${root}")
   else()
@@ -70,7 +71,7 @@ function(_caf_search accepted output)
     return()
   endif()
 
-  # A library elsewhere could belong to another version.
+  # A library elsewhere could belong to another version, so only CAF_CORE_LIBRARY can name one.
   get_filename_component(prefix "${CAF_INCLUDE_DIR}" DIRECTORY)
   find_library(CAF_CORE_LIBRARY caf_core PATHS "${prefix}" NO_DEFAULT_PATH NO_CMAKE_FIND_ROOT_PATH
                PATH_SUFFIXES lib/${CMAKE_LIBRARY_ARCHITECTURE} lib64 lib)
@@ -85,7 +86,6 @@ if(CAF_FIND_VERSION)
 endif()
 set(_caf_found_instead "")
 set(CAF_NOT_FOUND_MESSAGE "")
-unset(CAF_CORE_LIBRARY CACHE)
 _caf_search("${_caf_accepted}" _caf_found_instead)
 if(_caf_found_instead)
   list(JOIN _caf_accepted " or " _caf_needed)
@@ -93,6 +93,8 @@ if(_caf_found_instead)
  Install the C++ Actor Framework ${_caf_needed}, or set CAF_ROOT to its installation prefix.\
  Debian's libcaf-dev is CAF 0.17.")
   unset(CAF_INCLUDE_DIR CACHE)  # so that the next run searches again
+  unset(CAF_CORE_LIBRARY CACHE)
+  unset(CAF_CORE_LIBRARY)
 else()
   mark_as_advanced(CAF_INCLUDE_DIR CAF_CORE_LIBRARY)
 endif()
