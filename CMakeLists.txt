@@ -24,7 +24,8 @@ if((COPPICE_TESTS OR COPPICE_BENCH) AND
 endif()
 set(COPPICE_SANITIZE "" CACHE STRING "What -fsanitize= is given; empty for none")
 
-list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
+# First, because an enclosing project may have modules with the same names.
+list(PREPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
 include(compile_options)
 include(coppice_library)
 include(precompiled_headers)

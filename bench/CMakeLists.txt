@@ -27,7 +27,7 @@ add_executable(bench_coppice_remote_rows coppice_remote_rows.cpp coppice_trouble
                                          coppice_pool_rows.cpp coppice_outbox_rows.cpp
                                          coppice_reminder_rows.cpp coppice_monitoring_rows.cpp
                                          coppice_process_rows.cpp)
-target_link_libraries(bench_coppice_remote_rows PRIVATE coppice_runtime SQLite::SQLite3 CURL::libcurl)
+target_link_libraries(bench_coppice_remote_rows PRIVATE coppice_runtime SQLite3::SQLite3 CURL::libcurl)
 set_source_files_properties(coppice_http_rows.cpp PROPERTIES
                             COMPILE_DEFINITIONS "BENCH_SOURCES=\"${CMAKE_CURRENT_SOURCE_DIR}\"")
 
@@ -53,7 +53,7 @@ add_executable(bench_server_rows server_rows.cpp)
 target_link_libraries(bench_server_rows PRIVATE coppice_runtime Boost::headers CURL::libcurl
                       PostgreSQL::PostgreSQL rabbitmq::rabbitmq)
 add_executable(bench_kafka_rows kafka_rows.cpp)
-target_link_libraries(bench_kafka_rows PRIVATE coppice_runtime SQLite::SQLite3 RdKafka::rdkafka)
+target_link_libraries(bench_kafka_rows PRIVATE coppice_runtime SQLite3::SQLite3 RdKafka::rdkafka)
 add_dependencies(bench_kafka_rows kafka_mock)
 
 # The driver compiles them, where Erlang is installed.

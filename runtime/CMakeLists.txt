@@ -58,7 +58,7 @@ target_compile_definitions(coppice_crash
 coppice_module(cluster)
 coppice_module(http Boost::headers OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core CURL::libcurl)
 target_compile_definitions(coppice_http PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
-coppice_module(store SQLite::SQLite3)
+coppice_module(store SQLite3::SQLite3)
 coppice_module(durable Boost::headers)
 coppice_module(queue)
 coppice_module(single)
@@ -78,7 +78,7 @@ target_sources(coppice_dashboard PRIVATE ${embedded})
 set_source_files_properties(${embedded} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 coppice_module(node spdlog::spdlog CLI11::CLI11)
 
-coppice_engine(etcd OpenSSL::Crypto CURL::libcurl SQLite::SQLite3)
+coppice_engine(etcd OpenSSL::Crypto CURL::libcurl SQLite3::SQLite3)
 coppice_engine(postgresql PostgreSQL::PostgreSQL)
 coppice_engine(rabbitmq rabbitmq::rabbitmq)
 coppice_engine(kafka RdKafka::rdkafka)
@@ -109,7 +109,7 @@ endif()
 foreach(library coppice_runtime coppice_runtime_core)
   target_link_libraries(${library} PRIVATE
                         spdlog::spdlog OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core
-                        SQLite::SQLite3 CURL::libcurl Libbacktrace::backtrace Cctz::cctz
+                        SQLite3::SQLite3 CURL::libcurl Libbacktrace::backtrace Cctz::cctz
                         $<BUILD_INTERFACE:CLI11::CLI11>
                         $<BUILD_INTERFACE:tomlplusplus::tomlplusplus>)
   # Private headers include it, and the command and the tests include those.

@@ -58,12 +58,12 @@ coppice_tests(wire tree LINKS coppice_runtime_core coppice_actors_testing)
 coppice_tests(cluster tree LINKS coppice_runtime_core coppice_actors_testing INCLUDES wire)
 coppice_tests(http tree LINKS coppice_runtime_core OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core
               coppice_actors_testing INCLUDES wire)
-coppice_tests(store tree LINKS coppice_runtime_core coppice_actors_testing SQLite::SQLite3
+coppice_tests(store tree LINKS coppice_runtime_core coppice_actors_testing SQLite3::SQLite3
               Boost::headers)
 foreach(layer durable queue single)
-  coppice_tests(${layer} durable LINKS coppice_runtime coppice_actors_testing SQLite::SQLite3)
+  coppice_tests(${layer} durable LINKS coppice_runtime coppice_actors_testing SQLite3::SQLite3)
 endforeach()
-coppice_tests(outbox simulation LINKS coppice_runtime_testing SQLite::SQLite3)
+coppice_tests(outbox simulation LINKS coppice_runtime_testing SQLite3::SQLite3)
 coppice_tests(routes simulation LINKS coppice_runtime_testing)
 coppice_tests(collections simulation LINKS coppice_runtime_testing)
 coppice_tests(trace simulation LINKS coppice_runtime_testing)
