@@ -228,8 +228,8 @@ class group_hosts::teller final
     const auto last = std::make_shared<collected>(std::move(slot));
     for (const auto& [path, g] : groups_)
       ask(g.who, detail::get_group_state{}, period)
-          .then([this, last, path = path](const result<detail::group_state>& state) {
-            if (state) last->all.groups.push_back({path, *state, places_of(path)});
+          .then([this, last, group = path](const result<detail::group_state>& state) {
+            if (state) last->all.groups.push_back({group, *state, places_of(group)});
           });
   }
 
