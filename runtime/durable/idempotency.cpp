@@ -69,19 +69,13 @@ deferral_tag listed_tag(const idempotency_record& row, const schema& own, std::u
   return {};
 }
 
-/// A row may have a type name that no event of its group has: the struct was renamed, or its
-/// spelling cannot be translated. Returns the unnamed events that have the fields of such a row.
-std::vector<std::string_view> events_by_fields(persister& of, const idempotency_record& row) {
+/// False if the row's event was renamed or removed, or if its spelling cannot be translated.
+bool has_known_event(persister& of, const idempotency_record& row) {
   auto types = durable_registry::of(of.here().home()).all_types();
-  std::vector<std::string_view> found;
-  for (const schema_use& use : types[std::string{of.group_id()}].events) {
-    if (use.role != data_role::request) continue;
-    if (is_hash_of_event_name(row.fingerprint.front(), use.request)) return {};
-    const bool has_fields = row.event_shape.empty() ||
-                            (row.event_shape == use.of->shape && row.event_names == use.of->names);
-    if (use.of->event.empty() && has_fields) found.push_back(use.request);
-  }
-  return found;
+  return std::ranges::any_of(types[std::string{of.group_id()}].events, [&](const schema_use& use) {
+    return use.role == data_role::request &&
+           is_hash_of_event_name(row.fingerprint.front(), use.request);
+  });
 }
 
 }  // namespace
@@ -244,17 +238,7 @@ bool idempotent_turn::is_own_request() const {
 void idempotent_turn::check_content() {
   const idempotency_record& first = *stored_;
   if (first.fingerprint.empty()) return;
-  bool is_same_event = is_hash_of_event_name(first.fingerprint.front(), request_);
-  if (!is_same_event && event_schema_.event.empty()) {
-    const std::vector<std::string_view> possible = events_by_fields(persister_, first);
-    is_same_event = std::ranges::count(possible, request_) > 0;
-    if (is_same_event && possible.size() > 1)
-      return refuse({errc::unanswered,
-                     "a request with the idempotency key '" + clipped(key_, 64) +
-                         "' was executed, but this build cannot identify its event, because "
-                         "several events without a `name` have its fields"});
-  }
-  if (is_same_event) {
+  if (is_hash_of_event_name(first.fingerprint.front(), request_)) {
     const std::string conflict =
         first.event_shape.empty()
             ? std::string{}
@@ -267,6 +251,12 @@ void idempotent_turn::check_content() {
                           {first.fingerprint.size() > 1 ? first.fingerprint : canonical_of(first),
                            canonical_of(first), first.event_shape}))
       return;
+  } else if (event_schema_.event.empty() && !has_known_event(persister_, first)) {
+    // The stored reply could be another event's, and `invalid` would advise a second execution.
+    return refuse({errc::unanswered,
+                   "a request with the idempotency key '" + clipped(key_, 64) +
+                       "' was executed, but this build has no event with its stored name; check "
+                       "whether it was this request before you use a new key"});
   }
   refuse(
       invalid_request("the idempotency key '" + clipped(key_, 64) + std::string{reused_key_text}));

@@ -125,17 +125,13 @@ TEST_CASE("a row has its own compiler's spelling, which release 0.5 needs after 
   CHECK(till_site{tip{}, ""}.written_name == detail::route_hash(detail::pretty_name<tip>()));
 }
 
-TEST_CASE("a row with an unknown type name belongs to the only unnamed event with its fields") {
-  till_site s{tip{}, "tip<main()::local>"};
-  CHECK_FALSE(s.refusal_of(tip{}));
-  CHECK(s.refusal_of(tip{.cents = 6}) == errc::invalid);
-  CHECK(s.refusal_of(entry<sale>{}) == errc::invalid);
-}
-
-TEST_CASE("a repeat is unanswered if several unnamed events have the fields of such a row") {
-  till_site s{entry<sale>{}, "entry<main()::local>"};
-  CHECK(s.refusal_of(entry<sale>{}) == errc::unanswered);
-  CHECK(s.refusal_of(named_entry{}) == errc::invalid);
+TEST_CASE("no event gets the reply of a row whose event the build does not know") {
+  for (const std::string_view stored : {"tip<main()::local>", "test.removed"}) {
+    till_site s{tip{}, stored};
+    CHECK(s.refusal_of(tip{}) == errc::unanswered);
+    CHECK(s.refusal_of(entry<sale>{}) == errc::unanswered);
+    CHECK(s.refusal_of(named_entry{}) == errc::invalid);
+  }
 }
 
 TEST_CASE("the catalog finds the requests and the keys that the other compiler has recorded") {
