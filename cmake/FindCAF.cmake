@@ -36,6 +36,8 @@ function(_caf_search accepted output)
   set(root "")
   if(TARGET CAF::core)
     get_target_property(root CAF::core INTERFACE_INCLUDE_DIRECTORIES)
+    string(REGEX REPLACE "[$]<BUILD_INTERFACE:([^>]*)>" "\\1" root "${root}")
+    string(GENEX_STRIP "${root}" root)
   elseif(CAF_ROOT)
     set(root "${CAF_ROOT}")
   elseif(NOT CAF_INCLUDE_DIR)  # the environment does not change a configured build
