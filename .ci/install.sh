@@ -39,6 +39,8 @@ install_coppice() {  # install_coppice ABSOLUTE-PREFIX
   echo "Building in build/release; the first time takes a few minutes."
   build release "${installed_targets[@]}" || exit 1
   rm -f build/release/install_manifest.txt  # root owns it after an installation with sudo
+  # What root installs is for all users.
+  [[ ${#as_root[@]} -eq 0 && $(id -u) -ne 0 ]] || umask 022
   "${as_root[@]}" "$(command -v cmake)" --install build/release --prefix "$prefix" >/dev/null ||
     fatal "the installation into $target is incomplete. $advice"
   version=$("$target/bin/coppice" --version) || fatal "$target/bin/coppice does not run"

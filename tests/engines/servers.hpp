@@ -80,8 +80,8 @@ inline void make_certificates(const folder& here) {
 
 /// The path prefix of a package's files, which may differ between packages. See cmake/unpacked.sh.
 inline std::string root_of(const std::string& package, const std::string& program) {
-  return said_by(COPPICE_SOURCE_DIR "/cmake/unpacked.sh " COPPICE_BUILD_DIR "/servers '" + program +
-                 "' " + package);
+  return said_by("'" COPPICE_SOURCE_DIR "/cmake/unpacked.sh' '" COPPICE_BUILD_DIR "/servers' '" +
+                 program + "' " + package);
 }
 
 class server {

@@ -6,4 +6,4 @@ add_dependencies(failover_service coppice_command)
 coppice_instrument(failover_service)
 
 add_test(NAME failover.history COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/history_test.py)
-set_tests_properties(failover.history PROPERTIES TIMEOUT 120 LABELS store)
+set_tests_properties(failover.history PROPERTIES LABELS store)

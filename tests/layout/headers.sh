@@ -5,7 +5,7 @@ set -u
 cd "$1" || exit 1
 failed=0
 installed() {
-  find actors supervision runtime -name '*.hpp' |
+  find actors supervision runtime -name '[!.]*.hpp' |
     grep -vE '_private[.]hpp$|/detail/|^runtime/command/|^actors/caf/' |
     sed 's|^runtime/coppice[.]hpp$|coppice.hpp|' | cat - <(echo actors/caf/interop.hpp) | sort
 }

@@ -16,7 +16,7 @@ refuse() {
   failed=1
 }
 
-list() { find "$@" -name '*.hpp' -o -name '*.cpp' 2>/dev/null; }
+list() { find "$@" -name '[!.]*.[hc]pp' 2>/dev/null; }
 mapfile -t all < <(list actors supervision runtime examples tests bench)
 mapfile -t floors < <(list actors supervision runtime)
 mapfile -t outside_caf < <(list actors supervision runtime examples | grep -v '^actors/caf/')

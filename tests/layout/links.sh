@@ -6,11 +6,11 @@ set -u
 export LC_ALL=C
 cd "${1:?usage: links.sh SOURCE_DIR}" || exit 2
 
-# Skips hidden directories and build trees, which may contain other commits' pages.
+# Skips hidden files and build trees, which may contain other commits' pages.
 documents() {
-  find . -mindepth 1 -type d \
-    \( -name '.*' -o -path ./build -o -exec test -e '{}/CMakeCache.txt' \; \) -prune \
-    -o -name '*.md' -printf '%P\n' | sort
+  find README.md actors bench cmake docs examples runtime supervision tests \
+    \( -name '.*' -o -type d -exec test -e '{}/CMakeCache.txt' \; \) -prune \
+    -o -name '*.md' -print | sort
 }
 
 # Blanks fenced code, and keeps the line numbers.

@@ -15,7 +15,7 @@ check() {  # check DOCUMENT FILE SNIPPET
     bad=1
   fi
 }
-for document in README.md $(find docs -name '*.md'); do
+for document in README.md $(find docs -name '[!.]*.md'); do
   from='' inside=0 snippet=''
   while IFS= read -r line; do
     if [ $inside = 1 ]; then
