@@ -104,6 +104,7 @@ endif()
 include(FindPackageHandleStandardArgs)
 find_package_handle_standard_args(CAF
   REQUIRED_VARS CAF_CORE_LIBRARY CAF_INCLUDE_DIR
+  HANDLE_VERSION_RANGE
   REASON_FAILURE_MESSAGE "${CAF_NOT_FOUND_MESSAGE}")
 
 if(CAF_FOUND AND NOT TARGET CAF::core)
