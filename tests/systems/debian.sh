@@ -29,8 +29,9 @@ fi
 
 mkdir -p "$root/coppice"
 find "$root/coppice" -mindepth 1 -maxdepth 1 ! -name build -exec rm -rf {} +
+# With its own date, a file that was edited during the previous run would look older than its object.
 git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - |
-  tar -x -C "$root/coppice"
+  tar -x --touch -C "$root/coppice"
 cp -L /etc/resolv.conf /etc/hosts "$root/etc/"
 
 # What is mounted goes with the command.
