@@ -64,8 +64,8 @@ matching() {  # matching PATTERN
   need configure test || return
   mapfile -t targets < <(ctest --preset test --show-only "${selection[@]}" 2>/dev/null |
     sed -nE 's/^ +Test +#[0-9]+: //p' | targets_of_tests)
-  [ ${#targets[@]} -gt 0 ] || fatal "the regular expression '$1' matches no test of ./dev test.
-Tests are named SUITE.FILE, as in supervision.restart_test. See docs/internals/testing.md."
+  [ ${#targets[@]} -gt 0 ] || fatal "the regular expression '$1' is invalid, or matches no test of ./dev test.
+Tests are named SUITE.FILE, as in supervision.restart_test. To list them: ctest --preset test -N"
   need build test "${targets[@]}" && suite test "${selection[@]}"
 }
 
