@@ -43,13 +43,13 @@ include(suites.cmake)
 # The tests of actors and supervisors define names that the headers of higher layers also declare.
 set(test_headers <doctest/doctest.h> <coppice/actors/outside.hpp> <chrono> <filesystem> <fstream>
                  <functional> <map> <random> <set> <sstream> <thread>)
-coppice_header_set(actor_tests PROGRAM ${test_headers} LINKS coppice_actors)
+coppice_header_set(actor_tests PROGRAM ${test_headers} LINKS coppice_actors doctest::doctest)
 list(APPEND test_headers <coppice/supervision/supervised_tree.hpp>)
-coppice_header_set(tree_tests PROGRAM ${test_headers} LINKS coppice_supervision)
+coppice_header_set(tree_tests PROGRAM ${test_headers} LINKS coppice_supervision doctest::doctest)
 list(APPEND test_headers <coppice/actors/testing/executor.hpp> <coppice/runtime/durable/durable.hpp>)
-coppice_header_set(durable_tests PROGRAM ${test_headers} LINKS coppice_runtime)
+coppice_header_set(durable_tests PROGRAM ${test_headers} LINKS coppice_runtime doctest::doctest)
 list(APPEND test_headers <coppice/runtime/queue/queue.hpp> <coppice/runtime/testing/simulation.hpp>)
-coppice_header_set(simulation_tests PROGRAM ${test_headers} LINKS coppice_runtime)
+coppice_header_set(simulation_tests PROGRAM ${test_headers} LINKS coppice_runtime doctest::doctest)
 
 coppice_tests(actors actor LINKS coppice_actors_testing LABELS concurrency)
 coppice_tests(supervision actor LINKS coppice_supervision coppice_actors_testing rapidcheck)
@@ -89,7 +89,8 @@ if("$CACHE{CMAKE_UNITY_BUILD}" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
 endif()
 
 # The simulations again, for `./dev simulate`. Optimising them pays off only over many seeds.
-coppice_header_set(optimised_tests PROGRAM ${test_headers} LINKS coppice_runtime OPTIONS -O1)
+coppice_header_set(optimised_tests PROGRAM ${test_headers} LINKS coppice_runtime doctest::doctest
+                   OPTIONS -O1)
 test_program(simulator optimised coppice_runtime_testing)
 get_target_property(simulation_sources test_simulation SOURCES)
 target_sources(simulator PRIVATE ${simulation_sources})
