@@ -684,6 +684,8 @@ int command_line::run(int argc, const char* const* argv) {
   } catch (const CLI::ParseError& e) {
     const auto [sub, depth] = deepest();
     std::string what = e.what();
+    // Current CLI11 names the command too.
+    if (what.starts_with(sub->get_name() + ": ")) what.erase(0, sub->get_name().size() + 2);
     if (sub->get_require_subcommand_min() > 0 && argc > depth + 1 && argv[depth + 1][0] != '-')
       what = no_command(*sub, argv[depth + 1]);
     to_.err << name << ": " << what << "\nTry '" << name << " --help'.\n";

@@ -29,10 +29,10 @@ TEST_CASE("--help lists the commands, and each explains itself") {
     CHECK_MESSAGE(contains(all.out, std::string{"\n  "} + command + ' '), command);
   const auto tree = tools::coppice({"tree", "--help"});
   CHECK(tree.code == 0);
-  CHECK(contains(tree.out, "Usage: coppice tree [OPTIONS] [path]"));
+  CHECK(contains(tree.out, "coppice tree [OPTIONS] [path]"));
   CHECK(contains(tree.out, "--follow"));
   const auto issue = tools::coppice({"cert", "issue", "--help"});
-  CHECK(contains(issue.out, "Usage: coppice cert issue [OPTIONS] folder node..."));
+  CHECK(contains(issue.out, "coppice cert issue [OPTIONS] folder node..."));
 }
 
 TEST_CASE("help tells about a command, as --help behind it does") {
