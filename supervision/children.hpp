@@ -48,6 +48,8 @@ template <class E>
 struct activity_builder;
 template <class E>
 struct topic_builder;
+template <class E>
+struct channel_builder;
 template <class T, class... As>
 class single_group;
 template <class T, auto... Fields>
@@ -432,6 +434,18 @@ class children {
     queue_spec spec;
     spec.id = id;
     return activity<E>(spec, worker);
+  }
+
+  /// Adds a channel, and returns its `channel_ref<E>`. An event that is sent there goes to the
+  /// actors that have joined its key, on all nodes. Nothing is stored.
+  ///
+  /// Needs `#include <coppice/runtime/cluster/channel.hpp>`.
+  template <class E>
+  auto channel(std::string_view id) {
+    static_assert(
+        requires { sizeof(detail::channel_builder<E>); },
+        "coppice: include <coppice/runtime/cluster/channel.hpp> to use a channel");
+    return detail::channel_builder<E>::add(*this, id);
   }
 
   /// Adds a topic: each message that is published to its ref is stored once for every subscription.

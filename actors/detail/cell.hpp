@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <stop_token>
 #include <string>
@@ -27,6 +28,7 @@ class actor_base;
 
 namespace detail {
 
+class attachment;
 struct arrival_node;
 struct core;
 struct extras;
@@ -389,6 +391,8 @@ class cell {
   void* object() const noexcept { return object_; }
   /// Also for a signal handler.
   running_message current_message() const noexcept;
+  /// See attachment_private.hpp.
+  std::unique_ptr<attachment>& attachments();
   void request_stop(exit_reason why) noexcept;
   /// While it starts: it declines to run, which is no failure.
   void ignore() noexcept { ignores_ = true; }

@@ -80,6 +80,8 @@ void cell::start_completed() {
   if (stop_wanted_) stop_if_idle();
 }
 
+std::unique_ptr<attachment>& cell::attachments() { return more().attachments; }
+
 void cell::request_stop(exit_reason why) noexcept {
   if (stop_wanted_ || closing_) return;
   mark_stop(std::move(why), deadline_in(shutdown_ms_));
@@ -177,6 +179,7 @@ void cell::finish_incarnation(exit_reason why) noexcept {
   has_timers_.store(false, std::memory_order_relaxed);
   if (extras_ && extras_->held) return_held();
   if (object_) type_->destroy(std::exchange(object_, nullptr));
+  if (extras_) extras_->attachments.reset();
   if (in_hand_) settle(std::exchange(in_hand_, nullptr), why);
   state_.store(cell_state::down, std::memory_order_relaxed);
   if (reject_while_restarting_) lane_.refuse_restarting();

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include <coppice/actors/detail/admission_control.hpp>
+#include <coppice/actors/detail/attachment_private.hpp>
 #include <coppice/actors/detail/cell.hpp>
 #include <coppice/actors/detail/cell_waits.hpp>
 #include <coppice/actors/detail/core.hpp>
@@ -126,6 +127,7 @@ struct extras {
   bool partitioned = false;  ///< the held events have been looked through for such
   std::unique_ptr<mailbox_shedding> shedding;  ///< set before the first `cell::sheds`, and kept
   std::unique_ptr<held_work> held;
+  std::unique_ptr<attachment> attachments;
   bool was_start_refused = false;  ///< the last start, by the quarantine
 };
 

@@ -202,6 +202,7 @@ struct core {
   }
   /// The same for a message whose span has to show it.
   void dead(dead_letter_reason why, const node& message, const cell* to) noexcept {
+    if (message.type->on_dead_letter) message.type->on_dead_letter(&message, why);
     if (to && to->type().is_isolated && why == dead_letter_reason::crashed) return;
     if (trace_span* const span = span_of(message)) span->fail(name(why), nullptr, to);
     dead(why, message.type->event, to);

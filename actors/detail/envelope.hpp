@@ -16,6 +16,7 @@
 #include <coppice/actors/detail/weight.hpp>
 #include <coppice/actors/detail/wheel.hpp>
 #include <coppice/actors/event.hpp>
+#include <coppice/actors/observer.hpp>
 #include <coppice/actors/result.hpp>
 
 /// What travels: envelopes of events, of requests that become their own answers, of credits.
@@ -86,6 +87,8 @@ struct node_type {
   const node_type* sent_on = nullptr;
   std::uint64_t (*hash)(const node*) = nullptr;  ///< see `payload_hash`; null: it has none
   std::uint32_t fingerprint = 0;  ///< see `has_record`
+  /// Tells the sender of a one-way message that it has become a dead letter. May be null.
+  void (*on_dead_letter)(const node*, dead_letter_reason) noexcept = nullptr;
 
   bool counted() const noexcept { return kind <= node_kind::request; }
 };

@@ -27,12 +27,14 @@ class children;
 namespace coppice::detail {
 
 class clock_monitor;
+class drain_board;
 class durable_registry;
 class mode_registry;
 class origin_registry;
 class process_registry;
 class queue_registry;
 class response_window;
+class tcp_loop;
 
 /// Lets two nodes find out that their builds have the fields of an event in different places.
 struct field_name_check {
@@ -101,6 +103,8 @@ class node_context final : public core::extension {
   std::shared_ptr<process_registry> processes;
   std::shared_ptr<response_window> responses;
   std::shared_ptr<origin_registry> origins;
+  std::shared_ptr<drain_board> drains;
+  std::shared_ptr<tcp_loop> sockets;
 };
 
 node_context& create_context(core& home);

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/cell.hpp>
+
+#include <memory>
+#include <utility>
+
+namespace coppice::detail {
+
+/// State that a higher layer ties to one incarnation of an actor, such as its sockets. It is
+/// destroyed on the actor's thread, right after the actor's object and before others learn of the
+/// exit. That includes a kill and a constructor that throws.
+class attachment {
+ public:
+  attachment() = default;
+  attachment(const attachment&) = delete;
+  attachment& operator=(const attachment&) = delete;
+  virtual ~attachment() = default;
+
+  /// The current incarnation's attachment of the class `T`, which is constructed at the first call.
+  /// Only on the thread that runs the actor.
+  template <class T, class... Arguments>
+  static T& of(cell& owner, Arguments&&... arguments) {
+    std::unique_ptr<attachment>* place = &owner.attachments();
+    for (; *place; place = &(*place)->next_)
+      if (auto* const found = dynamic_cast<T*>(place->get())) return *found;
+    *place = std::make_unique<T>(std::forward<Arguments>(arguments)...);
+    return static_cast<T&>(**place);
+  }
+
+ private:
+  std::unique_ptr<attachment> next_;
+};
+
+}  // namespace coppice::detail
