@@ -7,6 +7,7 @@
 #include <coppice/runtime/http/text_private.hpp>
 
 #include <signal.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -94,26 +95,18 @@ bool server::implementation::accepts_token(std::string_view authorization) {
   return token && !token->empty() && same_secret(bearer_token(authorization), *token);
 }
 
-void server::implementation::accept() {
-  if (!make_room_to_refuse()) {
-    is_accept_paused = true;
-    return keep_time();
-  }
-  acceptor.async_accept([this](error_code failed, tcp::socket socket) {
-    if (stopping || !acceptor.is_open()) return;
-    if (failed) {
-      // Out of descriptors, most likely: again with the next tick, not at once.
-      is_accept_paused = true;
-      return keep_time();
-    }
-    admit(std::move(socket));
-    accept();
-  });
+bool server::implementation::may_accept() {
+  is_accept_paused = !make_room_to_refuse();
+  if (is_accept_paused) keep_time();
+  return !is_accept_paused;
 }
 
-void server::implementation::admit(tcp::socket socket) {
-  counted.connections.fetch_add(1, std::memory_order_relaxed);
+void server::implementation::admit(int descriptor) {
   error_code ignored;
+  tcp::socket socket{context};
+  socket.assign(protocol, descriptor, ignored);
+  if (!socket.is_open()) return void(::close(descriptor));
+  counted.connections.fetch_add(1, std::memory_order_relaxed);
   socket.set_option(tcp::no_delay{true}, ignored);
   const bool is_surplus =
       open.size() - surplus.size() >= options.limits.connections && !make_room();
@@ -178,15 +171,14 @@ void server::implementation::keep_time() {
       const auto current = tls ? tls_now() : nullptr;
       for (const auto& client : all) client->check_credentials(current);
     }
-    if (std::exchange(is_accept_paused, false)) accept();
+    if (std::exchange(is_accept_paused, false)) acceptor.run();
     if (!open.empty()) keep_time();
   });
 }
 
 void server::implementation::close_all() {
   stopping = true;
-  error_code ignored;
-  acceptor.close(ignored);
+  acceptor.close();
   timer.cancel();
   const std::vector<std::shared_ptr<connection>> all(open.begin(), open.end());
   for (const auto& client : all) client->close();
@@ -214,19 +206,15 @@ result<void> server::start() {
     for (const std::string& one : reports) me.tell(one);
     me.tls_now();  // reports the expiry
   }
-  error_code failed;
-  const auto cannot = [&](const char* what) {
-    return error{errc::failed, "HTTP cannot listen on '" + me.options.address + "': " + what +
-                                   ": " + failed.message()};
-  };
-  if (me.acceptor.open(where->protocol(), failed)) return cannot("no socket");
-  me.acceptor.set_option(tcp::acceptor::reuse_address{true}, failed);
-  if (me.acceptor.bind(*where, failed)) return cannot("the address is not free");
-  if (me.acceptor.listen(tcp::acceptor::max_listen_connections, failed))
-    return cannot("listening failed");
-  me.bound = as_text(me.acceptor.local_endpoint(failed));
+  if (const auto opened = me.acceptor.open(as_text(*where)); !opened)
+    return error{errc::failed,
+                 "HTTP cannot listen on '" + me.options.address + "': the address is not free",
+                 {},
+                 opened.error().why()};
+  me.protocol = where->protocol();
+  me.bound = me.acceptor.address();
   me.office->context = &me.context;
-  me.accept();
+  me.acceptor.run();
   // Signals are for the thread that waits for them.
   sigset_t all, before;
   sigfillset(&all);
@@ -243,8 +231,7 @@ void server::refuse_more() {
   implementation& me = *impl_;
   me.ending = true;
   asio::post(me.context, [&me] {
-    error_code ignored;
-    me.acceptor.close(ignored);
+    me.acceptor.close();
     const std::vector<std::shared_ptr<connection>> all(me.open.begin(), me.open.end());
     for (const auto& client : all)
       if (client->waiting()) client->close();

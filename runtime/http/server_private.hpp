@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/http/channel_private.hpp>
 #include <coppice/runtime/http/http.hpp>
+#include <coppice/runtime/wire/listener_private.hpp>
 
 #include <atomic>
 #include <cstdint>
@@ -62,8 +63,8 @@ struct server::implementation {
 
   result<tcp::endpoint> where_to_listen();
   response answer(const request& asked) const;
-  void accept();
-  void admit(tcp::socket socket);
+  bool may_accept();
+  void admit(int descriptor);
   bool make_room();
   bool make_room_to_refuse();
   void keep_time();
@@ -83,7 +84,11 @@ struct server::implementation {
   bool loopback = true;
   std::string bound;
   boost::asio::io_context context{1};
-  tcp::acceptor acceptor{context};
+  tcp protocol = tcp::v4();
+  wire::listener acceptor{
+      context,
+      {[this](int descriptor, const std::string&) { admit(descriptor); },
+       [this](const std::string& what) { tell(what); }, [this] { return may_accept(); }}};
   boost::asio::steady_timer timer{context};
   bool keeping_time = false;
   bool is_accept_paused = false;  ///< until the next tick

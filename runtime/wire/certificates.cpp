@@ -4,6 +4,7 @@
 #include <coppice/runtime/wire/files_private.hpp>
 #include <coppice/runtime/wire/openssl_private.hpp>
 #include <coppice/runtime/wire/revocation_list_private.hpp>
+#include <coppice/runtime/wire/tls_context_private.hpp>
 
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -62,15 +63,6 @@ bool set_common_name(X509_NAME* to, const std::string& name) {
   return X509_NAME_add_entry_by_txt(to, "CN", MBSTRING_ASC,
                                     reinterpret_cast<const unsigned char*>(name.c_str()), -1, -1,
                                     0) == 1;
-}
-
-std::string common_name(const X509* certificate) {
-  const X509_NAME* const subject = X509_get_subject_name(certificate);
-  const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
-  if (at < 0) return {};
-  const ASN1_STRING* const text = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
-  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(text)),
-          static_cast<std::size_t>(ASN1_STRING_length(text))};
 }
 
 bool add(X509* to, X509* issuer, int what, const std::string& value) {
@@ -157,7 +149,7 @@ result<authority> read_authority(const std::filesystem::path& folder) {
   if (!read.key) return broken(key_path.string() + " holds no key that can be read");
   if (X509_check_private_key(read.certificate.get(), read.key.get()) != 1)
     return broken(key_path.string() + " does not belong to " + certificate_path.string());
-  read.cluster = common_name(read.certificate.get());
+  read.cluster = name_in(read.certificate.get());
   if (!valid_name(read.cluster))
     return error{errc::failed, certificate_path.string() +
                                    " was not made for a cluster: its common name is '" +

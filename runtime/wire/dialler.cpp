@@ -65,6 +65,7 @@ struct dialler::look_ups {
 struct dialler::attempt {
   std::string peer, address;
   place where;
+  std::chrono::milliseconds deadline{};
   clock::time_point until;       // of all
   clock::time_point this_until;  // of the present candidate
   std::vector<socket_address> candidates;
@@ -75,22 +76,20 @@ struct dialler::attempt {
   std::string why;
 };
 
-dialler::dialler(boost::asio::io_context& io, std::chrono::milliseconds deadline, events to)
-    : io_(io),
-      deadline_(deadline),
-      to_(std::move(to)),
-      look_ups_(std::make_shared<look_ups>(this)) {}
+dialler::dialler(boost::asio::io_context& io, events to)
+    : io_(io), to_(std::move(to)), look_ups_(std::make_shared<look_ups>(this)) {}
 
 dialler::~dialler() {
   std::lock_guard lock{look_ups_->guard};
   look_ups_->of = nullptr;
 }
 
-void dialler::dial(std::string peer, std::string address) {
+void dialler::dial(std::string peer, std::string address, std::chrono::milliseconds deadline) {
   auto a = std::make_shared<attempt>();
   a->peer = std::move(peer);
   a->address = std::move(address);
-  a->until = detail::time_after(deadline_);
+  a->deadline = deadline;
+  a->until = detail::time_after(deadline);
   dials_.push_back(a);
   const auto where = parse_place(a->address);
   if (!where) return failed(a, false, where.error().why()->what);
@@ -218,7 +217,7 @@ void dialler::time(clock::time_point now) {
     // What is decided and has not been looked at yet is not late: it is looked at next.
     if (a->over || (a->socket && decided(a->socket->native_handle()))) continue;
     if (now >= a->until) {
-      const std::string late = " within " + std::to_string(deadline_.count()) + " ms";
+      const std::string late = " within " + std::to_string(a->deadline.count()) + " ms";
       // The resolved address reveals an outdated DNS answer.
       const std::string to =
           a->next < a->candidates.size() ? to_string(a->candidates[a->next]) : a->address;

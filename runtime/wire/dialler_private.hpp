@@ -16,7 +16,7 @@
 
 namespace coppice::wire {
 
-/// Connects to any number of addresses at once, each within the same deadline, on the thread that
+/// Connects to any number of addresses at once, each within its deadline, on the thread that
 /// runs `io`. A host whose name is not found in time holds up no other.
 class dialler {
  public:
@@ -28,12 +28,12 @@ class dialler {
     std::function<void(const std::string& peer, bool refused, const std::string& why)> failed;
   };
 
-  dialler(boost::asio::io_context& io, std::chrono::milliseconds deadline, events to);
+  dialler(boost::asio::io_context& io, events to);
   dialler(const dialler&) = delete;
   dialler& operator=(const dialler&) = delete;
   ~dialler();
 
-  void dial(std::string peer, std::string address);
+  void dial(std::string peer, std::string address, std::chrono::milliseconds deadline);
   /// To be called often while not idle.
   void time(clock::time_point now);
   bool idle() const noexcept { return dials_.empty(); }
@@ -54,7 +54,6 @@ class dialler {
   void failed(const attempt_ptr& a, bool refused, const std::string& why);
 
   boost::asio::io_context& io_;
-  const std::chrono::milliseconds deadline_;
   events to_;
   std::list<attempt_ptr> dials_;
   std::shared_ptr<look_ups> look_ups_;

@@ -71,7 +71,9 @@ result<void> listener::bind_to(const socket_address& where) {
   return error{errc::failed, words(code)};
 }
 
-void listener::run() { wait(); }
+void listener::run() {
+  if (socket_) wait();
+}
 
 void listener::close() noexcept {
   if (!socket_) return;
@@ -92,6 +94,7 @@ void listener::wait() {
 
 void listener::accept_some() {
   for (int i = 0; i < accepted_at_once; ++i) {
+    if (to_.may_accept && !to_.may_accept()) return;
     socket_address from;
     from.length = sizeof from.bytes;
     const int descriptor =

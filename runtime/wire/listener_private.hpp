@@ -21,6 +21,8 @@ class listener {
     /// Owns the socket from then on. `address` is of the other end.
     std::function<void(int socket, std::string address)> accepted;
     std::function<void(std::string what)> report;
+    /// False: connections wait in the kernel's backlog until the next call of `run`. May be null.
+    std::function<bool()> may_accept{};
   };
 
   listener(boost::asio::io_context& io, events to);

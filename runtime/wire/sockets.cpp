@@ -43,13 +43,12 @@ socket_core::socket_core(socket_options options)
       files_(options_),
       listener_(io_, {[this](int socket, std::string from) { accepted(socket, std::move(from)); },
                       [this](const std::string& what) { events_->on_report(what); }}),
-      dialler_(io_, options_.connect_deadline,
-               {[this](int socket, std::string peer, std::string address) {
-                  connected(socket, std::move(peer), std::move(address));
-                },
-                [this](const std::string& peer, bool refused, const std::string& why) {
-                  events_->on_dial_failed(peer, refused, why);
-                }}),
+      dialler_(io_, {[this](int socket, std::string peer, std::string address) {
+                       connected(socket, std::move(peer), std::move(address));
+                     },
+                     [this](const std::string& peer, bool refused, const std::string& why) {
+                       events_->on_dial_failed(peer, refused, why);
+                     }}),
       received_(read_bytes),
       unsealed_(options_.tls.insecure ? 0 : read_bytes) {}
 
@@ -88,7 +87,7 @@ result<void> socket_core::start(const std::string& listen, link_events& events) 
 void socket_core::dial(std::string peer, std::string address) {
   boost::asio::post(io_, [this, peer = std::move(peer), address = std::move(address)]() mutable {
     if (stopping_) return;
-    dialler_.dial(std::move(peer), std::move(address));
+    dialler_.dial(std::move(peer), std::move(address), options_.connect_deadline);
     schedule();
   });
 }

@@ -155,7 +155,10 @@ struct tls_callbacks {
       good = 0;
     }
     if (good == 0) {
-      stream.refusal_ = chain_refusal(X509_STORE_CTX_get_error(chain), certificate, depth);
+      const int code = X509_STORE_CTX_get_error(chain);
+      stream.refusal_ = stream.is_between_nodes() ? chain_refusal(code, certificate, depth)
+                                                  : std::string{"its certificate is refused: "} +
+                                                        X509_verify_cert_error_string(code);
       return 0;
     }
     if (depth > 0) return 1;
@@ -183,14 +186,27 @@ tls_stream::tls_stream(std::shared_ptr<const tls_context> context, bool outgoing
   BIO_set_init(bio, 1);
   SSL_set_bio(ssl_.get(), bio, bio);
   SSL_set_app_data(ssl_.get(), this);
-  if (context_->authentication() == tls_authentication::mutual)
+  if (context_->authentication() != tls_authentication::server_only)
     SSL_set_verify(ssl_.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
                    tls_callbacks::verify);
+  if (context_->authentication() == tls_authentication::as_client) expect_host();
   if (outgoing_) SSL_set_connect_state(ssl_.get());
   else SSL_set_accept_state(ssl_.get());
 }
 
+void tls_stream::expect_host() {
+  if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl_.get()), expected_.c_str()) == 1) return;
+  detail::require(SSL_set1_host(ssl_.get(), expected_.c_str()) == 1,
+                  "OpenSSL has no memory for a host name");
+  SSL_ctrl(ssl_.get(), SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
+           const_cast<char*>(expected_.c_str()));
+}
+
 std::string tls_stream::judge(const X509* certificate) {
+  if (!is_between_nodes()) {
+    peer_ = name_in(certificate);
+    return {};
+  }
   auto node = node_named_by(certificate, context_->cluster());
   if (!node) return node.error().why()->what;
   peer_ = std::move(*node);
@@ -232,7 +248,8 @@ std::string tls_stream::failure(int result) {
   const unsigned long code = ERR_peek_error();
   ERR_clear_error();
   if (!refusal_.empty()) return refusal_;
-  if (kind == SSL_ERROR_ZERO_RETURN) return "it closed the connection";
+  has_peer_finished_ = kind == SSL_ERROR_ZERO_RETURN;
+  if (has_peer_finished_) return "it closed the connection";
   if (output().size() > most_output) return "it does not read TLS responses";
   return code == 0 ? "its TLS broke off" : error_text(code);
 }
@@ -287,7 +304,8 @@ bool tls_stream::write(std::span<const std::byte> plain) {
 }
 
 void tls_stream::finish() {
-  if (finished_ || !why_.empty() || SSL_is_init_finished(ssl_.get()) != 1) return;
+  if (finished_ || (!why_.empty() && !has_peer_finished_) || SSL_is_init_finished(ssl_.get()) != 1)
+    return;
   finished_ = true;
   ERR_clear_error();
   SSL_shutdown(ssl_.get());

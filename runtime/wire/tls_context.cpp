@@ -153,10 +153,14 @@ result<std::time_t> use_certificate(SSL_CTX* context, const socket_options& opti
   return earliest_expiry(*chain);
 }
 
-bool is_valid_now(const tls_context& context) {
-  const X509* const own = SSL_CTX_get0_certificate(context.get());
-  return X509_cmp_current_time(X509_get0_notBefore(own)) < 0 &&
-         context.certificate_expiry() > std::time(nullptr);
+/// An unchanged certificate must not keep a new revocation list from being used.
+bool has_invalid_successor(const tls_context& before, const tls_context& after) {
+  const X509* const own = SSL_CTX_get0_certificate(after.get());
+  if (!own || (X509_cmp(own, SSL_CTX_get0_certificate(before.get())) == 0 &&
+               after.certificate_expiry() == before.certificate_expiry()))
+    return false;
+  return X509_cmp_current_time(X509_get0_notBefore(own)) >= 0 ||
+         after.certificate_expiry() <= std::time(nullptr);
 }
 
 void look_at(const std::string& path, std::string& look) {
@@ -192,6 +196,23 @@ bool for_both_sides(const X509* certificate) noexcept {
 std::time_t expiry_of(const X509* certificate) noexcept {
   std::tm utc{};
   return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &utc) == 1 ? ::timegm(&utc) : 0;
+}
+
+std::string name_in(const X509* certificate) {
+  const X509_NAME* const subject = X509_get_subject_name(certificate);
+  const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+  const ASN1_STRING* found =
+      at < 0 ? nullptr : X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
+  const names_ptr names{static_cast<GENERAL_NAMES*>(
+      X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr))};
+  for (int i = 0; !found && names && i < sk_GENERAL_NAME_num(names.get()); ++i)
+    if (const GENERAL_NAME* name = sk_GENERAL_NAME_value(names.get(), i); name->type == GEN_DNS)
+      found = name->d.dNSName;
+  unsigned char* text = nullptr;
+  const int length = found ? ASN1_STRING_to_UTF8(&text, found) : 0;
+  std::string name(text, text + std::max(length, 0));
+  OPENSSL_free(text);
+  return name;
 }
 
 result<std::string> node_named_by(const X509* certificate, std::string_view cluster) {
@@ -246,8 +267,13 @@ result<std::shared_ptr<const tls_context>> tls_context::load(const socket_option
 
   const bool is_mutual = authentication == tls_authentication::mutual;
   if (!is_mutual) SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);  // most clients are idle
-  const auto first_ca_expiry = is_mutual ? trust(context, options.tls.ca) : result<std::time_t>{0};
+  const bool has_ca = is_mutual || !options.tls.ca.empty();
+  const auto first_ca_expiry = has_ca ? trust(context, options.tls.ca) : result<std::time_t>{0};
   if (!first_ca_expiry) return first_ca_expiry.error();
+  if (authentication == tls_authentication::as_client) {
+    if (!has_ca) SSL_CTX_set_default_verify_dir(context);
+    if (options.tls.certificate.empty()) return std::shared_ptr<const tls_context>{std::move(made)};
+  }
   const auto own_expiry = use_certificate(context, options, authentication, remarks);
   if (!own_expiry) return own_expiry.error();
   made->certificate_expiry_ = *own_expiry;
@@ -288,7 +314,8 @@ std::shared_ptr<const tls_context> tls_files::current(std::vector<std::string>& 
   std::vector<std::string> remarks;
   auto loaded = tls_context::load(options_, remarks, authentication_);
   if (look_of(options_.tls) != look) return context_;  // the next call reads and reports them
-  if (loaded && authentication_ == tls_authentication::server_only && !is_valid_now(**loaded))
+  if (loaded && authentication_ != tls_authentication::mutual &&
+      has_invalid_successor(*context_, **loaded))
     loaded = unusable(options_.tls.certificate +
                       " holds a certificate that has expired or is not yet valid");
   if (loaded) {

@@ -29,9 +29,14 @@ std::time_t expiry_of(const X509* certificate) noexcept;
 /// someone else: "its certificate ...". The chain to the authority is not looked at here.
 result<std::string> node_named_by(const X509* certificate, std::string_view cluster);
 
+/// Its common name, or else its first DNS name, in UTF-8. Empty if it has neither.
+std::string name_in(const X509* certificate);
+
 enum class tls_authentication : std::uint8_t {
   mutual,  ///< both sides are nodes of the cluster
-  server_only  ///< any client is accepted; only the certificate and key files are read
+  server_only,  ///< any client is accepted; only the certificate and key files are read
+  client_certificates,  ///< a client needs a certificate from the authorities, with any name
+  as_client  ///< the server needs a certificate for its host; all files are optional
 };
 
 /// What a connection needs of the files, immutable and shared by the connections that use it.

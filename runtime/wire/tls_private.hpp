@@ -24,8 +24,9 @@ class tls_stream {
   enum class opening : std::uint8_t { told, silent };
   static constexpr std::uint64_t usual_records_per_key = std::uint64_t{1} << 23;
 
-  /// `expected`: the only node that is accepted, empty for any of the cluster. `records_per_key`:
-  /// so many records are written before the key is changed; AES-GCM allows 2^24.5 of full size.
+  /// `expected`: the only node that is accepted, empty for any of the cluster; with `as_client`,
+  /// the host. `records_per_key`: so many records are written before the key is changed; AES-GCM
+  /// allows 2^24.5 of full size.
   tls_stream(std::shared_ptr<const tls_context> context, bool outgoing, std::string expected,
              std::uint64_t records_per_key = usual_records_per_key, opening how = opening::told);
   tls_stream(const tls_stream&) = delete;
@@ -60,7 +61,10 @@ class tls_stream {
   /// Moves the output and its memory to the caller. Do not combine with `sent`.
   std::vector<std::byte> take_output() noexcept { return std::exchange(output_, {}); }
 
-  /// Node name in the peer's certificate, when the handshake is done.
+  /// Whether `read` has ended because the peer has finished, rather than failed.
+  bool has_peer_finished() const noexcept { return has_peer_finished_; }
+  /// Node name in the peer's certificate, or outside a cluster `name_in` it, when the handshake is
+  /// done.
   const std::string& peer() const noexcept { return peer_; }
   const std::string& why() const noexcept { return why_; }
   /// Why these newer files refuse the peer, apart from dates. Empty: they do not, they have been
@@ -73,6 +77,10 @@ class tls_stream {
   progress failed(std::string why);
   progress settle();
   bool looks_like_tls();
+  void expect_host();
+  bool is_between_nodes() const noexcept {
+    return context_->authentication() == tls_authentication::mutual;
+  }
   std::string failure(int result);
   /// Notes the node that the certificate names. Empty if that node is welcome.
   std::string judge(const X509* certificate);
@@ -88,7 +96,7 @@ class tls_stream {
   std::vector<std::byte> output_;
   std::size_t output_sent_ = 0;
   std::uint64_t records_ = 0;
-  bool heard_ = false, finished_ = false;
+  bool heard_ = false, finished_ = false, has_peer_finished_ = false;
   std::string peer_, refusal_, why_;
 };
 
