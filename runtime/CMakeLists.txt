@@ -11,7 +11,7 @@ coppice_library(runtime LAYER runtime
                         config/detail/*.hpp http/detail/*.hpp
                         store/detail/*.hpp durable/*.hpp durable/detail/*.hpp queue/*.hpp
                         queue/detail/*.hpp single/*.hpp single/detail/*.hpp engines/*/*.hpp
-                        groups/*.hpp node/*.hpp process/*.hpp process/detail/*.hpp
+                        groups/*.hpp node/*.hpp process/*.hpp process/detail/*.hpp tcp/*.hpp
                 LINKS coppice_supervision)
 coppice_library(runtime_core LAYER runtime SOURCES engines/bundled.cpp LINKS coppice_supervision)
 # Only a program that uses the HTTP client then loads libcurl.
@@ -60,6 +60,7 @@ target_compile_definitions(coppice_crash
 coppice_module(cluster)
 coppice_module(http Boost::headers OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core CURL::libcurl)
 target_compile_definitions(coppice_http PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
+coppice_module(tcp Boost::headers OpenSSL::SSL OpenSSL::Crypto)
 coppice_module(store SQLite3::SQLite3)
 coppice_module(durable Boost::headers)
 coppice_module(queue)
@@ -157,7 +158,7 @@ set(common_headers <coppice/actors/actor.hpp> <coppice/actors/outside.hpp> <algo
                    <condition_variable> <deque> <filesystem> <fstream> <functional> <future> <map>
                    <random> <set> <sstream> <thread> <unordered_map>)
 coppice_header_set(library LIBRARY ${common_headers} LINKS coppice_actors)
-foreach(name supervision wire crash cluster store durable queue single process runtime_testing
+foreach(name supervision wire crash cluster store durable queue single process tcp runtime_testing
              etcd_objects postgresql_objects rabbitmq_objects kafka_objects)
   if(TARGET coppice_${name})
     coppice_use_headers(library coppice_${name})

@@ -48,6 +48,9 @@ template <class E>
 struct activity_builder;
 template <class E>
 struct topic_builder;
+/// Whether the child that an `E` starts cannot be restarted, whatever its options say.
+template <class E>
+inline constexpr bool starts_temporary_child = false;
 template <class E>
 struct channel_builder;
 template <class T, class... As>
@@ -726,9 +729,11 @@ class children {
 
 template <class T, class E, class... As>
 dynamic_ref<E> children::dynamic(const dynamic_spec& spec, As&&... fixed) {
+  dynamic_spec of = spec;
+  if (detail::starts_temporary_child<E>) of.child.restart = restart::temporary;
   return detail_ref::make<dynamic_ref<E>>(
       add_dynamic<detail::dynamic_supervisor<T, E, std::decay_t<As>...>>(
-          spec, std::tuple<std::decay_t<As>...>{std::forward<As>(fixed)...}));
+          of, std::tuple<std::decay_t<As>...>{std::forward<As>(fixed)...}));
 }
 
 template <class E, detail::builds<children&, const E&> F>

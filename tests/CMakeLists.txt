@@ -67,6 +67,7 @@ endforeach()
 coppice_tests(outbox simulation LINKS coppice_runtime_testing SQLite3::SQLite3)
 coppice_tests(routes simulation LINKS coppice_runtime_testing)
 coppice_tests(collections simulation LINKS coppice_runtime_testing)
+coppice_tests(tcp durable LINKS coppice_runtime_testing OpenSSL::SSL OpenSSL::Crypto)
 coppice_tests(trace simulation LINKS coppice_runtime_testing)
 coppice_tests(process simulation LINKS coppice_runtime_testing)
 coppice_tests(engines tree LINKS coppice_runtime coppice_actors_testing rabbitmq::rabbitmq
@@ -197,6 +198,11 @@ if(COPPICE_EXAMPLES)
              COMMAND python3 -B -u ${CMAKE_CURRENT_SOURCE_DIR}/examples/exhaustion.py
                      ${PROJECT_BINARY_DIR} ${scenario})
     set_tests_properties(exhaustion.${scenario} PROPERTIES TIMEOUT 900 LABELS servers COST 100)
+  endforeach()
+  foreach(scenario long_chaos poison)
+    add_test(NAME gateway.${scenario} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/examples/gateway_test.sh
+                                              ${PROJECT_BINARY_DIR} ${scenario})
+    set_tests_properties(gateway.${scenario} PROPERTIES TIMEOUT 900 LABELS servers COST 100)
   endforeach()
   add_test(NAME build_fleet_1
            COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR} --target fleet fleet_1)

@@ -77,6 +77,14 @@ detail::deterministic_scheduler* system::implementation::steps() const noexcept 
   return deterministic ? static_cast<detail::deterministic_scheduler*>(scheduler) : nullptr;
 }
 
+void system::implementation::start_root(const detail::cell_ptr& root) {
+  {
+    std::lock_guard lock{roots_guard};
+    roots.push_back(root);
+  }
+  root->start(false);
+}
+
 void system::implementation::root_ended(detail::cell* root) noexcept {
   detail::cell_ptr last;
   std::lock_guard lock{roots_guard};
@@ -106,6 +114,7 @@ std::vector<std::string> system::implementation::stop_all(std::chrono::milliseco
   {
     std::lock_guard lock{roots_guard};
     if (std::exchange(stopped, true)) return stuck;
+    stop_deadline = until;
     all = roots;
   }
   // Kill a little before the deadline, so that what still can end does so within it.
@@ -202,11 +211,7 @@ detail::cell_ptr system::spawn_cell(const detail::actor_type& type, detail::fact
   set_up.own_thread = options.own_thread;
   set_up.ends_with_incarnation = true;
   detail::cell_ptr x = detail::make_cell(*impl_, type, made_by, options.id, set_up, nullptr, 0);
-  {
-    std::lock_guard lock{impl_->roots_guard};
-    impl_->roots.push_back(x);
-  }
-  x->start(false);
+  impl_->start_root(x);
   return x;
 }
 

@@ -25,6 +25,7 @@ struct system::implementation final : detail::core {
   implementation(system_options given, bool deterministic);
   ~implementation() override;
 
+  void start_root(const detail::cell_ptr& root) override;
   void root_ended(detail::cell* root) noexcept override;
   void run_on_own_thread(detail::cell& x) noexcept override;
   std::chrono::steady_clock::time_point time() const noexcept override;

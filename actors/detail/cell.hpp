@@ -391,6 +391,8 @@ class cell {
   void* object() const noexcept { return object_; }
   /// Also for a signal handler.
   running_message current_message() const noexcept;
+  /// Destroys the waiting one-way messages with this record. They are not dead letters.
+  void discard_messages(const node_type& record) noexcept;
   /// See attachment_private.hpp.
   std::unique_ptr<attachment>& attachments();
   void request_stop(exit_reason why) noexcept;
@@ -507,6 +509,8 @@ class cell {
   void drop(node* x, dead_letter_reason why) noexcept;
   void drop_mailbox(dead_letter_reason why) noexcept;
   void gather() noexcept;
+  template <class Take>
+  void remove_messages(Take take) noexcept;
   template <class Take>
   void remove_requests(Take take) noexcept;
   void give_back() noexcept;

@@ -267,6 +267,15 @@ void cell::give_back() noexcept {
   });
 }
 
+void cell::discard_messages(const node_type& record) noexcept {
+  remove_messages([&record](node* x, const arrival_node*, std::uint32_t) {
+    // Other envelopes of the same event have another function.
+    if (x->type->destroy != record.destroy) return false;
+    destroy(x);
+    return true;
+  });
+}
+
 void cell::refuse_cycles() noexcept {
   if (!turns_ || continues_asks_) return;
   remove_requests([this](request* r, const arrival_node*, std::uint32_t) {

@@ -144,11 +144,11 @@ struct begun_delivery {
 };
 inline thread_local constinit begun_delivery last_delivery{};
 
-/// Offers each waiting request to `take`, which returns whether it owns the request from now on.
-/// It also gets the request's arrival, if that was timed, and the number of messages that stay
+/// Offers each waiting message to `take`, which returns whether it owns the message from now on.
+/// It also gets the message's arrival, if that was timed, and the number of messages that stay
 /// ahead of it.
 template <class Take>
-void cell::remove_requests(Take take) noexcept {
+void cell::remove_messages(Take take) noexcept {
   std::uint32_t ahead = 0;
   const auto filter = [&](node* first) {
     node_queue stay;
@@ -161,7 +161,7 @@ void cell::remove_requests(Take take) noexcept {
         continue;
       }
       const std::uint32_t weight = weight_of(*x);
-      if (x->type->kind == node_kind::request && take(static_cast<request*>(x), arrival, ahead)) {
+      if (x->type->counted() && take(x, arrival, ahead)) {
         lane_.consumed(1);
         take_off(weight);
         if (arrival) destroy(arrival);
@@ -179,6 +179,13 @@ void cell::remove_requests(Take take) noexcept {
   const node_queue held = filter(held_first_);
   held_first_ = held.first;
   held_last_ = held.last;
+}
+
+template <class Take>
+void cell::remove_requests(Take take) noexcept {
+  remove_messages([&](node* x, arrival_node* arrival, std::uint32_t ahead) {
+    return x->type->kind == node_kind::request && take(static_cast<request*>(x), arrival, ahead);
+  });
 }
 
 }  // namespace coppice::detail

@@ -208,6 +208,8 @@ struct core {
     dead(why, message.type->event, to);
   }
 
+  /// Starts a cell without a parent. The system stops it at its own stop.
+  virtual void start_root(const cell_ptr& root) = 0;
   /// A cell without a parent has ended.
   virtual void root_ended(cell* root) noexcept = 0;
   /// Runs a cell on the thread it has to itself.
@@ -232,6 +234,7 @@ struct core {
   metric_registry metrics;
   overdue_work overdue;
   overdue_work at_stop;  ///< runs once all actors have ended, before the workers do
+  std::atomic<tick> stop_deadline{0};  ///< zero until the system's stop begins
   overdue_work reclaimers;  ///< run under memory pressure; each frees a part of what it holds
   attempt_gate attempts;
   health_board health;

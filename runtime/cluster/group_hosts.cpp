@@ -4,6 +4,7 @@
 #include <coppice/actors/outside.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
+#include <coppice/runtime/cluster/drain_board_private.hpp>
 #include <coppice/runtime/cluster/start_failures_private.hpp>
 #include <coppice/runtime/wire/counterpart_private.hpp>
 #include <coppice/supervision/groups/detail/messages_missed.hpp>
@@ -33,6 +34,7 @@ constexpr auto proposal_timeout = 3s;
 
 struct poll_due {};
 struct updates_due {};
+struct drain_check_due {};
 struct store_reached {
   std::string id;
 };
@@ -91,7 +93,8 @@ struct group_hosts::others {
 class group_hosts::teller final
     : public actor<detail::group_opened, detail::group_emptied, member_changed, hosting, ended,
                    poll_due, leave_all, look_at_all, store_reached, detail::singleton_start,
-                   detail::group_resized, detail::group_hold_changed, updates_due> {
+                   detail::group_resized, detail::group_hold_changed, updates_due,
+                   drain_check_due> {
  public:
   explicit teller(std::shared_ptr<others> all)
       : others_(std::move(all)), agreement_(others_->nodes.size()), has_store_(!others_->store) {
@@ -206,6 +209,7 @@ class group_hosts::teller final
   void on(const leave_all& l, reply_slot<done> slot) {
     if (others_->leaving.exchange(l.leaving) != l.leaving) ++registration_;
     others_->left = false;
+    drains_.set_draining(l.leaving);
     for (auto& [path, g] : groups_) g.empty = false;
     for (peer& p : peers_) p.knows = false;
     tell_others();
@@ -218,6 +222,7 @@ class group_hosts::teller final
     left_.push_back(std::move(slot));
     answer_if_left();
   }
+  void on(const drain_check_due&) { answer_if_left(); }
   void on(const look_at_all&, reply_slot<look_at_all::answer> slot) {
     struct collected {
       explicit collected(reply_slot<look_at_all::answer> s) : to(std::move(s)) {}
@@ -525,6 +530,10 @@ class group_hosts::teller final
       if (!g.empty && g.copies > 0 && g.answers) return;
     for (const peer& p : peers_)
       if (p.opinion == opinion::up && !p.knows && !groups_.empty()) return;
+    if (drains_.is_held()) {
+      send_after("drain", 10ms, drain_check_due{});
+      return;
+    }
     others_->left = true;
     for (auto& slot : std::exchange(left_, {})) slot.answer(done{});
   }
@@ -532,6 +541,7 @@ class group_hosts::teller final
   const std::shared_ptr<others> others_;
   detail::index_witness& witness_ = detail::context_of(*cell_).index_peers;
   detail::serving_builds& builds_ = detail::context_of(*cell_).builds;
+  detail::drain_board& drains_ = detail::drain_board::of(cell_->home());
   store_agreement agreement_;
   store_agreement::verdict verdict_ = store_agreement::verdict::undecided;
   store_announcement announced_;
@@ -598,7 +608,8 @@ bool group_hosts::draining() const noexcept { return others_->leaving; }
 bool group_hosts::has_left() const noexcept { return others_->left; }
 
 result<void> group_hosts::leave(std::chrono::milliseconds deadline) {
-  if (!others_->runs_any) return {};
+  if (!others_->runs_any && !detail::drain_board::of(detail::core_of(home_)).has_followers())
+    return {};
   const auto to = detail_ref::make<ref<leave_all>>(detail_ref::get(follower_));
   const auto left = outside{home_}.ask(to, leave_all{true}, deadline);
   if (left) return {};

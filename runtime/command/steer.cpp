@@ -179,9 +179,9 @@ int drain(const cluster_config& config, const std::string& name, bool on, bool l
     if (!now) return failed(to, name, sentence(now.error()));
     if (now->report.left) break;
     if (std::chrono::steady_clock::now() > until)
-      return failed(
-          to, name,
-          "other nodes still wait for its replies after 60 s; it receives no new requests");
+      return failed(to, name,
+                    "TCP connections are still open, or other nodes still wait for its replies "
+                    "after 60 s; it receives no new requests");
     std::this_thread::sleep_for(look_again);
   }
   to.out << name << ": is drained\n";

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/cluster/drain_board_private.hpp>
 #include <coppice/runtime/testing/simulation.hpp>
 
 #include <coppice/actors/detail/core.hpp>
@@ -525,11 +526,12 @@ void simulation::shut_down(std::size_t node, std::chrono::milliseconds deadline)
   if (!n.executor || n.parting || std::exchange(n.shutting_down, true)) return;
   impl_->say(n.label, "shuts down gracefully within " + in_milliseconds(deadline));
   group_hosts& hosts = cluster_shell_access::of(*n.cluster).hosts();
-  const bool alone = size() == 1;
+  auto& home = coppice::detail::core_of(n.executor->system());
+  const bool alone = size() == 1 && !coppice::detail::drain_board::of(home).has_followers();
   const time_point until = impl_->time.now() + deadline;
   const auto drained = [&hosts, alone] { return alone || hosts.has_left(); };
   const auto leave = [=, this] { stop(node, std::min(deadline / 2, longest_leave)); };
-  auto& attempts = coppice::detail::core_of(n.executor->system()).attempts;
+  auto& attempts = home.attempts;
   const auto drain = [=, this, &hosts, &attempts] {
     attempts.finish();
     if (!alone) hosts.drain(true);

@@ -34,7 +34,7 @@ class origin_registry;
 class process_registry;
 class queue_registry;
 class response_window;
-class tcp_loop;
+class socket_registry;
 
 /// Lets two nodes find out that their builds have the fields of an event in different places.
 struct field_name_check {
@@ -104,7 +104,7 @@ class node_context final : public core::extension {
   std::shared_ptr<response_window> responses;
   std::shared_ptr<origin_registry> origins;
   std::shared_ptr<drain_board> drains;
-  std::shared_ptr<tcp_loop> sockets;
+  std::shared_ptr<socket_registry> sockets;
 };
 
 node_context& create_context(core& home);

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+/// How a byte stream is divided into frames. Pure.
+namespace coppice::tcp {
+
+struct framing {
+  std::uint32_t length_bytes = 0;
+  std::string delimiter{};
+  std::size_t max_frame_bytes = 0;  ///< of incoming payloads
+
+  /// Why a reader would not get `payload` back as one frame. Null: it would.
+  const char* refusal_of(std::string_view payload) const;
+  void append_frame(std::string& to, std::string_view payload) const;
+};
+
+/// Bytes that are appended at the back and consumed at the front. It has no memory while it is
+/// empty, and moves each byte only a constant number of times.
+class byte_queue {
+ public:
+  std::string_view view() const noexcept { return std::string_view{bytes_}.substr(consumed_); }
+  std::size_t size() const noexcept { return bytes_.size() - consumed_; }
+  bool empty() const noexcept { return size() == 0; }
+  /// Only for appending.
+  std::string& back() noexcept { return bytes_; }
+  void consume(std::size_t count);
+
+ private:
+  std::string bytes_;
+  std::size_t consumed_ = 0;
+};
+
+class frame_decoder {
+ public:
+  enum class outcome : std::uint8_t { complete, incomplete, too_large };
+
+  /// Append arriving bytes to it.
+  std::string& input() noexcept { return bytes_.back(); }
+  /// Takes the next frame. `rules` must be the same in each call. A frame is `too_large` as soon as
+  /// that is known, so its bytes need not be buffered.
+  outcome next(const framing& rules, std::string& payload);
+  std::size_t buffered() const noexcept { return bytes_.size(); }
+  void clear() {
+    bytes_.consume(buffered());
+    searched_ = 0;
+  }
+
+ private:
+  byte_queue bytes_;
+  std::size_t searched_ = 0;  ///< no delimiter begins in this many bytes
+};
+
+}  // namespace coppice::tcp

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/actor.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <utility>
+
+/// A TCP connection that belongs to one incarnation of an actor. The actor gets its input as
+/// `frame` events. The socket closes when the actor ends, and the actor stops when the socket
+/// closes. listener.hpp and connect.hpp create sockets; docs/concepts/tcp.md describes them.
+namespace coppice::tcp {
+
+enum class close_reason : std::uint8_t {
+  none,  ///< it is open
+  closed,  ///< the actor has called `close`, or has ended
+  peer_closed,
+  incomplete_frame,  ///< the peer has closed in the middle of a frame
+  broken,  ///< a reset, or another network or TLS error
+  frame_too_large,
+  slow_peer,  ///< `max_unsent_bytes` was exceeded
+  idle,
+  buffer_limit,  ///< the listener's `max_buffered_bytes` was exceeded
+  drained,
+  revoked,  ///< the peer's certificate is no longer accepted
+  quarantined,  ///< the quarantine has refused a frame
+  mailbox_full,  ///< the actor's mailbox has dropped a frame
+  // With these reasons, the connection has had no actor:
+  handshake_failed,
+  connection_limit,
+  low_memory,
+  start_failed
+};
+
+/// The enumerator's name, which logs and metrics use too.
+std::string_view name(close_reason why) noexcept;
+
+class socket_core;
+
+/// Copies refer to the same connection. Thread-safe, and no function blocks. A default-constructed
+/// socket is closed.
+class socket {
+ public:
+  socket() noexcept = default;
+  explicit socket(std::shared_ptr<socket_core> core) noexcept : core_(std::move(core)) {}
+
+  /// Sends `bytes` as one frame, with its length or delimiter. False: it is not sent, because the
+  /// socket is closed, the peer has fallen too far behind, or the bytes are too long for the length
+  /// field or contain the delimiter. True does not mean that the peer has received them.
+  bool write(std::string_view bytes) const;
+  /// Closes the socket once its writes are flushed. The actor of an accepted socket stops.
+  void close() const;
+
+  /// What was written, and has not yet been passed to the kernel.
+  std::size_t unsent_bytes() const;
+  /// `host:port`, with a numeric host.
+  std::string peer_address() const;
+  /// The common name of the peer's verified certificate, or else its first DNS name. Empty without
+  /// a certificate.
+  std::string peer_name() const;
+  close_reason why_closed() const;
+  /// Unique within the actor system. 0 for a default-constructed socket.
+  std::uint64_t number() const noexcept;
+
+ private:
+  std::shared_ptr<socket_core> core_;
+};
+
+/// One frame, without its length or delimiter. The next one is delivered when the handler of this
+/// one has finished, including its awaits.
+struct frame {
+  std::string bytes;
+  std::uint64_t socket_number = 0;
+
+  /// For an actor with several sockets.
+  bool of(const socket& x) const noexcept { return x.number() == socket_number; }
+  friend auto identifying_fields(const frame& f) { return std::tie(f.bytes); }
+};
+
+/// The peer sends no further frames, but may still read. An actor that lists this event is not
+/// stopped then, and calls `stop` or `close` after its last write.
+struct half_closed {
+  using runtime_only = void;
+  std::uint64_t socket_number = 0;
+
+  bool of(const socket& x) const noexcept { return x.number() == socket_number; }
+};
+
+}  // namespace coppice::tcp

@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/tcp/socket_core_private.hpp>
+
+#include <coppice/actors/detail/notify_private.hpp>
+#include <coppice/actors/detail/posted_call.hpp>
+#include <coppice/runtime/tcp/socket_owner_private.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace coppice::tcp {
+
+using action = socket_state::action;
+
+socket_core::socket_core(std::uint64_t number, std::shared_ptr<socket_profile> profile,
+                         std::unique_ptr<transport> link, tick handshake_deadline,
+                         handshake_handler then)
+    : number_(number),
+      peer_address_(link->peer_address()),
+      profile_(std::move(profile)),
+      state_(profile_->rules, link->is_established() ? socket_state::never : handshake_deadline),
+      transport_(std::move(link)),
+      next_recheck_(profile_->checks_clients ? 0 : socket_state::never),
+      on_handshake_(std::move(then)) {
+  if (!profile_->is_outgoing()) drain_hold_ = detail::drain_board::of(profile_->home()).hold();
+  profile_->count_open(1);
+}
+
+// ---- executing the state's decisions ------------------------------------------------------------
+
+template <class Change>
+void socket_core::update(Change change) {
+  std::unique_lock lock{mutex_};
+  if (has_retired_) return;
+  const tick now = profile_->now();
+  change(now);
+  const std::function<void()> then = advance(now);
+  lock.unlock();
+  if (then) then();
+}
+
+/// Returns what must run without the mutex.
+std::function<void()> socket_core::advance(tick now) {
+  std::function<void()> then;
+  for (std::string payload; !has_retired_;) {
+    send(now);
+    const action due = state_.next(now, payload);
+    if (due == action::none) {
+      schedule(now);
+      break;
+    }
+    if (due == action::report_handshake) {
+      std::string failure = state_.details();
+      if (state_.reason() == close_reason::none) failure.clear();
+      else if (failure.empty()) failure = name(state_.reason());
+      then = [call = std::exchange(on_handshake_, nullptr), self = shared_from_this(), failure] {
+        call(self, failure);
+      };
+    }
+    execute(due, payload);
+  }
+  return then;
+}
+
+void socket_core::execute(action what, std::string& payload) {
+  switch (what) {
+    case action::none: break;
+    case action::report_handshake: peer_name_ = transport_->peer_name(); break;
+    case action::deliver: deliver_frame(shared_from_this(), *actor_, std::move(payload)); break;
+    case action::tell_half_closed: detail::notify(*actor_, half_closed{number_}); break;
+    case action::tell_draining: detail::notify(*actor_, draining{}); break;
+    case action::check_actor: check_actor(); break;
+    case action::report_reason:
+      profile_->report_close(state_.reason(), state_.details(), peer_address_);
+      break;
+    case action::stop_actor: stop_actor(); break;
+    case action::finish_output: transport_->finish(); break;
+    case action::close_transport:
+      if (state_.has_lost_output()) {
+        profile_->count_lost_output();
+        transport_->reset_on_close();
+      }
+      transport_.reset();
+      break;
+    case action::retire: retire(); break;
+  }
+}
+
+void socket_core::send(tick now) {
+  std::string_view rest = state_.unsent();
+  if (!state_.can_send() || awaits_output_ || (rest.empty() && !transport_->has_unsent())) return;
+  if (transport_->write(rest) != transport::status::open)
+    return state_.on_write_failed(transport_->failure());
+  awaits_output_ = !rest.empty() || transport_->has_unsent();
+  state_.on_sent(state_.unsent().size() - rest.size(), transport_->has_unsent(), now);
+  if (awaits_output_) transport_->wait(direction::output, shared_from_this());
+}
+
+void socket_core::schedule(tick now) {
+  constexpr std::size_t uncounted_bytes = 1'024;
+  if (state_.wants_input() && !std::exchange(awaits_input_, true))
+    transport_->wait(direction::input, shared_from_this());
+  buffering_since_ =
+      state_.buffered() > uncounted_bytes ? std::min(buffering_since_, now) : socket_state::never;
+  next_tick_.store(std::min({state_.deadline(), buffering_since_, next_recheck_}),
+                   std::memory_order_relaxed);
+}
+
+/// A peer's behaviour is no failure of a server. A client has to be restarted.
+void socket_core::stop_actor() {
+  const bool is_outgoing = profile_->is_outgoing();
+  if (is_outgoing && state_.reason() == close_reason::closed)
+    return state_.on_detached(profile_->now());
+  std::string text = "the connection with " + peer_address_ + " has closed: ";
+  text += name(state_.reason());
+  if (!state_.details().empty()) text += ": " + state_.details();
+  const exit_reason why = is_outgoing ? exit_reason::failed(text) : exit_reason::shutdown(text);
+  detail::incarnation_ref{*actor_}.post([actor = actor_, why] { actor->request_stop(why); });
+}
+
+void socket_core::check_actor() {
+  detail::incarnation_ref{*actor_}.post([self = shared_from_this(), actor = actor_] {
+    self->update([&](tick) { self->state_.on_actor_checked(actor->waits() + actor->depth() > 0); });
+  });
+}
+
+void socket_core::retire() {
+  actor_ = nullptr;
+  std::exchange(profile_, nullptr)->count_open(-1);
+  drain_hold_.reset();
+  has_retired_ = true;
+}
+
+// ---- inputs -------------------------------------------------------------------------------------
+
+bool socket_core::write(std::string_view payload) {
+  const std::lock_guard lock{mutex_};
+  if (!state_.can_write()) return false;
+  if (const char* const why = profile_->rules.frames.refusal_of(payload)) {
+    profile_->report_refused_write(why, peer_address_);
+    return false;
+  }
+  state_.write(payload);
+  advance(profile_->now());
+  return state_.can_write();
+}
+
+void socket_core::on_ready(direction of) {
+  update([&](tick) {
+    (of == direction::input ? awaits_input_ : awaits_output_) = false;
+    if (of == direction::output || !state_.wants_input()) return;
+    const transport::status got = transport_->read(state_.input());
+    if (transport_->is_established()) state_.on_established();
+    if (got != transport::status::open)
+      state_.on_input_ended(got == transport::status::failed ? transport_->failure() : "");
+  });
+}
+
+socket_core::usage socket_core::on_tick() {
+  constexpr tick recheck_ms = 1'000;
+  usage used;
+  update([&](tick now) {
+    state_.on_tick(state_.is_lingering() && transport_->is_delivered());
+    if (now >= next_recheck_ && transport_) {
+      next_recheck_ = now + recheck_ms;
+      if (const std::string why = transport_->recheck(); !why.empty())
+        state_.abort(close_reason::revoked, why);
+    }
+    if (buffering_since_ <= now && !profile_->is_outgoing())
+      used = {profile_, state_.buffered(), buffering_since_};
+  });
+  return used;
+}
+
+void socket_core::check_drain() {
+  update([&](tick now) {
+    state_.on_drain(drain_hold_ && detail::drain_board::of(profile_->home()).is_draining(), now);
+  });
+}
+
+void socket_core::attach(detail::cell& actor) {
+  update([&](tick now) {
+    actor_ = &actor;
+    state_.on_attached(actor.accepts(detail::event_type_of<half_closed>), now);
+  });
+}
+
+void socket_core::detach() {
+  update([&](tick now) { state_.on_detached(now); });
+}
+
+void socket_core::on_frame_handled() {
+  update([&](tick now) { state_.on_frame_handled(now); });
+}
+
+void socket_core::close(close_reason why, std::string_view details) {
+  update([&](tick now) { state_.close(why, now, details); });
+}
+
+void socket_core::end(close_reason why, std::string_view details) {
+  update([&](tick) { state_.end(why, details); });
+}
+
+void socket_core::abort(close_reason why, std::string_view details) {
+  update([&](tick) { state_.abort(why, details); });
+}
+
+bool socket_core::abort_if_silent() {
+  bool is_silent = false;
+  update([&](tick) {
+    is_silent = state_.is_silent();
+    if (is_silent) state_.abort(close_reason::idle, "it had sent no frame, and was replaced");
+  });
+  return is_silent;
+}
+
+std::size_t socket_core::unsent_bytes() {
+  const std::lock_guard lock{mutex_};
+  return state_.unsent().size();
+}
+
+std::string socket_core::peer_name() {
+  const std::lock_guard lock{mutex_};
+  return peer_name_;
+}
+
+close_reason socket_core::reason() {
+  const std::lock_guard lock{mutex_};
+  return state_.reason();
+}
+
+}  // namespace coppice::tcp

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/runtime/cluster/drain_board_private.hpp>
+#include <coppice/runtime/tcp/socket_profile_private.hpp>
+#include <coppice/runtime/tcp/socket_state_private.hpp>
+#include <coppice/runtime/tcp/transport_private.hpp>
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+
+namespace coppice::tcp {
+
+using socket_ptr = std::shared_ptr<socket_core>;
+
+/// The shell of `socket_state`, between a transport and an actor. Thread-safe: the network's thread
+/// reads, and the actor's thread writes directly. Once it has retired, it refers to nothing in the
+/// actor system, so a `socket` may outlive that.
+class socket_core final : public transport::waiter,
+                          public std::enable_shared_from_this<socket_core> {
+ public:
+  /// Without a `failure`, it must lead to a call of `detach`, possibly after `attach`.
+  using handshake_handler = std::function<void(const socket_ptr&, const std::string& failure)>;
+  /// The memory that counts for `max_buffered_bytes`.
+  struct usage {
+    std::shared_ptr<socket_profile> profile{};  ///< null: too little to count
+    std::size_t bytes = 0;
+    tick since = 0;
+  };
+
+  socket_core(std::uint64_t number, std::shared_ptr<socket_profile> profile,
+              std::unique_ptr<transport> link, tick handshake_deadline, handshake_handler then);
+
+  // See `socket`.
+  bool write(std::string_view payload);
+  void close(close_reason why, std::string_view details = {});
+  std::size_t unsent_bytes();
+  const std::string& peer_address() const noexcept { return peer_address_; }
+  std::string peer_name();
+  close_reason reason();
+  std::uint64_t number() const noexcept { return number_; }
+
+  /// On the actor's thread, which must call `detach` when this incarnation ends.
+  void attach(detail::cell& actor);
+  void detach();
+  void on_frame_handled();
+  /// See `socket_state`.
+  void end(close_reason why, std::string_view details);
+  void abort(close_reason why, std::string_view details);
+  /// Makes room for another connection. False: this one is in use.
+  bool abort_if_silent();
+
+  void on_ready(direction of) override;
+  /// Also starts a new socket.
+  void check_drain();
+  bool needs_tick(tick now) const noexcept { return now >= next_tick_; }
+  usage on_tick();
+  bool has_retired() const noexcept { return has_retired_; }
+
+ private:
+  template <class Change>
+  void update(Change change);
+  std::function<void()> advance(tick now);
+  void execute(socket_state::action what, std::string& payload);
+  void send(tick now);
+  void schedule(tick now);
+  void stop_actor();
+  void check_actor();
+  void retire();
+
+  const std::uint64_t number_;
+  const std::string peer_address_;
+  std::atomic<tick> next_tick_{0};
+  std::atomic<bool> has_retired_{false};
+  std::mutex mutex_;
+  std::shared_ptr<socket_profile> profile_;
+  socket_state state_;
+  std::unique_ptr<transport> transport_;
+  detail::cell* actor_ = nullptr;
+  bool awaits_input_ = false, awaits_output_ = false;
+  tick buffering_since_ = socket_state::never, next_recheck_;
+  handshake_handler on_handshake_;
+  detail::drain_board::registration drain_hold_;
+  std::string peer_name_;
+};
+
+}  // namespace coppice::tcp

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/tcp/socket_owner_private.hpp>
+
+#include <coppice/actors/detail/attachment_private.hpp>
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+namespace coppice::tcp {
+
+namespace {
+
+/// An actor handles it like any other envelope of a `frame`, and destroys it at the end of the
+/// turn.
+struct frame_envelope final : detail::event_node<frame> {
+  frame_envelope(socket_ptr from, std::string payload) noexcept
+      : event_node({std::move(payload), from->number()}), origin(std::move(from)) {
+    type = &record;
+  }
+  ~frame_envelope() { origin->on_frame_handled(); }
+
+  static const detail::node_type record;
+  const socket_ptr origin;
+};
+
+constinit const detail::node_type frame_envelope::record = [] {
+  detail::node_type own = type_record;
+  own.destroy = [](node* x) noexcept { delete static_cast<frame_envelope*>(x); };
+  // A stream must have no gap, so it ends with a frame that is not handled.
+  own.on_dead_letter = [](const node* x, dead_letter_reason why) noexcept {
+    socket_core& from = *static_cast<const frame_envelope*>(x)->origin;
+    if (why == dead_letter_reason::parked)
+      from.end(close_reason::quarantined, "see `coppice status`");
+    else from.end(close_reason::mailbox_full, "the actor's mailbox has dropped a frame");
+  };
+  return own;
+}();
+
+/// Detaches the socket when it is destroyed.
+class socket_claim {
+ public:
+  explicit socket_claim(socket_ptr core) noexcept : core_(std::move(core)) {}
+  socket_claim(socket_claim&&) noexcept = default;
+  socket_claim& operator=(socket_claim&& other) noexcept {
+    core_.swap(other.core_);
+    return *this;
+  }
+  ~socket_claim() {
+    if (core_) core_->detach();
+  }
+  socket_core* operator->() const noexcept { return core_.get(); }
+
+ private:
+  socket_ptr core_;
+};
+
+class owned_sockets final : public detail::attachment {
+ public:
+  explicit owned_sockets(detail::cell& actor) noexcept : actor_(actor) {}
+  ~owned_sockets() override {
+    claims_.clear();
+    actor_.discard_messages(frame_envelope::record);  // the next incarnation keeps the mailbox
+  }
+
+  void add(socket_claim claim) {
+    std::erase_if(claims_, [](const socket_claim& old) { return old->has_retired(); });
+    claims_.emplace_back(std::move(claim))->attach(actor_);
+  }
+
+ private:
+  detail::cell& actor_;
+  std::vector<socket_claim> claims_;
+};
+
+}  // namespace
+
+void give_socket(const socket_ptr& core, const detail::incarnation_ref& to) {
+  to.post([claim = socket_claim{core}]() mutable {
+    detail::cell& actor = *detail::this_worker.running;
+    detail::attachment::of<owned_sockets>(actor, actor).add(std::move(claim));
+  });
+}
+
+void deliver_frame(socket_ptr from, detail::cell& to, std::string payload) {
+  auto* const envelope = new frame_envelope{std::move(from), std::move(payload)};
+  if (to.push(envelope) == detail::lane::outcome::put) return;
+  // The messages that an actor sends to itself have a reserve beyond the mailbox's limits.
+  detail::incarnation_ref{to}.post([&to, refused = std::unique_ptr<frame_envelope>{
+                                             envelope}]() mutable { to.send(refused.release()); });
+}
+
+}  // namespace coppice::tcp

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/tcp/socket_registry_private.hpp>
+
+#include <coppice/actors/detail/notify_private.hpp>
+#include <coppice/runtime/tcp/asio_network_private.hpp>
+#include <coppice/runtime/tcp/connect_attempt_private.hpp>
+#include <coppice/runtime/tcp/memory_network_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <map>
+#include <string_view>
+#include <thread>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+struct socket_tick {
+  using runtime_only = void;
+};
+struct network_task {
+  using runtime_only = void;
+  std::function<void()> run;
+};
+
+/// Gives the registry a timer, and in virtual time takes the place of the network's thread.
+class socket_service final : public actor<socket_tick, network_task, tcp::connect_request> {
+ public:
+  explicit socket_service(socket_registry* sockets) : sockets_(*sockets) {}
+
+  void on(const socket_tick&) {
+    if (sockets_.on_tick()) send_after("tick", milliseconds{100}, socket_tick{});
+  }
+  void on(const network_task& task) { task.run(); }
+  void on(const tcp::connect_request& r, reply_slot<tcp::socket> reply) {
+    r.attempt->start(std::move(reply));
+  }
+
+ private:
+  socket_registry& sockets_;
+};
+
+using buffer_user = std::pair<tcp::socket_core::usage, tcp::socket_ptr>;
+
+/// The newest buffers stay, because a healthy peer empties its buffers quickly.
+void limit_buffers(std::vector<buffer_user> users) {
+  std::stable_sort(users.begin(), users.end(), [](const buffer_user& a, const buffer_user& b) {
+    return a.first.since > b.first.since;
+  });
+  std::map<std::string_view, std::size_t> by_listener;
+  for (const auto& [used, socket] : users) {
+    std::size_t& total = by_listener[used.profile->listener_path];
+    if (total + used.bytes <= used.profile->max_buffered_bytes) total += used.bytes;
+    else
+      socket->abort(tcp::close_reason::buffer_limit, "the listener exceeds `max_buffered_bytes`");
+  }
+}
+
+}  // namespace
+
+socket_registry& socket_registry::of(core& home) {
+  node_context& context = context_of(home);
+  socket_registry& registry = context.get_or_create(context.sockets);
+  const std::lock_guard lock{registry.start_mutex_};
+  if (!registry.home_) registry.start(home);
+  return registry;
+}
+
+void socket_registry::start(core& home) {
+  if (home.stop_deadline != 0)
+    throw bad_result{error{errc::stopped, "no socket can be opened while the system stops"}};
+  const auto post = [this](std::function<void()> task) {
+    notify(*service_, network_task{std::move(task)});
+  };
+  if (home.has_virtual_time()) network_ = std::make_unique<tcp::memory_network>(post);
+  else network_ = tcp::make_asio_network(home);
+  home_ = &home;
+  factory<socket_service, socket_registry*> arguments{{this}};
+  service_ =
+      make_cell(home, actor_type_of<socket_service>,
+                {&factory_type_of<socket_service, socket_registry*>, &arguments}, "coppice.tcp",
+                {.capacity = lane::max_capacity, .ends_with_incarnation = true}, nullptr, 0);
+  home.start_root(service_);
+  following_ = drain_board::of(home).follow([this](bool) {
+    for (const tcp::socket_ptr& socket : all()) socket->check_drain();
+  });
+  home.at_stop.add(this, [this] { flush_at_stop(); });
+}
+
+tcp::socket_ptr socket_registry::open(std::shared_ptr<tcp::socket_profile> profile,
+                                      std::unique_ptr<tcp::transport> link, tick handshake_deadline,
+                                      tcp::socket_core::handshake_handler then) {
+  auto socket = std::make_shared<tcp::socket_core>(
+      ++last_number_, std::move(profile), std::move(link), handshake_deadline, std::move(then));
+  {
+    const std::lock_guard lock{mutex_};
+    if (sockets_.empty()) notify(*service_, socket_tick{});
+    sockets_.push_back(socket);
+  }
+  socket->check_drain();
+  return socket;
+}
+
+bool socket_registry::on_tick() {
+  const tick now = home_->clock.now();
+  std::vector<tcp::socket_ptr> due;
+  {
+    const std::lock_guard lock{mutex_};
+    std::erase_if(sockets_, [&](const tcp::socket_ptr& socket) {
+      if (socket->needs_tick(now)) due.push_back(socket);
+      return socket->has_retired();
+    });
+    if (sockets_.empty()) return false;
+  }
+  std::vector<buffer_user> users;
+  for (const tcp::socket_ptr& socket : due)
+    if (auto used = socket->on_tick(); used.profile) users.emplace_back(std::move(used), socket);
+  limit_buffers(std::move(users));
+  return true;
+}
+
+std::vector<tcp::socket_ptr> socket_registry::all() {
+  const std::lock_guard lock{mutex_};
+  return sockets_;
+}
+
+void socket_registry::flush_at_stop() {
+  constexpr tick rest_of_stop_ms = 100;
+  for (const tcp::socket_ptr& socket : all()) socket->close(tcp::close_reason::closed);
+  while (on_tick() && home_->clock.read() + rest_of_stop_ms < home_->stop_deadline)
+    std::this_thread::sleep_for(std::chrono::milliseconds{5});
+  close_all();
+}
+
+/// All actors have ended.
+void socket_registry::close_all() {
+  if (network_) network_->stop();
+  for (const tcp::socket_ptr& socket : all()) {
+    socket->abort(tcp::close_reason::closed, {});
+    socket->detach();
+  }
+  network_.reset();
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/tcp/socket_state_private.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace coppice::tcp {
+
+socket_state::action socket_state::next(tick now, std::string& payload) {
+  enforce_limits(now);
+  if (reason_ == close_reason::none && actor_ == actor_phase::running)
+    if (const action due = next_input(now, payload); due != action::none) return due;
+  const bool has_ended = reason_ != close_reason::none;
+  if (actor_ == actor_phase::unborn && (has_ended || handshake_deadline_ == never)) {
+    actor_ = actor_phase::starting;
+    if (has_ended) on_detached(now);
+    return action::report_handshake;
+  }
+  if (!has_ended) return action::none;
+  decoder_.clear();
+  if (!std::exchange(is_reported_, true)) return action::report_reason;
+  if (actor_ != actor_phase::running) return next_output();
+  actor_ = actor_phase::stopping;
+  return action::stop_actor;
+}
+
+void socket_state::enforce_limits(tick now) {
+  if (unsent_.size() > rules_.max_unsent_bytes)
+    abort(close_reason::slow_peer, "the peer has fallen behind by more than `max_unsent_bytes`");
+  if (now >= flush_deadline_) abort(reason_);
+  if (now >= handshake_deadline_)
+    abort(close_reason::handshake_failed, "the TLS handshake has timed out");
+  if (now >= drain_deadline_) end(close_reason::drained);
+  if (now >= settle_deadline_) on_actor_checked(false);
+  if (now < idle_deadline()) return;
+  if (is_backed_up()) abort(close_reason::slow_peer, "the peer has not read for `idle_timeout`");
+  else end(close_reason::idle, "no frame has arrived for `idle_timeout`");
+}
+
+socket_state::action socket_state::next_input(tick now, std::string& payload) {
+  if (drain_deadline_ != never && !std::exchange(told_draining_, true))
+    return action::tell_draining;
+  if (is_frame_in_flight_ || is_backed_up()) return action::none;
+  switch (decoder_.next(rules_.frames, payload)) {
+    case frame_decoder::outcome::complete:
+      is_frame_in_flight_ = has_had_frame_ = true;
+      return action::deliver;
+    case frame_decoder::outcome::too_large:
+      end(close_reason::frame_too_large, "a frame is longer than `max_frame_bytes`");
+      return action::none;
+    case frame_decoder::outcome::incomplete: break;
+  }
+  return has_input_ended_ ? after_last_frame(now) : action::none;
+}
+
+socket_state::action socket_state::after_last_frame(tick now) {
+  if (takes_half_closed_ && details_.empty() && decoder_.buffered() == 0)
+    return std::exchange(told_half_closed_, true) ? action::none : action::tell_half_closed;
+  settle_deadline_ = std::min(settle_deadline_, now + settle_ms);
+  return std::exchange(is_check_due_, false) ? action::check_actor : action::none;
+}
+
+socket_state::action socket_state::next_output() {
+  if (output_ == phase::flushing && unsent_.empty() && !is_output_pending_) {
+    output_ = phase::lingering;
+    return action::finish_output;
+  }
+  if (is_output_broken_ || (is_lingering() && has_input_ended_ && !is_output_pending_))
+    output_ = phase::closed;
+  if (output_ != phase::closed) return action::none;
+  if (!std::exchange(is_transport_closed_, true)) return action::close_transport;
+  return actor_ == actor_phase::ended ? action::retire : action::none;
+}
+
+tick socket_state::deadline() const noexcept {
+  if (reason_ != close_reason::none) return is_lingering() ? 0 : flush_deadline_;
+  if (settle_deadline_ != never) return 0;
+  return std::min({handshake_deadline_, drain_deadline_, idle_deadline()});
+}
+
+/// Time in which the peer waits for the actor does not count.
+tick socket_state::idle_deadline() const noexcept {
+  const bool waits =
+      actor_ == actor_phase::running && !is_frame_in_flight_ && settle_deadline_ == never;
+  return waits && rules_.idle_ms > 0 ? idle_since_ + rules_.idle_ms : never;
+}
+
+bool socket_state::is_silent() const noexcept {
+  return reason_ == close_reason::none && !has_had_frame_ &&
+         (actor_ == actor_phase::unborn || idle_deadline() != never);
+}
+
+// ---- the transport ------------------------------------------------------------------------------
+
+bool socket_state::wants_input() const noexcept {
+  if (has_input_ended_ || output_ == phase::closed) return false;
+  // After the end, input is discarded. A peer that is blocked in a write would not read.
+  if (reason_ != close_reason::none || actor_ == actor_phase::unborn) return true;
+  return actor_ == actor_phase::running && !is_frame_in_flight_ && !is_backed_up();
+}
+
+void socket_state::on_input_ended(const std::string& failure) {
+  has_input_ended_ = true;
+  if (handshake_deadline_ == never) {
+    if (!failure.empty()) on_write_failed(failure);
+  } else if (failure.empty()) {  // as a load balancer's probe does
+    end(close_reason::peer_closed, "the peer has closed the connection during the TLS handshake");
+  } else {
+    end(close_reason::handshake_failed, failure);
+  }
+}
+
+void socket_state::on_sent(std::size_t bytes, bool is_pending, tick now) {
+  if (bytes > 0 && (has_input_ended_ || is_backed_up())) idle_since_ = now;
+  unsent_.consume(bytes);
+  is_output_pending_ = is_pending;
+}
+
+void socket_state::on_write_failed(const std::string& failure) {
+  is_output_broken_ = true;
+  has_lost_output_ = has_lost_output_ || !unsent_.empty();
+  unsent_.consume(unsent_.size());
+  if (reason_ == close_reason::none && details_.empty()) details_ = failure;
+}
+
+void socket_state::on_tick(bool is_delivered) noexcept {
+  is_check_due_ = true;
+  if (is_lingering() && is_delivered) output_ = phase::closed;
+}
+
+// ---- the actor ----------------------------------------------------------------------------------
+
+void socket_state::on_attached(bool takes_half_closed, tick now) noexcept {
+  actor_ = actor_phase::running;
+  takes_half_closed_ = takes_half_closed;
+  idle_since_ = now;
+}
+
+void socket_state::on_detached(tick now) {
+  actor_ = actor_phase::ended;
+  close(close_reason::closed, now);
+}
+
+void socket_state::on_frame_handled(tick now) noexcept {
+  is_frame_in_flight_ = false;
+  idle_since_ = now;
+}
+
+void socket_state::on_actor_checked(bool is_busy) {
+  if (is_busy) return;
+  if (!details_.empty()) end(close_reason::broken, std::string{details_});
+  else end(decoder_.buffered() > 0 ? close_reason::incomplete_frame : close_reason::peer_closed);
+}
+
+// ---- closing ------------------------------------------------------------------------------------
+
+void socket_state::on_drain(bool is_draining, tick now) noexcept {
+  drain_deadline_ = is_draining ? std::min(drain_deadline_, now + rules_.drain_ms) : never;
+  told_draining_ = told_draining_ && is_draining;
+}
+
+void socket_state::end(close_reason why, std::string_view details) {
+  if (reason_ != close_reason::none) return;
+  reason_ = why;
+  details_ = details;
+}
+
+void socket_state::close(close_reason why, tick now, std::string_view details) {
+  end(why, details);
+  if (output_ != phase::open) return;
+  output_ = phase::flushing;
+  flush_deadline_ = now + rules_.flush_ms;
+}
+
+void socket_state::abort(close_reason why, std::string_view details) {
+  end(why, details);
+  has_lost_output_ = has_lost_output_ || !unsent_.empty() || is_output_pending_;
+  unsent_.consume(unsent_.size());
+  output_ = phase::closed;
+}
+
+}  // namespace coppice::tcp

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/result.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+/// The I/O behind sockets: Asio in real time, and memory in virtual time.
+namespace coppice::tcp {
+
+enum class direction : std::uint8_t { input, output };
+
+/// One end of a byte stream, which closes when it is destroyed. Calls never block, and must not
+/// overlap.
+class transport {
+ public:
+  enum class status : std::uint8_t { open, ended, failed };
+  class waiter {
+   public:
+    virtual void on_ready(direction of) = 0;
+
+   protected:
+    ~waiter() = default;
+  };
+
+  virtual ~transport() = default;
+
+  /// Appends a bounded amount of what has arrived, possibly nothing.
+  virtual status read(std::string& to) = 0;
+  /// Removes from `bytes` what it can take now. Also sends what `has_unsent` reports.
+  virtual status write(std::string_view& bytes) = 0;
+  /// Calls `who` once, later, on the network's thread, unless the transport is destroyed first.
+  virtual void wait(direction of, std::shared_ptr<waiter> who) = 0;
+  /// Ends the output.
+  virtual void finish() = 0;
+  /// The peer will see an error instead of the end of the stream.
+  virtual void reset_on_close() = 0;
+  /// Whether the peer's side has acknowledged all output.
+  virtual bool is_delivered() = 0;
+  virtual std::string peer_address() const = 0;
+  /// After `failed`.
+  virtual std::string failure() const = 0;
+  /// Whether keeping it would leave the process too few file descriptors.
+  virtual bool uses_reserved_descriptor() { return false; }
+
+  // For TLS, whose handshake `read` and `write` drive.
+  virtual bool is_established() const { return true; }
+  virtual bool has_unsent() const { return false; }
+  virtual std::string peer_name() const { return {}; }
+  /// Why the peer's certificate is no longer accepted; empty if it is.
+  virtual std::string recheck() { return {}; }
+};
+
+/// Thread-safe. Callbacks run on its one thread, and never within the call that passes them.
+class network {
+ public:
+  /// Listens until it is destroyed.
+  class port {
+   public:
+    virtual ~port() = default;
+    virtual std::string address() const = 0;
+  };
+  struct port_events {
+    std::function<void(std::unique_ptr<transport>)> accepted;
+    std::function<void(const std::string&)> warn;
+  };
+  using dial_handler = std::function<void(result<std::unique_ptr<transport>>)>;
+
+  virtual ~network() = default;
+  virtual result<std::unique_ptr<port>> listen(const std::string& address, port_events to) = 0;
+  virtual void dial(const std::string& address, std::chrono::milliseconds timeout,
+                    dial_handler then) = 0;
+  /// No callback runs afterwards. Transports must still be destroyed before the network.
+  virtual void stop() {}
+};
+
+}  // namespace coppice::tcp
