@@ -51,6 +51,9 @@ foreach(program coppice_bench bench_service_rows)
 endforeach()
 add_dependencies(bench_service_rows bench_counter_service coppice_command)
 
+add_executable(bench_tcp_rows EXCLUDE_FROM_ALL tcp_rows.cpp)
+target_link_libraries(bench_tcp_rows PRIVATE coppice_runtime_core Boost::headers)
+
 # What goes to servers, which servers.sh starts.
 add_executable(bench_server_rows server_rows.cpp)
 target_link_libraries(bench_server_rows PRIVATE coppice_runtime Boost::headers CURL::libcurl
@@ -60,6 +63,7 @@ target_link_libraries(bench_kafka_rows PRIVATE coppice_runtime SQLite3::SQLite3 
 add_dependencies(bench_kafka_rows kafka_mock)
 
 # The driver compiles them, where Erlang is installed.
+configure_file(peers/otp_echo.erl otp_echo.erl COPYONLY)
 configure_file(peers/otp_rows.erl otp_rows.erl COPYONLY)
 configure_file(peers/otp_remote_rows.erl otp_remote_rows.erl COPYONLY)
 

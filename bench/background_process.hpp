@@ -41,6 +41,21 @@ class background_process {
       if (field == "write_bytes:") return bytes;
     throw std::runtime_error("/proc/PID/io has no write_bytes");
   }
+  /// Of all its threads, in user space and in the kernel.
+  double cpu_seconds() const {
+    clockid_t clock{};
+    timespec used{};
+    if (::clock_getcpuclockid(pid_, &clock) != 0 || ::clock_gettime(clock, &used) != 0)
+      throw std::runtime_error("cannot read a server's CPU time");
+    return static_cast<double>(used.tv_sec) + static_cast<double>(used.tv_nsec) / 1e9;
+  }
+  double resident_bytes() const {
+    std::ifstream totals("/proc/" + std::to_string(pid_) + "/smaps_rollup");
+    double kib = 0;
+    for (std::string word; totals >> word;)
+      if (word == "Rss:" && totals >> kib) return 1'024 * kib;
+    throw std::runtime_error("/proc/PID/smaps_rollup has no Rss");
+  }
 
  private:
   pid_t pid_;

@@ -77,6 +77,7 @@ constexpr target targets[] = {
     {"http_door", {}, {}, 0.7},
     {"http_routes", {}, {}, 0.8},
     {"socket_echo", {}, {}, 0.6},
+    {"tcp_echo", {}, 1.5},
     {"http_client", {}, {}, 0.8},
     {"traced_http", {}, {}, 0.95},
     {"dashboards_10", {}, {}, 0.95},
@@ -124,6 +125,8 @@ constexpr std::pair<std::string_view, double> own_limits[] = {
     {"slow_receiver_sender", 64},
     {"failover_p50", 100},
     {"failover_p99", 300},
+    {"tcp_idle_1500", 4'096},
+    {"tcp_idle_15000", 4'096},
     {"queued_http_disk", 2.5},
     {"takeover_100k", 10},
     {"queue_backlog", 200},
@@ -241,7 +244,7 @@ class bench {
     auto mine = programs_in(folder_);
     std::vector<program> theirs;
     if (has_chosen_row(mine)) theirs = programs_in(other.build_row_programs());
-    if (auto service = service_rows(); service && has_chosen_row({*service})) {
+    if (auto service = optional_rows("bench_service_rows"); service && has_chosen_row({*service})) {
       service->after_row = {BENCH_SERVICE, BENCH_COMMAND};
       service->rows = split(query(*service, "--list"), '\n');
       mine.push_back(*service);
@@ -309,8 +312,8 @@ class bench {
   }
 
   // Empty if that program has not been built.
-  std::optional<program> service_rows() const {
-    program found{.before_row = {(folder_ / "bench_service_rows").string()}};
+  std::optional<program> optional_rows(const char* name) const {
+    program found{.before_row = {(folder_ / name).string()}};
     if (!fs::exists(found.before_row.front())) return {};
     found.rows = split(query(found, "--list"), '\n');
     return found;
@@ -318,7 +321,8 @@ class bench {
 
   void find_our_programs() {
     programs_[ours] = programs_in(folder_);
-    if (const auto service = service_rows()) programs_[ours].push_back(*service);
+    for (const char* name : {"bench_service_rows", "bench_tcp_rows"})
+      if (const auto built = optional_rows(name)) programs_[ours].push_back(*built);
     for (const auto& line : split(query(guarded(), "--list-guards"), '\n')) {
       std::istringstream words(line);
       std::string name;
@@ -355,7 +359,7 @@ class bench {
           "(Debian: erlang-base)\n";
       return;
     }
-    for (const char* module : {"otp_rows.erl", "otp_remote_rows.erl"}) {
+    for (const char* module : {"otp_rows.erl", "otp_remote_rows.erl", "otp_echo.erl"}) {
       auto source = (folder_ / module).string();
       auto compiled = run({"erlc", "-o", scratch_.path().string(), source}, options_.timeout);
       if (!compiled.failure.empty())
@@ -367,6 +371,10 @@ class bench {
     peer.rows = split(query(peer, "--list"), '\n');
     otp_version_ = query(peer, "--version");
     programs_[otp] = {peer};
+    if (auto client = optional_rows("bench_tcp_rows")) {
+      client->after_row = {scratch_.path().string()};
+      programs_[otp].push_back(*client);
+    }
   }
 
   static void announce(std::string_view row) { std::cerr << " " << row << std::flush; }
