@@ -29,6 +29,10 @@ if(TARGET booking_test)
   coppice_instrument(booking_test)
 endif()
 
+# gateway: an actor for each TCP connection, and channels.
+add_subdirectory(gateway)
+coppice_instrument(gateway)
+
 # embedded: a node in a program with its own main, event loop and logger.
 add_subdirectory(embedded)
 coppice_instrument(embedded)
@@ -137,7 +141,7 @@ endif()
 
 coppice_header_set(services PROGRAM <coppice/coppice.hpp> LINKS coppice_runtime)
 foreach(program auction auction_test bank booking booking_test catalog crashing_service decoder
-                filling_service first
+                filling_service first gateway
                 fleet fleet_1 fleet_test hits hooks hooks_world https_service lockers orders sensor
                 settings_service starter stock supervision tickets workers_service)
   if(TARGET ${program})
