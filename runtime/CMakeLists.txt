@@ -8,7 +8,7 @@ add_compile_options(${COPPICE_FEWER_CHECKS})
 coppice_library(runtime LAYER runtime
                 SOURCES engines/bundled.cpp
                 HEADERS base/detail/*.hpp config/*.hpp wire/*.hpp cluster/*.hpp http/*.hpp
-                        config/detail/*.hpp http/detail/*.hpp
+                        config/detail/*.hpp cluster/detail/*.hpp http/detail/*.hpp
                         store/detail/*.hpp durable/*.hpp durable/detail/*.hpp queue/*.hpp
                         queue/detail/*.hpp single/*.hpp single/detail/*.hpp engines/*/*.hpp
                         groups/*.hpp node/*.hpp process/*.hpp process/detail/*.hpp tcp/*.hpp
