@@ -44,6 +44,17 @@ result<detail::cell_ptr> cluster::address(std::string_view place) {
   return impl_->shell.actors().address(place);
 }
 
+result<detail::cell_ptr> cluster::group_address(std::string_view path,
+                                                const std::vector<detail::group_event>& events) {
+  if (!path.starts_with('/') || path.ends_with('/') || path.rfind('/') == 0)
+    return error{errc::invalid, "'" + std::string{path} +
+                                    "' is not the path of a group: write it without a node, as in "
+                                    "/shop/carts"};
+  cluster_shell& shell = impl_->shell;
+  if (shell.options().nodes.size() == 1) return address(self() + ':' + std::string{path});
+  return impl_->clients.get(shell.home(), std::string{path}, events);
+}
+
 result<detail::cell_ptr> cluster::reach(std::string_view place,
                                         const std::vector<const event_type*>& events,
                                         std::chrono::milliseconds deadline) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/system.hpp>
+#include <coppice/runtime/cluster/detail/group_event.hpp>
 #include <coppice/runtime/cluster/opinion.hpp>
 #include <coppice/supervision/calls.hpp>
 
@@ -106,6 +107,16 @@ class cluster {
     return detail_ref::make<ref<Es...>>(x->get());
   }
 
+  /// The ref of the replicas, keyed group or singleton at `path`, such as `/shop/carts`, for a
+  /// program that does not link its class. It routes, fails over and deduplicates like the ref of a
+  /// node without the group's role. Messages wait until a node has announced the group. The ref
+  /// works only in this process. Throws `bad_result` for a malformed path.
+  template <class... Es>
+  ref<Es...> group(std::string_view path) {
+    return detail_ref::make<ref<Es...>>(
+        group_address(path, {detail::group_event::of<Es>()...}).value().get());
+  }
+
   /// All nodes, this one among them, in the config's order.
   std::vector<member> members() const;
   coppice::traffic traffic() const;
@@ -124,6 +135,8 @@ class cluster {
   friend struct std::default_delete<cluster>;
 
   result<detail::cell_ptr> address(std::string_view place);
+  result<detail::cell_ptr> group_address(std::string_view path,
+                                         const std::vector<detail::group_event>& events);
   result<detail::cell_ptr> reach(std::string_view place,
                                  const std::vector<const event_type*>& events,
                                  std::chrono::milliseconds deadline);

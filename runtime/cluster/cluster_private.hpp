@@ -223,6 +223,7 @@ struct cluster::implementation {
   implementation(system& home, cluster_options options, std::unique_ptr<wire::carrier> carrier)
       : shell(home, std::move(options), std::move(carrier)) {}
   cluster_shell shell;
+  detail::group_clients clients;
 };
 
 /// Makes clusters: the node does, and tests.

@@ -3,6 +3,7 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/outside.hpp>
 #include <coppice/actors/time.hpp>
+#include <coppice/runtime/cluster/channel_registry_private.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/cluster/drain_board_private.hpp>
 #include <coppice/runtime/cluster/start_failures_private.hpp>
@@ -39,6 +40,14 @@ struct store_reached {
   std::string id;
 };
 
+detail::group_kind kind_of(const detail::group_opened& g) {
+  using enum detail::group_kind;
+  const detail::actor_type& type = detail_ref::get(g.who)->type();
+  if (g.singleton) return g.durable ? durable_singleton : singleton;
+  if (type.keyed) return g.durable ? durable_keyed : keyed;
+  return type.forwards && !type.routes_keys ? replicas : other;
+}
+
 }  // namespace
 
 /// The actor's access to the cluster, for as long as the cluster exists.
@@ -62,6 +71,12 @@ struct group_hosts::others {
     if (!there) return 0;
     std::lock_guard peer_lock{there->guard};
     return there->actor_sessions;
+  }
+  /// The last attempt to connect has failed.
+  bool is_unreachable(const std::string& name) {
+    std::lock_guard lock{guard};
+    const wire::counterpart* const there = actors ? actors->peer(name) : nullptr;
+    return !there || there->now().unreachable;
   }
   bool is_ready() {
     std::lock_guard lock{guard};
@@ -94,7 +109,8 @@ class group_hosts::teller final
     : public actor<detail::group_opened, detail::group_emptied, member_changed, hosting, ended,
                    poll_due, leave_all, look_at_all, store_reached, detail::singleton_start,
                    detail::group_resized, detail::group_hold_changed, updates_due,
-                   drain_check_due> {
+                   drain_check_due,
+                   detail::channel_opened, detail::group_wanted> {
  public:
   explicit teller(std::shared_ptr<others> all)
       : others_(std::move(all)), agreement_(others_->nodes.size()), has_store_(!others_->store) {
@@ -106,24 +122,32 @@ class group_hosts::teller final
 
   // ---- groups of this node ----------------------------------------------------------------------
   void on(const detail::group_opened& g) {
-    if (const bool ready = is_ready(); std::exchange(ready_, ready) != ready) tell_groups();
-    if (g.copies > 0) others_->runs_any = true;
-    groups_[g.who.path()] = {g.who, g.copies, g.durable, g.singleton, g.queue, g.max_copies};
-    publish_served();
-    watch(g.who);
-    if (tracks_missed_messages(g.who)) ++registration_;
-    if (groups_.size() == 1) send_every("again", readiness_poll_interval, poll_due{});
-    tell_others();
-    tell(groups_[g.who.path()]);
+    open({g.who, g.copies, g.durable, g.singleton, g.queue, g.max_copies, kind_of(g)});
+  }
+  void on(const detail::channel_opened& c, reply_slot<done> slot) {
+    detail::cell* const feed = detail_ref::get(c.who);
+    open({.who = detail_ref::make<detail::group_ref>(feed),
+          .copies = 1,
+          .kind = detail::group_kind::channel,
+          .channel = detail::find_channel(cell_->home(), feed)});
+    new_channels_.erase(feed->path());
+    new_channels_.emplace(feed->path(), std::move(slot));
+    tell_those_who_wait();
+  }
+  void on(detail::group_wanted&& wanted) {
+    client_routers_[wanted.router_path] = wanted.path;
+    clients_[wanted.path] = {std::move(wanted.tell)};
+    tell_those_who_wait();
   }
   void on(const detail::group_resized& g) {
     const auto found = groups_.find(g.who.path());
     if (found != groups_.end()) found->second.copies = g.copies;  // announced within `period`
   }
   void on(const ended& e) {
-    const auto found = groups_.find(e.path);
+    const auto found = groups_.find(group_path(e.path));
     // The next one announces itself.
     if (found == groups_.end() || !e.of(found->second.who)) return;
+    if (found->second.channel && !e.gone) return;  // its events wait for the restart
     groups_.erase(found);
     publish_served();
     if (groups_.empty()) cancel("again");
@@ -152,9 +176,13 @@ class group_hosts::teller final
     if (!p) return;
     const bool was_reachable = p->opinion == opinion::up || p->opinion == opinion::suspect;
     p->opinion = m.to;
+    // After a partition, channels send again at once, without waiting for an announcement.
+    const bool is_same_process = std::exchange(p->incarnation, m.incarnation) == m.incarnation;
+    if (!is_same_process) p->before_loss = {};
     if (m.to == opinion::up) {
       if (!groups_.empty()) tell_node(*p);
     } else if (m.to != opinion::suspect) {  // its next incarnation announces its groups again
+      if (is_same_process && !p->said.what.node.empty()) p->before_loss = p->said;
       p->said = {};
       witness_.lose(p->name);
       p->confirmed.reset();
@@ -173,12 +201,14 @@ class group_hosts::teller final
     peer* const p = find(h.node);
     if (!p) return slot.answer(hosting_heard{});
     agreement_.hear(index_of(*p), std::exchange(h.store, {}));
-    hosting_heard heard{agreement_.announcement(), p->said.what.node.empty()};
+    hosting_heard heard{agreement_.announcement(), p->said.what.node.empty(), !groups_.empty()};
     note_release(h);
     const told before = std::exchange(p->said, {std::move(h)});
+    const bool has_returned = !std::exchange(p->before_loss, {}).what.node.empty();
     apply_agreement();
     if (before.what != p->said.what) {
-      for (auto& [path, g] : groups_) g.is_outdated |= p->said.differs_for(path, before);
+      for (auto& [path, g] : groups_)
+        g.is_outdated |= (has_returned && g.channel) || p->said.differs_for(path, before);
       schedule_updates();
     }
     if (updates_) updates_->add(std::move(slot), std::move(heard));
@@ -197,6 +227,7 @@ class group_hosts::teller final
     const std::uint32_t stalled = detail::context_of(*cell_).stalls.own;
     const bool has_news = std::exchange(stalled_shards_, stalled) != stalled || changed;
     if (has_news || ++polls_ % (period / readiness_poll_interval) == 0) tell_others();
+    tell_those_who_wait();
   }
 
   // ---- the node itself --------------------------------------------------------------------------
@@ -246,6 +277,10 @@ class group_hosts::teller final
     std::uint32_t copies = 0;
     bool durable = false, singleton = false, queue = false;
     std::uint32_t max_copies = 0;
+    detail::group_kind kind = detail::group_kind::unknown;
+    /// A channel is updated here and not through its mailbox, which a burst may fill.
+    std::shared_ptr<detail::channel_context> channel{};
+    std::uint64_t registration = 0;  ///< the first whose announcements list the group
     start_failures failures{};
     bool answers = false;  ///< it has started
     bool empty = false;  ///< while this node leaves: no other node waits for it
@@ -295,7 +330,73 @@ class group_hosts::teller final
     told said{};
     bool knows = false;  ///< that this node leaves
     std::optional<confirmation> confirmed{};  ///< by its reply to the last announcement
+    bool announces = false;  ///< by the same reply
+    std::string incarnation{};
+    told before_loss{};  ///< by that incarnation, until it announces itself again
   };
+  struct client {
+    std::function<void(const detail::group_finding&)> tell;
+    detail::group_finding last{};
+  };
+
+  /// The router of a `cluster::group` has another path than the group that it calls.
+  std::string group_path(const std::string& actor) const {
+    const auto found = client_routers_.find(actor);
+    return found == client_routers_.end() ? actor : found->second;
+  }
+  void open(hosted g) {
+    const std::string path = group_path(g.who.path());
+    const auto known = groups_.find(path);
+    const bool is_again = known != groups_.end() && known->second.who == g.who;
+    if (is_again && g.channel) return;
+    if (known != groups_.end() && !is_again && path != g.who.path()) return;  // the tree's is used
+    if (const bool ready = is_ready(); std::exchange(ready_, ready) != ready) tell_groups();
+    if (g.copies > 0) others_->runs_any = true;
+    if (g.channel || tracks_missed_messages(g.who)) g.registration = ++registration_;
+    const hosted& added = groups_[path] = std::move(g);
+    publish_served();
+    watch(added.who);
+    if (groups_.size() == 1) send_every("again", readiness_poll_interval, poll_due{});
+    tell_others();
+    tell(added);
+    tell_those_who_wait();
+  }
+
+  /// Whether each reachable peer has heard of the group, and has announced its own groups.
+  bool has_met_peers(const hosted& g) const {
+    return std::ranges::all_of(peers_, [&](const peer& p) {
+      return (p.confirmed && p.confirmed->registration >= g.registration &&
+              (!p.announces || !p.said.what.node.empty())) ||
+             others_->is_unreachable(p.name);
+    });
+  }
+  detail::group_finding find_group(const std::string& path, detail::cell_ptr last_router) const {
+    detail::group_finding found{.router = std::move(last_router)};
+    for (const peer& p : peers_) {
+      const hosted_group theirs = p.said.group(path);
+      found.is_announced |= theirs.copies > 0;
+      found.kind = std::max(found.kind, theirs.kind);
+    }
+    if (const auto own = groups_.find(path); own != groups_.end()) {
+      found.router = detail::cell_ptr{detail_ref::get(own->second.who)};
+      found.knows_all_peers = has_met_peers(own->second);
+    }
+    return found;
+  }
+  /// Updates new channels and the clients of groups, once the groups have the current peers.
+  void tell_those_who_wait() {
+    if (updates_) return;
+    for (auto next = new_channels_.begin(); next != new_channels_.end();) {
+      const auto each = next++;
+      const auto own = groups_.find(each->first);
+      if (own != groups_.end() && !has_met_peers(own->second)) continue;
+      each->second.answer(done{});
+      new_channels_.erase(each);
+    }
+    for (auto& [path, c] : clients_)
+      if (const auto now = find_group(path, c.last.router); std::exchange(c.last, now) != now)
+        c.tell(now);
+  }
 
   peer* find(const std::string& node) {
     const auto found =
@@ -325,9 +426,10 @@ class group_hosts::teller final
       if (is_queue) queues.insert(id_in(path));
     };
     for (const auto& [path, g] : groups_)
-      if (g.copies > 0) add(path, g.queue);
+      if (g.copies > 0 && !g.channel) add(path, g.queue);
     for (const peer& p : peers_)
-      for (const hosted_group& g : p.said.what.groups) add(g.path, g.may_be_queue);
+      for (const hosted_group& g : p.said.what.groups)
+        if (g.kind != detail::group_kind::channel) add(g.path, g.may_be_queue);
     std::vector<detail::catalog_peer> catalogs;
     for (const peer& p : peers_) {
       const hosting& said = p.said.what;
@@ -345,7 +447,9 @@ class group_hosts::teller final
 
   /// Of the peers that get requests for one of this node's groups.
   std::set<std::uint64_t> peer_builds() const {
-    const auto is_shared = [this](const hosted_group& g) { return groups_.contains(g.path); };
+    const auto is_shared = [this](const hosted_group& g) {
+      return g.kind != detail::group_kind::channel && groups_.contains(g.path);
+    };
     std::set<std::uint64_t> builds;
     for (const peer& p : peers_) {
       const hosting& said = p.said.what;
@@ -417,7 +521,8 @@ class group_hosts::teller final
   }
   void report_missed_messages() const {
     for (const auto& [path, g] : groups_)
-      if (tracks_missed_messages(g.who))
+      if (g.channel) g.channel->report_missed();
+      else if (tracks_missed_messages(g.who))
         detail_ref::get(g.who)->send(new detail::event_node<detail::messages_missed>({}));
   }
   /// A peer replies to an announcement once its groups have been updated.
@@ -425,13 +530,15 @@ class group_hosts::teller final
     if (!heard) return p.confirmed.reset();
     const confirmation now{registration, others_->session_with(p.name)};
     if (std::exchange(p.confirmed, now) != now || heard->was_unknown) report_missed_messages();
+    p.announces = heard->announces;
+    tell_those_who_wait();
   }
 
   hosting own() const {
     hosting all{others_->self, {}, others_->leaving, ready_, agreement_.announcement()};
     for (const auto& [path, g] : groups_)
       if (g.copies > 0 && !lacks_store(g))
-        all.groups.push_back({path, g.copies, g.failures.rank(), g.queue, g.max_copies});
+        all.groups.push_back({path, g.copies, g.failures.rank(), g.queue, g.max_copies, g.kind});
     std::lock_guard lock{others_->guard};
     all.catalog = others_->catalog;
     all.catalog.trusted_indexes = witness_.trusted();
@@ -466,12 +573,27 @@ class group_hosts::teller final
       if (p.opinion == opinion::up) tell_node(p.name, all);
   }
 
+  /// Drained and unready nodes get a channel's events too.
+  void tell_channel(const hosted& g) const {
+    detail::group_peers places;
+    places.leaving = others_->leaving;
+    const std::string path = g.who.path();
+    for (std::uint32_t i = 0; i < peers_.size(); ++i) {
+      const peer& p = peers_[i];
+      const bool has_returned = p.opinion == opinion::up && p.said.what.node.empty();
+      if ((has_returned ? p.before_loss : p.said).group(path).kind != g.kind) continue;
+      if (ref<> there = others_->at(p.name + ':' + path))
+        places.all.push_back({i, std::move(there), 1});
+    }
+    g.channel->set_peers(places);
+  }
   template <class F>
   void tell(const hosted& g, F heard) {
+    if (g.channel) return tell_channel(g);
     detail::group_peers places;
     places.leaving = others_->leaving;
     places.ready = ready_;
-    const std::string path = g.who.path();
+    const std::string path = group_path(g.who.path());
     std::set<std::uint64_t> ranks = peer_ranks(path, g);
     if (g.copies > 0 && !lacks_store(g) && !places.leaving && (ready_ || !g.durable))
       ranks.insert(g.failures.rank());
@@ -522,6 +644,7 @@ class group_hosts::teller final
     publish_served();
     for (auto& [path, g] : groups_)
       if (std::exchange(g.is_outdated, false)) tell(g, [replies] {});
+    tell_those_who_wait();
   }
 
   void answer_if_left() {
@@ -549,6 +672,9 @@ class group_hosts::teller final
   detail::group_hold hold_ = detail::group_hold::none;
   std::vector<peer> peers_;  ///< as `others::nodes`
   std::map<std::string, hosted> groups_;  ///< of this node, by path
+  std::map<std::string, reply_slot<done>> new_channels_;  ///< until they have met the peers
+  std::map<std::string, client> clients_;  ///< by the group's path
+  std::map<std::string, std::string> client_routers_;  ///< see `group_path`
   std::shared_ptr<held_replies> updates_;  ///< null unless `updates_due` is in the mailbox
   bool ready_ = false;  ///< at the last check
   std::uint32_t stalled_shards_ = 0;  ///< at the last check

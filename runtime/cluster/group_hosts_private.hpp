@@ -4,6 +4,7 @@
 #include <coppice/actors/system.hpp>
 #include <coppice/runtime/base/catalog_announcement_private.hpp>
 #include <coppice/runtime/cluster/cluster.hpp>
+#include <coppice/runtime/cluster/group_client_private.hpp>
 #include <coppice/runtime/cluster/store_agreement_private.hpp>
 #include <coppice/runtime/wire/exchange.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
@@ -27,12 +28,14 @@ struct hosted_group {
   std::uint64_t rank = 0;  ///< for a singleton; see `start_failures`
   bool may_be_queue = true;  ///< an older node does not send it
   std::uint32_t max_copies = 0;  ///< that a pool can grow to
+  detail::group_kind kind = detail::group_kind::unknown;
 
   bool operator==(const hosted_group&) const = default;
 };
 struct hosting_heard {
   store_announcement store{};
   bool was_unknown = false;  ///< the receiver had no announcement, so it has sent nothing there
+  bool announces = false;  ///< the receiver sends announcements too
 };
 /// A node's announcement of all groups that it runs. Fields may be appended.
 struct hosting {

@@ -135,7 +135,8 @@ class routes {
 
   /// Streams a topic's messages as server-sent events: those of one key if the pattern has the
   /// event's key as its parameter, or else all. Nothing is stored. A stream that may have missed a
-  /// message ends, so that its client reconnects and reads the current state.
+  /// message ends, so that its client reconnects and reads the current state. A channel can take
+  /// the place of the topic.
   template <class E>
   void events(std::string_view pattern, const ref<E>& topic, route_options options = {}) {
     append("GET", pattern, {}, options, detail::route::kind::events).feed = detail::feed_of(topic);
@@ -160,7 +161,7 @@ class routes {
     list().all.back().is = detail::route::kind::socket;
     list().all.back().key.parts_in = &detail::key_parts_in<E>;
   }
-  /// The same, and it follows a topic or a journal's reader, as `events` does.
+  /// The same, and it follows a topic, a channel or a journal's reader, as `events` does.
   template <class E, class... Es, std::convertible_to<ref<>> Source>
   void socket(std::string_view pattern, const ref<Es...>& to, const Source& out,
               route_options options = {}) {

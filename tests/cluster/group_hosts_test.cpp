@@ -25,7 +25,7 @@ TEST_CASE("ranks, a pool's maximum and the store are appended to what nodes tell
   std::vector<std::byte> bytes;
   detail::writer to{bytes};
   detail::encode(to, hosting{"beta",
-                             {{"/a", 4, 7, false, 16}},
+                             {{"/a", 4, 7, false, 16, detail::group_kind::durable_keyed}},
                              false,
                              true,
                              {"ab", 9, true, false},
@@ -33,7 +33,7 @@ TEST_CASE("ranks, a pool's maximum and the store are appended to what nodes tell
                              8,
                              2});
   CHECK(bytes == from_hex("98a46265746191"
-                          "95a22f610407c210"
+                          "96a22f610407c21003"
                           "c2c3"
                           "94a2616209c3c2"
                           "940391059106c3"
@@ -57,6 +57,7 @@ TEST_CASE("what nodes of the first release tell of their groups is read") {
   CHECK(read.groups[1].copies == 4);
   CHECK(read.groups[1].may_be_queue);
   CHECK(read.groups[1].max_copies == 0);
+  CHECK(read.groups[1].kind == detail::group_kind::unknown);
   CHECK(read.ready);
   CHECK(read.store.id.empty());
   CHECK(read.catalog.now == detail::catalog_announcement::phase::earlier_release);

@@ -2,6 +2,7 @@
 #include <coppice/runtime/http/routes/live_clients_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/cluster/channel_registry_private.hpp>
 #include <coppice/runtime/durable/rows/journal_feed_private.hpp>
 #include <coppice/runtime/http/client_link_private.hpp>
 #include <coppice/runtime/http/door_metrics_private.hpp>
@@ -25,7 +26,7 @@ live_clients::live_clients(const actor_base& router, detail::cell& here,
           "Event streams that were closed because their client fell behind.", {}))) {}
 
 live_clients::~live_clients() {
-  for (const auto& [route, topic] : topics_) topic->set_observer(observer_name(route), {});
+  for (const auto& [route, feed] : feeds_) feed->set_observer(observer_name(route), {});
   for (const detail::route& route : all_)
     if (route.feed.hints) route.feed.hints->observe(&route, {});
   for (const auto& [id, c] : clients_) {
@@ -62,15 +63,17 @@ bool live_clients::add_route(std::size_t number, const route_binding& bound) {
   }
   if (feed.read) observe_journal(number);
   if (!feed.json_text) return true;
-  const auto topic = detail::find_topic(here_.home(), detail_ref::get(feed.source));
-  if (!topic) return false;
+  const detail::cell* const address = detail_ref::get(feed.source);
+  std::shared_ptr<detail::feed_context> source = detail::find_topic(here_.home(), address);
+  if (!source) source = detail::find_channel(here_.home(), address);
+  if (!source) return false;
   std::vector<std::size_t> selected;
   for (std::size_t i = 0; i < feed.key.names.size(); ++i)
     if (bound.has(feed.key.names[i])) selected.push_back(i);
-  topics_.emplace(number, topic);
-  topic->set_observer(observer_name(number), [to = subscribers_, number, selected, has_frames,
-                                              key_parts = feed.key_parts,
-                                              json = feed.json_text](const void* event) {
+  feeds_.emplace(number, source);
+  source->set_observer(observer_name(number), [to = subscribers_, number, selected, has_frames,
+                                               key_parts = feed.key_parts,
+                                               json = feed.json_text](const void* event) {
     if (!event) return to->end(number);
     std::vector<std::string> parts = key_parts(event);
     for (std::size_t i = 0; i < selected.size(); ++i) parts[i].swap(parts[selected[i]]);
@@ -136,10 +139,10 @@ void live_clients::open(std::size_t route, const request& asked, detail::bound_f
   c.opening.emplace(std::move(call), response_for(c));
   if (is_socket(c)) sockets_->add(1);
   if (c.cursor || all_[route].presence || options_.max_lifetime.count() > 0) arm_tick();
-  if (const auto topic = topics_.find(route); topic != topics_.end()) {
+  if (const auto feed = feeds_.find(route); feed != feeds_.end()) {
     subscribers_->add({route, c.feed_key}, c.output.lock());
     // A browser reconnects after the end of a stream, but not after an error.
-    if (topic->second->is_feed_interrupted) return close(c);
+    if (feed->second->is_interrupted()) return close(c);
   }
   if (!c.cursor) return all_[route].presence ? announce(c) : accept(c);
   followers_.insert({{route, detail::route_hash(c.feed_key)}, c.id});

@@ -14,7 +14,7 @@
 #include <string_view>
 
 namespace coppice::detail {
-class topic_context;
+class feed_context;
 }
 
 namespace coppice::http {
@@ -29,7 +29,7 @@ class live_clients {
   live_clients(const live_clients&) = delete;
   live_clients& operator=(const live_clients&) = delete;
 
-  /// Subscribes to the route's feed. False: that is neither a topic nor a journal.
+  /// Subscribes to the route's feed. False: that is no topic, channel or journal.
   bool add_route(std::size_t number, const route_binding& bound);
   void open(std::size_t route, const request& asked, detail::bound_fields bound,
             detail::route_call call);
@@ -109,7 +109,7 @@ class live_clients {
   const answer_recorder answers_{here_, detail::failure_type::frame};
 
   const std::shared_ptr<event_streams> subscribers_;
-  std::map<std::size_t, std::shared_ptr<detail::topic_context>> topics_;  ///< by route
+  std::map<std::size_t, std::shared_ptr<detail::feed_context>> feeds_;  ///< by route
 
   std::shared_ptr<hint_box> hints_;
   std::set<std::pair<subject, std::uint64_t>> followers_;

@@ -91,7 +91,9 @@ void router::implementation::add(const router& self, std::size_t number) {
     log(self, log_level::warning, name + ": " + why);
   }
   if (!clients.add_route(number, bound))
-    refuse("an event stream needs the ref that `children::topic` or `journal_reader` has returned");
+    refuse(
+        "an event stream needs the ref that `children::topic`, `children::channel` or "
+        "`journal_reader` has returned");
   bindings.push_back(std::move(bound));
 }
 

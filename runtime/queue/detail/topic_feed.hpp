@@ -7,63 +7,39 @@
 
 #include <cstdint>
 #include <memory>
-#include <utility>
-#include <vector>
 
 namespace coppice::detail {
 
-/// Sends a topic's messages to the volatile subscriptions of its node, and tells the observers when
-/// some may be missing. The nodes know each other's feeds as they know the replicas of a group.
-class feed_fanout {
- public:
-  feed_fanout(cell& here, const std::shared_ptr<topic_context>& topic);
-  ~feed_fanout();
-  feed_fanout(const feed_fanout&) = delete;
-  feed_fanout& operator=(const feed_fanout&) = delete;
+void announce_topic_feed(cell& feed, feed_fanout& fanout);
+void set_topic_peers(cell& feed, topic_context& topic, const group_peers& elsewhere);
 
-  void start();
-  void update_listeners();
-  /// `kib`: the event's weight. `copy` makes an envelope for one listener.
-  void publish(const void* event, std::uint32_t kib, node* (*copy)(const void* event)) const;
-  void report_missed() const;
-  void set_peers(const group_peers& elsewhere);
-  group_state state() const noexcept;
-
- private:
-  bool is_needed() const noexcept;
-  void interrupt() const;
-
-  cell& here_;
-  const std::shared_ptr<topic_context> topic_;
-  std::vector<cell_ptr> listeners_;
-  std::vector<topic_context::observer> observers_;
-};
-
-/// The typed side of a `feed_fanout`.
+/// Sends a topic's messages to the volatile subscriptions of its node. The nodes know each other's
+/// feeds as they know the replicas of a group.
 template <request_event E>
 class topic_feed final
     : public actor<E, listener_added, messages_missed, group_peers, get_group_state> {
  public:
-  explicit topic_feed(const std::shared_ptr<topic_context>& topic) : fanout_(*this->cell_, topic) {}
+  explicit topic_feed(const std::shared_ptr<topic_context>& topic)
+      : topic_(topic), fanout_(*this->cell_, *topic) {}
 
-  void started() { fanout_.start(); }
-  void on(const listener_added&) { fanout_.update_listeners(); }
+  void started() { on(listener_added{}); }
+  void on(const listener_added&) { announce_topic_feed(*this->cell_, fanout_); }
   done on(const E& event) {
-    fanout_.publish(&event, kept_weight<E>{event}.kib, &copy);
+    fanout_.publish(feed_event::of(event));
     return {};
   }
-  void on(const messages_missed&) const { fanout_.report_missed(); }
+  void on(const messages_missed&) const { topic_->report_missed(); }
   done on(const group_peers& elsewhere) {
-    fanout_.set_peers(elsewhere);
+    set_topic_peers(*this->cell_, *topic_, elsewhere);
     return {};
   }
-  group_state on(const get_group_state&) const { return fanout_.state(); }
+  group_state on(const get_group_state&) {
+    const std::uint32_t count = fanout_.has_receivers() ? 1 : 0;
+    return {count, count};
+  }
 
  private:
-  static node* copy(const void* event) {
-    return new event_node<E>(E(*static_cast<const E*>(event)));
-  }
-
+  const std::shared_ptr<topic_context> topic_;
   feed_fanout fanout_;
 };
 

@@ -26,6 +26,7 @@ class children;
 
 namespace coppice::detail {
 
+class channel_registry;
 class clock_monitor;
 class drain_board;
 class durable_registry;
@@ -105,6 +106,7 @@ class node_context final : public core::extension {
   std::shared_ptr<origin_registry> origins;
   std::shared_ptr<drain_board> drains;
   std::shared_ptr<socket_registry> sockets;
+  std::shared_ptr<channel_registry> channels;
 };
 
 node_context& create_context(core& home);
