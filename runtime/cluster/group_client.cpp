@@ -175,10 +175,10 @@ class group_client final : public supervisor {
 
   result<void> start_router(group_kind kind) {
     if (kind_ != group_kind::unknown)
-      return error{errc::invalid, "a new build has changed the group's kind: restart this program",
-                   target_};
+      return error{errc::unreachable,
+                   "a new build has changed the group's kind: restart this program", target_};
     if (kind >= group_kind::other)
-      return error{errc::invalid,
+      return error{errc::unknown_event,
                    "`cluster::group` calls replicas, keyed groups and singletons: add a queue, a "
                    "topic or a channel to this node's tree instead",
                    target_};
@@ -211,7 +211,7 @@ class group_client final : public supervisor {
     } catch (const bad_result& failure) {
       because = failure.error().why();
     }
-    return error{errc::invalid,
+    return error{errc::unreachable,
                  "the group is durable, so this node needs the cluster's store for its request ids",
                  target_, because};
   }

@@ -830,4 +830,57 @@ struct wrong {
 };
 static_assert(detail::checked_event<wrong>());
 
+#elif CASE == 92
+// expect only: a channel selects its members by the event's key
+struct news {
+  static constexpr std::string_view name = "news";
+  int desk;
+};
+void mistake(children& top) { top.channel<news>("news"); }
+
+#elif CASE == 93
+// expect only: a channel's event goes to other nodes
+struct news {
+  int desk;
+  static constexpr auto key = &news::desk;
+};
+void mistake(children& top) { top.channel<news>("news"); }
+
+#elif CASE == 94
+// expect only: a channel's members cannot reply
+struct news {
+  static constexpr std::string_view name = "news";
+  int desk;
+  static constexpr auto key = &news::desk;
+  struct reply {};
+};
+void mistake(children& top) { top.channel<news>("news"); }
+
+#elif CASE == 95
+// expect only: an actor that joins a channel must list
+struct news {
+  static constexpr std::string_view name = "news";
+  int desk;
+  static constexpr auto key = &news::desk;
+};
+void mistake(actor<>& member, const channel_ref<news>& all) { join(member, all, 1); }
+
+#elif CASE == 96
+// expect only: must be a string or an integer
+struct news {
+  static constexpr std::string_view name = "news";
+  int desk;
+  static constexpr auto key = &news::desk;
+};
+void mistake(actor<news>& member, const channel_ref<news>& all) { join(member, all, "1"); }
+
+#elif CASE == 97
+// expect only: take one value for each field
+struct news {
+  static constexpr std::string_view name = "news";
+  int desk;
+  static constexpr auto key = &news::desk;
+};
+void mistake(actor<news>& member, const channel_ref<news>& all) { join(member, all, 1, 2); }
+
 #endif

@@ -17,6 +17,7 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/outside.hpp>
 #include <coppice/actors/system.hpp>
+#include <coppice/runtime/cluster/channel.hpp>
 #include <coppice/runtime/http/json.hpp>
 #include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/process/isolated.hpp>
