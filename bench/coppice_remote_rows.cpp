@@ -3,6 +3,7 @@
 // Our rows between nodes: processes of this program on this machine, over TCP.
 // Usage: bench_coppice_remote_rows ROW [SECONDS] | --list
 
+#include "coppice_channel_rows.hpp"
 #include "coppice_group_rows.hpp"
 #include "coppice_http_rows.hpp"
 #include "coppice_monitoring_rows.hpp"
@@ -334,6 +335,8 @@ constexpr row<std::chrono::seconds> rows[] = {
     {"remote_one_way_64", &one_way_64},
     {"remote_one_way_4k", &one_way_4k},
     {"remote_one_way_4k_tls", &one_way_4k_tls},
+    {"broadcast", &broadcast},
+    {"broadcast_relayed", &broadcast_relayed},
     {"peers_16", &peers_16},
     {"group_rtt_p50", &group_rtt},
     {"guarded_rtt_p50", &guarded_rtt},

@@ -69,6 +69,7 @@ constexpr target targets[] = {
     {"remote_one_way_64", {}, 20.0},
     {"remote_one_way_4k", {}, 5.0},
     {"remote_one_way_4k_tls", {}, 2.5},
+    {"broadcast", {}, 3.0},
     {"peers_16", {}, {}, 0.8},
     {"kill_to_unreachable", {}, {}, 1 / 4.0},
     {"group_rtt_p50", {}, {}, 0.9},

@@ -8,6 +8,7 @@
 -export([rows/0]).
 -export([echo/0, count/1, round_trips/3, sent_per_second/3, nodedown/2]).
 -export([keep/0, open_desk/1, served_after/2]).
+-export([delivered_per_second/3, audience/2]).
 
 rows() ->
     [{"remote_rtt_p50", fun remote_rtt/0},
@@ -15,6 +16,8 @@ rows() ->
      {"remote_one_way_4k", fun() -> one_way("remote_one_way_4k", 4096) end},
      %% Ours is with TLS, this one is not.
      {"remote_one_way_4k_tls", fun() -> one_way("remote_one_way_4k_tls", 4096) end},
+     {"broadcast", fun() -> broadcast("broadcast", direct) end},
+     {"broadcast_relayed", fun() -> broadcast("broadcast_relayed", relayed) end},
      {"kill_to_unreachable", fun kill_to_nodedown/0},
      {"failover_p50", fun failover/0}].
 
@@ -223,3 +226,75 @@ served_after(Pid, Count) ->
     unregister(desk),
     [Seconds, Micros] = string:lexemes(Clock, "."),
     (Last - list_to_integer(Seconds) * 1000000 - list_to_integer(Micros)) / 1000.
+
+%% ---- broadcast
+
+-define(MEMBERS, 10000).
+-define(EVENTS_PER_ROUND, 10).
+
+%% How is `direct`: the sender sends to each member of the group; or `relayed`: it sends to one
+%% process on each node, which sends to that node's members.
+broadcast(Row, How) ->
+    Port = free_port(),
+    {[Near | _] = Peers, Nodes} =
+        lists:unzip([near(Port), far(Port), start_node(third, "127.0.0.3", Port)]),
+    Rate = peer:call(Near, ?MODULE, delivered_per_second, [Nodes, How, 1500], infinity),
+    [peer:stop(Peer) || Peer <- Peers],
+    otp_rows:report(Row, Rate, "msgs/s").
+
+delivered_per_second(Nodes, How, Milliseconds) ->
+    Relays = [spawn_link(Node, ?MODULE, audience, [self(), (?MEMBERS + Index) div 3])
+              || {Index, Node} <- lists:zip([0, 1, 2], Nodes)],
+    [receive joined -> ok end || _ <- Nodes],
+    await_members(),
+    Load = binary:copy(<<"x">>, 64),
+    Send = case How of
+               direct -> fun(Number) -> send_each(pg:get_members(all), {all, Number, Load}) end;
+               relayed -> fun(Number) -> send_each(Relays, {all, Number, Load}) end
+           end,
+    WarmUp = rounds_until(now_us() + Milliseconds * 200, Send, 0),
+    Start = now_us(),
+    Sent = rounds_until(Start + Milliseconds * 1000, Send, WarmUp),
+    (Sent - WarmUp) * ?MEMBERS * 1.0e6 / (now_us() - Start).
+
+await_members() ->
+    case length(pg:get_members(all)) of
+        ?MEMBERS -> ok;
+        _ -> timer:sleep(20), await_members()
+    end.
+
+rounds_until(End, Send, Before) ->
+    Sent = Before + ?EVENTS_PER_ROUND,
+    lists:foreach(Send, lists:seq(Before + 1, Sent)),
+    [round_done = receive Receipt -> Receipt end || _ <- [near, far, third]],
+    case now_us() < End of
+        true -> rounds_until(End, Send, Sent);
+        false -> Sent
+    end.
+
+send_each([], _) -> ok;
+send_each([Pid | Others], Message) -> Pid ! Message, send_each(Others, Message).
+
+audience(Sender, Size) ->
+    {ok, _} = pg:start_link(),
+    RoundsDone = atomics:new(1, []),
+    ok = pg:join(all, [spawn(fun() -> member(1, Sender, RoundsDone, Size) end)
+                       || _ <- lists:seq(1, Size)]),
+    Sender ! joined,
+    relay().
+
+relay() ->
+    receive {Group, _, _} = Message -> send_each(pg:get_local_members(Group), Message) end,
+    relay().
+
+%% The last member of a node to finish a round tells the sender.
+member(Next, Sender, RoundsDone, Size) ->
+    receive
+        {all, Next, Load} when byte_size(Load) =:= 64 ->
+            Next rem ?EVENTS_PER_ROUND =:= 0
+                andalso atomics:add_get(RoundsDone, 1, 1) rem Size =:= 0
+                andalso (Sender ! round_done);
+        _ ->
+            Sender ! wrong_event
+    end,
+    member(Next + 1, Sender, RoundsDone, Size).
