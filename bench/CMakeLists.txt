@@ -23,6 +23,7 @@ target_link_libraries(bench_caf_rows PRIVATE CAF::core)
 
 # Our rows between nodes.
 add_executable(bench_coppice_remote_rows coppice_remote_rows.cpp coppice_trouble_rows.cpp
+                                         coppice_channel_rows.cpp
                                          coppice_group_rows.cpp coppice_state_rows.cpp
                                          coppice_collection_rows.cpp coppice_socket_rows.cpp
                                          coppice_cluster_state_rows.cpp coppice_http_rows.cpp

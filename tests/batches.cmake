@@ -104,5 +104,6 @@ batch(simulation away failure_kind group group_chaos group_troubles keyed keyed_
 batch(simulation actor_log clocks event_stream mixed_builds modes outbox overload overload_chaos
       queue_chaos scaling simulation contested_queue quarantine announcement delayed_work held_work
       new_build contested_key replaced_process)
+batch(simulation channel group_client)
 
 batch(trace context export stored turn wire)
