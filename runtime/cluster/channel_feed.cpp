@@ -8,6 +8,7 @@
 #include <coppice/runtime/cluster/channel_registry_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
+#include <cstddef>
 #include <cstdint>
 
 namespace coppice::detail {
@@ -16,6 +17,9 @@ namespace {
 
 /// How long a new channel waits for a peer that neither answers nor refuses connections.
 constexpr std::int64_t channel_meeting_ms = 3'000;
+/// After an event for this many members, they run before the channel continues. Otherwise a burst
+/// would allocate its copies for a whole slice of events first, and exceed the processor's cache.
+constexpr std::size_t large_fanout = 256;
 
 channel_context& channel_for(const cell& caller, const cell* feed) {
   if (this_worker.running != &caller)
@@ -86,6 +90,7 @@ void channel_fanout::publish(const feed_event& event, const std::string& key, bo
   channel_.members.copy_members(key, members_);
   const deferral_scope forwarded;
   for (cell_ptr& member : members_) std::exchange(member, {})->send(copy_(event.value, channel_));
+  if (members_.size() >= large_fanout) this_worker.running->go_on_later();
   members_.clear();
 }
 

@@ -164,17 +164,18 @@ struct plant : plant_records, three_trees<plant_refs> {
 TEST_CASE("a channel without a store reaches a key's members with one copy for each node") {
   plant p;
   p.more = [&](children& top, plant_refs& own, std::size_t) {
-    for (int i = 0; i < 5; ++i) top.add<panel>(std::to_string(i), own.alerts, "north", &p.other);
+    for (int i = 0; i < 300; ++i) top.add<panel>(std::to_string(i), own.alerts, "north", &p.other);
     top.add<panel>("south", own.alerts, "south", &p.another);
   };
   p.start();
+  p.post(0, 7);
   p.publish(0, 7);
-  CHECK(p.all_got({7}));
-  CHECK(p.other.got == levels(15, 7));
+  CHECK(p.all_got({7, 7}));
+  CHECK(p.other.got == levels(1'800, 7));
   CHECK(p.another.got.empty());
-  CHECK(p.run[0].cluster().traffic().events_sent == 2);
+  CHECK(p.run[0].cluster().traffic().events_sent == 4);
   CHECK(p.run[1].cluster().traffic().events_sent == 0);
-  CHECK(p.metric(1, "events_total") == 1);
+  CHECK(p.metric(1, "events_total") == 2);
 }
 
 TEST_CASE("a channel works without a cluster, and keeps its members when its builder runs again") {
