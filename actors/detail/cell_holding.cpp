@@ -101,11 +101,15 @@ void cell::screen_one_way(node* x) {
                                   ? !is_holding()
                                   : event && type_->is_interleaved && type_->is_interleaved(event);
   const std::uint32_t list = is_interleaved ? held_work::interleaved : held_work::ordered;
-  const bool is_behind_others = extras_ && extras_->held && !extras_->held->lists.at(list).empty();
+  // A sender that hears of dead letters reacts to a refusal itself, so its messages never wait.
+  const bool may_wait = !x->type->on_dead_letter;
+  const bool is_behind_others =
+      may_wait && extras_ && extras_->held && !extras_->held->lists.at(list).empty();
   if (!is_behind_others && x->type->kind != node_kind::credit) {
     running_message message = identity_of(*x);
     const std::optional<error> why = refusal_by_screen(*this, message);
     if (!why) return call_admitted_handler(x, message);
+    if (!may_wait) return refuse_screened(*this, x, *why);
     if (is_final_refusal(*why)) return drop_refused(x, *why);
     warn_once_a_minute(*this, held().next_delay_warning,
                        "one-way messages wait for the end of a quarantine", *message.event, *why);

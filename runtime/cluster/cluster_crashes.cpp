@@ -9,14 +9,13 @@
 namespace coppice {
 
 void cluster_shell::open_crash_registry() {
-  detail::core& core = detail::core_of(home_);
-  core.screen = crashes_ = std::make_shared<detail::crash_registry>(
-      core, detail::crash_registry::identity{
-                .node = options_.node,
-                .process = static_cast<std::uint32_t>(incarnation_.high >> 32),
-                .build = options_.build,
-                .position = static_cast<std::size_t>(own_ - options_.nodes.data()),
-                .peers = peers_.size()});
+  detail::core_of(home_).screen = crashes_ = std::make_shared<detail::crash_registry>(
+      home_, detail::crash_registry::identity{
+                 .node = options_.node,
+                 .process = static_cast<std::uint32_t>(incarnation_.high >> 32),
+                 .build = options_.build,
+                 .position = static_cast<std::size_t>(own_ - options_.nodes.data()),
+                 .peers = peers_.size()});
 }
 
 void cluster_shell::share_crashes() {

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/crash/crash_registry_private.hpp>
 
+#include <coppice/actors/detail/address_numbers_private.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/system.hpp>
+#include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/crash/culprit_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -25,6 +28,12 @@ bool can_be_refused(const death_report& r) {
   return r.has_suspect() && (r.blamed.event.empty() || r.blamed.payload != 0);
 }
 
+/// Its messages are blamed on its parent, which is neither a group of replicas nor a keyed one.
+bool is_dynamic_child(const cell& x, const culprit& who) {
+  return x.parent() && who.group.view() != who.actor.view() && !who.is_replica &&
+         !x.parent()->type().routes_keys;
+}
+
 tick age_by_wall_clock(const death_report& r, std::int64_t wall_ms) {
   return r.at_ms >= 0 && r.at_ms < wall_ms ? wall_ms - r.at_ms : 0;
 }
@@ -39,8 +48,10 @@ tick age_of_report(const crash_gossip& news, std::int64_t wall_ms) {
   return age > clock_tolerance_ms ? age : 0;
 }
 
-crash_registry::crash_registry(core& home, identity own)
-    : home_(home),
+crash_registry::crash_registry(system& home, identity own)
+    : system_(home),
+      home_(core_of(home)),
+      started_(home_.clock.now()),
       own_(std::move(own)),
       rules_(own_.build, stagger_ms * static_cast<tick>(own_.position % stagger_steps)),
       peers_(own_.peers) {}
@@ -58,7 +69,10 @@ std::int64_t crash_registry::wall_ms() const {
 
 void crash_registry::add_with_age(death_report report, tick age) {
   const std::lock_guard lock{mutex_};
-  if (rules_.merge(std::move(report), home_.clock.now() - age)) on_change();
+  const tick happened = home_.clock.now() - age;
+  // A process that has started after the crash may hear of it only when it has children already.
+  const std::uint64_t last_address = happened < started_ ? 0 : last_address_number(system_);
+  if (rules_.merge(std::move(report), happened, last_address)) on_change();
 }
 
 std::size_t crash_registry::release(std::optional<std::uint32_t> report) {
@@ -112,6 +126,18 @@ crash_registry::snapshot crash_registry::read() {
   const std::lock_guard lock{mutex_};
   advance();
   return {rules_.reports(), rules_.entries(), home_.clock.now()};
+}
+
+std::map<std::string, std::string> crash_registry::outages() {
+  const std::lock_guard lock{mutex_};
+  std::map<std::string, std::string> all;
+  for (const quarantine::entry& e : rules_.entries())
+    if (e.is_broad && e.until > home_.clock.now())
+      all[e.what.group] =
+          escaped("the quarantine refuses messages of the type " + e.what.event + " in " +
+                      e.what.group + ", possibly healthy ones too; see `coppice quarantine`",
+                  escape_style::line);
+  return all;
 }
 
 std::uint64_t crash_registry::version() {
@@ -192,7 +218,10 @@ std::optional<error> crash_registry::refusal_of(const cell& receiver, running_me
   who.identify(receiver, x.event, false);
   if (who.group.view().empty()) return std::nullopt;
   who.payload = x.known_hash = x.hash();
-  return screen(receiver, who.as_suspect(), true);
+  std::optional<quarantine::dynamic_child> child;
+  if (is_dynamic_child(receiver, who))
+    child = {receiver.number(), x.envelope->type->kind == node_kind::request};
+  return screen(receiver, who.as_suspect(), true, child);
 }
 
 std::optional<error> crash_registry::refusal_of_start(const cell& actor, bool begins) {
@@ -202,22 +231,26 @@ std::optional<error> crash_registry::refusal_of_start(const cell& actor, bool be
   return screen(actor, who.as_suspect(), begins);
 }
 
-std::optional<error> crash_registry::screen(const cell& where, const suspect& x, bool begins) {
-  std::optional<error> why = refusal_of(x, begins);
+std::optional<error> crash_registry::screen(const cell& where, const suspect& x, bool begins,
+                                            std::optional<quarantine::dynamic_child> child) {
+  std::optional<error> why = refusal_of(x, begins, child);
   if (why) record_failure({failure_type::quarantine, where, {}, why->why()});
   return why;
 }
 
-std::optional<error> crash_registry::refusal_of(const suspect& x, bool begins) {
+std::optional<error> crash_registry::refusal_of(const suspect& x, bool begins,
+                                                std::optional<quarantine::dynamic_child> child) {
   const std::lock_guard lock{mutex_};
   advance();
+  if (child) rules_.note_dynamic(x.group);
   const auto has_it = [&x](const std::vector<suspect>& all) {
     return std::find(all.begin(), all.end(), x) != all.end();
   };
   const bool blocks =
       has_it(blocking_) || std::any_of(peers_.begin(), peers_.end(),
                                        [&](const peer_state& p) { return has_it(p.blocking); });
-  const quarantine::entry* const e = rules_.refusal_of(x, home_.clock.now(), begins && !blocks);
+  const quarantine::entry* const e =
+      rules_.refusal_of(x, home_.clock.now(), begins && !blocks, child);
   if ((!e && !blocks) || !context_of(home_).rules.quarantine_suspects) return std::nullopt;
   if (e) return error_for(*e);
   return error{

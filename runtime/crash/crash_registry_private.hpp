@@ -45,7 +45,7 @@ class crash_registry final : public message_screen {
     tick now = 0;
   };
 
-  crash_registry(core& home, identity own);
+  crash_registry(system& home, identity own);
   const identity& own() const noexcept { return own_; }
 
   /// Adds a report, or its progress. `is_saved`: it is from a file, and as old as its time says.
@@ -59,6 +59,8 @@ class crash_registry final : public message_screen {
   void halt(std::chrono::milliseconds longest) noexcept;
 
   snapshot read();
+  /// The groups in which the messages of healthy clients may be refused now, each with a sentence.
+  std::map<std::string, std::string> outages();
   /// Rises whenever a report changes.
   std::uint64_t version();
 
@@ -90,8 +92,10 @@ class crash_registry final : public message_screen {
   void add_with_age(death_report report, tick age);
   bool may_refuse(std::string_view event) const noexcept;
   /// Decides with `refusal_of`, and records a refusal.
-  std::optional<error> screen(const cell& where, const suspect& x, bool begins);
-  std::optional<error> refusal_of(const suspect& x, bool begins);
+  std::optional<error> screen(const cell& where, const suspect& x, bool begins,
+                              std::optional<quarantine::dynamic_child> child = {});
+  std::optional<error> refusal_of(const suspect& x, bool begins,
+                                  std::optional<quarantine::dynamic_child> child);
   // These require the mutex.
   void advance();
   void on_change();
@@ -99,7 +103,9 @@ class crash_registry final : public message_screen {
   error error_for(const quarantine::entry& e) const;
   crash_gossip own_gossip() const;
 
+  system& system_;
   core& home_;
+  const tick started_;
   const identity own_;
   std::atomic<tick> halted_until_{0};
   std::atomic<std::uint64_t> filter_{0};  ///< one bit for each event name that may be refused

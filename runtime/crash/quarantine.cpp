@@ -30,6 +30,12 @@ bool is_same_type(const suspect& a, const suspect& b) {
   return a.group == b.group && a.event == b.event;
 }
 
+/// A caller may repeat its request with one child after another, so equal requests stay refused.
+bool spares(const quarantine::entry& e, const quarantine::dynamic_child& child) {
+  return child.number <= e.last_established &&
+         (e.of == quarantine::entry::scope::type || !child.is_asked);
+}
+
 }  // namespace
 
 const death_report* quarantine::find(std::uint32_t id) const {
@@ -38,7 +44,7 @@ const death_report* quarantine::find(std::uint32_t id) const {
   return at == reports_.end() ? nullptr : &*at;
 }
 
-bool quarantine::merge(death_report report, tick happened) {
+bool quarantine::merge(death_report report, tick happened, std::uint64_t last_address) {
   if (!is_within_limits(report)) return false;
   const std::uint32_t id = report.id;
   const std::size_t pool = pool_of(report);
@@ -53,11 +59,19 @@ bool quarantine::merge(death_report report, tick happened) {
       return std::tie(r.number, r.id) > std::tie(report.number, id);
     });
     reports_.insert(later, std::move(report));
-    local_[id] = {happened};
+    local_[id] = {happened, last_address};
     evict_for(pool);
   }
   derive_entries();
   return local_.contains(id);
+}
+
+bool quarantine::has_entry(const std::string& group) const {
+  return std::ranges::any_of(entries_, [&group](const entry& e) { return e.what.group == group; });
+}
+
+void quarantine::note_dynamic(const std::string& group) {
+  if (has_entry(group) && dynamic_groups_.insert(group).second) derive_entries();
 }
 
 void quarantine::evict_for(std::size_t pool) {
@@ -95,11 +109,13 @@ bool quarantine::finish_trials(tick now) {
   return any;
 }
 
-const quarantine::entry* quarantine::refusal_of(const suspect& x, tick now, bool begins) {
+const quarantine::entry* quarantine::refusal_of(const suspect& x, tick now, bool begins,
+                                                std::optional<dynamic_child> receiver) {
   std::vector<std::uint32_t> on_trial;
   for (const entry& e : entries_) {
     if (e.of == entry::scope::type ? !is_same_type(e.what, x) : e.what != x) continue;
     if (e.of == entry::scope::message && x.payload == 0) continue;
+    if (receiver && spares(e, *receiver)) continue;
     if (now < e.until || (e.of == entry::scope::type && local_.at(e.reports.back()).trial))
       return &e;
     if (e.of != entry::scope::message && begins) on_trial.push_back(e.reports.back());
@@ -122,7 +138,13 @@ void quarantine::derive_entries() {
   std::erase_if(entries_, [this](const entry& e) {
     return e.of == entry::scope::start && find(e.reports.back())->has(death_report::trial_passed);
   });
-  for (entry& e : entries_) e.until = end_of_refusal(e);
+  std::erase_if(dynamic_groups_, [this](const std::string& group) { return !has_entry(group); });
+  for (entry& e : entries_) {
+    e.until = end_of_refusal(e);
+    // The second crash begins a message's last refusal.
+    e.last_established = local_.at(e.reports[e.reports.size() > 1 ? 1 : 0]).last_address;
+    e.is_broad = e.what.payload != 0 && dynamic_groups_.contains(e.what.group);
+  }
   for (const auto& [place, all] : by_place) add_type_entry(all);
 }
 
@@ -161,15 +183,20 @@ tick quarantine::end_of_refusal(const entry& e) const {
 /// Replays the circuit breaker of one place, at which each of these reports has another message.
 void quarantine::add_type_entry(const std::vector<const death_report*>& at_one_place) {
   constexpr tick simultaneous_ms = 5'000, probation_ms = 10 * minute_ms;
+  // The client of a dynamic child has to reconnect between its crashes, which takes longer.
+  const tick window_ms =
+      dynamic_groups_.contains(at_one_place.front()->blamed.group) ? probation_ms : minute_ms;
   std::size_t openings = 0, last = 0;
+  std::size_t first = 0;  // the report that began the present refusal
   for (std::size_t i = crashes_for_type - 1; i < at_one_place.size(); ++i) {
     const auto since = [&](std::size_t earlier) {
       return std::abs(at_one_place[i]->at_ms - at_one_place[earlier]->at_ms);
     };
     if (openings > 0 && since(last) <= type_refusal_ms(openings) + probation_ms)
       openings += since(last) > simultaneous_ms ? 1 : 0;
-    else if (since(i + 1 - crashes_for_type) <= minute_ms) openings = 1;
+    else if (since(i + 1 - crashes_for_type) <= window_ms) openings = 1;
     else continue;
+    if (first == 0 || at_one_place[last]->has(death_report::trial_passed)) first = i;
     last = i;
   }
   const death_report& opener = *at_one_place[last];
@@ -178,6 +205,8 @@ void quarantine::add_type_entry(const std::vector<const death_report*>& at_one_p
                 {opener.blamed.group, {}, opener.blamed.event},
                 {},
                 time_of(opener.id) + stagger_ + type_refusal_ms(openings)};
+  refused.last_established = local_.at(at_one_place[first]->id).last_address;
+  refused.is_broad = true;
   for (std::size_t i = 0; i <= last; ++i) refused.reports.push_back(at_one_place[i]->id);
   entries_.push_back(std::move(refused));
 }

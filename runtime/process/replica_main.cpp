@@ -142,7 +142,7 @@ class replica_process {
                            .watch = &telemetry_,
                            .pending_asks = settings_.pending_asks}};
   core& home_ = core_of(system_);
-  crash_registry crashes_{home_, {}};
+  crash_registry crashes_{system_, {}};
   const fatal_signals signals_{
       crashes_, {[this](std::string_view report) { save_report(status_, report); }, {}}};
   reactor io_{home_};

@@ -30,17 +30,23 @@ struct node_rules {
                        .signal = "SIGSEGV",
                        .blamed = blamed,
                        .place = place},
-                      now));
+                      now, last_address));
     return last_id;
   }
   bool refuses(const suspect& x, tick after = 0) {
     rules.finish_trials(now += after);
     return rules.refusal_of(x, now, true) != nullptr;
   }
+  bool refuses_at(quarantine::dynamic_child child, const suspect& x, tick after = 0) {
+    rules.finish_trials(now += after);
+    rules.note_dynamic(x.group);
+    return rules.refusal_of(x, now, true, child) != nullptr;
+  }
 
   quarantine rules{own_build, 0};
   tick now = 0, clock_error = 0;
   std::uint32_t last_id = 0;
+  std::uint64_t last_address = 0;
 };
 
 struct order {
@@ -132,6 +138,51 @@ TEST_CASE("reports from a clock that was ahead do not keep a type from being ref
     CHECK_FALSE(n.refuses(bid_with(99), 30 * second));
     CHECK_FALSE(n.refuses(bid_with(99), second));
   }
+}
+
+TEST_CASE("an established child is refused only a request that has crashed a process") {
+  node_rules n;
+  n.last_address = 10;
+  for (std::uint64_t payload = 1; payload <= 5; ++payload) n.crash(bid_with(payload));
+  CHECK(n.refuses_at({10, true}, bid_with(5)));
+  CHECK_FALSE(n.refuses_at({10, false}, bid_with(5)));
+  CHECK_FALSE(n.refuses_at({10, true}, bid_with(99)));
+  CHECK(n.refuses_at({11, false}, bid_with(99)));
+}
+
+TEST_CASE("no child becomes established through a crash during a refusal") {
+  node_rules equal, different;
+  for (std::uint64_t i = 1; i <= 8; ++i) {
+    equal.last_address = different.last_address = i;
+    equal.crash(bid_with(1));
+    different.crash(bid_with(i));
+    different.now += 6 * second;
+  }
+  CHECK_FALSE(equal.refuses_at({2}, bid_with(1)));
+  CHECK(equal.refuses_at({3}, bid_with(1)));
+  CHECK_FALSE(different.refuses_at({5}, bid_with(99)));
+  CHECK(different.refuses_at({6}, bid_with(99)));
+}
+
+TEST_CASE("poison after a valid message crashes eleven processes in an hour, and then one hourly") {
+  const auto crashes_within = [](tick time, tick wait) {
+    node_rules n;
+    n.last_address = 1;
+    bool is_established_refused = false;
+    while (n.now + wait + second < time) {
+      const quarantine::dynamic_child faulty{++n.last_address};
+      const suspect poison = bid_with(100 + n.last_id);
+      if (!n.refuses_at(faulty, bid_with(1), second) && !n.refuses_at(faulty, poison, wait))
+        n.crash(poison);
+      is_established_refused = is_established_refused || n.refuses_at({1}, bid_with(1));
+    }
+    CHECK_FALSE(is_established_refused);
+    return n.last_id;
+  };
+  for (const tick wait : {tick{0}, 20 * second, 140 * second})
+    CHECK(crashes_within(hour, wait) == 11);
+  CHECK(crashes_within(4 * hour, 0) == 14);
+  CHECK(crashes_within(hour, 170 * second) == 21);  // too slow to be refused
 }
 
 TEST_CASE("a start is tried again after ten seconds, and then after an hour") {
