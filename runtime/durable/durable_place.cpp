@@ -79,6 +79,7 @@ void durable_turns::add_use(std::vector<schema_use>& to, const schema_use& use) 
 
 void durable_turns::check(const cell& parent, const group_spec& spec, const state_type& state,
                           const std::vector<schema_use>& events,
+                          const std::vector<schema_use>& replies,
                           const std::vector<collection_spec>& collections) {
   durable_registry& registry = durable_registry::of(parent.home());
   if (!registry.open_store)
@@ -94,7 +95,9 @@ void durable_turns::check(const cell& parent, const group_spec& spec, const stat
   };
   const std::string path = parent.path() + '/' + spec.id;
   const bool is_served = context_of(parent).has_role(spec.role);
-  require(registry.add(spec.id, path, {state, events, is_served}));
+  require(
+      registry.add(spec.id, path,
+                   {.state = state, .events = events, .is_served = is_served, .replies = replies}));
   if (!state.own) return;
   const auto rows = group_rows::of(spec.id, *state.own, collections, registry.unique_id());
   require(rows);

@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/durable/rows/group_rows_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
+#include <coppice/runtime/durable/stored_refs_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <random>
@@ -160,12 +161,17 @@ void durable_registry::declare(const std::string& id, receiver what) {
   what.at = shards().reachable;
   const auto declared = std::make_shared<const receiver>(std::move(what));
   receiver_ptr earlier;  // destroyed without the lock
+  std::map<std::string, stored_types> unchecked;
   {
     const std::lock_guard lock{mutex_};
     earlier = std::exchange(receivers_[id], declared);
     if (earlier) receivers_by_address_.erase(earlier->address.get());
     receivers_by_address_[declared->address.get()] = declared;
+    if (!earlier)
+      for (const auto& [name, group] : groups_)
+        if (name == id || name.starts_with(id + '/')) unchecked[name] = group.types;
   }
+  for (const auto& [name, types] : unchecked) warn_of_stored_refs(*declared->address, name, types);
   tell_relay(receiver_declared{declared});
 }
 

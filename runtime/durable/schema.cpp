@@ -76,6 +76,7 @@ const schema* new_schema(const schema_source& from) {
   for (const char* const signature : from.key_signatures)
     made->key_fields.push_back(member_in_signature(signature));
   made->ignored_version = from.ignored_version;
+  made->type_name = from.type_name;
   return made.release();
 }
 

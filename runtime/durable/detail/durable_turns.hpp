@@ -68,12 +68,12 @@ struct durable_turns {
   template <class T>
   static void check(const cell& parent, const group_spec& spec) {
     state_type state;
-    std::vector<schema_use> events;
+    std::vector<schema_use> events, replies;
     if constexpr (!is_queue_partition<T>) {
       if constexpr (!is_topic_partition<T>) state = type_of_state(static_cast<const T*>(nullptr));
-      T::template events<stored_events>::template list<T>(events);
+      T::template events<stored_events>::template list<T>(events, replies);
     }
-    check(parent, spec, state, events, collections_of<T>());
+    check(parent, spec, state, events, replies, collections_of<T>());
   }
   /// Makes the group a receiver of outbox messages, and registers the keys of its events.
   template <class T>
@@ -170,7 +170,7 @@ struct durable_turns {
 
  private:
   static void check(const cell& parent, const group_spec& spec, const state_type& state,
-                    const std::vector<schema_use>& events,
+                    const std::vector<schema_use>& events, const std::vector<schema_use>& replies,
                     const std::vector<collection_spec>& collections);
   static void add_use(std::vector<schema_use>& to, const schema_use& use);
   static void declare(cell& group, const group_spec& spec, bool is_singleton, bool is_topic);
@@ -262,8 +262,9 @@ struct durable_turns {
   template <class... Es>
   struct stored_events {
     template <class T>
-    static void list([[maybe_unused]] std::vector<schema_use>& to) {
-      (list_uses<T, Es>(to), ...);
+    static void list([[maybe_unused]] std::vector<schema_use>& to,
+                     [[maybe_unused]] std::vector<schema_use>& replies) {
+      (list_uses<T, Es>(to, replies), ...);
     }
     template <class T>
     static dispatch_result handle(T& object, stored_request* x, [[maybe_unused]] cell& here) {
@@ -276,9 +277,12 @@ struct durable_turns {
   };
 
   template <class T, class E>
-  static void list_uses([[maybe_unused]] std::vector<schema_use>& to) {
+  static void list_uses([[maybe_unused]] std::vector<schema_use>& to,
+                        [[maybe_unused]] std::vector<schema_use>& replies) {
     using stored = typename stored_form<E>::type;
     if constexpr (storable_event<stored>) add_use(to, {data_role::message, &schema_of<stored>()});
+    if constexpr (request_event<E> && !wire_name<E>().empty())
+      add_use(replies, {data_role::remote_reply, &schema_of<typename E::reply>()});
     if constexpr (runs_once<T, E> && request_event<E>) {
       if constexpr (encodable<E> && encodable<typename E::reply>) {
         const std::string_view request = name_of_event(event_type_of<E>);

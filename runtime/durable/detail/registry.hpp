@@ -38,6 +38,8 @@ struct stored_types {
   bool is_served = false;  ///< by this node
   std::optional<collection_kind> rows_of{};  ///< set for a journal or table
   key_definitions keys{};  ///< of a keyed group
+  /// To requests from other nodes. A record keeps them, but the catalog does not list them.
+  std::vector<schema_use> replies{};
 };
 
 /// The last record of a group that an actor could not read.
@@ -121,7 +123,8 @@ class durable_registry {
   /// Empty: there is none.
   ref<> index_named(const std::string& id) const;
 
-  /// Replaces an earlier declaration of the id, and fills in `backlog` and `at`.
+  /// Replaces an earlier declaration of the id, and fills in `backlog` and `at`. The first one
+  /// warns of refs in the types that were added for the id.
   void declare(const std::string& id, receiver what);
   /// Null: there is none.
   receiver_ptr receiver_at(const cell& address) const;

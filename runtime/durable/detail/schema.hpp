@@ -59,6 +59,7 @@ struct schema {
   std::shared_ptr<const schema> with_all_versions{};  ///< null: no part has versions
   /// For each integer in the shape, in its order, the names of its enum or null. Never stored.
   std::vector<const enum_table*> enums{};
+  std::string_view type_name{};  ///< for people; never stored
 };
 
 /// Why data with the stored schema cannot be read: it is another event or version, a type differs,
@@ -162,6 +163,7 @@ struct schema_source {
   schema::key_reader key_in = nullptr;
   std::span<const char* const> key_signatures{};
   std::uint32_t ignored_version = 0;
+  std::string_view type_name{};
 };
 const schema* new_schema(const schema_source& from);
 
@@ -170,6 +172,7 @@ template <class T>
 const schema& schema_of() {
   static const schema* const made = [] {
     schema_source from{wire_name<T>()};
+    from.type_name = pretty_name<T>();
     if constexpr (checked_to_travel<T>()) {
       from.shape = &wire<T>::shape;
       from.names = &collect_names<T>;
