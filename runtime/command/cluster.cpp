@@ -51,6 +51,10 @@ std::vector<node_config> nodes_of_range(const cluster_config& config, std::strin
   return nodes;
 }
 
+bool is_client(const node_config& node) {
+  return node.is_optional() && node.count.min == 0 && node.program.empty();
+}
+
 namespace {
 
 bool is_revoked(const cluster_config& config, const node_config& node) {

@@ -35,6 +35,9 @@ result<std::vector<node_config>> chosen(const cluster_config& config,
 /// The nodes of the range with this name, in order; empty if there is none.
 std::vector<node_config> nodes_of_range(const cluster_config& config, std::string_view range);
 
+/// Whether the entry is for a client program: its range may be empty, and names no `program`.
+bool is_client(const node_config& node);
+
 /// Where a node's HTTP can be reached, and with what: its token, and with http_tls a certificate
 /// whose key can be read here, that of an admin first. The error says what is lacking.
 result<http::call> reach(const cluster_config& config, const node_config& node, std::string path);

@@ -77,15 +77,20 @@ std::vector<std::string> unready_first(const cluster_survey& survey) {
   std::vector<std::string> names;
   for (const bool ready : {false, true})
     for (const node_row& row : survey.rows)
-      if (row.ready == ready && !row.absent) names.push_back(row.name);
+      if (row.ready == ready) names.push_back(row.name);
   return names;
 }
 
-error would_be_refused(const std::string& name, const std::string& unaware) {
+error would_be_refused(const std::string& name, const cluster_survey& survey) {
+  for (const node_row& row : survey.rows)
+    if (row.has_no_launcher && row.trouble.empty() && !has_member(row, name))
+      return error{errc::failed, name + " would be refused by " + row.name +
+                                     ", which has an older cluster file and no launcher: stop " +
+                                     row.name + " first"};
   return error{errc::failed, name +
                                  " would be refused by nodes that were started before it was "
                                  "added to the cluster file: run `coppice restart" +
-                                 unaware + ' ' + name +
+                                 unaware_of(name, survey) + ' ' + name +
                                  "`, which restarts them and then starts it"};
 }
 
@@ -142,15 +147,20 @@ result<std::vector<rolling_task>> plan_restart(const cluster_config& file,
     tasks.push_back({node_action::stop, name});
   }
   std::set<std::string> added;
-  const std::vector<std::string> order = names.empty() ? unready_first(survey) : names;
+  std::vector<std::string> order = names.empty() ? unready_first(survey) : names;
   std::size_t present = 0;
   for (const node_row& row : survey.rows) {
-    if (row.absent) continue;
+    if (row.is_skipped()) {
+      std::erase(order, row.name);
+      continue;
+    }
     ++present;
     if (!row.trouble.empty() &&
         (survey.unstarted.contains(row.name) || !unaware_of(row.name, survey).empty()))
       added.insert(row.name);
   }
+  if (order.empty())
+    return error{errc::failed, "all named nodes are skipped, so there is nothing to restart"};
   if (!added.empty() && !tasks.empty() && tasks.size() == survey.kept.size())
     return error{errc::failed,
                  "the file replaces every node of this `coppice up`, which exits with its last "
@@ -171,7 +181,7 @@ result<std::vector<rolling_task>> plan_restart(const cluster_config& file,
     if (!added.contains(name) || !planned.insert(name).second) continue;
     for (const node_row& row : survey.rows)
       if (row.trouble.empty() && !has_member(row, name) && !planned.contains(row.name))
-        return would_be_refused(name, unaware_of(name, survey));
+        return would_be_refused(name, survey);
     tasks.push_back({node_action::start, name});
   }
   for (const std::string& name : added)
@@ -179,13 +189,26 @@ result<std::vector<rolling_task>> plan_restart(const cluster_config& file,
   return tasks;
 }
 
+std::string skipped_nodes_text(const cluster_survey& survey,
+                               const std::vector<std::string>& names) {
+  std::string absent, text;
+  for (const node_row& row : survey.rows) {
+    if (!names.empty() && std::ranges::find(names, row.name) == names.end()) continue;
+    if (row.absent) absent += (absent.empty() ? "" : ", ") + row.name;
+    else if (row.has_no_launcher)
+      text +=
+          row.name +
+          ": skipped, because no launcher runs it; restart it yourself if it needs the change\n";
+  }
+  return absent.empty() ? text : absent + ": not running, skipped\n" + text;
+}
+
 result<void> check_can_join(const cluster_config& file, const cluster_survey& survey,
                             const std::string& name) {
   if (auto checked = check_running_nodes(file, survey); !checked) return checked;
   if (const auto removed = removed_nodes(file, survey); !removed.empty())
     return still_runs(*removed.begin(), survey);
-  if (const std::string unaware = unaware_of(name, survey); !unaware.empty())
-    return would_be_refused(name, unaware);
+  if (!unaware_of(name, survey).empty()) return would_be_refused(name, survey);
   return {};
 }
 

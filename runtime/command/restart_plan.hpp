@@ -47,6 +47,9 @@ result<std::vector<rolling_task>> plan_restart(const cluster_config& file,
                                                const std::vector<std::string>& names,
                                                bool accept_outage);
 
+/// Lines that say which of these nodes `plan_restart` skips, and why.
+std::string skipped_nodes_text(const cluster_survey& survey, const std::vector<std::string>& names);
+
 /// Fails if this node could not join all running nodes.
 result<void> check_can_join(const cluster_config& file, const cluster_survey& survey,
                             const std::string& name);

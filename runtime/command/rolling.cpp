@@ -27,6 +27,11 @@ bool has_other_store(const node_row& before, const node_row& now) {
          !now.store_identity.empty() && now.store_identity != before.store_identity;
 }
 
+/// A new build ends the quarantine, which therefore must not excuse an outage of that build.
+std::size_t dependency_outages(const node_row& node) {
+  return node.degraded.size() - std::min(node.degraded.size(), node.quarantined_groups);
+}
+
 }  // namespace
 
 bool is_held_back(const node_row& node) {
@@ -102,7 +107,7 @@ rolling::step rolling::begin_task(const std::vector<node_row>& all, time_point n
   process_before_ = process;
   if (at_ == 0)  // an outage that one restart has caused must not excuse the next
     for (const node_row& row : all)
-      outages_before_ = std::max(outages_before_, row.degraded.size());
+      outages_before_ = std::max(outages_before_, dependency_outages(row));
   if (task.action == node_action::stop) return {step::kind::stop, task.node, {}};
   if (task.action == node_action::start) {
     row_before_ = {};
@@ -143,7 +148,7 @@ rolling::step rolling::await_start(const std::vector<node_row>& all, time_point 
   std::string missing = what_is_missing(expected_of(all));
   if (missing.empty() && !is_new) missing = "it is still the old process";
   // An outage that began earlier is not caused by the restart, and must not prevent it.
-  if (missing.empty() && is_new && row->degraded.size() > outages_before_)
+  if (missing.empty() && is_new && dependency_outages(*row) > outages_before_)
     missing = row->degraded.front();
   if (missing.empty()) return finish_task(added ? "has joined" : "is back", now);
   if (now - since_ < options_.deadline) return {};
@@ -183,7 +188,8 @@ std::string rolling::how_to_continue(std::size_t from) const {
 
 /// The rows that must be healthy for the current task.
 std::vector<node_row> rolling::expected_of(std::vector<node_row> all) const {
-  std::erase_if(all, [this](const node_row& r) { return r.absent || unstarted_.contains(r.name); });
+  std::erase_if(
+      all, [this](const node_row& r) { return r.is_skipped() || unstarted_.contains(r.name); });
   // Otherwise two nodes that both need a restart to become ready would block each other.
   const node_row* const current = in_progress_ ? &row_before_ : find(all, tasks_[at_].node);
   if (!current || current->ready) return all;

@@ -118,7 +118,8 @@ result<void> check_lists_running_nodes(const cluster_config& config) {
       if (!node_named(config, member.first) && is_seen_running(survey.rows, member.first))
         return error{errc::failed, member.first +
                                        " is running, but has just joined or is not in the cluster "
-                                       "file: use the file that the nodes were started with"};
+                                       "file: use the file that the nodes were started with. If it "
+                                       "is a client without `http`, stop it first"};
   }
   return {};
 }

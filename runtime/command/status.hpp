@@ -28,7 +28,7 @@ struct node_row {
   std::vector<std::pair<std::string, std::string>> opinions{};  ///< of others: name, opinion
   std::vector<std::string> missing{};  ///< children that it is ready without
   std::vector<std::string> lives{};  ///< the incarnations that `opinions` are about
-  std::vector<std::string> degraded{};  ///< outages of its store and brokers
+  std::vector<std::string> degraded{};  ///< outages that leave it ready
   std::vector<std::string> warnings{};
   /// See `http::dependency_row`. Empty for a node that needs no store, or of an older release.
   std::string store_location{}, store_state{}, store_reason{}, store_identity{};
@@ -46,6 +46,11 @@ struct node_row {
   std::optional<bool> stopping{}, held_back{};  ///< none from an older release
   std::uint64_t store_commits = 0;  ///< see `http::dependency_row::commits`
   std::string store_writer{};
+  bool has_no_launcher = false;  ///< it is optional, and nothing would start it again
+  std::size_t quarantined_groups = 0;  ///< so many lines of `degraded` are about the quarantine
+
+  /// Whether a rolling restart neither touches it nor waits for it.
+  bool is_skipped() const noexcept { return absent || has_no_launcher; }
 };
 
 /// Whether any of these nodes has that opinion of the named one.

@@ -16,6 +16,7 @@
 #include <chrono>
 #include <filesystem>
 #include <ostream>
+#include <set>
 #include <thread>
 
 /// `coppice restart`: the shell around `plan_restart` and `rolling`.
@@ -67,7 +68,7 @@ class restart_command {
   result<void> check_groups_stay() const;
   bool file_is_unchanged() const;
   int perform(const rolling::step& step) const;
-  int verify() const;
+  int verify(const std::vector<std::string>& named) const;
 
   const cluster_config& config_;
   const std::string& path_;
@@ -75,6 +76,7 @@ class restart_command {
   up_client up_;
   std::vector<node_row> before_;
   std::vector<std::string> restarted_;
+  std::set<std::string> touched_;
   std::string current_;  ///< the node that was touched last
   std::vector<rolling_task> tasks_;
   std::vector<std::string> unmanaged_;  ///< added nodes that this command cannot start
@@ -82,11 +84,12 @@ class restart_command {
 
 result<void> restart_command::prepare(const std::vector<std::string>& names, bool accept_outage) {
   if (const auto nodes = chosen(config_, names); !nodes) return nodes.error();
-  for (const node_config& node : config_.nodes)
-    if (const auto call = reach(config_, node, "/"); !call)
-      return error{errc::failed, node.name + ": " + sentence(call.error())};
   const cluster_survey survey = up_.survey();
   before_ = survey.rows;
+  for (std::size_t i = 0; i < before_.size(); ++i)
+    if (const auto call = reach(config_, config_.nodes[i], "/"); !call && !before_[i].is_skipped())
+      return error{errc::failed, before_[i].name + ": " + sentence(call.error())};
+  to_.out << skipped_nodes_text(survey, names) << std::flush;
   auto tasks = plan_restart(config_, survey, names, accept_outage);
   if (!tasks) return tasks.error();
   if (const auto checked = check_store(config_, path_, survey.rows, up_.running_store()); !checked)
@@ -154,7 +157,7 @@ int restart_command::perform(const rolling::step& step) const {
   return 0;
 }
 
-int restart_command::verify() const {
+int restart_command::verify(const std::vector<std::string>& named) const {
   int code = 0;
   const std::vector<node_row> rows = look_at_all(config_);
   for (const rolling_task& task : tasks_) {
@@ -171,6 +174,9 @@ int restart_command::verify() const {
   for (const std::string& name : unmanaged_)
     code = failed(to_, name,
                   "the other nodes accept it now, but " + start_elsewhere(name, up_.is_running()));
+  for (const std::string& name : named)
+    if (!touched_.contains(name) && std::ranges::find(unmanaged_, name) == unmanaged_.end())
+      code = failed(to_, name, "was named, but has been skipped");
   return code;
 }
 
@@ -230,7 +236,8 @@ int restart_command::run(const build_check& check, const restart_request& reques
     if (!next.text.empty())
       (next.what == kind::failed ? to_.err : to_.out) << next.text << std::endl;
     if (next.what == kind::failed) return exit_failed;
-    if (next.what == kind::done) return next.text.empty() ? verify() : exit_interrupted;
+    if (next.what == kind::done)
+      return next.text.empty() ? verify(request.names) : exit_interrupted;
     if (next.is_back) {
       const std::string evidence = watcher.watch(
           *std::ranges::find(rows, next.node, &node_row::name), !request.accepts_unreadable);
@@ -243,6 +250,7 @@ int restart_command::run(const build_check& check, const restart_request& reques
     if (next.what == kind::wait) continue;
     if (const int code = perform(next)) return code;
     current_ = next.node;
+    touched_.insert(next.node);
     if (next.what == kind::restart) restarted_.push_back(next.node);
   }
 }

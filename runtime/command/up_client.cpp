@@ -210,6 +210,7 @@ cluster_survey up_client::survey() const {
     row.absent = !must_run(nodes[i]) && !row.trouble.empty() &&
                  !is_seen_as(all.rows, row.name, "up") &&
                  !is_seen_as(all.rows, row.name, "suspect");
+    row.has_no_launcher = !must_run(nodes[i]) && (is_client(nodes[i]) || manages(nodes[i]));
     // A raised `min` can require a node that was scaled in.
     const bool is_new = !state_.nodes.contains(row.name) ||
                         (!process_of(row.name).kept && is_seen_as(all.rows, row.name, "absent"));
@@ -226,9 +227,11 @@ cluster_config without_absent_nodes(const cluster_config& file, const std::strin
   const std::vector<node_row> rows = up_client{file, config_path}.survey().rows;
   cluster_config present = file;
   present.nodes.clear();
-  for (std::size_t i = 0; i < rows.size(); ++i)
-    if (!rows[i].absent || is_seen_as(rows, rows[i].name, "unreachable"))
-      present.nodes.push_back(file.nodes[i]);
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    const node_config& node = file.nodes[i];
+    const bool is_hidden = rows[i].absent || (is_client(node) && node.http.empty());
+    if (!is_hidden || is_seen_as(rows, node.name, "unreachable")) present.nodes.push_back(node);
+  }
   return present;
 }
 

@@ -63,7 +63,7 @@ class up_client {
 };
 
 /// The file without the optional nodes that neither run nor were lost, for the commands that query
-/// every node.
+/// every node. It also omits running clients that have no `http`.
 cluster_config without_absent_nodes(const cluster_config& file, const std::string& config_path);
 
 }  // namespace coppice::command

@@ -150,3 +150,17 @@ TEST_CASE(
   alone.survey.settings[0].nodes = 2;
   CHECK(mentions(alone.plan(), "confirm with --yes"));
 }
+
+TEST_CASE("a node without a launcher is skipped, and does not count as a server") {
+  edit e{"abc", "abcd"};
+  e.survey.rows[2].has_no_launcher = e.survey.rows[3].absent = true;
+  CHECK(e.plan() == "~a~b");
+  CHECK(e.plan({"c", "b"}) == "~b");
+  CHECK(mentions(e.plan({"c", "d"}), "nothing to restart"));
+  CHECK(mentions(skipped_nodes_text(e.survey, {}), "d: not running, skipped\nc: skipped"));
+  CHECK(skipped_nodes_text(e.survey, {"a"}).empty());
+  e.survey.rows[3].absent = false;
+  CHECK(mentions(e.plan(), "stop c first"));
+  e.survey.rows[1].has_no_launcher = true;
+  CHECK(mentions(e.plan(), "confirm with --yes"));
+}

@@ -219,6 +219,19 @@ TEST_CASE("a node that comes back without its store ends the restart") {
   CHECK(failed.text.find("the store is unreachable") != std::string::npos);
 }
 
+TEST_CASE("a quarantine neither holds up a restart nor excuses an outage") {
+  for (const std::size_t is_quarantine : {0U, 1U}) {
+    auto rows = cluster{1}.look();
+    rows[0].degraded = {"an outage"};
+    rows[0].quarantined_groups = 1;
+    rolling plan{restarts({"n0"})};
+    plan.look(rows, {});
+    rows[0].incarnation = rows[0].lives[0] = "2";
+    rows[0].quarantined_groups = is_quarantine;
+    CHECK(plan.look(rows, {}).is_back == (is_quarantine == 1));
+  }
+}
+
 TEST_CASE("an outage that begins during the restart does not excuse the next node's") {
   cluster c{2};
   rolling plan{restarts(c.names)};

@@ -10,8 +10,9 @@ import sys
 import time
 from pathlib import Path
 
-from cluster import eventually, request, require, run_scenarios
+from cluster import eventually, request, require, run_scenarios, shows
 from launched import Launched, load_outcomes
+from ports import consecutive_ports
 
 BUILD = Path(sys.argv[1]).resolve()
 SERVICE = "tests/examples/workers/workers_service"
@@ -105,10 +106,34 @@ def absent_and_lost() -> None:
         stray = cluster.spawn("run", "node-4")
         eventually(lambda: require("node-4 up" in cluster.coppice("status"), "node-4 has not joined"))
         require("not under this" in cluster.coppice("scale", "node", "2", code=1), "node-4 ignored")
+        shows(cluster.coppice("restart", "node-4", code=1), "no launcher runs it", "No node was touched")
         stray.send_signal(signal.SIGKILL)
         eventually(lambda: require(re.search(r"node-4 +lost", cluster.coppice("status", code=1)),
                                    "node-4 is not reported as lost"))
         cluster.coppice("restart", "--watch", "0")
+
+
+def clients() -> None:
+    """One client runs and one is absent. Neither has `http` or a `program`."""
+    cluster = Launched(BUILD, SERVICE, (2, 3))
+    with open(cluster.folder / "cluster.toml", "a") as file:
+        file.write('[[node]]\nname = "ctl-{n}"\ncount = { min = 0, max = 2 }\n'
+                   f'address = "127.0.0.1:{{{consecutive_ports(2)}+n}}"\n')
+    with cluster:
+        client = subprocess.Popen(
+            [BUILD / SERVICE, "--config", "cluster.toml", "--node", "ctl-0", "--door", f"127.0.0.1:{cluster.door + 2}"],
+            cwd=cluster.folder, env=cluster.environment, text=True, stdout=subprocess.DEVNULL, stderr=subprocess.STDOUT)
+        cluster.children.append(client)
+        eventually(lambda: shows(cluster.coppice("status"), "ctl-0 up"))
+        for command in ("groups", "tree", "queue", "topic", "mode", "crashes"):
+            require("no HTTP address" not in cluster.coppice(command), f"{command} asks the client")
+        cluster.coppice("restart", "--check", "--program", str(BUILD / SERVICE))
+        shows(cluster.coppice("restart", "--watch", "0"), "ctl-1: not running, skipped", "ctl-0: skipped",
+              "node-0: is back", "node-1: is back")
+        shows(cluster.coppice("restart", "ctl-1", code=1), "nothing to restart")
+        shows(cluster.coppice("restart", "--watch", "0", "ctl-0", "node-1", code=1),
+              "node-1: is back", "ctl-0: was named")
+        require(client.poll() is None, "the client has ended")
 
 
 def raised_min() -> None:
@@ -182,5 +207,5 @@ def figures() -> None:
 if __name__ == "__main__":
     ONLY = sys.argv[2] if len(sys.argv) > 2 else None
     TESTS = {"out_and_in": out_and_in, "killed_under_load": killed_under_load,
-             "absent_and_lost": absent_and_lost, "raised_min": raised_min, "tls": tls}
+             "absent_and_lost": absent_and_lost, "clients": clients, "raised_min": raised_min, "tls": tls}
     sys.exit(run_scenarios({**TESTS, "figures": figures} if ONLY else TESTS, ONLY))

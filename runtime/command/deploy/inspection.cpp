@@ -179,7 +179,7 @@ detail::catalog_report read_stored_schemas(const cluster_config& config, const u
   std::string why = scans.is_forced ? "--scan is given" : "no node has answered with its catalog";
   bool is_known_to_have_none = true;
   for (const node_row& row : rows) {
-    if (!row.absent && row.config_digest.empty()) is_known_to_have_none = false;
+    if (!row.is_skipped() && row.config_digest.empty()) is_known_to_have_none = false;
     if (row.store_location.empty()) continue;
     location = row.store_location;
     const auto node = up.running_entry(row.name);

@@ -18,8 +18,9 @@ namespace {
 /// The nodes that would get the program.
 result<std::vector<rolling_task>> tasks_for_program(const cluster_config& config,
                                                     const restart_request& request) {
-  const auto nodes = chosen(config, request.names);
+  auto nodes = chosen(config, request.names);
   if (!nodes) return nodes.error();
+  if (request.names.empty()) std::erase_if(*nodes, is_client);
   std::vector<rolling_task> tasks;
   for (const node_config& node : *nodes) {
     if (request.names.empty() && node.program != nodes->front().program)
@@ -30,7 +31,7 @@ result<std::vector<rolling_task>> tasks_for_program(const cluster_config& config
   }
   // Missing credentials must not look like a cluster that is down.
   for (const node_config& node : config.nodes)
-    if (const auto call = reach(config, node, "/"); !call)
+    if (const auto call = reach(config, node, "/"); !call && !node.is_optional())
       return error{errc::invalid, node.name + ": " + sentence(call.error())};
   return tasks;
 }
