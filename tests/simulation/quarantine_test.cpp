@@ -2,6 +2,7 @@
 // Messages and states that crash their processes, on three nodes with default options.
 #include "topology/service.hpp"
 
+#include <coppice/runtime/queue/activity.hpp>
 #include <coppice/runtime/queue/outbox.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
@@ -67,7 +68,7 @@ class bidding : public Base {
   const std::size_t node_;
 };
 
-class lot_actor : public bidding<durable<lot_state, bid, pass_on>> {
+class lot_actor : public bidding<durable<lot_state, bid, pass_on, activity_result<bid>>> {
  public:
   using bidding::bidding;
   task<> started() {
@@ -79,7 +80,10 @@ class lot_actor : public bidding<durable<lot_state, bid, pass_on>> {
     ask(self(), pass_on{}, 1s).then([this](const result<done>&) { bug_.run_on(node_, -1); });
     return work(0);
   }
+  task<done> on(const activity_result<bid>&) { return work(-1); }
   done on(const pass_on& p) {
+    if (p.by == "activity")
+      start_activity(*this, find_activity<bid>(*this, "prices"), bid{p.lot, 1});
     if (p.by == "deliver") deliver(*this, own_group<bid>(*this), bid{p.lot, -1});
     if (p.by == "reminder") remind_after(*this, "r", 1s, bid{p.lot, -1});
     if (p.by == "periodic") remind_every(*this, "r", 1s, bid{p.lot, -1});
@@ -122,7 +126,7 @@ struct auction_house {
     std::map<std::string, ref<pass_on>> durables;
   };
 
-  auction_house() {
+  explicit auction_house(bool with_activity = false) : has_activity(with_activity) {
     shared.run = &nodes.run;
     nodes.add_broker("broker", 2);
     REQUIRE(nodes.start_all());
@@ -139,6 +143,7 @@ struct auction_house {
     to.bids["guard"] = top.guard("guard", to.bids["lots"]);
     to.bids["queue"] = top.queue<bid>("queue", to.bids["guard"]);
     to.bids["broker"] = top.queue<bid>("broker", lots);
+    if (has_activity) top.activity<bid>("prices", to.bids["moving"]);
   }
   result<done> ask(const std::string& to, const bid& b) {
     return nodes.ask(client, all[client].bids[to], b);
@@ -156,6 +161,7 @@ struct auction_house {
     nodes.run.advance(12s);
   }
 
+  const bool has_activity;
   const environment planned{.nodes = 3};
   bug shared;
   std::map<std::size_t, refs> all;
@@ -239,6 +245,17 @@ TEST_CASE("a stored poison message kills two processes, and its dead letter name
     CHECK(letters[0].causes.back().why.find(
               "SIGSEGV in /app/lots/vase, key vase, handling quarantine.bid") != std::string::npos);
   }
+}
+
+TEST_CASE(
+    "an activity's result that crashes its caller's process kills two, and is dead-lettered") {
+  auction_house house{true};
+  REQUIRE(house.pass("lots", "activity"));
+  house.nodes.run.advance(25s);
+  CHECK(house.deaths() == 2);
+  const auto letters = house.letters("lots.inbox").letters;
+  REQUIRE(letters.size() == 1);
+  CHECK(letters[0].causes.back().why.find("SIGSEGV in /app/lots/vase") != std::string::npos);
 }
 
 TEST_CASE("a state that crashes its actor's start kills two processes, and refuses only that key") {
