@@ -78,7 +78,7 @@ batch(store batch_queue group_commit log outage tombstone_sweeper shard_layout p
 batch(store engine killed rewind serving store)
 
 batch(durable commit_log commit_state dedup_table delivery_log gate keyed outcome refusal rollback
-      safe_transfer schema steps versions memory_pressure)
+      safe_transfer schema steps versions memory_pressure stored_refs)
 
 batch(queue block_log broker_bridge broker_health early_delivery event_block offset_tracker
       partition_schedule retry_policy)
@@ -103,7 +103,7 @@ batch(simulation away failure_kind group group_chaos group_troubles keyed keyed_
       overlap singleton_start single_chaos store_batching deferral_chaos)
 batch(simulation actor_log clocks event_stream mixed_builds modes outbox overload overload_chaos
       queue_chaos scaling simulation contested_queue quarantine announcement delayed_work held_work
-      new_build contested_key replaced_process)
+      new_build contested_key replaced_process established_children)
 batch(simulation channel group_client)
 
 batch(trace context export stored turn wire)
