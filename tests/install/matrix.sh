@@ -83,6 +83,12 @@ fi
 
 echo "A crash in the plugin is resolved, and quarantines its message until the plugin changes"
 run 134 ./host --mode crash
+# A slow start can outlast the refusal after one crash, so the node gets the reports of two.
+report=$(echo ./*.last-crash)
+mv "$report" first-report
+rm -f ./*.crashes
+run 134 ./host --mode crash
+mv first-report "${report%.last-crash}.crashes"
 run 0 ./host --mode crash
 prints SIGABRT shop::fail_in_plugin 'fault: quarantined'
 link plugin.so -shared plugin.o ./libshop.so "${shared[@]}" -Wl,--build-id=0x12345678
