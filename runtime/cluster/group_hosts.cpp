@@ -340,9 +340,9 @@ class group_hosts::teller final
   };
 
   /// The router of a `cluster::group` has another path than the group that it calls.
-  std::string group_path(const std::string& actor) const {
-    const auto found = client_routers_.find(actor);
-    return found == client_routers_.end() ? actor : found->second;
+  std::string group_path(const std::string& own_path) const {
+    const auto found = client_routers_.find(own_path);
+    return found == client_routers_.end() ? own_path : found->second;
   }
   void open(hosted g) {
     const std::string path = group_path(g.who.path());
