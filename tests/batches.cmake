@@ -104,6 +104,6 @@ batch(simulation away failure_kind group group_chaos group_troubles keyed keyed_
 batch(simulation actor_log clocks event_stream mixed_builds modes outbox overload overload_chaos
       queue_chaos scaling simulation contested_queue quarantine announcement delayed_work held_work
       new_build contested_key replaced_process established_children)
-batch(simulation channel group_client)
+batch(simulation channel group_client tcp_nodes)
 
 batch(trace context export stored turn wire)

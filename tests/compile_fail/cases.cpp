@@ -883,4 +883,17 @@ struct news {
 };
 void mistake(actor<news>& member, const channel_ref<news>& all) { join(member, all, 1, 2); }
 
+#elif CASE == 98
+// expect only: a durable actor cannot own a socket
+struct wrong : durable<reserved, tcp::frame> {};
+void mistake(wrong& self) { (void)tcp::connect(self, {}); }
+
+#elif CASE == 99
+// expect: an actor that connects must list tcp::frame
+// expect also: an actor that follows drains must list coppice::draining
+void mistakes(actor<>& self) {
+  (void)tcp::connect(self, {});
+  follow_drain(self);
+}
+
 #endif

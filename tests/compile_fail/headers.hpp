@@ -24,4 +24,5 @@
 #include <coppice/runtime/queue/activity.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/queue/topic.hpp>
+#include <coppice/runtime/tcp/connect.hpp>
 #include <coppice/supervision/children.hpp>
