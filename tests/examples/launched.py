@@ -2,6 +2,7 @@
 """A range of nodes named node-{n}, under a real `coppice up` on loopback."""
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -86,8 +87,7 @@ arguments = {json.dumps([listen_flag, f"127.0.0.1:{{{self.door}+n}}", *arguments
 
     def check_healthy(self) -> None:
         status = self.coppice("status")
-        require(not any(word in status for word in ("suspect", "unreachable", "unknown", "left")),
-                status)
+        require(not re.search("suspect|unreachable|unknown|left(?! out)", status), status)
 
     def log(self) -> str:
         return (self.folder / "up.log").read_text(errors="replace")
