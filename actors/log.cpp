@@ -8,6 +8,7 @@
 #include <utility>
 
 #include <coppice/actors/detail/clipped.hpp>
+#include <coppice/actors/detail/label_private.hpp>
 
 namespace coppice::detail {
 
@@ -104,10 +105,13 @@ void log(const cell& here, log_level level, std::string_view text,
   if (level < log_level::off) here.home().watch->on_log(log_record{here, level, text, fields});
 }
 
+std::string log_record::label() const { return current_label(cell_); }
+
 std::string to_string(const log_record& r) {
   constexpr std::array levels{"trace", "debug", "info", "warning", "error"};
   std::string line = std::string{levels.at(static_cast<std::size_t>(r.level))} + ' ' + r.path() +
-                     '#' + std::to_string(r.incarnation()) + ' ' + to_string(written(r));
+                     '#' + std::to_string(r.incarnation()) + label_field(r.label()) + ' ' +
+                     to_string(written(r));
   for (auto at = line.find('\n'); at != std::string::npos; at = line.find('\n', at))
     line.replace(at, 1, "\\n");
   return line;

@@ -91,6 +91,8 @@ class log_record {
   std::span<const log_field> fields;
 
   std::string path() const { return cell_.path(); }
+  /// See label.hpp. Empty: the actor has none.
+  std::string label() const;
   std::uint32_t incarnation() const noexcept { return cell_.incarnation(); }
   /// The actor's class.
   std::string_view type() const noexcept { return cell_.type().name; }

@@ -71,6 +71,7 @@ class crash_report {
   const exit_reason& reason;  ///< what was thrown, with its chain of causes
 
   std::string path() const;  ///< its ancestors among them
+  std::string label() const;  ///< see label.hpp; empty: it has none
   std::string_view type() const noexcept;  ///< the class
   std::uint32_t incarnation() const noexcept;
   /// The type of the event that was handled; empty: none was.

@@ -106,6 +106,7 @@ struct child_info {
   std::chrono::milliseconds away{0};
   std::uint32_t pid = 0;  ///< of an isolated replica or an external program; zero: there is none
   std::uint64_t memory_bytes = 0;  ///< resident in that process
+  std::string label{};  ///< of the running incarnation, see label.hpp; empty: it has none
 };
 
 /// One failure that called for a restart.

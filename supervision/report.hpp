@@ -39,6 +39,8 @@ class supervisor_report {
   std::string child() const;
   std::string_view child_id() const noexcept;
   std::string_view child_type() const noexcept;
+  /// The label of that incarnation, see label.hpp. Empty: it had none.
+  std::string child_label() const;
 
  private:
   const detail::cell& supervisor_;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/detail/label_private.hpp>
 #include <coppice/supervision/children.hpp>
 #include <coppice/supervision/feed_private.hpp>
 
@@ -16,6 +17,9 @@ using std::chrono::milliseconds;
 
 std::string supervisor_report::supervisor() const { return supervisor_.path(); }
 std::string supervisor_report::child() const { return child_ ? child_->path() : std::string{}; }
+std::string supervisor_report::child_label() const {
+  return child_ ? detail::label_of_incarnation(*child_, incarnation) : std::string{};
+}
 std::string_view supervisor_report::child_id() const noexcept {
   return child_ ? child_->id() : std::string_view{};
 }

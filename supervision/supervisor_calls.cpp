@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/children.hpp>
 
+#include <coppice/actors/detail/label_private.hpp>
+
 #include <algorithm>
 #include <charconv>
 #include <utility>
@@ -257,6 +259,7 @@ child_info supervisor::info(child_index child) const {
   if (v.state == child_state::running) row.up = now() - v.started_at;
   row.waiting = x.depth();
   row.handled = x.handled();
+  row.label = detail::current_label(x);
   const bool missing = v.state == child_state::restarting || v.state == child_state::parked;
   if (missing)
     row.next_attempt = v.row ? std::max(v.row->next - now(), milliseconds{0}) : milliseconds{0};

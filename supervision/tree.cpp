@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/label_private.hpp>
 #include <coppice/supervision/report.hpp>
 #include <coppice/supervision/tree.hpp>
 
@@ -51,7 +52,7 @@ void append_text(const tree_node& n, int depth, std::string& out) {
   std::snprintf(numbers, sizeof numbers, "#%-4u restarts %-5u waiting %-6u handled %llu",
                 n.incarnation, n.restarts, n.waiting, static_cast<unsigned long long>(n.handled));
   line += numbers;
-  line += "  (" + n.kind + ')';
+  line += "  (" + n.kind + ')' + detail::label_field(n.label);
   if (n.pid != 0)
     line += "  pid " + std::to_string(n.pid) + ", " + std::to_string(n.memory_bytes >> 20) + " MiB";
   out += line + '\n';
@@ -134,6 +135,7 @@ void append_json(const tree_node& n, std::string& out) {
   if (n.pid != 0)
     out +=
         ",\"pid\":" + std::to_string(n.pid) + ",\"memory_bytes\":" + std::to_string(n.memory_bytes);
+  if (!n.label.empty()) text(",\"label\":", n.label);
   out += n.supervisor ? ",\"supervisor\":true" : ",\"supervisor\":false";
   if (!n.failures.empty()) {
     out += ",\"failures\":[";
@@ -177,6 +179,7 @@ tree_node as_tree_node(const child_info& child, const std::string& parent) {
   n.away = child.away;
   n.pid = child.pid;
   n.memory_bytes = child.memory_bytes;
+  n.label = child.label;
   return n;
 }
 

@@ -36,6 +36,7 @@ struct tree_node {
   std::chrono::milliseconds away{0};  ///< for so long
   std::uint32_t pid = 0;  ///< of an isolated replica or an external program; zero: there is none
   std::uint64_t memory_bytes = 0;  ///< resident in that process
+  std::string label{};  ///< of the running incarnation, see label.hpp; empty: it has none
 };
 
 /// A child of the supervisor with this path as a node without children.

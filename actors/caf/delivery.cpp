@@ -85,6 +85,7 @@ class delivery::unit final : public execution_unit {
       }
     }
     give_away();
+    home_.count_messages(guest_.mark);
     guest_.inside.store(false, std::memory_order_release);
   }
   void give_away() {

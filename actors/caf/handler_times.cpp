@@ -7,6 +7,7 @@ namespace coppice::detail {
 
 caf::resumable::resume_result handler_times::timed(caf::resumable& job, execution_unit& unit,
                                                    std::size_t budget) {
+  if (this_worker.mark) home_.count_messages(*this_worker.mark);
   auto* const x = dynamic_cast<shell*>(&job);
   if (!x) return job.resume(&unit, budget);
   x->time_next_event();

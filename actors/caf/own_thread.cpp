@@ -41,6 +41,7 @@ result<void> scheduler::own_thread::begin() {
     this_worker.mark = &mark;
     mark.thread = ::gettid();
     run();
+    owner_.home_.count_messages(mark);
     this_worker = {};
     owner_.system().thread_terminates();
     ended.store(true, std::memory_order_release);
@@ -62,6 +63,7 @@ void scheduler::own_thread::run() {
     // Work scheduled before the stop still runs: it may be the cell's own termination.
     if (!wanted_.exchange(false)) {
       if (quitting_.load()) return;
+      owner_.home_.count_messages(mark);
       wait_for_next();
       continue;
     }

@@ -127,9 +127,12 @@ caf::resumable::resume_result shell::resume(job_context*, std::size_t) {
 caf::resumable::resume_result shell::run_slice(std::uint32_t events) {
   this_worker.job_owns_itself = true;
   this_worker.cell_ended = false;
-  std::uint32_t handled = 0;
-  const bool again = run(events, handled);
-  this_worker.handled = handled;
+  const bool counts = is_of_application();  // the cell may be gone afterwards
+  slice_work work;
+  const bool again = run(events, work);
+  this_worker.handled = work.steps;
+  if (counts && this_worker.mark)
+    this_worker.mark->uncounted_messages += work.steps - work.system_passes;
   return again ? resume_later : awaiting_message;
 }
 
@@ -157,8 +160,8 @@ void cell::schedule_for_event() noexcept {
   slice_mark* const marks = std::exchange(this_worker.mark, nullptr);  // a stall is the sender's
   const bool ended = this_worker.cell_ended;
   const trace_scope not_the_senders{nullptr};
-  std::uint32_t handled = 0;
-  const bool again = run(events_within, handled);
+  slice_work work;
+  const bool again = run(events_within, work);
   this_worker.mark = marks;
   this_worker.cell_ended = ended;
   if (again) this_worker.unit->exec_later(&shell::of(*this));

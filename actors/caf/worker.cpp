@@ -43,6 +43,7 @@ result<void> scheduler::worker::begin() {
     mark.thread = ::gettid();
     this_worker.shard = static_cast<std::uint32_t>(id_);
     run();
+    owner_.home_.count_messages(mark);
     this_worker = {};
     owner_.system().thread_terminates();
     ended.store(true, std::memory_order_release);
@@ -162,6 +163,7 @@ caf::resumable* scheduler::worker::search() {
 
 /// Parks until this worker is woken. Returns a job if the final check finds one.
 caf::resumable* scheduler::worker::sleep() {
+  owner_.home_.count_messages(mark);
   const std::uint64_t bit = std::uint64_t{1} << id_;
   owner_.sleepers_.fetch_or(bit, std::memory_order_seq_cst);
   caf::resumable* job = steal();

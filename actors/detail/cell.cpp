@@ -20,6 +20,13 @@ namespace {
 /// Of an address that is new: to many of them only a few events are ever sent.
 constexpr std::uint32_t first_gate = 16;
 
+/// The wire's decoder has no `id`, and a group has the name of its actors. An isolated replica
+/// counts through the cell that represents it.
+bool is_application_class(const actor_type& type) noexcept {
+  return type.id && !is_library_type(type.name) && !type.proxy && !type.forwards &&
+         !type.is_isolated;
+}
+
 }  // namespace
 
 const node_type credit_node::as_credit{&discard, nullptr, node_kind::credit, &fail_with};
@@ -53,7 +60,8 @@ cell::cell(core& home, const actor_type& type, const factory_type& made_by,
       closing_(false),
       has_run_(false),
       is_cleared_(false),
-      continues_asks_(false) {
+      continues_asks_(false),
+      is_of_application_(is_application_class(type)) {
   if (options.max_wait_ms > 0) start_shedding(options.max_wait_ms);
 }
 
@@ -71,7 +79,19 @@ extras& cell::more() {
   return *extras_;
 }
 
+cell_diagnostics& cell::diagnostics() {
+  if (!more().diagnostics) {
+    extras_->diagnostics = std::make_unique<cell_diagnostics>();
+    has_diagnostics_.store(true, std::memory_order_release);
+  }
+  return *extras_->diagnostics;
+}
+
 // ---- any thread ---------------------------------------------------------------------------
+
+const cell_diagnostics* cell::find_diagnostics() const noexcept {
+  return has_diagnostics_.load(std::memory_order_acquire) ? extras_->diagnostics.get() : nullptr;
+}
 
 std::string cell::path() const {
   if (type_->proxy) return type_->proxy->path(factory());
@@ -288,7 +308,7 @@ void cell::mark(cell* running) noexcept {
   slice->running.store(running, std::memory_order_release);
 }
 
-bool cell::run(std::uint32_t budget, std::uint32_t& handled) {
+bool cell::run(std::uint32_t budget, slice_work& work) {
   struct context {
     cell* previous;
     explicit context(cell* x) noexcept : previous(std::exchange(this_worker.running, x)) {}
@@ -305,14 +325,15 @@ bool cell::run(std::uint32_t budget, std::uint32_t& handled) {
   for (;;) {
     if (lane_.take_signal()) [[unlikely]] {
       handle_system();
-      ++handled;
+      ++work.steps;
+      ++work.system_passes;
       if (state() == cell_state::ended) return leave();
       if (!yields_) continue;
       yields_ = false;
       mark(nullptr);
       return true;
     }
-    if (handled >= budget) {
+    if (work.steps >= budget) {
       mark(nullptr);
       return true;
     }
@@ -339,7 +360,7 @@ bool cell::run(std::uint32_t budget, std::uint32_t& handled) {
       mark(this);
       continue;
     }
-    ++handled;
+    ++work.steps;
     dispatch(x);
     if (this_worker.after && this_worker.after_since != now()) [[unlikely]]
       end_of_slice();  // the next handlers may be slow
@@ -521,11 +542,16 @@ void cell::dispatch(node* x) {
       leaves_mailbox(*x);
       if (is_holding() && x->type->kind == node_kind::event) return screen_one_way(x);
     }
-    if (screening_.load(std::memory_order_relaxed) & (times_turn | stalls)) [[unlikely]]
-      if (screening_.fetch_and(evicts_oldest | sheds | holds | holds_many,
+    if (screening_.load(std::memory_order_relaxed) & (times_turn | stalls | tailed)) [[unlikely]] {
+      if (screening_.fetch_and(evicts_oldest | sheds | holds | holds_many | tailed,
                                std::memory_order_relaxed) &
           times_turn)
         time_turn(*static_cast<traced_node*>(x));
+      if (is_tailed())
+        return home().is_screening.load(std::memory_order_acquire)
+                   ? call_screened_handler(static_cast<traced_node*>(x))
+                   : call_tailed_handler(x);
+    }
   } else {
     leaves_mailbox(*x);
   }
@@ -546,15 +572,23 @@ void cell::time_turn(traced_node& x) {
       type_->name);
 }
 
-/// Groups, guards and proxies pass messages on, and deal with their spans themselves.
 [[gnu::noinline]] void cell::call_traced_handler(traced_node* x) {
-  const bool handles = !type_->forwards && !type_->proxy;
-  if (handles) begin_span(x->trace, *this);
-  const trace_scope scope{handles && x->trace->has_context() ? x->trace.get() : nullptr};
-  call_handler(x);
+  if (is_tailed()) call_tailed_handler(x);
+  else call_handler_in_span(x);
 }
 
-[[gnu::noinline]] void cell::call_uncounted_handler(node* x) { call_handler(x); }
+[[gnu::noinline]] void cell::call_uncounted_handler(node* x) {
+  if (is_tailed()) call_tailed_handler(x);
+  else call_handler(x);
+}
+
+/// Groups, guards and proxies pass messages on, and deal with their spans themselves.
+[[gnu::noinline]] void cell::call_handler_in_span(node* x) {
+  const bool begins = span_of(*x) && !type_->forwards && !type_->proxy;
+  if (begins) begin_span(static_cast<traced_node*>(x)->trace, *this);
+  const trace_scope scope{begins && span_of(*x)->has_context() ? span_of(*x) : nullptr};
+  call_handler(x);
+}
 
 [[gnu::always_inline]] inline void cell::call_handler(node* x) {
   handled_.store(handled_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);

@@ -30,6 +30,7 @@ namespace detail {
 
 class attachment;
 struct arrival_node;
+struct cell_diagnostics;
 struct core;
 struct extras;
 struct held_work;
@@ -101,6 +102,8 @@ struct actor_type {
   void (*redirect_timer)(const cell& here, timer_key key, const event_type* event);
   bool is_isolated;  ///< another cell represents it, and reports its crashes
   const type_id* id;  ///< of the class with the handlers, also for its keyed group; may be null
+  /// Passes a new label on to the cell that represents this one. May be null.
+  void (*redirect_label)(const cell& here, std::string_view text);
 
   bool is_same_class(const actor_type& other) const noexcept {
     return this == &other || (id && other.id && id != other.id &&
@@ -165,6 +168,7 @@ enum class control : std::uint8_t {
   give_back,  ///< what waits will wait for long: who can ask others has its requests back
   refuse_cycles,  ///< a group has passed on a request that this actor's own handler waits for
   call,  ///< see posted_call.hpp
+  tail,  ///< see actor_tail_private.hpp
 };
 
 enum class report_kind : std::uint8_t {
@@ -274,6 +278,12 @@ struct timer_key {
   std::uint32_t generation = 0;
 };
 
+/// What one call of `cell::run` has done.
+struct slice_work {
+  std::uint32_t steps = 0;  ///< messages from the mailbox, and passes through the system list
+  std::uint32_t system_passes = 0;
+};
+
 class cell {
  public:
   // ---- any thread -------------------------------------------------------------------------
@@ -372,11 +382,16 @@ class cell {
   overflow policy() const noexcept { return policy_; }
   std::uint32_t shutdown_ms() const noexcept { return shutdown_ms_; }
   core& home() const noexcept { return *home_; }
+  /// Null: the actor has never had a label or a tail.
+  const cell_diagnostics* find_diagnostics() const noexcept;
 
   // ---- the thread that runs the cell ----------------------------------------------------------
   /// Handles events until there are none, or `budget` of them. True: it has to run again.
   /// After false the cell may be gone.
-  bool run(std::uint32_t budget, std::uint32_t& handled);
+  bool run(std::uint32_t budget, slice_work& work);
+  /// False for the runtime's own actors, such as supervisors, groups and proxies.
+  bool is_of_application() const noexcept { return is_of_application_; }
+  cell_diagnostics& diagnostics();
 
   /// Starts a coroutine as the turn of the event in hand.
   dispatch_result begin_turn(frame* root, node* envelope, void (*at_end)(turn&));
@@ -552,6 +567,13 @@ class cell {
   void return_held() noexcept;
   void handle_first(node* x) noexcept;
 
+  // `coppice tail`: cell_tailing.cpp.
+  static constexpr std::uint8_t tailed = 128;  // of `screening_`
+  bool is_tailed() const noexcept { return screening_.load(std::memory_order_relaxed) & tailed; }
+  void add_tail(control_node& c);
+  void call_tailed_handler(node* x);
+  void call_tailed_notice_handler(node* x);
+
   void handle_system();
   void on_control(control_node& c);
   void on_reply(request* r);
@@ -568,6 +590,7 @@ class cell {
   void call_admitted_handler(node* x, running_message message);
   bool is_start_refused();
   void call_uncounted_handler(node* x);
+  void call_handler_in_span(node* x);
   [[gnu::always_inline]] inline void call_handler(node* x);
   bool not_for_us(node* x) noexcept;
   void not_accepted(node* x) noexcept;
@@ -648,6 +671,7 @@ class cell {
   std::atomic<cell_state> state_{cell_state::down};
   std::atomic<bool> traps_{false};
   std::atomic<bool> has_timers_{false};
+  std::atomic<bool> has_diagnostics_{false};
   std::atomic<std::uint8_t> caf_marks_{0};  ///< CAF has had a handle; the address has ended
   std::atomic<bool> ends_with_incarnation_;  ///< links ask for it when they tell a peer of the cell
   std::atomic<std::uint8_t> stop_marks_{0};  ///< a token was taken; a stop was asked for
@@ -668,6 +692,7 @@ class cell {
   bool is_cleared_ : 1;  ///< the mailbox: what waits in it is for the next incarnation
   bool continues_asks_ : 1;  ///< its place in a call chain does not prove that it waits
   bool had_backlog_ : 1 = false;  ///< at the last `sample_backlog`, and it was not idle since
+  bool is_of_application_ : 1;
 };
 
 inline void retain(cell* x) noexcept { x->references_.fetch_add(1, std::memory_order_relaxed); }

@@ -39,6 +39,7 @@ void cell::make_incarnation(bool fresh_mailbox) {
   traps_.store(false, std::memory_order_relaxed);
   incarnation_.store(incarnation() + 1, std::memory_order_relaxed);
   state_.store(cell_state::starting, std::memory_order_relaxed);
+  if (is_of_application_) home().totals.add_actors(this_worker.shard, 1);
   if (extras_) extras_->was_start_refused = false;
   if (home().is_screening && is_start_refused()) return;
   try {
@@ -76,6 +77,7 @@ void cell::start_completed() {
   has_run_ = true;
   is_cleared_ = false;
   if (reject_while_restarting_) lane_.accept();
+  if (is_tailed()) diagnostics().tails.on_started(*this);
   report(report_kind::started, {});
   if (stop_wanted_) stop_if_idle();
 }
@@ -181,11 +183,13 @@ void cell::finish_incarnation(exit_reason why) noexcept {
   if (object_) type_->destroy(std::exchange(object_, nullptr));
   if (extras_) extras_->attachments.reset();
   if (in_hand_) settle(std::exchange(in_hand_, nullptr), why);
+  if (is_of_application_) home().totals.add_actors(this_worker.shard, -1);
   state_.store(cell_state::down, std::memory_order_relaxed);
   if (reject_while_restarting_) lane_.refuse_restarting();
   if (extras_) {
     extras& e = *extras_;
     for (node* x = std::exchange(e.envelopes, nullptr); x;) settle(std::exchange(x, x->next), why);
+    if (is_tailed()) e.diagnostics->tails.on_exited(*this, why);
     e.stop_until = 0;
     e.partitioned = false;
     for (const cell_ptr& other : e.watching) other->tell(control::unwatch, {}, this);
@@ -232,6 +236,7 @@ void cell::settle(node* x, const exit_reason& why) noexcept {
                    path(), incarnation(), why.why()));
     return;
   }
+  if (is_tailed()) diagnostics().tails.end_notice(x, name(errc::crashed));
   if (trace_span* const span = span_of(*x)) fail_span(*span, errc::crashed, why.why());
   if (x->type->counted()) home().dead(dead_letter_reason::crashed, *x, this);
   destroy(x);
@@ -295,6 +300,7 @@ void cell::handle_again(node* first) noexcept {
   if (!first) return;
   node* last = first;
   for (node* x = first; x; last = x, x = x->next) {
+    if (trace_span* const span = span_of(*x)) span->end_tailed_turn("retried");
     lane_.returned(1);
     weight_.fetch_add(weight_of(*x), std::memory_order_relaxed);
     if (x->type->kind != node_kind::request) continue;
@@ -332,6 +338,7 @@ void cell::end_address(const exit_reason& why) noexcept {
   state_.store(cell_state::ended, std::memory_order_relaxed);
   if (wake_at_) home().clock.note_stale(wake_later_ ? 2 : 1);
   if (caf_marks_.fetch_or(caf_ended, std::memory_order_acq_rel) & caf_shown) cleanup_foreign(why);
+  if (is_tailed()) diagnostics().tails.on_ended();
   tell_watchers(why, true);
   if (!parent_) home().root_ended(this);
   // What is in the system list or comes until it is closed sees an address that has ended.

@@ -12,6 +12,7 @@
 #include <coppice/actors/detail/admission_control.hpp>
 #include <coppice/actors/detail/attachment_private.hpp>
 #include <coppice/actors/detail/cell.hpp>
+#include <coppice/actors/detail/cell_diagnostics_private.hpp>
 #include <coppice/actors/detail/cell_waits.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/held_messages_private.hpp>
@@ -24,7 +25,7 @@
 /// What the parts of the cell share: cell.cpp (mailbox and run loop), cell_turns.cpp (turns and
 /// waits), cell_life.cpp (start to end of incarnation and address), cell_signals.cpp (control
 /// events, timers, watches, links), cell_shedding.cpp (load shedding), cell_screening.cpp and
-/// cell_holding.cpp (the quarantine).
+/// cell_holding.cpp (the quarantine), cell_tailing.cpp (`coppice tail`).
 namespace coppice::detail {
 
 inline constexpr std::uint32_t max_turns = 1'000;  // of an actor with interleaved events, at a time
@@ -125,10 +126,11 @@ struct extras {
   node* envelopes = nullptr;  ///< of destroyed turns, settled when the object is gone
   node_queue interleaved;  ///< held events that may be handled while a turn waits
   bool partitioned = false;  ///< the held events have been looked through for such
+  bool was_start_refused = false;  ///< the last start, by the quarantine
   std::unique_ptr<mailbox_shedding> shedding;  ///< set before the first `cell::sheds`, and kept
   std::unique_ptr<held_work> held;
   std::unique_ptr<attachment> attachments;
-  bool was_start_refused = false;  ///< the last start, by the quarantine
+  std::unique_ptr<cell_diagnostics> diagnostics;  ///< set before `has_diagnostics_`, and kept
 };
 
 /// The delivery that this thread has begun last. A handler with a reply slot has given up its

@@ -8,6 +8,7 @@
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/detail/deferral_scope.hpp>
+#include <coppice/actors/detail/label_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
 
 namespace coppice::detail {
@@ -105,6 +106,7 @@ void cell::on_control(control_node& c) {
     case control::refuse_cycles:
       if (alive) refuse_cycles();
       break;
+    case control::tail: add_tail(c); break;
     case control::wake: on_wake(now()); break;
     case control::suspend: suspended_ = true; break;
     case control::resume: suspended_ = false; break;
@@ -292,6 +294,7 @@ void cell::signal_end(cell* to, const exit_reason& why, bool linked) noexcept {
 namespace coppice {
 
 std::string crash_report::path() const { return cell_.path(); }
+std::string crash_report::label() const { return detail::current_label(cell_); }
 std::string_view crash_report::type() const noexcept { return cell_.type().name; }
 std::uint32_t crash_report::incarnation() const noexcept { return cell_.incarnation(); }
 std::string_view crash_report::event() const noexcept {

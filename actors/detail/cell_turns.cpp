@@ -110,6 +110,7 @@ void request::note_error(const error& e) noexcept {
 }
 
 void answer_failed(request* x, errc code, cause_ptr because) noexcept {
+  if (x->trace) x->trace->end_tailed_turn(name(code));  // a group may retry it elsewhere
   if (answer_sink* const sink = x->sink(); sink && sink->takes_back(x, code, because)) return;
   x->type->fail(x, code, std::move(because));
   answer(x);

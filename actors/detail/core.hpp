@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include <coppice/actors/detail/actor_counts.hpp>
 #include <coppice/actors/detail/attempt_gate.hpp>
 #include <coppice/actors/detail/cell.hpp>
 #include <coppice/actors/detail/health.hpp>
@@ -43,6 +44,7 @@ struct slice_mark {
   std::atomic<tick> deadline{0};
   std::atomic<std::uint64_t> deadline_for{0};
   std::atomic<int> thread{0};  ///< its kernel id
+  std::uint64_t uncounted_messages = 0;  ///< not yet in `actor_counts`; only for its own thread
 
   void set_deadline(tick at, std::uint64_t message) noexcept {
     deadline.store(at, std::memory_order_relaxed);
@@ -210,6 +212,12 @@ struct core {
 
   /// Starts a cell without a parent. The system stops it at its own stop.
   virtual void start_root(const cell_ptr& root) = 0;
+  /// A thread that runs actors calls this once a millisecond, and before it waits or ends.
+  void count_messages(slice_mark& own) noexcept {
+    if (own.uncounted_messages != 0)
+      totals.add_messages(this_worker.shard, std::exchange(own.uncounted_messages, 0));
+  }
+
   /// A cell without a parent has ended.
   virtual void root_ended(cell* root) noexcept = 0;
   /// Runs a cell on the thread it has to itself.
@@ -232,6 +240,7 @@ struct core {
   clockwork clock;
   dead_letter_office letters;
   metric_registry metrics;
+  actor_counts totals;
   overdue_work overdue;
   overdue_work at_stop;  ///< runs once all actors have ended, before the workers do
   std::atomic<tick> stop_deadline{0};  ///< zero until the system's stop begins

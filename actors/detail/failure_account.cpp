@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/failure_account_private.hpp>
 
+#include <coppice/actors/detail/actor_tail_private.hpp>
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/detail/core.hpp>
@@ -133,6 +134,7 @@ void record_error_reply(const cell& where, const request& x, const error& reply)
 }
 
 void record_one_way_error(const cell& where, const error& why) noexcept {
+  if (current_span && current_span->tailed) current_span->tailed->fail(name(why.code()));
   if (is_library_type(where.type().name)) return;  // a full queue counts a dead letter instead
   record_failure({failure_type::one_way_error, where, name(why.code()), why.why()});
 }

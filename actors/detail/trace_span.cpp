@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include <coppice/actors/detail/actor_tail_private.hpp>
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/detail/core.hpp>
 
@@ -26,6 +27,8 @@ trace_span::trace_span(std::shared_ptr<tracer> by, const trace_context& from) no
   mark_sent();
 }
 
+trace_span::~trace_span() = default;
+
 trace_context trace_span::context() const noexcept {
   const deferral_tag tag = begun ? deferral_tag{} : origin.deferral;
   if (!is_in_trace()) return {.deferral = tag};
@@ -35,10 +38,18 @@ trace_context trace_span::context() const noexcept {
 }
 
 void trace_span::fail(std::string_view outcome, const cause_ptr& why, const cell* at) {
+  if (tailed) tailed->fail(outcome);
   if (!origin.sampled || record.has_failed()) return;
   record.outcome = outcome;
   if (why) record.cause = clipped(to_string(why), longest_span_text);
   if (record.actor.empty()) record.actor = at ? at->path() : why ? why->where : std::string{};
+}
+
+void trace_span::end_tailed_turn(std::string_view failure) noexcept {
+  if (!tailed) return;
+  tailed->fail(failure);
+  tailed->report(record.name);
+  tailed.reset();
 }
 
 void trace_span::mark_sent() noexcept {
@@ -77,6 +88,7 @@ trace_span* make_child_span(const trace_span& parent, const event_type& event) n
 }
 
 void end_span(trace_span* x) noexcept {
+  x->end_tailed_turn();
   if (x->turn_times || (x->origin.sampled && (x->begun || x->record.has_failed())))
     x->owner->finish(*x);
   release_span(x);

@@ -17,14 +17,16 @@ namespace coppice::detail {
 
 class cell;
 class metric_series;
+class tailed_turn;
 class tracer;
 
-/// The measurement of one message: a span of a trace, a sample for `coppice_turn_seconds`, or both.
-/// Only the owner of the message may change it.
+/// The measurement of one message: a span of a trace, a sample for `coppice_turn_seconds`, a line
+/// of `coppice tail`, or several of these. Only the owner of the message may change it.
 struct trace_span {
   using time_point = std::chrono::steady_clock::time_point;
 
   trace_span(std::shared_ptr<tracer> by, const trace_context& from) noexcept;
+  ~trace_span();
 
   /// A trace ends for further messages, so that a turn that loops does not record forever.
   static constexpr std::uint32_t max_children = 1'000;
@@ -33,12 +35,15 @@ struct trace_span {
   bool is_in_trace() const noexcept {
     return origin.trace != trace_id{} && children.load(std::memory_order_relaxed) < max_children;
   }
-  bool has_context() const noexcept { return is_in_trace() || origin.deferral; }
+  /// Whether it has to be the `current_span` during its turn.
+  bool has_context() const noexcept { return is_in_trace() || origin.deferral || tailed; }
   /// The context for the messages that are sent in this span. A span that has not begun passes on
   /// its own origin with its tag, so groups and unsampled traces add no level.
   trace_context context() const noexcept;
   /// The first failure counts. `outcome` must be a literal.
   void fail(std::string_view outcome, const cause_ptr& why, const cell* at = nullptr);
+  /// Reports the turn to the actor's tails, if it has any. The message may live on.
+  void end_tailed_turn(std::string_view failure = {}) noexcept;
   /// The message leaves only now, after its sender's commit.
   void mark_sent() noexcept;
   /// What follows is commit time.
@@ -57,6 +62,7 @@ struct trace_span {
   std::uint32_t incarnation = 0;
   std::uint64_t id = 0;  ///< 0 until a sampled span begins
   metric_series* turn_times = nullptr;
+  std::unique_ptr<tailed_turn> tailed;
   span_kind entry_kind = span_kind::internal;  ///< how the message has reached this node
 };
 

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <string_view>
+
+#include <coppice/actors/actor.hpp>
+
+/// A label tells operators what an actor works for when its path does not, as with the numbered
+/// children of a dynamic supervisor. The tree, the log and crash reports show it.
+///
+///     void on(const hello& h) { coppice::set_label(*this, "device " + h.serial); }
+namespace coppice {
+
+/// Applies until the next call or the end of this incarnation. An empty text removes the label.
+///
+/// The text may be untrusted. It is cut to 128 bytes, and U+FFFD replaces invalid UTF-8, control
+/// characters, line separators and changes of the text direction. If another thread calls this
+/// while the actor lives, the label changes once the running handler returns or suspends.
+void set_label(const actor_base& here, std::string_view text);
+
+}  // namespace coppice
