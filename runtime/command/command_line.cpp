@@ -19,6 +19,7 @@
 #include <coppice/runtime/command/status.hpp>
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/store_flags.hpp>
+#include <coppice/runtime/command/tail.hpp>
 #include <coppice/runtime/command/topics.hpp>
 #include <coppice/runtime/command/trees.hpp>
 #include <coppice/runtime/command/up_client.hpp>
@@ -91,6 +92,7 @@ class command_line {
 
  private:
   void cluster_commands();
+  void tail_command();
   void range_commands();
   void group_commands();
   void queue_commands();
@@ -228,6 +230,7 @@ void command_line::cluster_commands() {
   tree->add_option("--node", o_.nodes, "show only these nodes")->delimiter(',');
   tree->add_flag("--json", o_.json, "print one JSON object per node");
   tree->add_flag("--follow", o_.follow, "keep running and print changes");
+  tail_command();
 
   CLI::App* kill = command(
       app_, "kill", "Kills a node or an actor; the actor's supervisor restarts it.", [this] {
@@ -258,6 +261,20 @@ void command_line::cluster_commands() {
   takes_file(start, false);
   range_commands();
   group_commands();
+}
+
+void command_line::tail_command() {
+  CLI::App* tail =
+      command(app_, "tail", "Follows an actor: each event's type, outcome and duration.", [this] {
+        const auto show = [this](const cluster_config& c) {
+          return tail_actor(c, {o_.what, o_.json}, to_);
+        };
+        return o_.what.starts_with('/') ? with_present(show) : with_cluster(show);
+      });
+  tail->add_option("path", o_.what, "the actor, e.g. /shop/stock or alpha:/shop/stock")->required();
+  takes_file(tail, false);
+  takes_certificate(tail);
+  tail->add_flag("--json", o_.json, "print one JSON object per line");
 }
 
 void command_line::range_commands() {

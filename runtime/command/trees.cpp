@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/label_private.hpp>
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/trees.hpp>
 
@@ -98,7 +99,8 @@ std::string change_text(std::string_view line) {
     if (!value) return std::string{};
     return value->is_string() ? std::string{value->get_string()} : json::serialize(*value);
   };
-  std::string out = text("path") + ' ' + text("state") + " #" + text("incarnation");
+  std::string out = text("path") + ' ' + text("state") + " #" + text("incarnation") +
+                    detail::label_field(text("label"));
   if (const std::string n = text("restarts"); n != "0")
     out += ", " + n + (n == "1" ? " restart" : " restarts");
   if (const std::string next = text("next_attempt_ms"); !next.empty())

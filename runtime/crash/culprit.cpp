@@ -45,6 +45,7 @@ void culprit::identify_running() noexcept {
   identify(*running, message.event, running->state() == cell_state::starting);
   const bool is_internal = message.event && is_library_type(message.event->type_name);
   const text receiver = is_internal ? std::exchange(group, {}) : group;
+  label << own_label(*running);
   payload = message.hash();
   if (payload != 0) group = receiver;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/detail/cell.hpp>
+#include <coppice/actors/detail/label_private.hpp>
 #include <coppice/runtime/crash/death_report_private.hpp>
 
 #include <algorithm>
@@ -41,6 +42,7 @@ struct culprit {
   text group, key;  ///< see `suspect`
   std::uint64_t payload = 0;
   bool is_replica = false;
+  fixed_text<max_label_bytes> label;  ///< set only by `identify_running`
 };
 
 /// As a suspect has it.

@@ -4,6 +4,7 @@
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/actors/detail/hex_private.hpp>
+#include <coppice/actors/detail/label_private.hpp>
 #include <coppice/runtime/base/quoting_private.hpp>
 
 #include <algorithm>
@@ -27,6 +28,10 @@ std::string headline_of(const death_report& r) {
   if (!r.event.empty()) text += ", handling " + r.event;
   else if (r.has_suspect()) text += ", while starting";
   return escaped(text, escape_style::line);
+}
+
+std::string labelled_headline_of(const death_report& r) {
+  return headline_of(r) + (r.label.empty() ? "" : ",") + label_field(r.label);
 }
 
 std::string address_text(const stack_frame& frame) {
@@ -63,7 +68,7 @@ std::string stack_in_one_line(const std::vector<std::string>& stack, std::size_t
 bool is_within_limits(const death_report& r) {
   constexpr std::int64_t latest_ms = std::int64_t{1} << 48;
   for (const std::string* const text : {&r.node, &r.signal, &r.detail, &r.actor, &r.event,
-                                        &r.blamed.group, &r.blamed.key, &r.blamed.event})
+                                        &r.blamed.group, &r.blamed.key, &r.blamed.event, &r.label})
     if (text->size() > death_report::max_text_bytes) return false;
   for (const stack_frame& frame : r.frames)
     if (frame.module.size() > death_report::max_module_bytes) return false;

@@ -48,6 +48,7 @@ struct death_report {
   std::vector<std::string> stack{};  ///< the frames with their names, once `resolved`
   std::uint8_t progress = 0;
   std::uint64_t number = 0;  ///< orders the reports without a clock
+  std::string label{};  ///< the actor's; only shown, and no part of `blamed`
 
   bool has(std::uint8_t flag) const noexcept { return (progress & flag) != 0; }
   bool has_suspect() const noexcept { return !blamed.group.empty(); }
@@ -57,6 +58,8 @@ struct death_report {
 std::string report_name(std::uint32_t id);
 /// One line with the signal, the actor, its key and the message type.
 std::string headline_of(const death_report& r);
+/// The same with the actor's label. Only for operators: a refused caller may be another client.
+std::string labelled_headline_of(const death_report& r);
 /// As `module+0x1f`, which `addr2line` takes.
 std::string address_text(const stack_frame& frame);
 std::vector<std::string> stack_of(const death_report& r);

@@ -33,11 +33,11 @@ struct fixed_writer {
 }  // namespace
 
 raw_report::file raw_report::encoded(const crash_registry::identity& of) const noexcept {
-  constexpr std::size_t fields_up_to_frames = 11, fields_of_suspect = 4, fields_of_frame = 2;
+  constexpr std::size_t fields_up_to_label = 15, fields_of_suspect = 4, fields_of_frame = 2;
   fixed_writer to;
   to.out << crash_file_header;
   to.array(1);
-  to.array(fields_up_to_frames);
+  to.array(fields_up_to_label);
   to.number(of.process);
   to.text(of.node);
   to.number(of.build);
@@ -55,6 +55,10 @@ raw_report::file raw_report::encoded(const crash_registry::identity& of) const n
     to.text(frame.module.view());
     to.number(frame.offset);
   }
+  to.array(0);  // `stack`, `progress` and `number` are filled in later
+  to.number(0);
+  to.number(0);
+  to.text(who.label.view());
   return to.out;
 }
 

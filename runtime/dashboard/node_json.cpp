@@ -79,6 +79,7 @@ void add_metrics(const metric_list& all, json::object& to) {
       failures_of(all, {type::start, type::retry_later, type::delivery, type::reminder,
                         type::postponed, type::refusal, type::quarantine, type::one_way_error});
   to["counters"] = json::object{{"http_responses", total_of(all, "coppice_http_responses_total")},
+                                {"messages", total_of(all, "coppice_messages_total")},
                                 {"http_errors", failures_of(all, {type::response, type::frame})},
                                 {"deliveries", total_of(all, "coppice_queue_handled_total")},
                                 {"crashes", total_of(all, "coppice_crashes_total")},
@@ -90,6 +91,7 @@ void add_metrics(const metric_list& all, json::object& to) {
                               {"outbox_waiting", total_of(all, "coppice_outbox_waiting")},
                               {"group_waiting", total_of(all, "coppice_group_waiting")},
                               {"parked", total_of(all, "coppice_parked")},
+                              {"actors", total_of(all, "coppice_actors")},
                               {"memory_bytes", total_of(all, "process_resident_memory_bytes")}};
   json::array lags;
   for (const http::sample& s : samples_of(all, "coppice_queue_lag"))
@@ -147,6 +149,7 @@ json::array row_array(const std::vector<tree_row>& rows) {
                      {"waiting", child.waiting},
                      {"handled", child.handled}};
     if (child.pid != 0) row.insert({{"pid", child.pid}, {"memory_bytes", child.memory_bytes}});
+    if (!child.label.empty()) row["label"] = to_utf8(child.label);
     if (child.next_attempt) row["next_attempt_ms"] = child.next_attempt->count();
     all.push_back(std::move(row));
   }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/dashboard/timeline_recorder_private.hpp>
 
+#include <coppice/actors/detail/label_private.hpp>
+
 #include <algorithm>
 #include <chrono>
 #include <ctime>
@@ -27,7 +29,8 @@ std::optional<event_kind> kind_of_record(std::string_view text) {
 
 void timeline_recorder::on_crash(const crash_report& c) noexcept {
   if (admit(event_kind::crash))
-    keep({event_kind::crash, c.path(), c.reason.text(), detail::current_trace_id()});
+    keep({event_kind::crash, c.path(), c.reason.text() + detail::label_field(c.label()),
+          detail::current_trace_id()});
 }
 
 void timeline_recorder::on_report(const supervisor_report& r) noexcept {
@@ -37,11 +40,14 @@ void timeline_recorder::on_report(const supervisor_report& r) noexcept {
         keep({event_kind::restart, r.child(), "restarted by " + r.supervisor()});
       return;
     case report_context::child_terminated:
-      if (admit(event_kind::crash)) keep({event_kind::crash, r.child(), r.reason.text()});
+      if (admit(event_kind::crash))
+        keep(
+            {event_kind::crash, r.child(), r.reason.text() + detail::label_field(r.child_label())});
       return;
     case report_context::start_error:
       if (admit(event_kind::crash))
-        keep({event_kind::crash, r.child(), "start error: " + r.reason.text()});
+        keep({event_kind::crash, r.child(),
+              "start error: " + r.reason.text() + detail::label_field(r.child_label())});
       return;
     case report_context::shutdown:
       if (admit(event_kind::gave_up)) keep({event_kind::gave_up, r.supervisor(), r.reason.text()});
@@ -76,10 +82,11 @@ void timeline_recorder::on_death(const detail::death_report& r, const std::strin
   constexpr std::size_t frames_shown = 5;
   if (r.node != node || r.signal.empty()) return;
   const std::lock_guard lock{mutex_};
-  events_.add({.kind = event_kind::process_crash,
-               .subject = "crash report " + detail::report_name(r.id),
-               .text = headline_of(r) + detail::short_stack(stack_of(r), "\n", frames_shown),
-               .at_ms = r.at_ms});
+  events_.add(
+      {.kind = event_kind::process_crash,
+       .subject = "crash report " + detail::report_name(r.id),
+       .text = labelled_headline_of(r) + detail::short_stack(stack_of(r), "\n", frames_shown),
+       .at_ms = r.at_ms});
 }
 
 void timeline_recorder::on_audit(const http::audit_record& a) noexcept {

@@ -24,6 +24,7 @@ struct tree_browser::listing {
   supervisor_ref supervisor;
   coppice::strategy strategy{};
   std::vector<std::string> ids{};  ///< in the order of their start
+  std::vector<std::string> labels{};  ///< in the same order, up to the last child that has one
   std::vector<child_info> rows{};  ///< empty for a large supervisor
   std::vector<supervisor_ref> running_supervisors{};
   time_point expires{};
@@ -44,6 +45,10 @@ result<std::shared_ptr<const tree_browser::listing>> tree_browser::list(const su
   made.ids.reserve(rows.size());
   for (const child_info& child : rows) {
     made.ids.push_back(child.id);
+    if (!child.label.empty()) {
+      made.labels.resize(made.ids.size());
+      made.labels.back() = child.label;
+    }
     if (child.kind != child_kind::supervisor || child.state != child_state::running) continue;
     if (const auto below = supervisor_at(child.address)) made.running_supervisors.push_back(*below);
   }
@@ -94,8 +99,10 @@ search_result tree_browser::search(supervised_tree& tree, const std::string& tex
     std::string path = all.supervisor.path() + '/';
     const std::size_t prefix = path.size();
     for (std::size_t i = 0; i < all.ids.size(); ++i) {
-      if (path.replace(prefix, std::string::npos, all.ids[i]).find(text) == std::string::npos)
-        continue;
+      path.replace(prefix, std::string::npos, all.ids[i]);
+      const bool is_in_label =
+          i < all.labels.size() && all.labels[i].find(text) != std::string::npos;
+      if (!is_in_label && path.find(text) == std::string::npos) continue;
       if (found.rows.size() == max_matches) return cut_short();
       auto child = read(all, i, deadline);
       if (child) found.rows.push_back({path, std::move(*child)});

@@ -3,6 +3,7 @@
 #include <coppice/runtime/http/api_authorisation_private.hpp>
 #include <coppice/runtime/http/api_inspection_private.hpp>
 #include <coppice/runtime/http/api_support_private.hpp>
+#include <coppice/runtime/http/api_tails_private.hpp>
 #include <coppice/runtime/http/followers_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
@@ -26,7 +27,7 @@ constexpr std::string_view all_paths =
     "/api/topics, /api/topic, /api/state/list, /api/state/get, /api/mode, /api/cut, /api/crashes, "
     "/api/catalog, /api/accept, /api/state/migrate, /api/state/erase, "
     "/api/waiting, /api/waiting/retry, /api/state/find, /api/state/pending, "
-    "/api/quarantine, /api/drain and /api/undrain";
+    "/api/quarantine, /api/tail, /api/drain and /api/undrain";
 
 json::array as_array(const std::vector<std::string>& texts) {
   json::array all;
@@ -92,7 +93,10 @@ void add_modes(const mode_report& report, json::object& body) {
 
 struct api::implementation {
   implementation(node_view& asked, audit to_tell, const api_options& options)
-      : node(asked), tell(std::move(to_tell)), streams(node, guard, options) {}
+      : node(asked),
+        tell(std::move(to_tell)),
+        streams(node, guard, options),
+        tails(node, tell, options.follow_pause) {}
 
   response health(bool live);
   response metrics();
@@ -120,6 +124,7 @@ struct api::implementation {
   const inspection_routes stored{node, tell};
   std::mutex guard;
   followers streams;
+  tail_route tails;
 };
 
 api::api(node_view& node, audit tell, api_options options)
@@ -138,6 +143,7 @@ response api::operator()(const request& asked) {
       {"GET", "/metrics", false, [](auto& me, const auto&) { return me.metrics(); }},
       {"GET", "/api/tree", false, [](auto& me, const auto& r) { return me.tree(r); }},
       {"GET", "/api/tree/follow", false, [](auto& me, const auto& r) { return me.follow(r); }},
+      {"GET", "/api/tail", false, [](auto& me, const auto& r) { return me.tails(r); }},
       {"GET", "/api/members", false, [](auto& me, const auto&) { return me.members(); }},
       {"POST", "/api/kill", false, [](auto& me, const auto& r) { return me.kill(r); }},
       {"GET", "/api/groups", false, [](auto& me, const auto&) { return me.groups(); }},
@@ -195,7 +201,8 @@ response api::operator()(const request& asked) {
       return no;
     }
     if (!e.for_everyone && !asked.authorised) {
-      if (e.method == "POST" || (e.path == "/api/letters" && asked.query.contains("number")))
+      if (e.method == "POST" || e.path == "/api/tail" ||
+          (e.path == "/api/letters" && asked.query.contains("number")))
         impl_->tell(refused_attempt(asked.path.substr(asked.path.find('/', 1) + 1), asked));
       return not_allowed(asked);
     }
@@ -517,6 +524,7 @@ response api::implementation::crashes() {
                                    {"at_ms", r.at_ms},
                                    {"signal", to_utf8(r.signal)},
                                    {"actor", to_utf8(r.actor)},
+                                   {"label", to_utf8(r.label)},
                                    {"key", to_utf8(r.key)},
                                    {"event", to_utf8(r.event)},
                                    {"text", to_utf8(r.text)},
@@ -622,6 +630,9 @@ result<std::string> node_view::pending_json(const std::string&, const std::strin
 result<state_keys_page> node_view::index_keys(const std::string&, const std::vector<std::string>&,
                                               const std::string&, const std::string&,
                                               std::uint32_t) {
+  return cannot().error();
+}
+result<std::shared_ptr<detail::actor_tail>> node_view::open_tail(const std::string&) {
   return cannot().error();
 }
 result<void> node_view::cut(const std::string&, std::chrono::milliseconds) { return cannot(); }

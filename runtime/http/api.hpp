@@ -14,6 +14,10 @@
 #include <string>
 #include <vector>
 
+namespace coppice::detail {
+class actor_tail;
+}
+
 /// What a node can be asked over HTTP, and how it answers.
 ///
 ///     coppice::http::api api{view, [](const coppice::http::audit_record& a) { log(a); }};
@@ -27,6 +31,7 @@
 ///   people.
 /// - `GET /api/tree/follow?path=/shop`: a stream, `{"snapshot":tree}` and then
 ///   `{"version":..,"parent":..,"child":..}` for each change.
+/// - `GET /api/tail?path=/shop/stock`: a stream of that actor's turns, only for admins.
 /// - `GET /api/members`: this node, what is missing of its tree, and its opinion of the others.
 /// - `POST /api/kill` `{"path":"/shop/stock"}` or `{"node":"alpha"}`: kills an actor, or this
 ///   process.
@@ -277,6 +282,7 @@ struct crash_listing {
     std::int64_t at_ms = 0;
     bool resolved = false;  ///< the crashed node has put names to the stack, as far as it can
     std::vector<std::string> stack{};
+    std::string label{};
   };
   struct entry {
     std::string report, scope, group, key, event;
@@ -379,6 +385,9 @@ class node_view {
                                              const std::vector<std::string>& equal,
                                              const std::string& prefix, const std::string& after,
                                              std::uint32_t limit);
+
+  /// Follows the turns of the actor at this path, until the result is destroyed.
+  virtual result<std::shared_ptr<detail::actor_tail>> open_tail(const std::string& path);
 };
 
 /// Of each attempt to change something.

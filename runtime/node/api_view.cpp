@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/actor_tail_private.hpp>
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
@@ -235,6 +236,13 @@ std::vector<metric> api_view::metrics() {
   std::vector<metric> all;
   http::append(node_counters, m, all);
   all.push_back(gauge("coppice_workers", "Worker threads.", of_.home->workers()));
+  const detail::actor_counts& totals = detail::core_of(*of_.home).totals;
+  all.push_back(gauge("coppice_actors", "Running actors of the application.",
+                      static_cast<double>(totals.actors())));
+  all.push_back(
+      metric::of("coppice_messages_total",
+                 "Messages that the application's actors have taken from their mailboxes.",
+                 metric_type::counter, static_cast<double>(totals.messages())));
   all.push_back(gauge("coppice_tree_up", "1 once the whole tree runs.",
                       of_.tree_now() && of_.tree->up() ? 1 : 0));
   all.push_back(
@@ -296,7 +304,7 @@ result<tree_feed> api_view::follow() {
   return of_.tree->follow();
 }
 
-result<void> api_view::kill(const std::string& path) {
+result<detail::cell_ptr> api_view::find_actor(const std::string& path) {
   auto answer = std::make_shared<std::promise<detail::cell_ptr>>();
   auto found = answer->get_future();
   cluster_shell_access::of(*of_.nodes).directory().find(path, [answer](detail::cell_ptr x, bool) {
@@ -304,8 +312,22 @@ result<void> api_view::kill(const std::string& path) {
   });
   if (found.wait_for(timeout) != std::future_status::ready)
     return error{errc::timeout, "timed out while looking up " + path};
-  const detail::cell_ptr x = found.get();
+  detail::cell_ptr x = found.get();
   if (!x) return error{errc::not_found, "there is no actor " + path};
+  return x;
+}
+
+result<std::shared_ptr<detail::actor_tail>> api_view::open_tail(const std::string& path) {
+  if (!of_.tree_now()) return no_tree();
+  const auto found = find_actor(path);
+  if (!found) return found.error();
+  return detail::actor_tail::open(**found);
+}
+
+result<void> api_view::kill(const std::string& path) {
+  const auto found = find_actor(path);
+  if (!found) return found.error();
+  const detail::cell_ptr& x = *found;
   if (!x->parent())
     return error{errc::invalid, path + " has no supervisor: kill the node, or stop it"};
   x->kill(exit_reason::killed());

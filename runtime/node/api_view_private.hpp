@@ -27,6 +27,7 @@ class api_view final : public http::node_view {
   result<tree_node> tree(const std::string& path) override;
   result<tree_feed> follow() override;
   result<void> kill(const std::string& path) override;
+  result<std::shared_ptr<detail::actor_tail>> open_tail(const std::string& path) override;
   void kill_node() override;
   result<void> stop() override;
   http::group_report groups() override;
@@ -111,6 +112,7 @@ class api_view final : public http::node_view {
 
   detail::topic_admin::access topic_access();
   result<void> check_tree_is_up() const;
+  result<detail::cell_ptr> find_actor(const std::string& path);
 
   result<void> end(bool to_begin_anew);
   result<detail::queue_report> ask_queue(const std::string& queue, detail::queue_call::verb what,

@@ -179,7 +179,7 @@ result<void> crash_monitor::publish() {
 void crash_monitor::log_report(const death_report& r) {
   log_.timeline.on_death(r, registry_.own().node);
   if (r.signal.empty()) return log_.remark(log_weight::warning, headline_of(r));
-  const std::string text = "crash report " + report_name(r.id) + ": " + headline_of(r);
+  const std::string text = "crash report " + report_name(r.id) + ": " + labelled_headline_of(r);
   if (r.node != registry_.own().node) return log_.remark(log_weight::warning, text);
   log_.critical(text + "; stack: " + stack_in_one_line(stack_of(r)));
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A node's crash reports, quarantine and overdue handlers, as its API and metrics show them.
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/detail/label_private.hpp>
 #include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 
@@ -45,8 +46,9 @@ http::crash_listing api_view::crashes() {
   for (const death_report& r : seen.reports)
     if (!r.signal.empty())
       all.reports.push_back({detail::report_name(r.id), r.node, r.signal, r.actor, r.blamed.key,
-                             r.event, headline_of(r), r.at_ms, r.has(death_report::resolved),
-                             stack_of(r)});
+                             r.event, labelled_headline_of(r), r.at_ms,
+                             r.has(death_report::resolved), stack_of(r),
+                             detail::sanitised_label(r.label)});
   for (const detail::quarantine::entry& e : seen.entries) {
     all.quarantine.push_back({detail::report_name(e.reports.back()), scopes[static_cast<int>(e.of)],
                               e.what.group, e.what.key, e.what.event, e.reports.size()});
@@ -76,7 +78,7 @@ void api_view::add_crashes(http::node_status& to) const {
   for (const auto& [node, r] : last_crashes(seen.reports))
     if (const auto age = now - std::chrono::milliseconds{r->at_ms}; age < std::chrono::days{1})
       to.last_crashes.push_back(
-          "crash report " + detail::report_name(r->id) + ": " + headline_of(*r) + ", " +
+          "crash report " + detail::report_name(r->id) + ": " + labelled_headline_of(*r) + ", " +
           std::to_string(std::max(age, {}) / std::chrono::minutes{1}) + " min ago" +
           detail::short_stack(stack_of(*r), "\n    ", frames_shown));
 }

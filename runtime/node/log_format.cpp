@@ -60,6 +60,8 @@ class line_formatter final : public spdlog::formatter {
 std::string fields_as_json(const log_record& r, const written_record& as, std::uint64_t left_out) {
   std::string text = R"(,"path":")" + log_escaped(r.path(), true) + R"(","incarnation":)" +
                      std::to_string(r.incarnation());
+  if (const std::string label = r.label(); !label.empty())
+    text += R"(,"label":")" + log_escaped(label, true) + '"';
   if (const std::string id = r.trace_id(); !id.empty()) text += R"(,"trace_id":")" + id + '"';
   if (left_out > 0) text += R"(,"left_out":)" + std::to_string(left_out);
   text += R"(,"fields":{)";

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/label_private.hpp>
 #include <coppice/runtime/node/log_format_private.hpp>
 #include <coppice/runtime/node/node_log_private.hpp>
 
@@ -89,7 +90,7 @@ std::string trace_field() {
 /// The fields of OTP's `offender`, followed by the supervisor.
 std::string offender(const supervisor_report& r) {
   std::string text = "path=" + r.child() + " incarnation=" + std::to_string(r.incarnation);
-  text.append(" type=").append(r.child_type());
+  text.append(detail::label_field(r.child_label())).append(" type=").append(r.child_type());
   if (const child_spec* spec = r.spec) {
     text.append(" kind=").append(name(spec->kind)).append(" restart=").append(name(spec->restart));
     if (spec->significant) text += " significant";
@@ -109,7 +110,7 @@ bool logged_by_child(const supervisor_report& r) {
 /// Actions through the dashboard of another node are named after their route.
 bool is_read(const http::audit_record& a) {
   return a.action == "state/get" || a.action == "state/list" || a.action == "state/pending" ||
-         a.action.starts_with("letters");
+         a.action == "tail" || a.action.starts_with("letters");
 }
 
 }  // namespace
@@ -193,11 +194,11 @@ void node_log::on_crash(const crash_report& c) noexcept {
     log_exit(
         c.reason,
         fmt::format(
-            "path={} incarnation={} type={} event={} waiting={} handled={} links={} watchers={} "
+            "path={} incarnation={}{} type={} event={} waiting={} handled={} links={} watchers={} "
             "traps_exits={}{} crash report: {}{}",
-            c.path(), c.incarnation(), c.type(), c.event().empty() ? "-" : c.event(), c.waiting(),
-            c.handled(), c.links(), c.watchers(), c.traps_exits(), trace_field(), c.reason.text(),
-            left_out_text(*n)));
+            c.path(), c.incarnation(), detail::label_field(c.label()), c.type(),
+            c.event().empty() ? "-" : c.event(), c.waiting(), c.handled(), c.links(), c.watchers(),
+            c.traps_exits(), trace_field(), c.reason.text(), left_out_text(*n)));
 }
 
 void node_log::on_failure(const detail::failed_work& failure, bool is_due_for_log) noexcept {
@@ -206,8 +207,9 @@ void node_log::on_failure(const detail::failed_work& failure, bool is_due_for_lo
   timeline.on_failure(failure);
   if (!is_due_for_log || traits.level < options_.log.level) return;
   if (const auto n = admit(topic::failure))
-    log_->log(as_spdlog(traits.level), "path={} failure={}{} {}: {}{}", failure.where.path(),
-              traits.name, trace_field(), traits.headline, failure.cause_text(), left_out_text(*n));
+    log_->log(as_spdlog(traits.level), "path={}{} failure={}{} {}: {}{}", failure.where.path(),
+              detail::label_field(detail::current_label(failure.where)), traits.name, trace_field(),
+              traits.headline, failure.cause_text(), left_out_text(*n));
 }
 
 void node_log::on_end(const exit_reason& why) noexcept {
@@ -282,15 +284,17 @@ void node_log::on_log(const log_record& r) noexcept {
     return;
   }
   const std::string line = "path=" + r.path() + " incarnation=" + std::to_string(r.incarnation()) +
-                           ' ' + to_string(as) + trace_field() + left_out_text(*left_out);
+                           detail::label_field(r.label()) + ' ' + to_string(as) + trace_field() +
+                           left_out_text(*left_out);
   log_->log({"", 1, ""}, as_spdlog(r.level), line);
 }
 
 void node_log::on_readiness(const readiness& r) noexcept {
   if (!unready_.note(r) || !log_->should_log(spdlog::level::info)) return;
   if (const auto n = admit(r.type()))
-    log_->info("path={} incarnation={} is {}ready{}{}{}", r.path(), r.incarnation(),
-               r.ready ? "" : "not ", r.why.empty() ? "" : ": ", r.why, left_out_text(*n));
+    log_->info("path={} incarnation={}{} is {}ready{}{}{}", r.path(), r.incarnation(),
+               detail::label_field(detail::current_label(r.here)), r.ready ? "" : "not ",
+               r.why.empty() ? "" : ": ", r.why, left_out_text(*n));
 }
 
 void node_log::remark(cluster_options::weight how, const std::string& text) noexcept {

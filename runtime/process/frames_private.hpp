@@ -79,6 +79,9 @@ struct readiness {
   bool is_ready = true;
   std::string why{};
 };
+struct label {
+  std::string text{};
+};
 struct dead_letters {
   dead_letter_reason why{};
   std::uint16_t count = 0;
@@ -92,7 +95,7 @@ struct over_limit {
 };
 
 using head = std::variant<start, ready, end, message, outcome, turn_end, release, log_entry,
-                          readiness, dead_letters, metrics, over_limit>;
+                          readiness, dead_letters, metrics, over_limit, label>;
 
 }  // namespace frames
 

@@ -50,6 +50,9 @@ actor_type replica_guest::type_for(const actor_type& own) {
     guest.send(frames::message{
         .kind = node_kind::timer, .event = guest.class_.events.index_of(event), .timer = key});
   };
+  t.redirect_label = [](const cell& here, std::string_view text) {
+    guest_of(here).send(frames::label{std::string{text}});
+  };
   if (own.stopping)
     t.stopping = [](void* object, cell& here, const exit_reason& why) {
       guest_of(here).status_.is_stopping = 1;

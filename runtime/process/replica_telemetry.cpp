@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/process/replica_telemetry_private.hpp>
 
+#include <coppice/actors/detail/label_private.hpp>
 #include <coppice/actors/readiness.hpp>
 
 #include <algorithm>
@@ -74,6 +75,11 @@ bool telemetry_receiver::take(const frames::log_entry& entry) {
 bool telemetry_receiver::take(const frames::readiness& said) {
   if (observer* const watch = replica_.home().watch)
     watch->on_readiness(readiness{replica_, said.is_ready, said.why});
+  return true;
+}
+
+bool telemetry_receiver::take(const frames::label& given) {
+  store_label(replica_, given.text);
   return true;
 }
 

@@ -36,6 +36,7 @@ class telemetry_receiver {
 
   bool take(const frames::log_entry& entry);
   bool take(const frames::readiness& said);
+  bool take(const frames::label& given);
   bool take(const frames::dead_letters& lost);
   bool take(const frames::metrics& now);
 

@@ -3,6 +3,7 @@
 
 Usage: dashboard_test.py COPPICE_COMMAND BROWSER_SERVICE
 """
+import contextlib
 import signal
 import sys
 import time
@@ -10,7 +11,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "examples"))
 
-from cluster import eventually, load, require, run_scenarios
+from cluster import Failure, eventually, load, require, run_scenarios
 from shop import Shop, call, call_in_trace, dashboard_of
 from webdriver import DOWN, END, ENTER, ESCAPE, HOME, LEFT, RIGHT, TAB, Browser, is_installed
 
@@ -59,6 +60,53 @@ def the_charts_show_traffic(page: Browser, shop: Shop) -> None:
             require(label == "HTTP responses" and rate not in ("–", "0"), f"{label}: {rate}")
         eventually(shows_responses)
         page.see("[aria-label=Latency] dd", "s")
+        eventually(lambda: require(page.texts("[aria-label=Messages] dd")[0] not in ("–", "0"),
+                                   "no messages are shown"))
+
+
+def a_labelled_actor_is_counted_and_found(page: Browser, shop: Shop) -> None:
+    def check_actors(fewest: int) -> None:
+        shown = int(page.texts("[aria-label=Actors] dd")[0])
+        require(fewest <= shown <= fewest + 12, f"{shown} actors")  # two pools may grow by 6
+    eventually(lambda: check_actors(13))
+    call(shop.nodes[2], "/sessions", count="40", label=markup("label") + "\u202e")
+    eventually(lambda: check_actors(53))
+    page.click("[aria-label=Nodes] a.name", "gamma")
+    page.click("input[name=q]")
+    page.press("src=label" + ENTER)
+    page.see("[aria-label='Search results']", "40 actors")
+    page.click("tr.actor", "/shop/sessions/17")
+    page.see("tr.actor", "/shop/sessions/17", markup("label") + "\ufffd")
+    page.see("aside", "Label", markup("label"))
+
+
+def older_and_restarted_nodes_distort_no_count(page: Browser, shop: Shop) -> None:
+    actors, messages, text = page.run("""return (async () => {
+      const load = name => import(new URL(name, document.querySelector('script[type=module]').src));
+      const [{History}, {overview}] = await Promise.all(['history.js', 'overview.js'].map(load));
+      const headers = {Authorization: `Bearer ${arguments[0]}`};
+      const real = await (await fetch('/api/dashboard/cluster', {headers})).json();
+      const history = new History();
+      let cluster;
+      for (const step of [1, 2]) {
+        cluster = structuredClone(real);
+        for (const node of cluster.nodes) {
+          node.status = 'ok';
+          node.summary = {...structuredClone(real.nodes[0].summary), up_ms: 2000 * step};
+          node.summary.counters.messages = 100 * step;
+          node.summary.gauges.actors = 7;
+        }
+        const [, older, restarted] = cluster.nodes.map(node => node.summary);
+        delete older.counters.messages;
+        delete older.gauges.actors;
+        restarted.incarnation = String(step);
+        history.record(cluster, step);
+      }
+      const {actors, messages} = history.samples.at(-1);
+      return [actors, messages, JSON.stringify(overview({cluster, history, params: {}}))];
+    })()""", shop.token)
+    require((actors, messages) == (14, 50), f"{actors} actors, {messages} messages per second")
+    require("without 1 older node" in text and "NaN" not in text, "the older node is not set apart")
 
 
 def a_crash_appears_with_its_cause(page: Browser, shop: Shop) -> None:
@@ -266,6 +314,17 @@ def a_node_without_the_admin_role_links_to_its_peers(page: Browser, shop: Shop) 
     page.see("[aria-label=Nodes] tr", "beta", "draining", "Undrain")
 
 
+def a_fatal_signal_appears_with_its_label(page: Browser, shop: Shop) -> None:
+    alpha = shop.nodes[0]
+    with contextlib.suppress(OSError, Failure):  # the process may die before it responds
+        call(alpha, "/crash", cause="SIGSEGV")
+    page.see("[aria-label=Nodes] tr", "alpha", "unreachable")
+    alpha.process.close()
+    alpha.process.start()
+    show(page, "Timeline")
+    page.see("tr", "crashed with SIGSEGV", 'label="doomed"')
+
+
 def check_page(page: Browser) -> None:
     """Chromium logs each failed request, and some steps cause these."""
     expected = ("status of 401", "status of 404", "status of 409", "net::ERR_CONNECTION_",
@@ -281,6 +340,8 @@ def check_page(page: Browser) -> None:
 STEPS = [
     signing_in_needs_the_token_and_stores_it_nowhere,
     the_charts_show_traffic,
+    a_labelled_actor_is_counted_and_found,
+    older_and_restarted_nodes_distort_no_count,
     a_crash_appears_with_its_cause,
     the_tree_works_by_keyboard_and_survives_a_refresh,
     a_retried_dead_letter_arrives,
@@ -293,6 +354,7 @@ STEPS = [
     a_killed_node_appears,
     the_page_reconnects_to_its_lost_node,
     a_node_without_the_admin_role_links_to_its_peers,
+    a_fatal_signal_appears_with_its_label,
 ]
 
 

@@ -6,17 +6,19 @@
 //     /order?cart=C&item=I     does the same through a queue
 //     /lock?cart=C, /unlock    a locked cart refuses items, so its orders become dead letters
 //     /gift?from=F&cart=C&item=I  the cart F delivers the item to C, and sets a reminder
-//     /crash?cause=TEXT        crashes the worker
-//     /sessions?count=N        starts N actors
+//     /crash?cause=TEXT        crashes the worker, or its process if the text is SIGSEGV
+//     /sessions?count=N&label=L  starts N actors
 //     /lag?records=N           reports a lag for the queue, as if it were on Kafka
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/label.hpp>
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/queue/topic.hpp>
 #include <coppice/supervision/mode.hpp>
 
+#include <csignal>
 #include <cstdint>
 #include <stdexcept>
 #include <string>
@@ -58,6 +60,7 @@ struct crash {
   std::string cause;
 };
 struct open_session {
+  std::string label;
   using reply = coppice::ref<crash>;
 };
 
@@ -111,8 +114,12 @@ class cart : public coppice::durable<contents, add_item, set_lock, give_item> {
 class worker : public coppice::actor<crash> {
  public:
   worker() = default;
-  explicit worker(const open_session&) {}
-  void on(const crash& c) { throw std::runtime_error(c.cause); }
+  explicit worker(const open_session& s) { coppice::set_label(*this, s.label); }
+  void on(const crash& c) {
+    coppice::set_label(*this, "doomed");
+    if (c.cause == "SIGSEGV") std::raise(SIGSEGV);
+    throw std::runtime_error(c.cause);
+  }
 };
 
 struct shop_refs {
@@ -139,7 +146,7 @@ class gate : public coppice::actor<coppice::interleaved<http::request>> {
           .value = std::stod(parameter(r, "records"));
     } else if (r.path == "/sessions") {
       for (int left = std::stoi(parameter(r, "count")); left > 0; --left) {
-        auto opening = ask(shop_.sessions, open_session{}, 10s);
+        auto opening = ask(shop_.sessions, open_session{parameter(r, "label")}, 10s);
         auto opened = co_await opening;
         if (!opened) co_return opened.error();
       }

@@ -60,13 +60,14 @@ TEST_CASE("a wrong command line exits with 2 and says what is wrong") {
   CHECK(nothing.err == "coppice: A subcommand is required\nTry 'coppice --help'.\n");
   const auto unknown = tools::coppice({"kil", "alpha"});
   CHECK(unknown.code == 2);
-  CHECK(unknown.err ==
-        "coppice: there is no command 'kil'; there are up run status tree kill stop start scale "
-        "health groups "
-        "drain "
-        "undrain restart mode queue topic state crashes quarantine "
-        "store config cert load chaos help\n"
-        "Try 'coppice --help'.\n");
+  CHECK(
+      unknown.err ==
+      "coppice: there is no command 'kil'; there are up run status tree tail kill stop start scale "
+      "health groups "
+      "drain "
+      "undrain restart mode queue topic state crashes quarantine "
+      "store config cert load chaos help\n"
+      "Try 'coppice --help'.\n");
   const auto below = tools::coppice({"config", "chek"});
   CHECK(below.err ==
         "coppice config: there is no command 'chek'; there are check explain reference\n"

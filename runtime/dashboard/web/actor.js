@@ -42,6 +42,7 @@ export function actorDetails(cluster, node, actor, close) {
         facts([
           ['State', badge(actor.state)],
           ['Class', actor.kind],
+          'label' in actor && ['Label', h('bdi', actor.label)],
           ['Incarnation', count(actor.incarnation)],
           ['Restarts', count(actor.restarts)],
           ['Mailbox', count(actor.waiting)],

@@ -43,8 +43,13 @@ function charts(cluster, {samples}, chosen) {
   const source = latencies.some(([key]) => key === chosen) ? chosen : servesHttp ? 'http' : 'turn';
   const counts = (title, unit, series) =>
     chart({title, tools: muted(unit), samples, series, format: format.short});
+  // Nodes of release 0.5 count neither messages nor actors.
+  const older = cluster.nodes.filter(({summary}) => summary && !('actors' in summary.gauges));
+  const without = older.length > 0 ? `, without ${format.plural(older.length, 'older node')}` : '';
   return h(
     'div.charts',
+    counts('Messages', `per second${without}`, [['Handled', 'messages']]),
+    counts('Actors', `of the application${without}`, [['Running', 'actors']]),
     counts('Throughput', 'per second', [
       ['HTTP responses', 'http_responses'],
       ['Queue deliveries', 'deliveries'],
@@ -125,6 +130,7 @@ function nodeTable(cluster, history) {
       ['Status', node => badge(statusOf(cluster, node))],
       ['Uptime', figure(s => format.duration(s.up_ms)), 'number'],
       ['Memory', figure(s => format.bytes(s.gauges.memory_bytes)), 'number'],
+      ['Actors', figure(s => ('actors' in s.gauges ? format.count(s.gauges.actors) : '–')), 'number'],
       ['HTTP/s', figure(httpRate), 'number'],
       ['Crashes', figure(s => format.count(s.counters.crashes)), 'number'],
       ['Actions', node => nodeActions(cluster, node), 'actions'],
