@@ -66,7 +66,7 @@ batch(engines engines engine_records etcd etcd_large_change etcd_operation etcd_
 batch(command chaos_plan cluster groups launcher missing queues restart_plan rolling watch_rules
       replicas command_line topics load_hosts load_request load_schedule load_statistics)
 batch(command output failure_views bring_up backup modes pids remote store store_check store_faults
-      up whole_nodes load)
+      up whole_nodes load tail)
 
 batch(runtime cluster_setup mode_file signal_rules stuck_handlers log_file log_format memory_limit
       rollout_gate)
@@ -106,4 +106,4 @@ batch(simulation actor_log clocks event_stream mixed_builds modes outbox overloa
       new_build contested_key replaced_process established_children)
 batch(simulation channel group_client tcp_nodes)
 
-batch(trace context export stored turn wire)
+batch(trace context export stored turn wire actor_tools)
