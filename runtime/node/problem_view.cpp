@@ -18,6 +18,8 @@ api_view::problem_list api_view::outages() const {
   detail::core& core = detail::core_of(*of_.home);
   for (const auto& [queue, why] : detail::queue_registry::of(core).stalled(core.clock.read()))
     all.push_back({"queue_stalled", queue, "the queue '" + queue + "' " + why});
+  for (auto& [group, text] : crash_registry().outages())
+    all.push_back({"quarantine", group, std::move(text)});
   return all;
 }
 
