@@ -244,7 +244,9 @@ TEST_CASE("the crash file's format is fixed, and a truncated file is refused") {
   CHECK(std::tuple{all[0].id, all[0].build, all[0].at_ms, all[0].place, all[0].progress,
                    all[0].number} == std::tuple{0xabu, 7u, 1'000, 32u, 3, 2u});
   CHECK(address_text(all[0].frames.at(0)) == "libc.so.6+0x10");
-  CHECK(format_crash_file(all) == golden);
+  std::string with_empty_label = golden + '\xa0';
+  ++with_empty_label[crash_file_header.size() + 1];  // the number of fields
+  CHECK(format_crash_file(all) == with_empty_label);
   for (std::size_t size = 0; size < golden.size(); ++size)
     CHECK_FALSE(parse_crash_file(golden.substr(0, size)));
 }
@@ -255,6 +257,7 @@ TEST_CASE("the largest report of a signal handler can be read") {
   r.signal = r.detail = endless;
   for (culprit::text* const each : {&r.who.actor, &r.who.event, &r.who.group, &r.who.key})
     *each << endless;
+  r.who.label << endless;
   for (raw_stack::frame& each : r.stack.all) each.module << endless;
   r.stack.size = r.stack.all.size();
   CHECK(parse_crash_file(r.encoded({endless}).view()).value().at(0).frames.size() == r.stack.size);
