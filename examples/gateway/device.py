@@ -2,7 +2,7 @@
 """A simulated device. Usage: device.py NAME ZONE PORT..."""
 import contextlib
 import enum
-import itertools
+import random
 import socket
 import struct
 import sys
@@ -29,13 +29,15 @@ class Device:
         self.is_stopping = threading.Event()
 
     def run(self) -> None:
-        """Uses the next port whenever a connection ends."""
-        for port in itertools.cycle(self.ports):
+        """Reconnects to a random port, so that the devices of a lost node spread over the others."""
+        port = self.ports[0]
+        while True:
             with (contextlib.suppress(OSError, struct.error),
                   socket.create_connection(("127.0.0.1", port), timeout=10) as connection):
                 self.talk(connection)
             if self.is_stopping.wait(0.1):
                 return
+            port = random.choice(self.ports)
 
     def talk(self, connection: socket.socket) -> None:
         connection.sendall(packet(Kind.HELLO, text=f"{self.name} {self.zone} key-{self.name}"))

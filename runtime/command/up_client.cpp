@@ -210,7 +210,10 @@ cluster_survey up_client::survey() const {
     row.absent = !must_run(nodes[i]) && !row.trouble.empty() &&
                  !is_seen_as(all.rows, row.name, "up") &&
                  !is_seen_as(all.rows, row.name, "suspect");
-    row.has_no_launcher = !must_run(nodes[i]) && (is_client(nodes[i]) || manages(nodes[i]));
+    // A server that systemd runs needs no `program` either.
+    const bool is_known_client =
+        is_client(nodes[i]) && (nodes[i].http.empty() || (running_ && is_here(nodes[i])));
+    row.has_no_launcher = !must_run(nodes[i]) && (is_known_client || manages(nodes[i]));
     // A raised `min` can require a node that was scaled in.
     const bool is_new = !state_.nodes.contains(row.name) ||
                         (!process_of(row.name).kept && is_seen_as(all.rows, row.name, "absent"));

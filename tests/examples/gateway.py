@@ -133,7 +133,7 @@ def poison() -> None:
                 while faulty.recv(100):
                     pass
             status = site.cluster.spawn("status").communicate(timeout=DEADLINE)[0]
-            was_degraded |= "degraded" in status and "tcp::frame" in status
+            was_degraded |= "degraded" in status and "refuses messages of the type" in status
             site.await_readings(survivors)
         crashes = site.cluster.log().count("killed by SIGABRT")
         print(f"{crashes} crashes from {number} attempts")

@@ -20,7 +20,8 @@ result<std::vector<rolling_task>> tasks_for_program(const cluster_config& config
                                                     const restart_request& request) {
   auto nodes = chosen(config, request.names);
   if (!nodes) return nodes.error();
-  if (request.names.empty()) std::erase_if(*nodes, is_client);
+  if (request.names.empty() && !std::ranges::all_of(*nodes, is_client))
+    std::erase_if(*nodes, is_client);
   std::vector<rolling_task> tasks;
   for (const node_config& node : *nodes) {
     if (request.names.empty() && node.program != nodes->front().program)
