@@ -64,7 +64,7 @@ class connection : public coppice::actor<tcp::frame, tcp::draining, push, notice
   }
   void on(const renew&) {
     ask(to_.devices, attach{device_, session_}, 4s).then([this](const auto& newest) {
-      if (newest && *newest != session_) stop();  // the device has connected again
+      if (newest && newest->session != session_) stop();  // the device has connected again
     });
   }
 
@@ -86,9 +86,9 @@ class connection : public coppice::actor<tcp::frame, tcp::draining, push, notice
     join(*this, to_.pushes, device_);
     join(*this, to_.notices, zone);
     auto attaching = ask(to_.devices, attach{device_}, 4s);
-    auto session = co_await attaching;
-    if (!session) co_return stop();
-    session_ = *session;
+    auto newest = co_await attaching;
+    if (!newest) co_return stop();
+    session_ = newest->session;
     send_every(renewal_interval, renew{});
     write({kind::welcome});
   }

@@ -38,13 +38,16 @@ struct device_state {
   std::vector<push> pending;
 };
 
+struct attached {
+  std::uint64_t session = 0;
+};
 /// Replies with the newest session, which is a new one if `session` is 0.
 struct attach {
   static constexpr std::string_view name = "gateway.attach";
   std::string device;
   std::uint64_t session = 0;
   static constexpr auto key = &attach::device;
-  using reply = std::uint64_t;
+  using reply = attached;
 };
 struct detach {
   static constexpr std::string_view name = "gateway.detach";
@@ -86,13 +89,13 @@ class device
  public:
   explicit device(coppice::channel_ref<push> pushes) : pushes_(std::move(pushes)) {}
 
-  std::uint64_t on(const attach& a) {
+  attached on(const attach& a) {
     if (a.session == 0) ++change().session;
-    else if (a.session != state().session) return state().session;
+    else if (a.session != state().session) return {state().session};
     change().online = true;
     remind_after(*this, "lease", 3 * renewal_interval, detach{a.device, state().session});
     for (const push& p : state().pending) send(pushes_, p);  // a channel may have lost them
-    return state().session;
+    return {state().session};
   }
   coppice::done on(const detach& d) {
     if (d.session == state().session) change().online = false;
