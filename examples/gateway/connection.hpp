@@ -6,6 +6,7 @@
 #include "protocol.hpp"
 
 #include <coppice/actors/label.hpp>
+#include <coppice/actors/log.hpp>
 #include <coppice/runtime/tcp/listener.hpp>
 
 #include <cstdint>
@@ -73,7 +74,8 @@ class connection : public coppice::actor<tcp::frame, tcp::draining, push, notice
     write({kind::goodbye});
     if (session_ == 0) co_return;
     auto detaching = ask(to_.devices, detach{device_, session_}, 1s);
-    [[maybe_unused]] auto detached = co_await detaching;  // after a failure, the lease expires
+    auto detached = co_await detaching;
+    if (!detached) log(*this, "stays online until its lease expires");
   }
 
  private:
