@@ -39,6 +39,7 @@ struct event_type {
   bool idempotent = false;  ///< to handle it twice does no harm: it says so
   detail::priority_level priority = detail::priority_level::normal;
   const detail::type_id* id = nullptr;
+  bool has_identifying_fields = false;  ///< see payload_hash.hpp
 };
 
 /// An event that may be handled while another turn of the same actor waits:
@@ -205,6 +206,10 @@ constexpr type_id identify_event() {
 }
 
 template <class E>
+concept names_identifying_fields = pretty_name<E>().starts_with("coppice::") &&
+                                   requires(const E& event) { identifying_fields(event); };
+
+template <class E>
 struct event_type_holder {
   static_assert(checked_event<E>());
   static constexpr type_id id = identify_event<E>();
@@ -214,7 +219,8 @@ struct event_type_holder {
                                     wire_type_of<E>(),
                                     is_idempotent<E>(),
                                     priority_of<E>(),
-                                    &id};
+                                    &id,
+                                    names_identifying_fields<E>};
 };
 template <class E>
 inline constexpr const event_type& event_type_of = event_type_holder<E>::value;

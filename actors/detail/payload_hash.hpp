@@ -109,8 +109,7 @@ constexpr bool is_library_type(std::string_view name) noexcept {
 /// The library's own messages are never quarantined, unless they carry a client's data and say
 /// which of their fields count.
 template <class E>
-concept has_payload_hash =
-    !is_library_type(pretty_name<E>()) || requires(const E& event) { identifying_fields(event); };
+concept has_payload_hash = !is_library_type(pretty_name<E>()) || names_identifying_fields<E>;
 
 template <has_payload_hash E>
 std::uint64_t payload_hash(const E& event) {

@@ -130,8 +130,9 @@ class group_client final : public supervisor {
           error{errc::overloaded, "too many messages wait for the group: " + why_held(), target_});
     } else {
       // A request fails just before its deadline, so that the caller learns the reason.
-      const tick due = x->type->kind == node_kind::request ? static_cast<request*>(x)->until - 1
-                                                           : cell_->now() + one_way_wait_ms;
+      const tick due = x->type->kind == node_kind::request
+                           ? static_cast<request*>(x)->until - reason_margin_ms
+                           : cell_->now() + one_way_wait_ms;
       held_.push_back({x, due, budget_.take(weight_of(*x))});
       wake_by(due);
     }
@@ -149,6 +150,7 @@ class group_client final : public supervisor {
   };
   static constexpr std::size_t max_held = 10'000;
   static constexpr tick one_way_wait_ms = 10'000, silent_peer_wait_ms = 1'000, poll_ms = 100;
+  static constexpr tick reason_margin_ms = 50;
 
   /// A singleton's id determines its node, so the router has the group's.
   std::string router_id() const { return target_.substr(target_.rfind('/') + 1); }

@@ -183,10 +183,10 @@ class group_hosts::teller final
       if (!groups_.empty()) tell_node(*p);
     } else if (m.to != opinion::suspect) {  // its next incarnation announces its groups again
       if (is_same_process && !p->said.what.node.empty()) p->before_loss = p->said;
+      if (was_reachable) report_missed_messages(*p);
       p->said = {};
       witness_.lose(p->name);
       p->confirmed.reset();
-      if (was_reachable) report_missed_messages();
       agreement_.lose(index_of(*p));
       apply_agreement();
       publish_served();
@@ -207,8 +207,11 @@ class group_hosts::teller final
     const bool has_returned = !std::exchange(p->before_loss, {}).what.node.empty();
     apply_agreement();
     if (before.what != p->said.what) {
-      for (auto& [path, g] : groups_)
+      for (auto& [path, g] : groups_) {
         g.is_outdated |= (has_returned && g.channel) || p->said.differs_for(path, before);
+        if (g.channel && p->said.group(path).copies > before.group(path).copies)
+          g.channel->report_missed();
+      }
       schedule_updates();
     }
     if (updates_) updates_->add(std::move(slot), std::move(heard));
@@ -519,9 +522,10 @@ class group_hosts::teller final
   static bool tracks_missed_messages(const detail::group_ref& group) {
     return detail_ref::get(group)->accepts(detail::event_type_of<detail::messages_missed>);
   }
-  void report_missed_messages() const {
+  /// A peer without a channel, such as a client program, forwards none of its events.
+  void report_missed_messages(const peer& from) const {
     for (const auto& [path, g] : groups_)
-      if (g.channel) g.channel->report_missed();
+      if (g.channel && from.said.group(path).copies > 0) g.channel->report_missed();
       else if (tracks_missed_messages(g.who))
         detail_ref::get(g.who)->send(new detail::event_node<detail::messages_missed>({}));
   }
@@ -529,7 +533,7 @@ class group_hosts::teller final
   void confirm(peer& p, std::uint64_t registration, const result<hosting_heard>& heard) {
     if (!heard) return p.confirmed.reset();
     const confirmation now{registration, others_->session_with(p.name)};
-    if (std::exchange(p.confirmed, now) != now || heard->was_unknown) report_missed_messages();
+    if (std::exchange(p.confirmed, now) != now || heard->was_unknown) report_missed_messages(p);
     p.announces = heard->announces;
     tell_those_who_wait();
   }

@@ -611,9 +611,9 @@ void command_line::certificate_commands() {
   sign->add_option("node", o_.nodes, "names of nodes, or of ranges in the cluster file")
       ->required();
   takes_file(sign, false);
-  sign->add_option(
-          "--address", o_.addresses,
-          "addresses of the machine, for other servers that use the same certificate, such as etcd")
+  sign->add_option("--address", o_.addresses,
+                   "addresses of the machine, for servers that use the certificate, such as etcd "
+                   "or a listener")
       ->delimiter(',');
   CLI::App* for_store =
       command(*cert, "store",

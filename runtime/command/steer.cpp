@@ -40,7 +40,7 @@ int undrain(const cluster_config& config, const node_config& node, const termina
     for (const std::string& reason : row->reasons)
       if (row->stopping.value_or(detail::older_errors::says_stopping(reason)))
         return failed(to, node.name, "is stopping, and cannot be undrained");
-  return post(config, node, "/api/undrain", "node", node.name, "is asked again", to);
+  return post(config, node, "/api/undrain", "node", node.name, "receives requests again", to);
 }
 
 }  // namespace

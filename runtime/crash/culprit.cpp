@@ -43,7 +43,8 @@ void culprit::identify_running() noexcept {
   if (!running) return;
   const running_message message = running->current_message();
   identify(*running, message.event, running->state() == cell_state::starting);
-  const bool is_internal = message.event && is_library_type(message.event->type_name);
+  const bool is_internal = message.event && is_library_type(message.event->type_name) &&
+                           !message.event->has_identifying_fields;
   const text receiver = is_internal ? std::exchange(group, {}) : group;
   label << own_label(*running);
   payload = message.hash();

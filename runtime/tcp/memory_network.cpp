@@ -68,7 +68,7 @@ class memory_transport final : public transport {
     out_->wake();
   }
   void reset_on_close() override { out_->is_reset = true; }
-  bool is_delivered() override { return true; }
+  bool is_delivered() override { return out_->bytes.empty(); }
   std::string peer_address() const override { return address_; }
   std::string peer_name() const override { return name_; }
   std::string failure() const override { return "Connection reset by peer"; }

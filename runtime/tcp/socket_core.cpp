@@ -75,13 +75,7 @@ void socket_core::execute(action what, std::string& payload) {
       break;
     case action::stop_actor: stop_actor(); break;
     case action::finish_output: transport_->finish(); break;
-    case action::close_transport:
-      if (state_.has_lost_output()) {
-        profile_->count_lost_output();
-        transport_->reset_on_close();
-      }
-      transport_.reset();
-      break;
+    case action::close_transport: close_transport(); break;
     case action::retire: retire(); break;
   }
 }
@@ -122,6 +116,14 @@ void socket_core::check_actor() {
   detail::incarnation_ref{*actor_}.post([self = shared_from_this(), actor = actor_] {
     self->update([&](tick) { self->state_.on_actor_checked(actor->waits() + actor->depth() > 0); });
   });
+}
+
+/// The kernel goes on sending what it has taken, but discards that if further input arrives.
+void socket_core::close_transport() {
+  if (state_.has_lost_output()) transport_->reset_on_close();
+  if (state_.has_lost_output() || (!state_.has_input_ended() && !transport_->is_delivered()))
+    profile_->count_lost_output();
+  transport_.reset();
 }
 
 void socket_core::retire() {
@@ -190,7 +192,10 @@ void socket_core::detach() {
 }
 
 void socket_core::on_frame_handled() {
-  update([&](tick now) { state_.on_frame_handled(now); });
+  update([&](tick now) {
+    state_.on_frame_handled(now);
+    if (state_.unsent().empty()) buffering_since_ = socket_state::never;  // it makes progress
+  });
 }
 
 void socket_core::close(close_reason why, std::string_view details) {

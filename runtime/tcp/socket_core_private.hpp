@@ -71,6 +71,7 @@ class socket_core final : public transport::waiter,
   void schedule(tick now);
   void stop_actor();
   void check_actor();
+  void close_transport();
   void retire();
 
   const std::uint64_t number_;

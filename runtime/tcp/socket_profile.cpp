@@ -69,7 +69,9 @@ socket_rules rules_of(const connect_options& o) {
   in_range("connect_timeout", o.connect_timeout.count(), 1, day_ms, " ms");
   require_option(!uses_tls(o) || !o.address.starts_with("unix:"),
                  "TLS needs a host to verify, so it cannot connect to a Unix socket");
-  return common_rules(o);
+  socket_rules rules = common_rules(o);
+  rules.is_outgoing = true;
+  return rules;
 }
 
 void log_for(const detail::cell& actor, log_level level, std::string_view text,
@@ -162,7 +164,8 @@ void socket_profile::count_lost_output() {
   home()
       .metrics
       .own(metric_kind::counter, "coppice_tcp_unflushed_total",
-           "TCP connections that were closed with unsent bytes.", {{"listener", listener_path}})
+           "TCP connections that were closed before the peer had all their output.",
+           {{"listener", listener_path}})
       .add(1);
 }
 

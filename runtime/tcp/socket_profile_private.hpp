@@ -29,7 +29,7 @@ class socket_profile {
 
   detail::core& home() const noexcept { return actor_->home(); }
   tick now() const noexcept { return home().clock.now(); }
-  bool is_outgoing() const noexcept { return listener_path.empty(); }
+  bool is_outgoing() const noexcept { return rules.is_outgoing; }
   /// Adds TLS, if the options ask for it. See `tls_source::secure`.
   std::unique_ptr<transport> secure(std::unique_ptr<transport> plain,
                                     const std::string& host) const;

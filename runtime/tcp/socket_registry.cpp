@@ -46,11 +46,14 @@ class socket_service final : public actor<socket_tick, network_task, tcp::connec
 
 using buffer_user = std::pair<tcp::socket_core::usage, tcp::socket_ptr>;
 
-/// The newest buffers stay, because a healthy peer empties its buffers quickly.
+/// Small buffers stay, because one read fills them while a handler is busy. So do the newest,
+/// because a healthy peer empties its buffers quickly.
 void limit_buffers(std::vector<buffer_user> users) {
-  std::stable_sort(users.begin(), users.end(), [](const buffer_user& a, const buffer_user& b) {
-    return a.first.since > b.first.since;
-  });
+  const auto rank = [](const buffer_user& x) {
+    return std::pair{x.first.bytes > std::size_t{128} * 1024, -x.first.since};
+  };
+  std::stable_sort(users.begin(), users.end(),
+                   [&](const buffer_user& a, const buffer_user& b) { return rank(a) < rank(b); });
   std::map<std::string_view, std::size_t> by_listener;
   for (const auto& [used, socket] : users) {
     std::size_t& total = by_listener[used.profile->listener_path];

@@ -31,6 +31,7 @@ void socket_state::enforce_limits(tick now) {
   if (now >= handshake_deadline_)
     abort(close_reason::handshake_failed, "the TLS handshake has timed out");
   if (now >= drain_deadline_) end(close_reason::drained);
+  if (has_output()) settle_deadline_ = never;  // the peer may read at its own pace
   if (now >= settle_deadline_) on_actor_checked(false);
   if (now < idle_deadline()) return;
   if (is_backed_up()) abort(close_reason::slow_peer, "the peer has not read for `idle_timeout`");
@@ -56,12 +57,15 @@ socket_state::action socket_state::next_input(tick now, std::string& payload) {
 socket_state::action socket_state::after_last_frame(tick now) {
   if (takes_half_closed_ && details_.empty() && decoder_.buffered() == 0)
     return std::exchange(told_half_closed_, true) ? action::none : action::tell_half_closed;
-  settle_deadline_ = std::min(settle_deadline_, now + settle_ms);
+  if (has_output()) return action::none;
+  const tick until_reconnect = is_output_broken_ ? 0 : rules_.flush_ms;
+  settle_deadline_ =
+      std::min(settle_deadline_, now + (rules_.is_outgoing ? until_reconnect : settle_ms));
   return std::exchange(is_check_due_, false) ? action::check_actor : action::none;
 }
 
 socket_state::action socket_state::next_output() {
-  if (output_ == phase::flushing && unsent_.empty() && !is_output_pending_) {
+  if (output_ == phase::flushing && !has_output()) {
     output_ = phase::lingering;
     return action::finish_output;
   }
@@ -118,7 +122,8 @@ void socket_state::on_sent(std::size_t bytes, bool is_pending, tick now) {
 
 void socket_state::on_write_failed(const std::string& failure) {
   is_output_broken_ = true;
-  has_lost_output_ = has_lost_output_ || !unsent_.empty();
+  has_lost_output_ = has_lost_output_ || has_output();
+  is_output_pending_ = false;
   unsent_.consume(unsent_.size());
   if (reason_ == close_reason::none && details_.empty()) details_ = failure;
 }
@@ -147,7 +152,7 @@ void socket_state::on_frame_handled(tick now) noexcept {
 }
 
 void socket_state::on_actor_checked(bool is_busy) {
-  if (is_busy) return;
+  if (is_busy || has_output()) return;
   if (!details_.empty()) end(close_reason::broken, std::string{details_});
   else end(decoder_.buffered() > 0 ? close_reason::incomplete_frame : close_reason::peer_closed);
 }
@@ -174,7 +179,7 @@ void socket_state::close(close_reason why, tick now, std::string_view details) {
 
 void socket_state::abort(close_reason why, std::string_view details) {
   end(why, details);
-  has_lost_output_ = has_lost_output_ || !unsent_.empty() || is_output_pending_;
+  has_lost_output_ = has_lost_output_ || has_output();
   unsent_.consume(unsent_.size());
   output_ = phase::closed;
 }

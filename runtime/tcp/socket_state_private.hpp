@@ -19,6 +19,7 @@ struct socket_rules {
   framing frames;
   std::size_t max_unsent_bytes = 0;
   tick idle_ms = 0, flush_ms = 0, drain_ms = 0;
+  bool is_outgoing = false;
 };
 
 /// When a socket reads, delivers, stops its actor and closes. Pure: after any input, the shell
@@ -34,7 +35,7 @@ struct socket_rules {
 class socket_state {
  public:
   static constexpr tick never = std::numeric_limits<tick>::max();
-  /// How long an actor may take to finish its work after the peer's last frame.
+  /// How long a server's actor may take to finish its work after the peer's last frame.
   static constexpr tick settle_ms = 60'000;
 
   enum class action : std::uint8_t {
@@ -96,6 +97,7 @@ class socket_state {
   close_reason reason() const noexcept { return reason_; }
   const std::string& details() const noexcept { return details_; }
   bool has_lost_output() const noexcept { return has_lost_output_; }
+  bool has_input_ended() const noexcept { return has_input_ended_; }
   /// It is open, and owes its handshake or its first frame.
   bool is_silent() const noexcept;
   std::size_t buffered() const noexcept { return decoder_.buffered() + unsent_.size(); }
@@ -108,7 +110,11 @@ class socket_state {
   action next_input(tick now, std::string& payload);
   action after_last_frame(tick now);
   action next_output();
-  bool is_backed_up() const noexcept { return unsent_.size() > rules_.max_unsent_bytes / 2; }
+  bool has_output() const noexcept { return !unsent_.empty() || is_output_pending_; }
+  /// Only a server pauses its input. If both sides did, each could wait for the other to read.
+  bool is_backed_up() const noexcept {
+    return !rules_.is_outgoing && unsent_.size() > rules_.max_unsent_bytes / 2;
+  }
   tick idle_deadline() const noexcept;
 
   const socket_rules& rules_;

@@ -453,6 +453,20 @@ TEST_CASE("a channel with a compound key feeds members, event streams and WebSoc
     CHECK(open(1, follow).records->closed());
     p.drain(1, false);
   }
+  SUBCASE("a peer that joins, but only if it has the channel") {
+    p.without_channel = {2};
+    const auto restart_ends_stream = [&] {
+      const auto watched = open(1, follow);
+      p.run.end(2, testing::crash::killed);
+      p.run.start(2);
+      p.run.advance(5s);
+      return watched.records->closed();
+    };
+    CHECK(restart_ends_stream());
+    CHECK_FALSE(restart_ends_stream());
+    p.without_channel.clear();
+    CHECK(restart_ends_stream());
+  }
   SUBCASE("a lost peer") { p.run.end(2, testing::crash::killed); }
   p.run.advance(2s);
   CHECK(stream.records->closed());

@@ -17,15 +17,22 @@ namespace {
 
 using lines = std::vector<std::string>;
 
-class terminal : public actor<tcp::frame, tcp::draining> {
+struct lookup {
+  using reply = done;
+};
+
+class terminal : public actor<tcp::frame, tcp::draining, lookup> {
  public:
   terminal(std::function<void()> crash, const tcp::accepted& a)
       : crash_(std::move(crash)), socket_(a.socket) {}
 
   void on(const tcp::frame& f) {
     if (f.bytes.starts_with("boom")) crash_();
+    else if (f.bytes.starts_with("then"))
+      ask(self(), lookup{}, 1s).then([this](const auto&) { crash_(); });
     else socket_.write(f.bytes);
   }
+  done on(const lookup&) { return {}; }
   void on(const tcp::draining&) { socket_.write("draining"); }
   void stopping(const exit_reason&) { socket_.write(name(socket_.why_closed())); }
 
@@ -78,14 +85,21 @@ TEST_CASE("a node without groups waits for its TCP connections") {
 TEST_CASE("fatal frames close new connections, and established ones stay served") {
   edge e;
   testing::tcp_peer healthy = e.connect(0);
-  for (int i = 0; i < 5; ++i) {
+  std::string fatal = "boom ";
+  int crashes = 5;
+  SUBCASE("in the handler") {}
+  SUBCASE("in a continuation, whose first crash counts for the second frame") {
+    fatal = "then ";
+    crashes = 6;
+  }
+  for (int i = 0; i < crashes; ++i) {
     testing::tcp_peer faulty = e.connect(1);
     CHECK(e.say(1, faulty, "hello") == lines{"hello"});
-    e.say(1, faulty, "boom " + std::to_string(i));
+    e.say(1, faulty, fatal + std::to_string(i));
     e.run.advance(2s);
   }
   testing::tcp_peer faulty = e.connect(0);
-  CHECK(e.say(0, faulty, "boom 5") == lines{"quarantined"});
+  CHECK(e.say(0, faulty, fatal + "again") == lines{"quarantined"});
   CHECK(faulty.is_closed());
   CHECK(e.say(0, healthy, "reading") == lines{"reading"});
 }

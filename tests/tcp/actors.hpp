@@ -100,6 +100,7 @@ class client : public coppice::actor<tcp::frame> {
   }
   void on(const tcp::frame& f) {
     seen_.add(f.of(socket_) ? f.bytes : "stale");
+    if (f.bytes == "upload") socket_.write(std::string(3'000'000, 'u'));
     if (f.bytes == "stop") stop();
     if (f.bytes == "close") socket_.close();
   }

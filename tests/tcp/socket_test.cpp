@@ -194,6 +194,33 @@ TEST_CASE("a peer that half-closes still gets its replies") {
   CHECK(s.metric("connections") == 0);
 }
 
+TEST_CASE("a peer that half-closes may read a long reply at its own pace") {
+  service s;
+  tcp_peer peer = s.connect();
+  peer.set_reading(false);
+  peer.write("send 1000000");
+  peer.half_close();
+  s.run.advance(4min);
+  peer.set_reading(true);
+  s.run.advance(1s);
+  CHECK(peer.read().size() == 1);
+  CHECK(s.closes.text() == "peer_closed");
+}
+
+TEST_CASE("an outgoing socket keeps reading while its writes wait") {
+  history seen;
+  coppice::testing::executor run;
+  coppice::testing::tcp_server server{run.system(), {.delimiter = "\n"}};
+  run.system().spawn<client>({.id = "client"}, &seen,
+                             tcp::connect_options{.address = "quotes:9000", .delimiter = "\n"});
+  run.run_until_idle();
+  tcp_peer peer = server.accept().value();
+  peer.set_reading(false);
+  peer.write_raw("upload\nreply\n");
+  run.run_until_idle();
+  CHECK(seen.text() == "upload reply");
+}
+
 TEST_CASE("an actor that lists half_closed decides when to stop") {
   coppice::testing::executor run;
   const coppice::supervised_tree tree{run.system(), "top", [](coppice::children& top) {
@@ -225,6 +252,12 @@ TEST_CASE("an actor that stops has its writes flushed within the deadline") {
   s.run.advance(1s);
   CHECK(s.metric("connections") == 0);
   CHECK(s.metric("unflushed_total") == 1);
+
+  tcp_peer deaf = s.connect();
+  deaf.set_reading(false);
+  s.say(deaf, {"send 10 and stop"});  // the transport takes it, but cannot deliver it
+  s.run.advance(6s);
+  CHECK(s.metric("unflushed_total") == 2);
 }
 
 TEST_CASE("a peer that does not read is first paused, and closed at a limit") {
@@ -256,13 +289,17 @@ TEST_CASE("bytes that complete no frame do not keep a connection open") {
 
 TEST_CASE(
     "beyond the listener's memory limit, the oldest unfinished frames lose their connections") {
-  service s{{.delimiter = "\n", .max_buffered_bytes = 5 * mib}};
+  service s{{.delimiter = "\n", .max_buffered_bytes = 5 * mib + 9'000}};
+  tcp_peer pipelining = s.connect();
+  s.say(pipelining, strings(1'000, "wait"));
+  s.run.advance(1s);
   std::vector<tcp_peer> peers;
   for (int i = 0; i < 7; ++i) {
     peers.emplace_back(s.connect()).write_raw(std::string(mib, 'h'));
     s.run.advance(1s);
   }
   for (std::size_t i = 0; i < peers.size(); ++i) CHECK(peers[i].is_closed() == (i < 2));
+  CHECK(!pipelining.is_closed());
   CHECK(s.closed("buffer_limit") == 2);
 }
 
