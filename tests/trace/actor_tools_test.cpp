@@ -136,7 +136,7 @@ TEST_CASE_FIXTURE(plant, "a tail shows each turn's type, outcome and duration wh
   SUBCASE("while the quarantine screens messages") {
     using registry = coppice::detail::crash_registry;
     coppice::detail::core& home = coppice::detail::core_of(run.system());
-    home.screen = std::make_shared<registry>(home, registry::identity{});
+    home.screen = std::make_shared<registry>(run.system(), registry::identity{});
     home.is_screening = true;
   }
   SUBCASE("in sampled traces") {
