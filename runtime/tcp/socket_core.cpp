@@ -121,7 +121,7 @@ void socket_core::check_actor() {
 /// The kernel goes on sending what it has taken, but discards that if further input arrives.
 void socket_core::close_transport() {
   if (state_.has_lost_output()) transport_->reset_on_close();
-  if (state_.has_lost_output() || (!state_.has_input_ended() && !transport_->is_delivered()))
+  if (state_.has_lost_output() || (!state_.has_peer_finished() && !transport_->is_delivered()))
     profile_->count_lost_output();
   transport_.reset();
 }

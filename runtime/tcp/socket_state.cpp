@@ -31,8 +31,9 @@ void socket_state::enforce_limits(tick now) {
   if (now >= handshake_deadline_)
     abort(close_reason::handshake_failed, "the TLS handshake has timed out");
   if (now >= drain_deadline_) end(close_reason::drained);
-  if (has_output()) settle_deadline_ = never;  // the peer may read at its own pace
   if (now >= settle_deadline_) on_actor_checked(false);
+  if (now >= std::max(settle_deadline_, idle_since_ + settle_ms) && has_output())
+    end(close_reason::slow_peer, "the peer has ended its output, and has stopped reading");
   if (now < idle_deadline()) return;
   if (is_backed_up()) abort(close_reason::slow_peer, "the peer has not read for `idle_timeout`");
   else end(close_reason::idle, "no frame has arrived for `idle_timeout`");
@@ -57,10 +58,8 @@ socket_state::action socket_state::next_input(tick now, std::string& payload) {
 socket_state::action socket_state::after_last_frame(tick now) {
   if (takes_half_closed_ && details_.empty() && decoder_.buffered() == 0)
     return std::exchange(told_half_closed_, true) ? action::none : action::tell_half_closed;
-  if (has_output()) return action::none;
-  const tick until_reconnect = is_output_broken_ ? 0 : rules_.flush_ms;
   settle_deadline_ =
-      std::min(settle_deadline_, now + (rules_.is_outgoing ? until_reconnect : settle_ms));
+      std::min(settle_deadline_, now + (rules_.is_outgoing ? rules_.flush_ms : settle_ms));
   return std::exchange(is_check_due_, false) ? action::check_actor : action::none;
 }
 
@@ -152,7 +151,7 @@ void socket_state::on_frame_handled(tick now) noexcept {
 }
 
 void socket_state::on_actor_checked(bool is_busy) {
-  if (is_busy || has_output()) return;
+  if (is_busy || has_output()) return;  // the peer may read at its own pace
   if (!details_.empty()) end(close_reason::broken, std::string{details_});
   else end(decoder_.buffered() > 0 ? close_reason::incomplete_frame : close_reason::peer_closed);
 }

@@ -97,7 +97,7 @@ class socket_state {
   close_reason reason() const noexcept { return reason_; }
   const std::string& details() const noexcept { return details_; }
   bool has_lost_output() const noexcept { return has_lost_output_; }
-  bool has_input_ended() const noexcept { return has_input_ended_; }
+  bool has_peer_finished() const noexcept { return has_input_ended_ && !is_output_broken_; }
   /// It is open, and owes its handshake or its first frame.
   bool is_silent() const noexcept;
   std::size_t buffered() const noexcept { return decoder_.buffered() + unsent_.size(); }

@@ -200,11 +200,21 @@ TEST_CASE("a peer that half-closes may read a long reply at its own pace") {
   peer.set_reading(false);
   peer.write("send 1000000");
   peer.half_close();
-  s.run.advance(4min);
-  peer.set_reading(true);
-  s.run.advance(1s);
-  CHECK(peer.read().size() == 1);
-  CHECK(s.closes.text() == "peer_closed");
+  for (int i = 0; i < 8; ++i) {
+    s.run.advance(50s);
+    peer.set_reading(true);  // takes one buffer
+    peer.set_reading(false);
+  }
+  SUBCASE("to its end") {
+    peer.set_reading(true);
+    s.run.advance(1s);
+    CHECK(peer.read().size() == 1);
+    CHECK(s.closes.text() == "peer_closed");
+  }
+  SUBCASE("but not stop reading") {
+    s.run.advance(61s);
+    CHECK(s.closes.text() == "slow_peer");
+  }
 }
 
 TEST_CASE("an outgoing socket keeps reading while its writes wait") {
