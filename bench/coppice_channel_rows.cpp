@@ -94,7 +94,7 @@ class collector : public actor<receipt> {
 
 /// `seen` is null except on the node that sends.
 ref<bulletin> add_audience(children& top, audience& all, progress* seen = nullptr) {
-  const auto bulletins = top.channel<bulletin>("bulletins");
+  auto bulletins = top.channel<bulletin>("bulletins");
   const auto receipts = top.channel<receipt>("receipts");
   for (unsigned i = 1; i <= all.size; ++i)
     top.add<reader>(std::to_string(i), bulletins, receipts, &all, i == all.size);

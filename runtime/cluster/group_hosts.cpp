@@ -108,8 +108,7 @@ struct group_hosts::others {
 class group_hosts::teller final
     : public actor<detail::group_opened, detail::group_emptied, member_changed, hosting, ended,
                    poll_due, leave_all, look_at_all, store_reached, detail::singleton_start,
-                   detail::group_resized, detail::group_hold_changed, updates_due,
-                   drain_check_due,
+                   detail::group_resized, detail::group_hold_changed, updates_due, drain_check_due,
                    detail::channel_opened, detail::group_wanted> {
  public:
   explicit teller(std::shared_ptr<others> all)
