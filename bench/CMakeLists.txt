@@ -72,3 +72,7 @@ add_dependencies(coppice_bench bench_coppice_rows bench_coppice_remote_rows benc
 
 add_executable(bench_shard_service EXCLUDE_FROM_ALL shard_service.cpp)
 target_link_libraries(bench_shard_service PRIVATE coppice_runtime)
+
+add_executable(bench_aged_service EXCLUDE_FROM_ALL aged/service.cpp)
+target_link_libraries(bench_aged_service PRIVATE coppice_runtime)
+add_dependencies(bench_aged_service coppice_command)
