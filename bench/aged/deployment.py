@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The running service, and the loads on it. All requests enter at the first node."""
 import contextlib
+import itertools
 import json
 import resource
 import signal
@@ -16,6 +17,7 @@ from aged_stores import ACTORS, Store
 from cluster import DEADLINE, Cluster, eventually, require
 
 CONNECTIONS = 64
+BATCH = 10_000  # operations for one HTTP request, which has a deadline
 
 
 @dataclass(frozen=True)
@@ -65,11 +67,16 @@ class Deployment:
         self.entry = cluster.nodes[0]
         self.command = command
         self.url = f"http://127.0.0.1:{self.entry.service_port}"
+        self.batches = itertools.count()
         self.initial_sum = self.each("look", "c")  # also activates the counters
 
     def each(self, work: str, prefix: str, count: int = ACTORS, actors: int = ACTORS) -> int:
         query = urlencode({"work": work, "prefix": prefix, "count": count, "actors": actors})
         return int(self.entry.call("POST", f"/each?{query}"))
+
+    def create_actors(self, work: str, count: int) -> None:
+        for first in range(0, count, BATCH):
+            self.each(work, f"{next(self.batches):02}", min(BATCH, count - first), BATCH)
 
     def read(self, path: str, begin: str, end: str) -> list[str]:
         return self.entry.call("GET", f"{path}?{urlencode({'from': begin, 'to': end})}").split()
@@ -147,5 +154,5 @@ def deployed(store: Store, database: str, command: Path, service: Path,
         deployment = Deployment(cluster, command)
         yield deployment
         eventually(deployment.check_sum)  # the last requests may still be in flight
-        if store.nodes == 1:
-            deployment.entry.process.stop()  # folds the file's log into its table
+        for node in cluster.nodes:
+            node.process.stop()  # folds a file's log into its table

@@ -4,9 +4,9 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from aged_stores import ACTORS, DAY, Keys
+from aged_stores import DAY, Keys
 from cluster import eventually, require
-from deployment import CONNECTIONS, Deployment
+from deployment import BATCH, CONNECTIONS, Deployment
 
 ENTRIES_PER_APPEND = 100  # as in service.cpp
 
@@ -85,8 +85,8 @@ def erased(service: Deployment, entries: int) -> Job:
 
 def enqueue_paused(service: Deployment, messages: int) -> None:
     eventually(lambda: service.entry.admin("/api/queue", queue="credits", action="pause"))
-    for first in range(0, messages, 10 * ACTORS):  # an HTTP request has a deadline
-        service.each("enqueue", "q", min(10 * ACTORS, messages - first))
+    for first in range(0, messages, BATCH):
+        service.each("enqueue", "q", min(BATCH, messages - first))
 
 
 def backlog(service: Deployment, messages: int) -> Job:

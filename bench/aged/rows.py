@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterator
 
 import jobs
 import pgbench
-from aged_stores import ACTORS, DAY, FileStore, Keys, PostgresqlStore, Store
-from cluster import DEADLINE, eventually, require
+from aged_stores import DAY, FileStore, Keys, PostgresqlStore, Store
+from cluster import DEADLINE, eventually, request, require
 from deployment import Deployment, Latency, Throughput, deployed
 
 RELEASE_INTERVAL = 300  # seconds between two sweeps of release 0.5
@@ -37,13 +37,13 @@ class Rows:
         print(f"  {line}")
         self.verdicts.append(f"{self.store.name:<12}{line}")
 
-    def serve(self, database: str, *, expires: bool = False, release: bool = False,
+    def serve(self, database: str, *arguments: str, expires: bool = False, release: bool = False,
               interval: int = 0) -> contextlib.AbstractContextManager[Deployment]:
         options = self.options
         return deployed(self.store, database, options.build / "runtime/coppice",
                         options.release if release else options.build / "bench/bench_aged_service",
                         f"--ttl={self.period if expires else DAY}",
-                        f"--interval={interval or options.interval}")
+                        f"--interval={interval or options.interval}", *arguments)
 
     @functools.cached_property
     def prepared(self) -> list[bytes]:
@@ -185,6 +185,23 @@ class Rows:
                     if progress.before > 0 or job.has_ended() or time.monotonic() > end:
                         return self.judge_latency("tombstones", latency, progress.report())
 
+    def index(self) -> None:
+        rate, actors = self.quarter, self.options.work // 4
+        with self.database() as database:
+            with self.serve(database) as service:
+                service.create_actors("touch", actors)
+            with self.serve(database, "--index") as service:
+                def has_ended() -> bool:
+                    return request(service.entry.admin_port, "POST", "/api/state/list",
+                                   '{"group": "devices/by-value", "limit": "1"}')[0] == 200
+
+                eventually(lambda: require(service.first_row("n/", "n0"), "the index has no row"))
+                before = service.size("n/", "n0")[0]
+                latency = service.offer(rate, self.period, has_ended)
+                written = service.size("n/", "n0")[0] - before
+                require(written > 0, "no rows of the index written during the measurement")
+                self.judge_latency("index", latency, f"{written:,} of {actors:,} rows written")
+
     def together(self) -> None:
         capacity, work = self.baseline[0], self.options.work
         with self.aged(expires=True) as service:
@@ -247,10 +264,8 @@ class Rows:
     def sizes(self) -> None:
         """Memory is the growth in the second half, when buffers and caches have been allocated."""
         def add_actors(service: Deployment, count: int) -> None:
-            for _ in range(count // (10 * ACTORS)):
-                service.each("add", f"{next(numbers):02}", 10 * ACTORS, 10 * ACTORS)
+            service.create_actors("add", count)
 
-        numbers = iter(range(100))
         with self.database() as database:
             show("key", f"{self.store.stored_bytes(database) / self.options.keys:.0f} bytes stored")
         for name, add, half in (("actor", add_actors, 40_000),
@@ -267,7 +282,7 @@ class Rows:
     def by_name(self) -> dict[str, Callable[[], None]]:
         rows: dict[str, Callable[[], None]] = {row.__name__: row for row in (
             self.expiry, self.release, self.keys, self.overdue, self.together, self.level, self.new,
-            self.rising, self.sizes)}
+            self.index, self.rising, self.sizes)}
         for make in (jobs.journals, jobs.erased, jobs.backlog):
             rows[make.__name__] = functools.partial(self.single, make)
         if isinstance(self.store, FileStore):

@@ -11,6 +11,7 @@
 
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/durable/index.hpp>
 #include <coppice/runtime/durable/journal.hpp>
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/node/node.hpp>
@@ -65,7 +66,7 @@ struct credit {
 };
 struct edit {
   static constexpr std::string_view name = "bench.edit";
-  std::string device, action;  ///< `erase`, or the name of the journal to append to
+  std::string device, action;  ///< `erase`, `touch`, or the name of the journal to append to
   static constexpr auto key = &edit::device;
   using reply = done;
 };
@@ -88,6 +89,7 @@ class device : public coppice::durable<total, edit> {
 
   done on(const edit& e) {
     if (e.action == "erase") erase();
+    else if (e.action == "touch") ++change().value;
     else
       for (int i = 0; i < entries_per_append; ++i)
         (e.action == kept.name ? kept : expiring).append(*this, total{i});
@@ -230,6 +232,8 @@ int main(int argc, char** argv) {
   coppice::program service{"aged", "Counters, journals and a queue."};
   http::door_options listener;
   std::uint64_t ttl_seconds = 86'400, interval_seconds = 0;
+  bool has_index = false;
+  service.flag("--index", has_index, "adds an index of the devices");
   service.option("--door", listener.address, "the address of the HTTP listener");
   service.option("--ttl", ttl_seconds, "the lifetime of idempotency keys, in seconds");
   service.option("--interval", interval_seconds, "the longest pause of a job, in seconds");
@@ -243,6 +247,7 @@ int main(int argc, char** argv) {
                             .passivate_after = 1h,
                             .idempotency_ttl = std::chrono::seconds{ttl_seconds}});
     const auto devices = top.keyed<device>("devices");
+    if (has_index) top.index<device, &total::value>("by-value", devices);
     const auto queue = top.queue({.id = "credits"}, ref<credit>{counters});
     top.add<http::door>("listener", listener, top.add<front>("front", counters, devices, queue));
   });
