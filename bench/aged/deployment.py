@@ -41,13 +41,15 @@ class Throughput:
 class Latency:
     p50: float  # milliseconds
     p99: float
-    worst_p99: float  # of one second
+    median_p99: float  # of one second
+    worst_p99: float
     failed: int
     seconds: float
 
     def __str__(self) -> str:
-        return (f"p50 {self.p50:.1f} ms, p99 {self.p99:.1f} ms, in the worst second "
-                f"{self.worst_p99:.1f} ms, of {self.seconds:.1f} s"
+        return (f"p50 {self.p50:.1f} ms, p99 {self.p99:.1f} ms, in the median second "
+                f"{self.median_p99:.1f} ms, in the worst {self.worst_p99:.1f} ms, "
+                f"of {self.seconds:.1f} s"
                 + (f"; {self.failed:,} REQUESTS FAILED" if self.failed else ""))
 
 
@@ -137,8 +139,9 @@ class Deployment:
         total = lines[-1]
         failed = sum(outcome["count"] for name, outcome in total["outcomes"].items()
                      if name not in ("200", "cancelled"))
-        return Latency(total["p50_ms"], total["p99_ms"],
-                       max(line.get("p99_ms", 0) for line in lines), failed, total["seconds"])
+        each = [line["p99_ms"] for line in lines[:-1] if line["count"]] or [total["p99_ms"]]
+        return Latency(total["p50_ms"], total["p99_ms"], statistics.median(each), max(each),
+                       failed, total["seconds"])
 
 
 @contextlib.contextmanager

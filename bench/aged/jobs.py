@@ -15,9 +15,10 @@ ENTRIES_PER_APPEND = 100  # as in service.cpp
 class Job:
     unit: str
     total: int
-    done: Callable[[], int]
+    done: Callable[[], int]  # cheap enough to call during a measurement
     start: Callable[[], object] = lambda: None
     verify: Callable[[], object] = lambda: None
+    count_done: Callable[[], int] | None = None  # where `done` is only a lower bound
 
     def has_ended(self) -> bool:
         return self.done() >= self.total
@@ -30,10 +31,11 @@ class Progress:
     """Of a job, from now on."""
 
     def __init__(self, job: Job) -> None:
-        self.job, self.before, self.since = job, job.done(), time.monotonic()
+        self.job, self.count = job, job.count_done or job.done
+        self.before, self.since = self.count(), time.monotonic()
 
     def report(self) -> str:
-        done = self.job.done() - self.before
+        done = self.count() - self.before
         require(done > 0, f"no {self.job.unit} during the measurement, and {self.before} of "
                           f"{self.job.total} before it")
         return f"{done:,} {self.job.unit}, {done / (time.monotonic() - self.since):,.0f}/s"
@@ -74,7 +76,10 @@ def fill_journal(service: Deployment, journal: str, entries: int) -> Callable[[]
 
 
 def journals(service: Deployment, entries: int) -> Job:
-    return Job("journal entries trimmed", entries, fill_journal(service, "expiring", entries))
+    """A pass does not delete in the order of keys."""
+    prefix = "m/devices%2Fexpiring/"
+    return Job("journal entries trimmed", entries, fill_journal(service, "expiring", entries),
+               count_done=lambda: entries - service.size(prefix, prefix + "~")[0])
 
 
 def erased(service: Deployment, entries: int) -> Job:

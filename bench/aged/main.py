@@ -50,7 +50,7 @@ def parse_options() -> argparse.Namespace:
     add("--rows", nargs="+", choices=ROWS + SIZING_ROWS, default=ROWS, metavar="ROW",
         help=f"default: {' '.join(ROWS)}; on request: {' '.join(SIZING_ROWS)}")
     add("--keep", type=path, metavar="FOLDER", help="keep and reuse the prepared stores there")
-    add("--baseline", nargs=2, type=float, metavar=("RATE", "P99_MS"),
+    add("--baseline", nargs=3, type=float, metavar=("RATE", "P99_MS", "MEDIAN_SECOND_P99_MS"),
         help="one store's figures without a job, from an earlier run")
     add("--keys", type=int, default=2_000_000, help="in the prepared store")
     add("--work", type=int, default=200_000, help="rows or messages for each job")

@@ -3,7 +3,7 @@
 import re
 import subprocess
 
-from aged_stores import ACTORS, DAY, PostgresqlStore
+from aged_stores import ACTORS, PostgresqlStore
 from cluster import DEADLINE, require
 from deployment import CONNECTIONS, Throughput, running
 
@@ -31,7 +31,7 @@ def prepare(store: PostgresqlStore, keys: int) -> None:
     store.query(DATABASE, "VACUUM ANALYZE")
 
 
-def measure(store: PostgresqlStore, period: int, expires: bool) -> tuple[Throughput, str]:
+def measure(store: PostgresqlStore, period: int) -> tuple[Throughput, str]:
     """Warms up for one period, and measures two."""
     def command(name: str, script: str, clients: int, seconds: int) -> list[str]:
         (store.folder / name).write_text(script + "\n")
@@ -44,7 +44,7 @@ def measure(store: PostgresqlStore, period: int, expires: bool) -> tuple[Through
             WHERE expiry < now() + interval '{2 * period} s') FROM counters""").split("|")))
 
     def increment(seconds: int) -> str:
-        script = INCREMENT.format(actors=ACTORS, ttl=period if expires else DAY)
+        script = INCREMENT.format(actors=ACTORS, ttl=period)
         ran = subprocess.run([*command("increment.sql", script, CONNECTIONS, seconds), "-P1"],
                              text=True, capture_output=True, timeout=seconds + DEADLINE,
                              check=False)
@@ -58,8 +58,8 @@ def measure(store: PostgresqlStore, period: int, expires: bool) -> tuple[Through
         output = increment(2 * period + 1)  # it connects during the first second
     new_sum, new_keys = counts()
     added = new_sum - old_sum
-    deleted = old_keys + added - new_keys if expires else 0
+    deleted = old_keys + added - new_keys
     require(f"processed: {added}\n" in output, f"the counters rose by {added}, but: {output}")
-    require(deleted > 0 or not expires, "pgbench has deleted no key")
+    require(deleted > 0, "pgbench has deleted no key")
     rates = [float(rate) for rate in re.findall(r"s, ([\d.]+) tps", output)]
     return Throughput(rates[1:]), f"{added:,} keys added, {deleted:,} deleted"

@@ -7,6 +7,7 @@ import json
 import statistics
 import time
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 
 import jobs
 import pgbench
@@ -16,6 +17,14 @@ from deployment import Deployment, Latency, Throughput, deployed
 
 RELEASE_INTERVAL = 300  # seconds between two sweeps of release 0.5
 LEVEL = 1.1  # the most growth that counts as level
+
+
+@dataclass(frozen=True)
+class Baseline:
+    """Without any job."""
+    capacity: float
+    p99: float  # at a quarter of the capacity
+    median_p99: float
 
 
 def show(label: str, *figures: object) -> None:
@@ -91,21 +100,20 @@ class Rows:
                 yield service, job
 
     @functools.cached_property
-    def baseline(self) -> tuple[float, float]:
-        """Without any job: the capacity, and the p99 at a quarter of it."""
+    def baseline(self) -> Baseline:
         if self.options.baseline:
-            return self.options.baseline[0], self.options.baseline[1]
+            return Baseline(*self.options.baseline)
         with self.aged() as service:
             service.saturate(self.period)
             capacity = service.saturate(2 * self.period)
             latency = service.offer(round(capacity.median / 4), 2 * self.period)
         show("without a job", capacity)
         show("at a quarter of that", latency)
-        return capacity.median, latency.p99
+        return Baseline(capacity.median, latency.p99, latency.median_p99)
 
     @property
     def quarter(self) -> int:
-        return round(self.baseline[0] / 4)
+        return round(self.baseline.capacity / 4)
 
     @functools.cached_property
     def expiring(self) -> Throughput:
@@ -120,11 +128,14 @@ class Rows:
 
     def judge_latency(self, job: str, latency: Latency, work: str) -> None:
         show(job, latency, work)
-        self.judge(f"{job}: p99 / without a job", latency.p99 / self.baseline[1], most=3,
+        self.judge(f"{job}: p99 / without a job", latency.p99 / self.baseline.p99, most=3,
                    failed=latency.failed)
+        # A few slow seconds set the baseline's p99, and would hide a job's effect on the others.
+        self.judge(f"{job}: the same in the median second",
+                   latency.median_p99 / self.baseline.median_p99)
 
     def expiry(self) -> None:
-        capacity = self.baseline[0]
+        capacity = self.baseline.capacity
         self.judge("expiry: median / without expiry", self.expiring.median / capacity, least=0.5)
         # The median alone would hide a sweep that works in bursts.
         self.judge("expiry: mean / without expiry", self.expiring.mean / capacity, least=0.5)
@@ -141,8 +152,7 @@ class Rows:
 
     def reference(self, store: PostgresqlStore) -> None:
         pgbench.prepare(store, self.options.keys)
-        show("pgbench without expiry", pgbench.measure(store, self.period, expires=False)[0])
-        rate, text = pgbench.measure(store, self.period, expires=True)
+        rate, text = pgbench.measure(store, self.period)
         store.drop(pgbench.DATABASE)
         show("pgbench with expiry", rate, text)
         self.judge("expiry: median / pgbench", self.expiring.median / rate.median)
@@ -203,14 +213,15 @@ class Rows:
                 self.judge_latency("index", latency, f"{written:,} of {actors:,} rows written")
 
     def together(self) -> None:
-        capacity, work = self.baseline[0], self.options.work
+        capacity, work = self.baseline.capacity, self.options.work // 2
         with self.aged(expires=True) as service:
             started = [jobs.backlog(service, work), jobs.erased(service, work)]
             service.saturate(self.period)
             started.append(jobs.journals(service, work))
+            progress = list(map(jobs.Progress, started))
             for job in started:
                 job.start()
-            turnover, progress = jobs.Turnover(service), list(map(jobs.Progress, started))
+            turnover = jobs.Turnover(service)
             rate = service.saturate(2 * self.period)
             show("all jobs together", rate, turnover.finish()[1])
             show("", *(each.report() for each in progress))
