@@ -218,6 +218,7 @@ class Rows:
             started = [jobs.backlog(service, work), jobs.erased(service, work)]
             service.saturate(self.period)
             started.append(jobs.journals(service, work))
+            service.saturate(int(DEADLINE), until=lambda: started[-1].done() > 0)  # its next pass
             progress = list(map(jobs.Progress, started))
             for job in started:
                 job.start()
