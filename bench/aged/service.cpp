@@ -231,6 +231,7 @@ int main(int argc, char** argv) {
   using namespace aged;
   coppice::program service{"aged", "Counters, journals and a queue."};
   http::door_options listener;
+  listener.deadline = 2min;  // for /each
   std::uint64_t ttl_seconds = 86'400, interval_seconds = 0;
   bool has_index = false;
   service.flag("--index", has_index, "adds an index of the devices");
