@@ -130,7 +130,7 @@ TEST_CASE("requests at a key's former host are not starved by its busy owner") {
 
 TEST_CASE("a rerouted request fails at a full backlog, and does not block its key") {
   contest test{1};
-  auto asked = test.begin(0, append{"b", 1, 200, extra::delivers});
+  auto asked = test.begin(0, append{"b", 1, 1'000, extra::delivers});
   test.keep_owner_busy(1500ms);
   std::vector<testing::executor::question<append>> fillers;
   fillers.reserve(600);
