@@ -144,7 +144,9 @@ void batcher::work() {
   detail::context_of(*cell_).last_request_id.compare_exchange_strong(
       none, first_number_ << calls_per_number);
   if (!write() || !read()) return send_later(since);
-  if (const auto now = clock::now(); all_ && sweeper_.run(*all_, now)) note_blocked(now);
+  if (const auto now = clock::now(); all_ && sweeper_.run(*all_, now, clock::now))
+    note_blocked(now);
+  if (sweeper_.is_deleting()) send_after("sweep", database::shrink_interval, work_now{});
   if (const auto now = clock::now(); all_ && all_->shrink()) {
     note_blocked(now);
     send_after("shrink", database::shrink_interval, work_now{});

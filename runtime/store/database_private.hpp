@@ -66,7 +66,11 @@ class database {
   virtual result<std::uint64_t> next_version() { return std::uint64_t{0}; }
   /// Deletes some or all of the tombstones whose version is below the given one, and which are
   /// older than a day by the wall clock. Other requests wait meanwhile. See `tombstone_sweeper`.
-  virtual void sweep(std::uint64_t /*below*/ = INT64_MAX) {}
+  /// Returns true if it has stopped after `most` of them. An engine that bounds the work in another
+  /// way ignores that limit.
+  virtual bool sweep(std::uint64_t /*below*/ = INT64_MAX, std::uint32_t /*most*/ = UINT32_MAX) {
+    return false;
+  }
   /// Returns some unused space to the file system, if that is due; other requests wait meanwhile.
   /// Call it between batches and once a second, and again after `shrink_interval` if it returns
   /// true.

@@ -13,21 +13,34 @@ constexpr std::chrono::minutes sweep_interval{1};
 /// How often the elapsed time is written. A process that ends sooner adds none.
 constexpr std::chrono::minutes tombstone_age_interval{10};
 constexpr std::uint64_t tombstone_seconds = 86'400;
+/// The tombstones of a whole day expire at once. Their deletion is overdue after this time.
+constexpr std::chrono::hours time_for_one_day{1};
 
 }  // namespace
 
-bool tombstone_sweeper::run(database& store, time_point now) {
-  if (now < next_sweep_) return false;
-  next_sweep_ = now + sweep_interval;
-  sweep(store, now);
+bool tombstone_sweeper::run(database& store, time_point now, time_point (*clock)()) {
+  const bool is_due = now >= next_sweep_;
+  if (is_due) {
+    next_sweep_ = now + sweep_interval;
+    if (!is_deleting()) deleting_since_ = now;
+    expired_below_ = update_age(store, now);
+  }
+  if (!is_deleting() || now < next_page_) return is_due;
+  const std::uint32_t rows = size_.rows();
+  if (!store.sweep(expired_below_, rows)) expired_below_ = 0;
+  const pacing::page last{now, clock ? clock() : now, is_deleting() ? rows : 0,
+                          pacing::demand::busy, now - (deleting_since_ + time_for_one_day)};
+  size_.on_page(last);
+  next_page_ = last.ended + share_.on_page(last);
   return true;
 }
 
-void tombstone_sweeper::sweep(database& store, time_point now) {
+/// Returns the version below which tombstones may be deleted; 0: none may.
+std::uint64_t tombstone_sweeper::update_age(database& store, time_point now) {
   const auto next_version = store.next_version();
-  if (!next_version || *next_version == 0) return;
+  if (!next_version || *next_version == 0) return 0;
   const auto found = store.read({key});
-  if (!found) return;
+  if (!found) return 0;
   if (!unchanged_since_ || found->version != version_) unchanged_since_ = now;
   version_ = found->version;
   const auto elapsed = std::chrono::floor<std::chrono::seconds>(now - *unchanged_since_);
@@ -52,8 +65,7 @@ void tombstone_sweeper::sweep(database& store, time_point now) {
       unchanged_since_ = now;
     }
   }
-  if (!rules_.age_tombstones) expired_below = ageing_below;
-  if (expired_below > 0) store.sweep(expired_below);
+  return rules_.age_tombstones ? expired_below : ageing_below;
 }
 
 }  // namespace coppice::store

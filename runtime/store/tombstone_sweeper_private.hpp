@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/store/database_private.hpp>
+#include <coppice/runtime/store/pacing_private.hpp>
 #include <coppice/supervision/groups/detail/fault_switches.hpp>
 
 #include <chrono>
@@ -25,13 +26,20 @@ class tombstone_sweeper {
   explicit tombstone_sweeper(detail::fault_switches rules) noexcept : rules_(rules) {}
 
   /// Sweeps if that is due, and returns whether it was. The next sweep makes up for a failure.
-  bool run(database& store, time_point now);
+  /// `clock` is read again at the end of a page; without it, no time passes.
+  bool run(database& store, time_point now, time_point (*clock)() = nullptr);
+  /// Whether further pages remain, so that `run` should be called every few milliseconds.
+  bool is_deleting() const noexcept { return expired_below_ != 0; }
 
  private:
-  void sweep(database& store, time_point now);
+  std::uint64_t update_age(database& store, time_point now);
 
   detail::fault_switches rules_;
   time_point next_sweep_{};
+  std::uint64_t expired_below_ = 0;  ///< of the pages that remain
+  time_point next_page_{}, deleting_since_{};
+  pacing::page_size size_{8, 1'000};
+  pacing::time_share share_;
   std::uint64_t version_ = 0;  ///< of the record
   std::optional<time_point> unchanged_since_;
 };

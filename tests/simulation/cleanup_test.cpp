@@ -42,12 +42,13 @@ struct trusting_engine final : store::database {
       last_version = std::max(last_version, outcomes.emplace_back(records.write(c)).version);
     return outcomes;
   }
-  void sweep(std::uint64_t below) override {
+  bool sweep(std::uint64_t below, std::uint32_t most) override {
     store::change deletion{"sweep", 0, {}};
     for (const auto& [key, x] : records.all())
-      if (store::is_tombstone(key, x.value) && x.version < below)
+      if (store::is_tombstone(key, x.value) && x.version < below && deletion.pieces.size() < most)
         deletion.pieces.push_back({key, {}});
     if (!deletion.pieces.empty()) write({&deletion, 1}).value();
+    return deletion.pieces.size() == most;
   }
 
   std::string identity = "id";

@@ -7,6 +7,7 @@
 
 #include <sqlite3.h>
 
+#include <algorithm>
 #include <chrono>
 #include <map>
 #include <string>
@@ -30,8 +31,14 @@ struct clocked_database final : database {
   result<std::vector<written>> write(std::span<const change> all) override {
     return std::vector{records.write(all.front())};
   }
-  void sweep(std::uint64_t below) override {
-    std::erase_if(tombstones, [below](const auto& one) { return one.second < below; });
+  bool sweep(std::uint64_t below, std::uint32_t most) override {
+    largest_page = std::max(largest_page, most);
+    std::erase_if(tombstones, [&](const auto& one) {
+      if (one.second >= below || most == 0) return false;
+      --most;
+      return true;
+    });
+    return most == 0;
   }
 
   void erase(const std::string& key) { tombstones[key] = clock; }
@@ -42,6 +49,7 @@ struct clocked_database final : database {
 
   std::string identity = "id";
   table records;
+  std::uint32_t largest_page = 0;
   std::map<std::string, std::uint64_t> tombstones;
   std::uint64_t clock = 1'000'000'000;  ///< seconds
   tombstone_sweeper::time_point now{};
@@ -65,6 +73,19 @@ TEST_CASE("a tombstone lives for one to two days of use, whatever the wall clock
 
   store.run(nodes, 3h);
   CHECK(store.tombstones.empty());
+}
+
+TEST_CASE("the tombstones of a day are deleted in pages, without waiting for the next sweep") {
+  clocked_database store;
+  std::vector<tombstone_sweeper> nodes(1);
+  for (int i = 0; i < 5'000; ++i) store.erase(std::to_string(i));
+  for (int minutes = 0; minutes < 1'500 && !nodes[0].is_deleting(); ++minutes)
+    store.run(nodes, 1min);
+  CHECK(store.tombstones.size() > 4'900);
+  for (int i = 0; i < 30; ++i) nodes[0].run(store, store.now += 10ms);
+  CHECK(store.tombstones.empty());
+  CHECK(store.largest_page == 1'000);
+  CHECK_FALSE(nodes[0].is_deleting());
 }
 
 TEST_CASE("the age of tombstones adds up over restarts, without the time between them") {

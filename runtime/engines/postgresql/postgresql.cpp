@@ -42,7 +42,7 @@ class postgresql final : public database {
   result<std::uint64_t> take_number() override;
   result<epoch> current_epoch() override;
   result<std::uint64_t> next_version() override;
-  void sweep(std::uint64_t below) override;
+  bool sweep(std::uint64_t below, std::uint32_t most) override;
 
  private:
   result<store_mark> find_or_create();
@@ -190,11 +190,12 @@ result<std::uint64_t> postgresql::next_version() {
   return now->front().number(0, 0);
 }
 
-void postgresql::sweep(std::uint64_t below) {
+bool postgresql::sweep(std::uint64_t below, std::uint32_t) {
   const std::string prefix = cluster_.prefix + std::string{actor_record_prefix};
   // The next sweep makes up for a failure.
   static_cast<void>(server_.transact(
       {{lock_for_write, {cluster_.lock}}, {drop_tombstones, {prefix, int8(below)}}}));
+  return false;
 }
 
 }  // namespace

@@ -63,7 +63,9 @@ class shard_directory::connection final : public database {
   }
   result<epoch> current_epoch() override { return engine_->current_epoch(); }
   result<std::uint64_t> next_version() override { return engine_->next_version(); }
-  void sweep(std::uint64_t below) override { engine_->sweep(below); }
+  bool sweep(std::uint64_t below, std::uint32_t most) override {
+    return engine_->sweep(below, most);
+  }
   bool shrink() override { return engine_->shrink(); }
 
  private:

@@ -4,6 +4,7 @@
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 #include <vector>
 
@@ -43,7 +44,7 @@ result<void> record_log::replay() {
 int record_log::read(const look& l, record& into) {
   if (const record_overlay::entry* const logged = overlay_.find(l.key)) {
     into = {logged->version, logged->value};
-  } else {
+  } else if (!l.key.empty() || l.most == 0) {  // most scans ask for no record
     sqlite_query one{get_.get()};
     const int code = one.with(l.key).step();
     if (code == SQLITE_ROW) into = {one.number(0), one.bytes(1)};
@@ -116,23 +117,30 @@ record_table::outcome record_log::replace(std::string_view key, std::uint64_t ve
 }
 
 /// A replay can bring back a tombstone that the running pass has folded. It then expires again.
-int record_log::delete_tombstones(std::uint64_t below) {
-  std::vector<std::string> expired;
-  for (const auto& [key, logged] : overlay_.all())
-    if (logged.version < below && is_tombstone(key, logged.value)) expired.push_back(key);
-  for (const std::string& key : expired)
-    if (const int code = put(key, 0, {}); code != SQLITE_DONE) return code;
+int record_log::delete_tombstones(std::uint64_t below, std::uint32_t& most) {
   // With a key range instead of `substr`, SQLite would scan all actors and not the index `erased`.
   static_assert(actor_record_prefix == "s/" && tombstone_format == 3);
-  const int code = run_sql(db_,
-                           "DELETE FROM records WHERE substr(key, 1, 2) = CAST('s/' AS BLOB)"
-                           " AND substr(value, 1, 1) = x'03' AND version < " +
-                               std::to_string(below));
-  return code == SQLITE_OK ? SQLITE_DONE : code;
+  if (const int code = run_sql(db_,
+                               "DELETE FROM records WHERE key IN (SELECT key FROM records"
+                               " WHERE substr(key, 1, 2) = CAST('s/' AS BLOB)"
+                               " AND substr(value, 1, 1) = x'03' AND version < " +
+                                   std::to_string(below) + " LIMIT " + std::to_string(most) + ')');
+      code != SQLITE_OK)
+    return code;
+  most -= static_cast<std::uint32_t>(sqlite3_changes(db_));
+  std::vector<std::string> expired;
+  for (const auto& [key, logged] : overlay_.all()) {
+    if (expired.size() == most) break;
+    if (logged.version < below && is_tombstone(key, logged.value)) expired.push_back(key);
+  }
+  most -= static_cast<std::uint32_t>(expired.size());
+  for (const std::string& key : expired)
+    if (const int code = put(key, 0, {}); code != SQLITE_DONE) return code;
+  return SQLITE_DONE;
 }
 
 int record_log::prepare_commit(folding how) {
-  // A pass then ends before the log has grown by a third.
+  // At this rate, a pass ends before the log has grown by a third.
   constexpr std::size_t folded_per_appended = 4;
   if (!overlay_.row().empty())
     if (const int code = sqlite_query{append_.get()}.with(overlay_.row()).step();
@@ -144,20 +152,37 @@ int record_log::prepare_commit(folding how) {
     if (fold_.last_row == 0) return SQLITE_IOERR;
   }
   if (fold_.last_row == 0) return SQLITE_DONE;
-  return fold_some(how == folding::all ? SIZE_MAX : folded_per_appended * overlay_.row_bytes());
+  if (how == folding::all) return fold_some(SIZE_MAX, SIZE_MAX);
+  const std::size_t most = folded_per_appended * overlay_.row_bytes();
+  const bool has_room = overlay_.log_bytes() < std::midpoint(limits_.fold_bytes, limits_.max_bytes);
+  return fold_some(has_room ? overlay_.row_bytes() : most, most);
 }
 
-int record_log::fold_some(std::size_t bytes) {
+int record_log::take_cache_misses() {
+  int misses = 0, unused = 0;
+  sqlite3_db_status(db_, SQLITE_DBSTATUS_CACHE_MISS, &misses, &unused, 1);
+  return misses;
+}
+
+/// Random keys in a large store each read and write a page of their own. A slice of those ends
+/// after `least_bytes`, so that their cost is spread over more commits.
+int record_log::fold_some(std::size_t least_bytes, std::size_t most_bytes) {
+  constexpr int rows_per_miss = 3;
+  std::size_t bytes = 0;
+  int rows = 0, misses = 0;
+  take_cache_misses();
   for (auto at = overlay_.all().lower_bound(fold_.next_key); at != overlay_.all().end();
        at = overlay_.on_folded(at)) {
     const auto& [key, logged] = *at;
-    if (bytes == 0) {
+    if (bytes >= (rows_per_miss * misses > rows ? least_bytes : most_bytes)) {
       fold_.next_key = key;
       return SQLITE_DONE;
     }
     if (const int code = table_->put(key, logged.version, logged.value).code; code != SQLITE_DONE)
       return code;
-    bytes -= std::min(bytes, record_overlay::weight_of(key, logged.value));
+    bytes += record_overlay::weight_of(key, logged.value);
+    misses += take_cache_misses();
+    ++rows;
   }
   overlay_.on_retired(fold_.bytes);
   return sqlite_query{retire_.get()}.with(std::exchange(fold_, {}).last_row).step();

@@ -33,7 +33,8 @@ class record_log {
   /// Applied if the record has the version `expected`.
   record_table::outcome replace(std::string_view key, std::uint64_t version, std::string_view value,
                                 std::uint64_t expected);
-  int delete_tombstones(std::uint64_t below);
+  /// Deletes up to `most`, and subtracts their number from it.
+  int delete_tombstones(std::uint64_t below, std::uint32_t& most);
 
   /// How much of the log a transaction folds into `records`.
   enum class folding : std::uint8_t { none, slice, all };
@@ -51,7 +52,8 @@ class record_log {
   record_log(sqlite3* db, const log_limits& limits) noexcept : db_(db), limits_(limits) {}
   result<void> replay();
   int scan(const look& l, std::vector<piece>& into);
-  int fold_some(std::size_t bytes);
+  int fold_some(std::size_t least_bytes, std::size_t most_bytes);
+  int take_cache_misses();
 
   sqlite3* const db_;
   const log_limits limits_;

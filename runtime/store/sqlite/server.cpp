@@ -114,9 +114,9 @@ result<void> server::serve(int stop) {
     for (const auto& n : nodes_)
       all.push_back({n->line.socket(),
                      static_cast<short>(POLLIN | (n->line.has_more_to_write() ? POLLOUT : 0)), 0});
-    const bool has_work = file_->shrink() || copy_.valid();
+    const bool has_work = file_->shrink() || copy_.valid() || sweeper_.is_deleting();
     poll_for(all, time_until_transaction().value_or(has_work ? copy_poll : idle_poll));
-    sweeper_.run(*file_, std::chrono::steady_clock::now());
+    sweeper_.run(*file_, std::chrono::steady_clock::now(), std::chrono::steady_clock::now);
     if (all[0].revents) return {};
     if (all[1].revents) accept_node();
     for (std::size_t i = 2; i < all.size(); ++i)

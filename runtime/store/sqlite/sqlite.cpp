@@ -353,20 +353,23 @@ result<std::uint64_t> sqlite_file::next_version() {
   return last_ + 1;
 }
 
-void sqlite_file::sweep(std::uint64_t below) {
+bool sqlite_file::sweep(std::uint64_t below, std::uint32_t most) {
   const std::lock_guard lock{mutex_};
-  if (!verify_files()) return;
+  if (!verify_files()) return false;
   constexpr std::uint64_t day = 86'400'000'000;
   below = std::min(below, std::max(microseconds_now(), day) - day);
-  end_maintenance(run("BEGIN") == SQLITE_OK && records_->delete_tombstones(below) == SQLITE_DONE &&
-                  records_->prepare_commit(record_log::folding::none) == SQLITE_DONE);
-  static_cast<void>(finish_write());
+  const bool is_committed = end_maintenance(
+      run("BEGIN") == SQLITE_OK && records_->delete_tombstones(below, most) == SQLITE_DONE &&
+      records_->prepare_commit(record_log::folding::none) == SQLITE_DONE);
+  return finish_write() && is_committed && most == 0;
 }
 
-/// Ends a transaction whose failure only postpones its work.
-void sqlite_file::end_maintenance(bool is_prepared) {
-  records_->end_transaction(is_prepared && run("COMMIT") == SQLITE_OK);
+/// Ends a transaction whose failure only postpones its work. Returns whether it was committed.
+bool sqlite_file::end_maintenance(bool is_prepared) {
+  const bool is_committed = is_prepared && run("COMMIT") == SQLITE_OK;
+  records_->end_transaction(is_committed);
   if (!sqlite3_get_autocommit(db_)) run("ROLLBACK");
+  return is_committed;
 }
 
 bool sqlite_file::shrink() {
@@ -426,6 +429,23 @@ result<record> sqlite_file::read(const look& l) {
   if (auto in_place = verify_files_if_due(); !in_place) return in_place.error();
   if (record found; records_->read(l, found) == SQLITE_DONE) return found;
   return wrong(errc::failed, "could not be read: " + std::string{sqlite3_errmsg(db_)});
+}
+
+/// Callers that are answered together are woken once, and their commits then share a flush.
+result<std::vector<record>> sqlite_file::read_together(std::span<const look> all) {
+  constexpr std::size_t max_reads = 64;
+  std::vector<record> found;
+  std::size_t bytes = 0;
+  for (const look& l : all.first(std::min(all.size(), max_reads))) {
+    auto one = read(l);
+    if (!one && found.empty()) return one.error();
+    if (!one) break;  // the next call begins with it
+    bytes += one->value.size();
+    for (const piece& row : one->rows) bytes += row.key.size() + row.value.size();
+    found.push_back(std::move(*one));
+    if (bytes >= max_row_bytes) break;
+  }
+  return found;
 }
 
 void limit_page_caches(std::uint64_t bytes) {

@@ -68,10 +68,11 @@ class sqlite_file : public database {
   /// Writes all changes in one transaction, which is synced when this returns.
   result<std::vector<written>> write(std::span<const change> all) override;
   result<record> read(const look& l) override;
+  result<std::vector<record>> read_together(std::span<const look> all) override;
   /// A version that no record will have.
   result<std::uint64_t> take_number() override;
   result<std::uint64_t> next_version() override;
-  void sweep(std::uint64_t below = INT64_MAX) override;
+  bool sweep(std::uint64_t below = INT64_MAX, std::uint32_t most = UINT32_MAX) override;
   bool shrink() override;
   /// Keeps the file's epoch, which the first write otherwise ends. A caller that does this must
   /// call `end_epoch` before each write of a release without write marks.
@@ -102,7 +103,7 @@ class sqlite_file : public database {
   std::uint64_t write_record(const change& c, int& code);
   error wrong(errc code, const std::string& what) const;
   result<std::vector<written>> commit(std::span<const change> all, bool writes);
-  void end_maintenance(bool is_prepared);
+  bool end_maintenance(bool is_prepared);
   result<void> verify_files();
   result<void> verify_files_if_due();
   result<void> finish_write();
