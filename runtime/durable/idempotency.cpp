@@ -12,6 +12,8 @@
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/fingerprint_private.hpp>
 #include <coppice/runtime/durable/key_lookahead_private.hpp>
+#include <coppice/runtime/durable/key_sweep_private.hpp>
+#include <coppice/runtime/durable/key_sweeper_private.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
 #include <coppice/runtime/durable/type_spelling_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
@@ -24,9 +26,6 @@ namespace coppice::detail {
 
 namespace {
 
-/// A key's row is `i/<group>/<actor>/<key>/<expiry>`, so a key that is used again after its expiry
-/// has another row. `x/<expiry>/<group>/<actor>/<key>/` lists the rows in the order of expiry.
-constexpr std::string_view key_root = "i/", expiry_root = "x/";
 constexpr std::size_t max_idempotency_key_bytes = 256,
                       max_kept_reply_bytes = std::size_t{512} << 10;
 /// A key gets a further row when it is used again after its expiry, until the next sweep.
@@ -359,8 +358,11 @@ void idempotent_turn::write(errc code, std::string reply, std::uint8_t kind) {
                             reply_schema_.names,     is_own_request()};
   record.requested_at = tag_.requested_at;
   const std::string value = row_value(record);
-  const std::int64_t usual_expiry = persister_.wall_now() + clock_lag_ms(persister_.here().home()) +
-                                    persister_.own_group()->idempotency_ttl.count();
+  core& home = persister_.here().home();
+  const std::int64_t now = persister_.wall_now();
+  const std::int64_t usual_expiry =
+      now + clock_lag_ms(home) + persister_.own_group()->idempotency_ttl.count();
+  expect_key_expiry(home, now, usual_expiry);
   persister_.will_add_rows();
   persister_.will_store(persister_.group_id(), {data_role::request, &event_schema_, request_});
   persister_.will_store(persister_.group_id(), {data_role::reply, &reply_schema_, request_});
@@ -370,31 +372,6 @@ void idempotent_turn::write(errc code, std::string reply, std::uint8_t kind) {
     persister_.add_row(
         {key_at_time(std::string{expiry_root}, expiry) + row.prefix.substr(1), row_value(done{})});
   }
-}
-
-// ---- expiry -------------------------------------------------------------------------------------
-
-store::look expired_keys_question(std::int64_t now) {
-  constexpr std::uint32_t keys_per_scan = 1'000;
-  const std::string root{expiry_root};
-  return {{}, keys_per_scan, root, key_at_time(root, now), true};
-}
-
-std::vector<store::change> expired_keys_deletions(const store::record& found) {
-  constexpr std::size_t rows_per_change = 50;  // fits into one etcd transaction
-  constexpr std::size_t path_at = expiry_root.size() + time_digits;
-  std::vector<store::change> all;
-  for (const store::piece& row : found.rows) {
-    // No record has this key, so the change only deletes its rows.
-    if (all.empty() || all.back().pieces.size() >= rows_per_change)
-      all.push_back({'x' + std::to_string(all.size()), 0, {}});
-    if (row.key.size() > path_at)
-      all.back().pieces.push_back({key_at_time(key_root.front() + row.key.substr(path_at),
-                                               time_in_key(row.key, expiry_root)),
-                                   {}});
-    all.back().pieces.push_back({row.key, {}});
-  }
-  return all;
 }
 
 }  // namespace coppice::detail

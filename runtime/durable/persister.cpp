@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The commits of a durable actor: the shell around `commit_state`.
+#include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
 
 #include <coppice/runtime/durable/detail/registry.hpp>
@@ -165,6 +166,7 @@ void persister::start_commit(bool writes) {
     if (place_->rows && !commits_.is_cleaning_up() && context_.rules.mark_writes)
       marks_.on_write(*place_->rows, {here_.now(), shared_, place_->shard}, next);
   }
+  registry_.background->note_request(here_.now());
   commits_.begin(phase);
   sent_.add(std::move(unsent_));
   // The actor waits without a deadline, and keeps serving stale reads. The deadline in the request

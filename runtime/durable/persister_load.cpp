@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A durable actor and its record: loading it, encoding it, and refusing one that is unreadable.
+#include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
 
 #include <coppice/actors/log.hpp>
@@ -55,6 +56,7 @@ void persister::resolve_last_commit(const commit_log* log, std::uint64_t version
 
 std::optional<store::look> persister::load(const store::record& found) {
   update_sharing();
+  registry_.background->note_request(here_.now());
   if (place_->rows && !place_->sent.empty())
     if (auto mark =
             marks_.on_inherited_commit(*place_->rows, {here_.now(), shared_}, place_->sent_at)) {

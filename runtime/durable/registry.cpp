@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/detail/registry.hpp>
 
+#include <coppice/runtime/durable/background_work_private.hpp>
+#include <coppice/runtime/durable/key_sweeper_private.hpp>
 #include <coppice/runtime/durable/rows/group_rows_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/durable/stored_refs_private.hpp>
@@ -20,7 +22,8 @@ std::uint64_t random_writer_id() {
 
 }  // namespace
 
-durable_registry::durable_registry() : writer_id(random_writer_id()) {}
+durable_registry::durable_registry()
+    : writer_id(random_writer_id()), background(std::make_shared<background_work>()) {}
 
 void durable_registry::use_shards(core& home, std::shared_ptr<const store::shard_set> all) {
   sharded = std::move(all);
@@ -173,6 +176,7 @@ void durable_registry::declare(const std::string& id, receiver what) {
   }
   for (const auto& [name, types] : unchecked) warn_of_stored_refs(*declared->address, name, types);
   tell_relay(receiver_declared{declared});
+  sweep_keys_of(declared->address->home(), shards());
 }
 
 receiver_ptr durable_registry::receiver_at(const cell& address) const {

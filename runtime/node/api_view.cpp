@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/actor_tail_private.hpp>
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/node/process_metrics_private.hpp>
@@ -287,6 +288,7 @@ std::vector<metric> api_view::metrics() {
   if (of_.memory) of_.memory->add_metrics(all);
   std::vector<metric> process = process_metrics();
   std::move(process.begin(), process.end(), std::back_inserter(all));
+  detail::background_work::of(detail::core_of(*of_.home)).update_gauges(detail::core_of(*of_.home));
   append(detail::core_of(*of_.home).metrics, all);
   return all;
 }

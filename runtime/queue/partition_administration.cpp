@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A partition's construction and shutdown, the commands of `coppice queue`, the retry and deletion
 // of dead letters, and the partition's health and gauges.
+#include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/queue/partition_private.hpp>
 
 #include <coppice/actors/detail/cell_of.hpp>
@@ -214,13 +215,47 @@ void partition::delete_letter(std::uint64_t number, const char* why) {
   remove_letter(number);
 }
 
+/// Schedules the next page of expired letters when this one is committed.
+class partition::expired_page final : public deferred_output {
+ public:
+  expired_page(partition& of, std::size_t rows) noexcept
+      : of_(of), job_(std::move(of.letter_expiry_)), rows_(rows) {}
+  void release() noexcept override {
+    const tick then = of_.here_.now() + job_->end_page(rows_).count();
+    if (of_.letters_.empty()) return;
+    of_.letter_expiry_ = std::move(job_);
+    of_.letters_.continue_expiry(then);
+    of_.wake_at(std::max(then, of_.here_.now() + 1));
+  }
+  bool outlives() const noexcept override { return false; }
+
+ private:
+  partition& of_;
+  std::shared_ptr<paced_job> job_;
+  const std::size_t rows_;
+};
+
 void partition::expire_letters() {
+  if (letters_.empty()) letter_expiry_.reset();
   if (here_.now() < letters_.next_expiry()) return;
   const std::int64_t oldest = wall_now() - limiter_->spec.life.count();
   if (!may_expire(here_.home()) && context_of(here_).rules.check_clock_for_letters)
     return letters_.postpone_expiry(here_.now());
-  for (const std::uint64_t number : letters_.select_expired(oldest, here_.now()))
+  if (!letter_expiry_) {
+    constexpr tick time_for_search_ms = 60'000;
+    const auto& shards = durable_registry::of(here_.home()).sharded;
+    letter_expiry_ = std::make_shared<paced_job>(
+        here_.home(), shards ? shards->index_of(record_.record()) : 0, "dead_letters");
+    letter_expiry_->due_at(here_.now() + time_for_search_ms);
+  }
+  // The partitions of a queue tend to expire their letters at the same time.
+  const std::uint32_t page = letter_expiry_->begin_page(paced_job::writes),
+                      most = (page - 1) / queue_lanes + 1;
+  const std::vector<std::uint64_t> expired = letters_.select_expired(oldest, here_.now(), most);
+  for (const std::uint64_t number : expired)
     delete_letter(number, "the dead letter is older than the queue's time to live");
+  if (expired.size() == most) hold(new expired_page{*this, page});
+  else letter_expiry_.reset();
 }
 
 // ---- changed keys -------------------------------------------------------------------------------

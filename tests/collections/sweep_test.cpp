@@ -3,9 +3,12 @@
 #include "golden_rows.hpp"
 #include "lockers.hpp"
 
+#include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/durable/detail/ordered_bytes.hpp>
+#include <coppice/runtime/durable/rows/deletion_pages_private.hpp>
 #include <coppice/runtime/durable/rows/row_sweep_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 using namespace lockers;
 
@@ -155,4 +158,72 @@ TEST_CASE("a pass for old entries continues at its stored cursor, and the next b
   CHECK(first.rows("m/lockers%2Frecent/c/") == 0);
   later.advance(15min);
   CHECK(first.rows("m/") == 0);
+}
+
+TEST_CASE("a page of deletions has one change of each sequence, and keeps the order of its rows") {
+  detail::deletion_pages all;
+  all.add(
+      {{"p", 0, {}, false, {{"a", {}}, {"b", {}}, {"c", {}}}}, {"p", 0, {}, false, {{"d", {}}}}});
+  all.add({{"q", 0, {}, false, {{"x", {}}, {"y", {}}}}});
+  std::string pages;
+  for (; all.rows() > 0; pages += '|')
+    for (const store::change& deletion : all.take(2))
+      for (const store::piece& row : deletion.pieces) pages += row.key;
+  CHECK(pages == "ab|cx|dy|");
+}
+
+TEST_CASE(
+    "the row sweeper's jobs are reported as overdue during an outage, and catch up after it") {
+  site s;
+  const auto overdue_minutes = [&s](const char* task) {
+    detail::core& home = detail::core_of(s.run.system());
+    detail::background_work::of(home).update_gauges(home);
+    return home.metrics.value("coppice_background_overdue_seconds", {{"task", task}})
+               .value_or(-60) /
+           60;
+  };
+  detail::context_of(detail::core_of(s.run.system())).limits.background_interval_ms = 10'000;
+  s.turn("a", {appends("x", 300)});
+  s.turn("a", {erases()});
+  s.store.outage(true);
+  s.run.advance(90s);
+  const auto tasks = {"erased_rows", "journal_entries", "unused_rows"};
+  for (const char* const task : tasks) CHECK(overdue_minutes(task) > 1);
+  s.store.outage(false);
+  s.run.advance(2s);
+  CHECK(s.rows("m/") == 0);
+  for (const char* const task : tasks) CHECK(overdue_minutes(task) == 0);
+}
+
+TEST_CASE("the row sweeper pauses while the node has requests") {
+  const auto time_to_sweep = [](bool has_requests) {
+    site s{false};
+    for (int i = 0; i < 4; ++i) s.turn("a", {appends("x", 500)});
+    s.store.records().write({"s/lockers/a", s.store.records().read({"s/lockers/a"}).version, {}});
+    s.run.advance(9'500ms);
+    if (has_requests) s.turn("b", {appends("x", 1)});
+    const auto time_until = [&s](std::size_t rows) {
+      int ms = 0;
+      for (; ms < 5'000 && s.rows("m/lockers%2Fhistory/a/") > rows; ms += 5) s.run.advance(5ms);
+      return ms;
+    };
+    time_until(1'999);
+    return time_until(0);
+  };
+  CHECK(time_to_sweep(true) > 2 * time_to_sweep(false));
+}
+
+TEST_CASE("of two processes that begin a long pass together, one gives up within seconds") {
+  testing::memory_store store{{.max_latency = 50ms, .batching = testing::store_batching{}}};
+  for (std::uint64_t i = 0; i < 5'000; ++i)
+    store.records().write(
+        {swept_store::prefix(std::to_string(i % 100), 1) + detail::ordered_integer(i), 0, "x"});
+  process first{store, false}, second{store, false};
+  std::size_t deletions = 0;
+  store.records().before_write = [&](const store::change& c) { deletions += c.pieces.size(); };
+  for (int i = 0; i < 3'000; ++i)
+    for (process* const each : {&first, &second}) each->run.advance(20ms);
+  store.records().before_write = nullptr;
+  CHECK(first.rows("m/") == 0);
+  CHECK(deletions < 5'500);
 }

@@ -166,11 +166,24 @@ TEST_CASE("keys expire, their rows are deleted, and the record does not grow") {
   CHECK(s.buy("first", "coffee").value().number == 1'202);
 }
 
+TEST_CASE("a key with a short time to live is deleted within seconds of its expiry") {
+  shop_site s{10s};
+  for (int round = 0; round < 2; ++round) {
+    s.run.advance(1min);
+    REQUIRE(s.buy("a"));
+    s.run.advance(9s);
+    CHECK(s.rows("i/") == 1);
+    s.run.advance(3s);
+    CHECK(s.rows("i/") == 0);
+  }
+}
+
 TEST_CASE("while the wall clock is suspect, the newest use of a key counts whatever its age") {
   shop_site s{10s};
   REQUIRE(s.buy("a"));
-  s.run.advance(11s);
+  s.run.advance(10'100ms);
   REQUIRE(s.buy("a").value().number == 2);
+  REQUIRE(s.rows("i/") == 2);
   s.run.wall_time(s.run.wall_time() + 2h);
   CHECK(s.buy("a").value().number == 2);
 }

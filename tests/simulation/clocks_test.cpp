@@ -236,7 +236,7 @@ TEST_CASE("a node without peers keeps idempotency keys for an hour after its clo
   testing::memory_store store;
   lone_node<ref<top_up>> bank{&store, wallets};
   bank.run.ask(bank.to, top_up{"ann", "first"}).value();
-  bank.run.advance(299'999ms);  // the next sweep begins before the next periodic check
+  bank.run.advance(300'999ms);  // the next sweep begins before the next periodic check
   bank.jump(2h);
   bank.run.advance(55min);
   CHECK(stored_replies(store) == 1);
@@ -244,6 +244,26 @@ TEST_CASE("a node without peers keeps idempotency keys for an hour after its clo
   CHECK(metrics::value(bank.run.system(), "coppice_clock_jumps_total") == 1);
   bank.run.advance(11min);
   CHECK(stored_replies(store) == 0);
+}
+
+TEST_CASE("dead letters that expire together are deleted in small commits") {
+  testing::memory_store store{{.max_latency = 2ms, .batching = testing::store_batching{}}};
+  lone_node<ref<hopeless_job>> shop{
+      &store, [](children& top) {
+        const auto worker = top.add<failing_worker>({.id = "worker"});
+        return top.queue<hopeless_job>({.id = "jobs", .retry = {.tries = 1}, .life = 5min}, worker);
+      }};
+  for (int i = 0; i < 1'600; ++i) shop.run.ask(shop.to, hopeless_job{}).value();
+  shop.run.advance(1min);
+  std::size_t most_rows = 0;
+  store.records().before_write = [&most_rows](const store::change& c) {
+    most_rows = std::max(most_rows, c.pieces.size());
+  };
+  shop.run.advance(10min);
+  store.records().before_write = nullptr;
+  CHECK(metrics::value(shop.run.system(), "coppice_queue_letters_deleted_total",
+                       {{"queue", "jobs"}}) == 1'600);
+  CHECK(most_rows < 70);  // a letter has two
 }
 
 TEST_CASE("dead letters outlast a clock that is ahead for a while") {

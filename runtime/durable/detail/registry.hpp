@@ -29,6 +29,7 @@ namespace coppice::detail {
 
 struct group_rows;
 
+class background_work;
 class missing_zones;
 
 /// What a group, queue or topic of this build stores.
@@ -92,6 +93,7 @@ class durable_registry {
   std::uint64_t unique_id() noexcept { return ++last_unique_id; }
   registered_entries registered;
   std::shared_ptr<missing_zones> zones;  ///< see `missing_zones::of`
+  const std::shared_ptr<background_work> background;
   /// For a store in a test, which has no node to keep its catalog. Called by `add`; may be null.
   std::function<void(const std::string& id, const schema& state)> on_group_added;
 

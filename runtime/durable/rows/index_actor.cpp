@@ -3,6 +3,7 @@
 #include <coppice/actors/detail/health.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/actors/log.hpp>
+#include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/rows/epoch_stamp_private.hpp>
@@ -366,9 +367,10 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
     const node_context& node = context_of(*cell_);
     index_fill work{index_, std::move(removed), node.limits.background_rows,
                     node.rules.recheck_filled_rows};
+    paced_job job{cell_->home(), part.shard};
     try {
       while (!work.is_done()) {
-        auto advancing = advance(session, part, work, status);
+        auto advancing = advance(session, part, work, job, status);
         co_await advancing;
       }
     } catch (const bad_result& failure) {
@@ -383,14 +385,20 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
     co_await finishing;
   }
 
-  task<> advance(const store_session& session, index_part& part, index_fill& work,
+  task<> advance(const store_session& session, index_part& part, index_fill& work, paced_job& job,
                  index_status status) {
     const tick since = cell_->now();
     auto question = work.question();
+    job.due_at(cell_->now() - milliseconds{store::pacing::far_behind}.count());  // queries wait
+    const std::uint32_t most =
+        job.begin_page(work.is_repairing() ? paced_job::writes : paced_job::reads);
+    std::size_t rows_read = 0;
     if (question) {
+      question->most = std::min(question->most, most);
       auto reading = session.read(std::move(*question));
       const auto page = co_await reading;
       work.take(page.rows);
+      rows_read = page.rows.size();
     }
     status.step = work.step_number();
     status.rows_read = work.rows_read_in_step();
@@ -419,6 +427,10 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
     const std::function check = [&work](std::size_t i, const std::string& x) { work.check(i, x); };
     auto checking = session.read_each(keys, check);
     co_await checking;
+    if (const milliseconds rest = job.end_page(rows_read); rest.count() > 0) {
+      auto resting = pause(rest);
+      co_await resting;
+    }
   }
 
   const declared_index index_;

@@ -35,6 +35,8 @@ class index_fill {
   void check(std::size_t position, const std::string& record);
 
   bool is_done() const noexcept { return step_ == step::done && doubts_.empty(); }
+  /// Whether the rows of a page may cause writes.
+  bool is_repairing() const noexcept { return step_ > step::sum_rows; }
   /// From 1 to 4. The last two are skipped if no row differs.
   std::uint8_t step_number() const noexcept;
   std::uint64_t rows_read_in_step() const noexcept { return rows_read_; }

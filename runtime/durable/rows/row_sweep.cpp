@@ -20,10 +20,16 @@ std::optional<store::look> row_sweep::question() const {
         {}, rows_per_background_write, x.next, end_of_prefix(x.place.prefix), !needs_times};
   }
   if (is_batch_complete_)
-    return store::look{{}, how_.page_rows, batch_.front().record, batch_.back().record + '\0'};
+    return store::look{{},
+                       std::min(how_.page_rows, max_rows_),
+                       batch_.front().record,
+                       batch_.back().record + '\0'};
   if (cursor_ >= how_.to) return std::nullopt;
-  return store::look{
-      {}, single_reads_left_ > 0 ? 1 : page_rows_, cursor_, how_.to, !how_.reads_ages};
+  return store::look{{},
+                     single_reads_left_ > 0 ? 1 : std::min(page_rows_, max_rows_),
+                     cursor_,
+                     how_.to,
+                     !how_.reads_ages};
 }
 
 void row_sweep::take(std::vector<store::piece> rows, std::int64_t now) {
@@ -84,7 +90,8 @@ void row_sweep::take_page(std::vector<store::piece> rows) {
 /// The next page begins after the last generation of this one, however many rows that has.
 void row_sweep::choose_page_size(std::size_t rows, std::size_t generations) {
   constexpr std::uint32_t long_page_factor = 10, max_single_reads = 256;
-  constexpr std::size_t few_rows_each = 4, few_generations = 20;
+  constexpr std::size_t few_rows_each = 4, rows_worth_a_read = 500;
+  const auto few_generations = std::clamp<std::size_t>(max_rows_ / rows_worth_a_read, 2, 20);
   if (single_reads_left_ > 0) {
     --single_reads_left_;
     return;

@@ -35,6 +35,9 @@ class row_sweep {
   };
   explicit row_sweep(options how);
 
+  /// Applies to the following questions.
+  void limit_pages(std::uint32_t rows) noexcept { max_rows_ = rows; }
+
   // Repeat these steps in this order.
   /// Nothing: the sweep is done.
   std::optional<store::look> question() const;
@@ -43,8 +46,6 @@ class row_sweep {
   /// To be written in this order, so that a journal never has a gap.
   std::vector<store::change> take_deletions();
 
-  /// Whether `question` asks for more rows of a generation that is being deleted.
-  bool is_deleting() const noexcept { return !unfinished_.empty(); }
   /// All rows before this key are swept. Nothing: a batch is in progress.
   std::optional<std::string> resume_point() const;
   /// With `reads_ages`: the time of the oldest entry that was kept, or `never`.
@@ -64,6 +65,8 @@ class row_sweep {
     collection_head head{};
   };
 
+  /// Whether `question` asks for more rows of a generation that is being deleted.
+  bool is_deleting() const noexcept { return !unfinished_.empty(); }
   listed_row listed(store::piece row) const;
   void take_page(std::vector<store::piece> rows);
   void choose_page_size(std::size_t rows, std::size_t generations);
@@ -73,7 +76,7 @@ class row_sweep {
 
   const options how_;
   std::string cursor_;
-  std::uint32_t page_rows_;
+  std::uint32_t page_rows_, max_rows_ = std::numeric_limits<std::uint32_t>::max();
   /// Where generations are so large that a page holds only a few, single rows are read instead.
   std::uint32_t single_reads_left_ = 0, single_reads_ = 0;
   std::deque<generation> batch_;  ///< sorted by record once it is complete

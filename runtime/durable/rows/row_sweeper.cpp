@@ -4,8 +4,10 @@
 #include <coppice/actors/system.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
+#include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
+#include <coppice/runtime/durable/rows/deletion_pages_private.hpp>
 #include <coppice/runtime/durable/rows/index_rules_private.hpp>
 #include <coppice/runtime/durable/rows/row_sweep_private.hpp>
 #include <coppice/runtime/durable/rows/store_session_private.hpp>
@@ -15,6 +17,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <list>
 #include <map>
 
 namespace coppice::detail {
@@ -42,7 +45,7 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
       if (const auto rows = registry_.rows_of(group))
         for (const declared_collection& x : rows->collections) {
           if (x.max_age.count() == 0) continue;
-          const auto [journal, is_new] = aging_.try_emplace(x.id);
+          const auto [journal, is_new] = aging_.try_emplace(x.id, cell_->home(), shard_);
           journal->second.max_age = x.max_age;
           if (is_new) send_after(capped(shortest_interval), age_pass_due{x.id});
         }
@@ -51,10 +54,11 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
   void on(const erased_rows& x) {
     for (const collection_head& head : x.heads) {
       if (erased_.size() == max_hints) return;
-      erased_.push_back(generation_prefix(collection_prefix(x.group + '/' + head.name), x.actor,
-                                          head.generation));
-      if (workers_ == max_workers) continue;
-      ++workers_;
+      erased_.push_back({generation_prefix(collection_prefix(x.group + '/' + head.name), x.actor,
+                                           head.generation),
+                         cell_->now() + capped(time_for_erasure).count()});
+      if (erasure_.has_work()) continue;
+      erasure_.due_at(erased_.front().due);
       send_after(milliseconds{0}, erased_rows_due{});
     }
   }
@@ -62,27 +66,26 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
   task<> on(const erased_rows_due&) {
     try {
       while (!erased_.empty()) {
-        row_sweep sweep = sweep_of(erased_.front(), {}, false);
-        erased_.pop_front();
-        while (sweep.question()) {
-          auto stepping = step(sweep);
-          co_await stepping;
-        }
+        erasure_.due_at(erased_.front().due);
+        auto sweeping = sweep_oldest_erased();
+        co_await sweeping;
       }
+      erasure_.nothing_due();
     } catch (const bad_result&) {
-      erased_.clear();  // the store reports its own failures, and the next pass makes up for them
+      send_after(capped(shortest_interval), erased_rows_due{});  // the store reports its failures
     }
-    --workers_;
   }
 
   /// Finds what the hints and the appends have missed, so it is rarely needed.
   task<> on(const row_pass_due&) {
     milliseconds delay = longest_interval;
+    begin_pass(all_rows_, delay);
     try {
       auto dropping = drop_unused_indexes();
       co_await dropping;
       auto passing = continue_pass(std::string{collection_root}, all_rows_key(), all_rows_, false);
       co_await passing;
+      all_rows_.job.nothing_due();
     } catch (const bad_result&) {
       delay = shortest_interval;
     }
@@ -92,14 +95,17 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
   task<> on(const age_pass_due& due) {
     aging_journal& journal = aging_.at(due.journal);
     milliseconds delay = std::clamp(journal.max_age / 4, shortest_interval, longest_interval);
+    begin_pass(journal.pass, delay);
     try {
-      if (const std::int64_t now = trusted_time(); journal.may_have_expired(now)) {
+      const std::int64_t now = trusted_time();
+      if (journal.may_have_expired(now)) {
         auto passing =
-            continue_pass(collection_prefix(due.journal), "m:" + due.journal, journal.cursor, true);
+            continue_pass(collection_prefix(due.journal), "m:" + due.journal, journal.pass, true);
         const std::int64_t oldest = co_await passing;
         journal.swept_at = now;
         journal.oldest = std::min(oldest, now);
       }
+      if (now != 0) journal.pass.job.nothing_due();
     } catch (const bad_result&) {
       delay = shortest_interval;
     }
@@ -108,19 +114,27 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
 
  private:
   static constexpr milliseconds shortest_interval{10'000}, longest_interval{3'600'000};
-  static constexpr std::size_t max_hints = 100'000, max_workers = 16;
+  static constexpr milliseconds time_for_erasure{60'000};
+  static constexpr tick heartbeat_ms = 1'000;
+  static constexpr std::size_t max_hints = 100'000, max_concurrent_sweeps = 32;
 
   /// A pass stores its position, so that restarts continue it and nodes do not repeat it.
-  struct stored_cursor {
-    std::uint64_t version = 0;  ///< as last seen
+  struct periodic_pass {
+    paced_job job;
+    std::uint64_t version = 0;  ///< of the stored position, as last seen
+  };
+  struct erased_generation {
+    std::string prefix;
+    tick due = 0;
   };
   /// Times are in milliseconds since 1970.
   struct aging_journal {
+    aging_journal(core& home, std::size_t shard) : pass{{home, shard, "journal_entries"}} {}
     bool may_have_expired(std::int64_t now) const {
       return now != 0 && (now < swept_at || oldest < now - max_age.count());
     }
     milliseconds max_age{0};
-    stored_cursor cursor{};
+    periodic_pass pass;
     std::int64_t swept_at = 0, oldest = 0;  ///< the last pass has left no older entry
   };
 
@@ -156,54 +170,103 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
                       context_.limits.background_rows, context_.rules.sweep_one_generation}};
   }
 
-  /// Returns the duration of its read.
-  task<milliseconds> step(row_sweep& sweep) const {
-    const store_session session = connect();
-    const tick since = cell_->now();
-    auto reading = session.read(*sweep.question());
-    auto page = co_await reading;
-    const milliseconds duration{cell_->now() - since};
-    sweep.take(std::move(page.rows), trusted_time());
-    std::vector<store::change> deletions = sweep.take_deletions();
-    for (store::change& deletion : deletions) {
-      auto deleting = session.write(std::move(deletion));
-      co_await deleting;
+  /// A pass is overdue when it has not ended within its interval, counted from its first attempt.
+  void begin_pass(periodic_pass& pass, milliseconds interval) const {
+    if (!pass.job.has_work()) pass.job.due_at(cell_->now() + capped(interval).count());
+  }
+
+  task<> end_page(paced_job& job, std::size_t rows) {
+    const milliseconds rest = job.end_page(rows);
+    if (rest.count() == 0) co_return;
+    auto resting = pause(rest);
+    co_await resting;
+  }
+
+  /// Most generations have few rows, so several share their round trips.
+  task<> sweep_oldest_erased() {
+    const std::size_t count = std::min(erased_.size(), max_concurrent_sweeps);
+    std::list<row_sweep> sweeps;
+    for (std::size_t i = 0; i < count; ++i)
+      sweeps.push_back(sweep_of(erased_[i].prefix, {}, false));
+    for (deletion_pages deletions; !sweeps.empty() || deletions.rows() > 0;) {
+      auto stepping = step(erasure_, sweeps, deletions);
+      co_await stepping;
+      sweeps.remove_if([](const row_sweep& x) { return !x.question(); });
     }
-    co_return duration;
+    erased_.erase(erased_.begin(), erased_.begin() + static_cast<std::ptrdiff_t>(count));
+  }
+
+  /// One page and its pause. The sweeps read on once all their deletions are written.
+  task<> step(paced_job& job, std::list<row_sweep>& sweeps, deletion_pages& deletions) {
+    auto working =
+        deletions.rows() > 0 ? delete_page(job, deletions) : read_page(job, sweeps, deletions);
+    const std::size_t rows = co_await working;
+    auto resting = end_page(job, rows);
+    co_await resting;
+  }
+
+  task<std::size_t> delete_page(paced_job& job, deletion_pages& deletions) const {
+    const store_session session = connect();
+    const std::size_t before = deletions.rows();
+    auto deleting = session.write_all(deletions.take(job.begin_page(paced_job::writes)));
+    co_await deleting;
+    co_return before - deletions.rows();
+  }
+
+  task<std::size_t> read_page(paced_job& job, std::list<row_sweep>& sweeps,
+                              deletion_pages& deletions) const {
+    const store_session session = connect();
+    const auto rows_each =
+        static_cast<std::uint32_t>((job.begin_page(paced_job::reads) - 1) / sweeps.size() + 1);
+    std::vector<store::look> questions;
+    for (row_sweep& sweep : sweeps) {
+      sweep.limit_pages(rows_each);
+      if (auto question = sweep.question()) questions.push_back(std::move(*question));
+    }
+    auto reading = session.read_all(std::move(questions));
+    auto pages = co_await reading;
+    deletions = {};
+    std::size_t rows = 0;
+    for (auto sweep = sweeps.begin(); store::record & page : pages) {
+      rows += page.rows.size();
+      sweep->take(std::move(page.rows), trusted_time());
+      deletions.add(sweep++->take_deletions());
+    }
+    co_return rows;
   }
 
   /// Leaves the pass to another node if that has moved the cursor since the last call. Returns
   /// `row_sweep::oldest_kept` if it has covered the whole prefix, and otherwise 0.
-  task<std::int64_t> continue_pass(std::string prefix, std::string key, stored_cursor& cursor,
+  task<std::int64_t> continue_pass(std::string prefix, std::string key, periodic_pass& pass,
                                    bool reads_ages) {
-    constexpr milliseconds shortest_rest{20}, longest_rest{500};
     const store_session session = connect();
     auto opening = session.read({key});
     const auto stored = co_await opening;
-    if (const auto seen = std::exchange(cursor.version, stored.version);
+    if (const auto seen = std::exchange(pass.version, stored.version);
         seen != 0 && seen != stored.version)
       co_return 0;
-    row_sweep sweep = sweep_of(prefix, stored.value, reads_ages);
-    milliseconds rest{0};
+    std::list<row_sweep> sweeps;
+    const row_sweep& sweep = sweeps.emplace_back(sweep_of(prefix, stored.value, reads_ages));
+    deletion_pages deletions;
+    std::string position = std::max(prefix, stored.value);
+    tick saved_at = cell_->now();
     for (bool is_done = false; !is_done;) {
-      if (sweep.question()) {
-        const bool is_searching = !sweep.is_deleting();
-        auto stepping = step(sweep);
-        const milliseconds duration = co_await stepping;
-        if (is_searching) rest += 4 * duration;  // a search takes a fifth of the store's time
+      if (sweep.question() || deletions.rows() > 0) {
+        auto stepping = step(pass.job, sweeps, deletions);
+        co_await stepping;
       }
-      is_done = !sweep.question();
-      // A pass of one batch is too short to be worth sharing.
-      if (const auto next = sweep.resume_point(); next && (!is_done || cursor.version != 0)) {
-        store::change position{key, cursor.version, is_done ? prefix : *next};
-        auto saving = session.write(std::move(position));
-        const std::uint64_t written = co_await saving;
-        if (written == 0) co_return 0;
-        cursor.version = written;
-      }
-      if (is_done || rest < shortest_rest) continue;
-      auto resting = pause(std::min(std::exchange(rest, {}), longest_rest));  // a stop waits for it
-      co_await resting;
+      const auto next = deletions.rows() == 0 ? sweep.resume_point() : std::nullopt;
+      is_done = next && !sweep.question();
+      if (next) position = is_done ? prefix : *next;
+      // A short pass is not worth sharing. A long batch saves the same position again, so that
+      // other nodes see that the pass is running.
+      if (next ? is_done && pass.version == 0 : cell_->now() - saved_at < heartbeat_ms) continue;
+      store::change cursor{key, pass.version, position};
+      auto saving = session.write(std::move(cursor));
+      const std::uint64_t written = co_await saving;
+      if (written == 0) co_return 0;
+      pass.version = written;
+      saved_at = cell_->now();
     }
     co_return stored.value <= prefix ? sweep.oldest_kept() : 0;
   }
@@ -236,9 +299,9 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
     if (is_guarded && view.status.marks == view.marks) co_return;
     std::string from = index_prefix(group, identity);
     const std::string to = end_of_prefix(from);
-    const std::uint32_t page_rows =
-        std::min(rows_per_background_write, context_.limits.background_rows);
     for (std::uint64_t version = record.version;;) {
+      const std::uint32_t page_rows =
+          std::min(rows_per_background_write, all_rows_.job.begin_page(paced_job::writes));
       auto reading = session.read({{}, page_rows, from, to, true});
       auto page = co_await reading;
       if (page.rows.empty()) co_return;
@@ -249,15 +312,17 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
       auto deleting = session.write(std::move(deletion));
       version = co_await deleting;
       if (version == 0) co_return;
+      auto resting = end_page(all_rows_.job, page_rows);
+      co_await resting;
     }
   }
 
   const std::size_t shard_;
   const node_context& context_ = context_of(*cell_);
   const durable_registry& registry_ = durable_registry::of(cell_->home());
-  std::deque<std::string> erased_;  ///< the prefixes of generations
-  std::size_t workers_ = 0;
-  stored_cursor all_rows_;
+  std::deque<erased_generation> erased_;
+  paced_job erasure_{cell_->home(), shard_, "erased_rows"};
+  periodic_pass all_rows_{{cell_->home(), shard_, "unused_rows"}};
   std::map<std::string, aging_journal> aging_;  ///< by id
 };
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/rows/store_session_private.hpp>
 
+#include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/removed_fields_private.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
@@ -76,7 +77,33 @@ task<std::uint64_t> store_session::write(store::change what) const {
   co_return outcome->version;
 }
 
+template <class Request>
+task<std::vector<typename Request::reply>> store_session::send_all(
+    std::vector<Request> requests) const {
+  std::vector<std::unique_ptr<asked<Request>>> all;
+  all.reserve(requests.size());
+  for (Request& x : requests) all.emplace_back(new auto(send(std::move(x))));
+  std::vector<typename Request::reply> replies;
+  for (const auto& each : all) {
+    auto& asking = *each;
+    auto reply = co_await asking;
+    if (!reply) throw_failure(reply.error());
+    replies.push_back(std::move(*reply));
+  }
+  co_return replies;
+}
+
+task<std::vector<store::record>> store_session::read_all(std::vector<store::look> questions) const {
+  return send_all(std::move(questions));
+}
+
+task<std::vector<store::written>> store_session::write_all(
+    std::vector<store::change> changes) const {
+  return send_all(std::move(changes));
+}
+
 task<> store_session::complete(row_scan& scan) const {
+  background_work::of(here_.home()).note_request(here_.now());
   while (auto question = scan.question()) {
     auto reading = send(std::move(*question));
     auto found = co_await reading;
@@ -104,6 +131,7 @@ task<std::vector<store::record>> store_session::read_shards(
 }
 
 task<> store_session::complete_on_shards(std::vector<row_scan>& scans) const {
+  background_work::of(here_.home()).note_request(here_.now());
   while (!std::ranges::all_of(scans, &row_scan::is_complete)) {
     std::vector<std::optional<store::look>> questions(scans.size());
     std::ranges::transform(scans, questions.begin(), &row_scan::question);

@@ -26,6 +26,10 @@ class store_session {
                    const std::function<void(std::size_t, const std::string&)>& take) const;
   /// The new version; 0: the record has another than the expected one.
   task<std::uint64_t> write(store::change what) const;
+  // These send their requests concurrently.
+  task<std::vector<store::record>> read_all(std::vector<store::look> questions) const;
+  task<std::vector<store::written>> write_all(std::vector<store::change> changes) const;
+
   task<> complete(row_scan& scan) const;
   /// Asks each shard its question, if it has one, concurrently. Returns the answers by shard.
   task<std::vector<store::record>> read_shards(
@@ -42,6 +46,8 @@ class store_session {
     return detail_asked::make<Request>(here_, detail_ref::get(at_), std::move(what),
                                        timeout_.count());
   }
+  template <class Request>
+  task<std::vector<typename Request::reply>> send_all(std::vector<Request> requests) const;
   [[noreturn]] void throw_failure(const error& of_request) const;
 
   cell& here_;

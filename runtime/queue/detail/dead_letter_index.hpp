@@ -39,13 +39,14 @@ class dead_letter_index {
   /// When to look for expired letters.
   tick next_expiry() const noexcept { return next_expiry_; }
   void postpone_expiry(tick now) noexcept { next_expiry_ = now + retry_; }
-  /// Returns one commit's worth of the letters from before `oldest_kept`, which is in milliseconds
-  /// since 1970, and schedules the next search. The caller removes them.
-  std::vector<std::uint64_t> select_expired(std::int64_t oldest_kept, tick now) {
+  void continue_expiry(tick at) noexcept { next_expiry_ = at; }
+  /// Returns up to `most` of the letters from before `oldest_kept`, which is in milliseconds since
+  /// 1970, and schedules the next search. The caller removes them.
+  std::vector<std::uint64_t> select_expired(std::int64_t oldest_kept, tick now, std::size_t most) {
     std::vector<std::uint64_t> expired;
-    for (auto at = died_.begin(); at != died_.end() && expired.size() < deletions_per_commit; ++at)
+    for (auto at = died_.begin(); at != died_.end() && expired.size() < most; ++at)
       if (std::int64_t{at->second} * 1'000 < oldest_kept) expired.push_back(at->first);
-    next_expiry_ = now + (expired.size() < deletions_per_commit ? interval_ : retry_);
+    next_expiry_ = now + interval_;
     return expired;
   }
 

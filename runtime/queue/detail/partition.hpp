@@ -38,6 +38,7 @@
 namespace coppice::detail {
 
 class failed_messages;
+class paced_job;
 class partition_loader;
 struct dead_event;
 struct stream_table;
@@ -103,6 +104,7 @@ class partition final : private persister::commit_hook {
  private:
   struct pending_delivery;
   class commit_end;
+  class expired_page;
   class shard_adoption;
   class shard_watch;
   struct delivery_outcome {
@@ -297,6 +299,7 @@ class partition final : private persister::commit_hook {
   block_log engine_;
   schema_table schemas_{state_.shapes, limiter_->event_schema};
   dead_letter_index letters_;
+  std::shared_ptr<paced_job> letter_expiry_;  ///< set between two pages of expired letters
   const std::unique_ptr<failed_messages> failed_;
   std::unique_ptr<partition_loader> loader_;  ///< until the partition is open
 

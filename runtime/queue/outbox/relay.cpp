@@ -5,8 +5,8 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
-#include <coppice/runtime/durable/detail/idempotency.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/runtime/durable/key_sweeper_private.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/outbox/backlog_estimate_private.hpp>
@@ -28,21 +28,18 @@ namespace coppice::detail {
 
 struct outbox_poll_due {};
 struct backlog_refresh_due {};
-struct key_sweep_due {};
 struct clock_check_due {};
 
 /// Notifications are hints: a poll finds whatever they miss.
-class outbox_relay final
-    : public actor<receiver_declared, rows_written, outbox_poll_due, backlog_refresh_due,
-                   key_sweep_due, clock_check_due, ended> {
+class outbox_relay final : public actor<receiver_declared, rows_written, outbox_poll_due,
+                                        backlog_refresh_due, clock_check_due, ended> {
  public:
   void on(const receiver_declared& event) {
     route& r = route_of(event.which->backlog);
     r.declared = event.which;
     r.adopter = r.declared->has_inbox() ? cell_ptr{} : r.declared->address;
     r.is_unchecked = true;
-    if (!std::exchange(store_, r.declared->at))
-      send_after("sweep", sweep_interval(), key_sweep_due{});
+    store_ = r.declared->at;
     poll_soon(milliseconds{0});
     watch_clock();
   }
@@ -77,27 +74,6 @@ class outbox_relay final
       notify(r);
       poll_soon(milliseconds{0});
     }
-  }
-
-  void on(const key_sweep_due&) {
-    // The clock is checked after it was read, and by then it may have been corrected.
-    const std::int64_t now = wall_now();
-    store::look question = expired_keys_question(now);
-    question.most = std::min(question.most, context_of(*cell_).limits.background_rows);
-    read(std::move(question), [this, now](const result<store::record>& found) {
-      if (!found || found->rows.empty() || wall_now() < now ||
-          (!may_expire(cell_->home()) && context_of(*cell_).rules.check_clock_for_keys))
-        return void(send_after("sweep", sweep_interval(), key_sweep_due{}));
-      std::vector<store::change> all = expired_keys_deletions(*found);
-      const auto left = std::make_shared<std::size_t>(all.size());
-      for (store::change& deletion : all)
-        ask(store_, std::move(deletion), longest_wait)
-            .then([this, left](const result<store::written>& outcome) {
-              const bool is_done = outcome && outcome->version != 0;
-              if (--*left == 0)
-                send_after("sweep", is_done ? milliseconds{1} : sweep_interval(), key_sweep_due{});
-            });
-    });
   }
 
   /// Reminders may have become due if the wall clock was set.
@@ -142,10 +118,6 @@ class outbox_relay final
   std::size_t nodes() const {
     const bool is_shared = durable_registry::has_other_writers(cell_->home());
     return std::max<std::size_t>(context_of(*cell_).nodes, is_shared ? 2 : 1);
-  }
-  milliseconds sweep_interval() const {
-    constexpr tick longest = 300'000;
-    return milliseconds{std::min(longest, context_of(*cell_).limits.background_interval_ms)};
   }
   std::int64_t wall_now() const { return wall_time(*this).time_since_epoch() / milliseconds{1}; }
   route& route_of(const std::shared_ptr<receiver_backlog>& backlog) {
@@ -337,8 +309,9 @@ void start_outbox_relay(coppice::system& home) {
   clock_monitor::start(home);
   durable_registry& registry = durable_registry::of(core_of(home));
   registry.relay_home = &home;
-  if (!registry.relay)
-    registry.relay = cell_ptr{detail_ref::get(home.spawn<outbox_relay>({.id = "coppice.outbox"}))};
+  if (registry.relay) return;
+  registry.relay = cell_ptr{detail_ref::get(home.spawn<outbox_relay>({.id = "coppice.outbox"}))};
+  start_key_sweeper(home);
 }
 
 }  // namespace coppice::detail

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/durable/key_sweep_private.hpp>
+
+#include <coppice/runtime/durable/outbox_keys_private.hpp>
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+std::string expiry_key_at(std::int64_t wall) { return key_at_time(std::string{expiry_root}, wall); }
+
+std::vector<store::change> deletions_of_keys(std::span<const store::piece> listed) {
+  constexpr std::size_t rows_per_change = 50;  // fits into one etcd transaction
+  constexpr std::size_t path_at = expiry_root.size() + time_digits;
+  std::vector<store::change> all;
+  for (const store::piece& row : listed) {
+    // No record has this key, so the change only deletes its rows.
+    if (all.empty() || all.back().pieces.size() >= rows_per_change)
+      all.push_back({'x' + std::to_string(all.size()), 0, {}});
+    if (row.key.size() > path_at)
+      all.back().pieces.push_back({key_at_time(key_root.front() + row.key.substr(path_at),
+                                               time_in_key(row.key, expiry_root)),
+                                   {}});
+    all.back().pieces.push_back({row.key, {}});
+  }
+  return all;
+}
+
+}  // namespace
+
+key_sweep::key_sweep(tick max_interval, std::uint32_t seed)
+    : max_interval_(std::min(max_interval, longest_interval_ms)), random_(seed) {}
+
+tick key_sweep::patience() {
+  const auto extra = static_cast<tick>(random_()) % (most_patience_ms - least_patience_ms);
+  return std::min(least_patience_ms + extra, max_interval_);
+}
+
+/// Until a vacuum, PostgreSQL visits all deleted rows in a range, and etcd visits a whole range
+/// whatever the limit. So the range is narrow while keys expire. An occasional read from the start
+/// finds the rows that were committed late, or that a store has got back by losing commits.
+store::look key_sweep::question(const conditions& at, std::uint32_t max_keys) {
+  constexpr tick restart_interval_ms = 60'000, short_horizon_ms = 10'000;
+  if (at.now >= restart_at_ || at.wall < asked_at_.wall) {
+    cursor_ = expiry_root;
+    restart_at_ = at.now + std::min(restart_interval_ms, max_interval_);
+  }
+  asked_at_ = at;
+  max_keys_ = max_keys;
+  horizon_ = at.wall + (had_expired_keys_ ? short_horizon_ms : longest_interval_ms);
+  return {{}, max_keys_ + 1, cursor_, expiry_key_at(horizon_), true};
+}
+
+void key_sweep::choose_role(const std::string& oldest, bool has_expired, const conditions& at) {
+  const bool has_rival = !oldest_.empty() && (oldest.empty() || oldest > oldest_);
+  constexpr std::int64_t tolerated_lag_ms = 60'000;
+  const std::int64_t lag = has_expired ? asked_at_.wall - time_in_key(oldest, expiry_root) : 0;
+  const bool is_losing_ground = lag > std::max(std::exchange(lag_, lag), tolerated_lag_ms);
+  if ((has_rival && !is_losing_ground) || !has_expired) take_over_at_ = 0;
+  // The clock is checked after it was read, and by then it may have been corrected.
+  const bool may_delete = at.is_clock_trusted && at.wall >= asked_at_.wall;
+  const bool has_turn = is_sweeping_ ? !has_rival : take_over_at_ != 0 && at.now >= take_over_at_;
+  is_sweeping_ = may_delete && (has_turn || !at.has_other_writers);
+  if (is_sweeping_) take_over_at_ = 0;
+  else if (has_expired && take_over_at_ <= at.now) take_over_at_ = at.now + patience();
+}
+
+key_sweep::step key_sweep::take(const std::vector<store::piece>& rows, const conditions& at) {
+  const std::string first_unexpired = expiry_key_at(asked_at_.wall);
+  const auto expired = static_cast<std::size_t>(
+      std::ranges::lower_bound(rows, first_unexpired, {}, &store::piece::key) - rows.begin());
+  const auto key_of = [&](std::size_t i) { return i < rows.size() ? rows[i].key : std::string{}; };
+  const auto due_of = [&](std::size_t i) {
+    const std::int64_t expiry = i < rows.size() ? time_in_key(rows[i].key, expiry_root) : horizon_;
+    return asked_at_.now + (expiry - asked_at_.wall);
+  };
+  had_expired_keys_ = expired > 0;
+  choose_role(key_of(0), had_expired_keys_, at);
+
+  step next{.keys = is_sweeping_ ? std::min<std::size_t>(expired, max_keys_) : 0};
+  next.deletions = deletions_of_keys(std::span{rows}.first(next.keys));
+  next.due = due_of(0);
+  oldest_ = key_of(next.keys);
+  if (had_expired_keys_) cursor_ = rows.front().key;
+  // A reply may have been cut short, so only an unexpired row or an empty reply ends the work.
+  const bool may_have_more = next.keys > 0 && (next.keys < expired || expired == rows.size());
+  next.due_afterwards = due_of(may_have_more ? std::min(next.keys, expired - 1) : next.keys);
+  if (may_have_more) return next;
+  if (take_over_at_ != 0) next.wait = take_over_at_ - at.now;
+  else next.wait = std::max<tick>(next.due_afterwards - at.now, 0) + shortest_interval_ms;
+  next.wait = std::min(next.wait, max_interval_);
+  return next;
+}
+
+tick key_sweep::on_failure() {
+  restart_at_ = 0;
+  return patience();
+}
+
+}  // namespace coppice::detail
