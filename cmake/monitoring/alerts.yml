@@ -150,6 +150,15 @@ groups:
             is {{ $value | humanizeDuration }}.
           runbook_url: docs/operating/alerts.md#coppicestoreslow
 
+      - alert: CoppiceBackgroundWorkOverdue
+        expr: max by (job, task) (coppice_background_overdue_seconds) > 600
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The deletion of {{ $labels.task }} in {{ $labels.job }} is {{ $value | humanizeDuration }} behind."
+          runbook_url: docs/operating/alerts.md#coppicebackgroundworkoverdue
+
       - alert: CoppiceBrokerUnavailable
         expr: count by (job, queue) (coppice_broker_up == 0 or coppice_broker_full == 1)
         for: 5m

@@ -152,6 +152,22 @@ tests:
               summary: "The wall clock of a:1 in shop has jumped or differs from its peers."
               runbook_url: docs/operating/alerts.md#coppiceclocksuspect
 
+  - name: one background job falls behind, and another catches up after downtime
+    interval: 1m
+    input_series:
+      - {series: 'coppice_background_overdue_seconds{job="shop",instance="a:1",task="idempotency_keys"}', values: 0+60x30}
+      - {series: 'coppice_background_overdue_seconds{job="shop",instance="b:1",task="idempotency_keys"}', values: 0+60x30}
+      - {series: 'coppice_background_overdue_seconds{job="shop",instance="a:1",task="erased_rows"}', values: 9000-900x10 0x20}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: CoppiceBackgroundWorkOverdue, exp_alerts: []}
+      - eval_time: 30m
+        alertname: CoppiceBackgroundWorkOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, task: idempotency_keys}
+            exp_annotations:
+              summary: "The deletion of idempotency_keys in shop is 30m 0s behind."
+              runbook_url: docs/operating/alerts.md#coppicebackgroundworkoverdue
+
   - name: the store is unreachable for one node and full for another
     interval: 1m
     input_series:
