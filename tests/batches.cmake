@@ -74,7 +74,7 @@ batch(runtime metrics node program service_manager two_files log_writer node_set
       recorded_keys orphan_reaper)
 
 batch(store batch_queue group_commit log outage tombstone_sweeper shard_layout placement
-      commit_marker)
+      commit_marker pacing)
 batch(store engine killed rewind serving store)
 
 batch(durable commit_log commit_state dedup_table delivery_log gate keyed outcome refusal rollback
@@ -104,6 +104,6 @@ batch(simulation away failure_kind group group_chaos group_troubles keyed keyed_
 batch(simulation actor_log clocks event_stream mixed_builds modes outbox overload overload_chaos
       queue_chaos scaling simulation contested_queue quarantine announcement delayed_work held_work
       new_build contested_key replaced_process established_children)
-batch(simulation channel group_client tcp_nodes)
+batch(simulation channel group_client tcp_nodes background)
 
 batch(trace context export stored turn wire actor_tools)
