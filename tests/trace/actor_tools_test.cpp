@@ -275,7 +275,6 @@ TEST_CASE_FIXTURE(plant, "a label is in the tree and the log until its incarnati
 
 TEST_CASE("a label is short, valid UTF-8 without control characters") {
   CHECK(sanitised_label("Z\u00e4hler <7>") == "Z\u00e4hler <7>");
-  // NOLINTNEXTLINE(misc-misleading-bidirectional): it must be replaced
   for (const char* bad :
   // NOLINTNEXTLINE(misc-misleading-bidirectional): the label must lose that character
        {"\n", "\x1b", "\x7f", "\xc2\x9b", "\xff", "\xc3", "\u2028", "\xe2\x80\xae"})
