@@ -60,6 +60,7 @@ class key_sweep {
 
   const tick max_interval_;
   std::minstd_rand random_;
+  tick clock_settles_at_ = 0;  ///< 0 before the first question
   bool is_sweeping_ = false;
   std::string oldest_;  ///< the first row that the last step has left; empty: it knows none
   tick take_over_at_ = 0;  ///< if that row is still there; 0: it had not expired

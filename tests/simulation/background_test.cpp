@@ -103,14 +103,14 @@ struct sweeping_process {
 
 }  // namespace
 
-TEST_CASE("one node deletes the keys, also a backlog after days of downtime") {
+TEST_CASE("one node deletes the keys, also a backlog after downtime") {
   // With 1, alpha has no durable group, as a node without the role.
   for (const std::size_t first_user : {0U, 1U}) {
     sweeping_cluster c{{.max_latency = 2ms}, first_user};
-    c.add_keys(5'000, -72h, 1ms);
+    c.add_keys(5'000, -9min, 1ms);
     c.add_keys(200, 0s, 100ms);
     c.run.advance(2s);
-    CHECK(c.overdue(2) > 72 * 3'600);
+    CHECK(c.overdue(2) > 9 * 60);
     c.run.advance(20s);
     CHECK(c.keys() == 0);
     CHECK(c.deletions < 5'300);
@@ -192,6 +192,18 @@ TEST_CASE("a node without requests takes a store that has other users only half 
   };
   CHECK(pause_after_100_ms(true) == 300);
   CHECK(pause_after_100_ms(false) == 100);
+}
+
+TEST_CASE("a new process waits five minutes before it believes that keys are hours overdue") {
+  constexpr detail::tick start = 30'000'000;
+  store::table records;
+  add_key(records, 1);
+  sweeping_process booted;
+  for (detail::tick now = start; now < start + 310'000; now += 1'000) {
+    booted.run(records, now);
+    if (now == start + 299'000) CHECK(booted.deleted == 0);
+  }
+  CHECK(booted.deleted == 1);
 }
 
 TEST_CASE("without keys that expire, a process reads once in five minutes") {

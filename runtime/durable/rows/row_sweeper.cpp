@@ -71,7 +71,10 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
         co_await sweeping;
       }
       erasure_.nothing_due();
-    } catch (const bad_result&) {
+    } catch (const bad_result& failure) {
+      // Rows that cannot be read must not hold up the others. The pass over all rows retries them.
+      const errc code = failure.error().code();
+      if (code == errc::invalid || code == errc::failed) erased_.pop_front();
       send_after(capped(shortest_interval), erased_rows_due{});  // the store reports its failures
     }
   }
