@@ -69,9 +69,10 @@ std::uint32_t paced_job::begin_page(page_kind kind) noexcept {
 std::chrono::milliseconds paced_job::end_page(std::size_t rows) {
   // The age of a damaged row may not fit nanoseconds.
   const auto behind = std::min<std::chrono::milliseconds>(overdue(), std::chrono::years{1});
-  const store::pacing::page last{began_, home_.time(), rows, all_->demand(home_), behind};
-  sizes_[kind_].on_page(last);
+  store::pacing::page last{began_, home_.time(), rows, all_->demand(home_), behind};
   const std::lock_guard lock{all_->mutex_};
+  last.overlaps = all_->shares_[shard_].has_page_after(began_);
+  sizes_[kind_].on_page(last);
   // The share remembers the rest of a millisecond.
   return std::chrono::floor<std::chrono::milliseconds>(all_->shares_[shard_].on_page(last));
 }

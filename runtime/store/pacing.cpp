@@ -51,7 +51,9 @@ void page_size::on_page(const page& last) noexcept {
   const std::uint32_t asked = rows();
   if (last.rows == 0) return;  // it may have written nothing, and says little about the latency
   if (asked == smallest_) {
-    probes_ = {took, probes_[0], probes_[1]};
+    // Jobs that took each other's pages for latency would make each other's pages ever longer.
+    if (!last.overlaps || probes_[1] == duration::zero() || took < probes_[0] / 2)
+      probes_ = {took, probes_[0], probes_[1]};
     until_probe_ = pages_between_probes;
   } else {
     --until_probe_;

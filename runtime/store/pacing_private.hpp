@@ -27,6 +27,7 @@ struct page {
   std::size_t rows = 0;
   demand requests = demand::busy;
   duration overdue{};  ///< of its job's oldest work
+  bool overlaps = false;  ///< see `time_share::has_page_after`
 };
 
 /// A job that is overdue by this much gets the largest share.
@@ -61,6 +62,8 @@ class time_share {
  public:
   /// Returns how long the page's job must pause.
   duration on_page(const page& last) noexcept;
+  /// Whether a page has ended since then, for which one that began then may have waited.
+  bool has_page_after(time_point then) const noexcept { return counted_until_ > then; }
 
  private:
   time_point counted_until_{}, resume_at_{};

@@ -33,7 +33,7 @@ struct timed_store {
       const std::uint32_t rows = x.size.rows();
       const duration took = latency + rows * per_row;
       now = std::max(now, x.next) + took;
-      const page last{x.next, now, rows, requests, x.overdue};
+      const page last{x.next, now, rows, requests, x.overdue, share.has_page_after(x.next)};
       x.size.on_page(last);
       x.next = now + share.on_page(last);
       x.rows += rows;
@@ -103,7 +103,7 @@ TEST_CASE("pages get longer while a job loses ground, and shorter once it catche
   CHECK(store.longest_page > 8ms);
   CHECK(store.longest_page < 20ms);
   for (int i = 0; i < 50; ++i, store.jobs[0].overdue -= 10ms) store.run(200ms);
-  CHECK(store.longest_page < 4ms);
+  CHECK(store.longest_page < 5ms);  // four smallest pages, and one step of growth
 }
 
 TEST_CASE("pages grow on a store with a high latency, and shrink when that ends") {
