@@ -195,9 +195,4 @@ auto tag_if_deferred([[maybe_unused]] persister& from, [[maybe_unused]] const E&
   else return nullptr;
 }
 
-/// The scan for expired keys, and the changes that delete what it has found. Any node may apply
-/// them at any time.
-store::look expired_keys_question(std::int64_t now);
-std::vector<store::change> expired_keys_deletions(const store::record& found);
-
 }  // namespace coppice::detail
