@@ -62,8 +62,7 @@ void key_sweep::choose_role(const std::string& oldest, bool has_expired, const c
   const std::int64_t lag = has_expired ? asked_at_.wall - time_in_key(oldest, expiry_root) : 0;
   const bool is_losing_ground = lag > std::max(std::exchange(lag_, lag), tolerated_lag_ms);
   if ((has_rival && !is_losing_ground) || !has_expired) take_over_at_ = 0;
-  // A machine that boots with its clock ahead sees a long backlog, and NTP needs time to correct
-// it.
+  // A machine that boots with its clock ahead sees a long backlog until NTP corrects the clock.
   constexpr std::int64_t plausible_lag_ms = 600'000;
   const bool is_plausible = lag <= plausible_lag_ms || at.now >= clock_settles_at_;
   // The clock is checked after it was read, and by then it may have been corrected.

@@ -70,11 +70,15 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
         auto sweeping = sweep_oldest_erased();
         co_await sweeping;
       }
+      erases_singly_ = false;
       erasure_.nothing_due();
     } catch (const bad_result& failure) {
       // Rows that cannot be read must not hold up the others. The pass over all rows retries them.
       const errc code = failure.error().code();
-      if (code == errc::invalid || code == errc::failed) erased_.pop_front();
+      if (code == errc::invalid || code == errc::failed) {
+        if (erases_singly_) erased_.pop_front();
+        erases_singly_ = !erases_singly_;
+      }
       send_after(capped(shortest_interval), erased_rows_due{});  // the store reports its failures
     }
   }
@@ -187,7 +191,7 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
 
   /// Most generations have few rows, so several share their round trips.
   task<> sweep_oldest_erased() {
-    const std::size_t count = std::min(erased_.size(), max_concurrent_sweeps);
+    const std::size_t count = erases_singly_ ? 1 : std::min(erased_.size(), max_concurrent_sweeps);
     std::list<row_sweep> sweeps;
     for (std::size_t i = 0; i < count; ++i)
       sweeps.push_back(sweep_of(erased_[i].prefix, {}, false));
@@ -324,6 +328,7 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
   const node_context& context_ = context_of(*cell_);
   const durable_registry& registry_ = durable_registry::of(cell_->home());
   std::deque<erased_generation> erased_;
+  bool erases_singly_ = false;  ///< to find the generation that has failed a batch
   paced_job erasure_{cell_->home(), shard_, "erased_rows"};
   periodic_pass all_rows_{{cell_->home(), shard_, "unused_rows"}};
   std::map<std::string, aging_journal> aging_;  ///< by id
