@@ -4,7 +4,6 @@
 #include <coppice/runtime/wire/files_private.hpp>
 #include <coppice/runtime/wire/openssl_private.hpp>
 #include <coppice/runtime/wire/revocation_list_private.hpp>
-#include <coppice/runtime/wire/tls_context_private.hpp>
 
 #include <arpa/inet.h>
 #include <fcntl.h>

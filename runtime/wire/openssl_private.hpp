@@ -46,4 +46,7 @@ std::string readable(std::string_view text);
 /// Letters, digits and '-', 1 to 63 of them: names of nodes and clusters.
 bool valid_name(std::string_view name) noexcept;
 
+/// Its common name, or else its first DNS name, in UTF-8. Empty if it has neither.
+std::string name_in(const X509* certificate);
+
 }  // namespace coppice::wire

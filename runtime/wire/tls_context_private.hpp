@@ -29,9 +29,6 @@ std::time_t expiry_of(const X509* certificate) noexcept;
 /// someone else: "its certificate ...". The chain to the authority is not looked at here.
 result<std::string> node_named_by(const X509* certificate, std::string_view cluster);
 
-/// Its common name, or else its first DNS name, in UTF-8. Empty if it has neither.
-std::string name_in(const X509* certificate);
-
 enum class tls_authentication : std::uint8_t {
   mutual,  ///< both sides are nodes of the cluster
   server_only,  ///< any client is accepted; only the certificate and key files are read
