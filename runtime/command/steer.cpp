@@ -92,6 +92,19 @@ result<node_groups> groups_of(const cluster_config& config, const node_config& n
   return text ? read_groups(*text) : result<node_groups>{text.error()};
 }
 
+result<node_groups> await_peer_groups(const cluster_config& config, const node_config& node,
+                                      const std::set<std::string>& leaving) {
+  auto groups = groups_of(config, node);
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{5};
+  while (groups && !groups->report.draining && !only_here(*groups, leaving).empty() &&
+         std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::sleep_for(std::chrono::milliseconds{100});
+    // Callers remove a node that does not answer, so a failed poll keeps the last report.
+    if (auto newer = groups_of(config, node)) groups = std::move(newer);
+  }
+  return groups;
+}
+
 result<node_row> row_of(const cluster_config& config, const node_config& node) {
   const auto text = answer_of(config, node, "/api/members");
   return text ? read_members(*text) : result<node_row>{text.error()};
@@ -165,7 +178,7 @@ int drain(const cluster_config& config, const std::string& name, bool on, bool l
   }
   if (!on) return undrain(config, *node, to);
   if (!last_too) {
-    const auto now = groups_of(config, *node);
+    const auto now = await_peer_groups(config, *node);
     if (!now) return failed(to, name, sentence(now.error()) + how_to_start(now.error()));
     if (const std::string paths = only_here(*now); !paths.empty() && !now->report.draining)
       return failed(to, name,

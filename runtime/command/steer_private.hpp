@@ -24,6 +24,11 @@ result<node_groups> groups_of(const cluster_config& config, const node_config& n
 /// The groups that no node would serve without this one and those in `leaving`.
 std::string only_here(const node_groups& of, const std::set<std::string>& leaving = {});
 
+/// Like `groups_of`, but polls for up to five seconds while `only_here` names a group: a node
+/// learns of its peers' groups only after it has connected to them.
+result<node_groups> await_peer_groups(const cluster_config& config, const node_config& node,
+                                      const std::set<std::string>& leaving = {});
+
 /// Explains how to start a node that no local `up` manages.
 std::string start_elsewhere(const std::string& node, bool up_is_running);
 

@@ -124,7 +124,7 @@ result<void> restart_command::check_groups_stay() const {
   for (const std::string& name : removed) {
     const auto node = up_.running_entry(name);
     if (!node) continue;
-    const auto groups = groups_of(config_, *node);
+    const auto groups = await_peer_groups(config_, *node, removed);
     if (!groups) continue;  // a broken node can be removed
     if (const std::string paths = only_here(*groups, removed); !paths.empty())
       return error{errc::failed, "without " + name + " no running node serves " + paths +

@@ -101,10 +101,12 @@ int scale(const cluster_config& config, const std::string& config_path, const st
   for (std::size_t n = nodes.size(); n-- > count;) {
     const node_config& node = nodes[n];
     if (!up.process_of(node.name).kept) continue;
-    if (const auto groups = groups_of(config, node); groups && !last_too)
-      if (const std::string paths = only_here(*groups); !paths.empty())
+    if (!last_too) {
+      const auto groups = await_peer_groups(config, node);
+      if (const std::string paths = groups ? only_here(*groups) : ""; !paths.empty())
         return failed(to, node.name,
                       "is the last node that serves " + paths + ": confirm with --yes");
+    }
     const auto stopped = stop_and_wait(node, up);
     if (!stopped) return failed(to, node.name, sentence(stopped.error()));
     if (*stopped) report(node.name, "has drained and stopped");

@@ -62,6 +62,15 @@ class small_node final : public http::node_view {
     stopped = true;
     return {};
   }
+  http::group_report groups() override {
+    http::group_row stock{.path = "/shop/stock", .copies = 1};
+    if (--reports_without_peer < 0) stock.places = {{.node = "other", .copies = 1, .state = "up"}};
+    return {.draining = drained, .left = drained, .groups = {stock}};
+  }
+  result<void> drain() override {
+    drained = true;
+    return {};
+  }
 
   void changes(std::uint64_t version, const std::string& id) {
     tree_change c;
@@ -82,6 +91,8 @@ class small_node final : public http::node_view {
   std::shared_ptr<detail::feed_queue> feed;
   std::string killed;
   std::atomic<bool> killed_node{false};
+  std::atomic<int> reports_without_peer{0};
+  std::atomic<bool> drained{false};
   bool stopped = false;
   http::api api{*this, [](const http::audit_record&) {}};
   http::server server;
@@ -208,6 +219,21 @@ TEST_CASE_FIXTURE(two_nodes, "trees are shown of all nodes, or of one, or from a
   CHECK(tools::coppice({"tree", "--config", file, "beta:shop"}).code == 2);
   CHECK(tools::coppice({"tree", "--config", file, "--json"}).out ==
         to_json(alpha.top) + '\n' + to_json(beta.top) + '\n');
+}
+
+TEST_CASE_FIXTURE(two_nodes, "drain waits for a peer that has not announced its groups yet") {
+  alpha.reports_without_peer = 1;
+  const auto got = tools::coppice({"drain", "alpha", "--config", file});
+  CHECK_MESSAGE(got.code == 0, got.err);
+  CHECK(alpha.drained.load());
+}
+
+TEST_CASE_FIXTURE(two_nodes, "drain refuses the last node that serves a group") {
+  alpha.reports_without_peer = 1'000'000;
+  const auto got = tools::coppice({"drain", "alpha", "--config", file});
+  CHECK(got.code == 1);
+  CHECK(contains(got.err, "alpha: is the last node that serves /shop/stock"));
+  CHECK_FALSE(alpha.drained.load());
 }
 
 TEST_CASE_FIXTURE(two_nodes, "a path is looked for on all nodes, and missed if none has it") {

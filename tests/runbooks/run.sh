@@ -17,13 +17,6 @@ trap 'close_hall; rm -rf "$folder"' EXIT
 bad=0 sections=0 commands=0
 
 trouble_none() { :; }
-# A node learns of its peers' groups only after it has connected. Until then, it refuses to drain.
-knows_other_counters() { coppice groups --node "$1" | grep -qE '^/tickets/counters .* [a-z]+, [a-z]+$'; }
-await_groups() {
-  local node
-  [ "$example" = tickets ] || return 0
-  for node in alpha beta gamma; do until_so knows_other_counters $node || return; done
-}
 process_of() { sed -n "s/^$1 \([0-9]*\) .*/\1/p" coppice/*.pids; }
 trouble_hangs() {
   kill -STOP "$(process_of "$1")"
@@ -164,7 +157,7 @@ while IFS= read -r line; do
     trouble=${BASH_REMATCH[1]}
     [ -n "$up" ] && { close_hall; rm -rf "$folder"; }
     sections=$((sections + 1))
-    open_hall "$example" && await_groups && trouble_$trouble ||
+    open_hall "$example" && trouble_$trouble ||
       { echo "FAILED  $section: no trouble '$trouble'"; bad=1; }
   elif [[ $line =~ ^'<!-- check: '(.*)' -->'$ ]]; then
     "check_${BASH_REMATCH[1]}" || failed "$line"
