@@ -153,7 +153,8 @@ int main(int argc, char** argv) {
   coppice::program bank{"bank", "Transfers money between accounts."};
   http::listener_options listener;
   std::uint64_t fee_ms = std::chrono::milliseconds{30 * 24h}.count();
-  bank.option("--door", listener.address, "the HTTP address");
+  bank.option("--listen", listener.address, "where the API listens");
+  bank.option("--door", listener.address, "another name for --listen");
   bank.option("--fee-ms", fee_ms, "the time between two account fees", 10, fee_ms);
   return bank.run(argc, argv, [&](coppice::children& top) {
     const std::chrono::milliseconds fee_period(fee_ms);

@@ -67,7 +67,8 @@ class pages : public coppice::actor<coppice::interleaved<http::request>> {
 int main(int argc, char** argv) {
   coppice::program service{"catalog", "Serves product pages."};
   http::listener_options listener;
-  service.option("--door", listener.address, "where it listens");
+  service.option("--listen", listener.address, "where the API listens");
+  service.option("--door", listener.address, "another name for --listen");
   return service.run(argc, argv, [&](coppice::children& top) {
     auto prices = top.replicas<database>(
         {.id = "prices", .role = "data", .replicas = 2, .max_in_flight = 1, .max_replicas = 8});

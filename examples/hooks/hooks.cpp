@@ -60,7 +60,8 @@ int main(int argc, char** argv) {
   http::listener_options listener;
   std::uint64_t attempts = 20;
   bool inner = false;
-  service.option("--door", listener.address, "where it listens");
+  service.option("--listen", listener.address, "where the API listens");
+  service.option("--door", listener.address, "another name for --listen");
   service.option("--tries", attempts, "until a hook is given up", 1, 1'000);
   service.flag("--inner", inner, "delivers to addresses of this machine and network, too");
   return service.run(argc, argv, [&](coppice::children& top) {
