@@ -76,6 +76,20 @@ install(FILES ${PROJECT_SOURCE_DIR}/cmake/gdb/coppice_printers.py
         DESTINATION ${CMAKE_INSTALL_DATADIR}/coppice/gdb)
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)
 
+# The manual and what it links to, laid out as in the source tree. The examples' folders may also
+# hold a user's builds, stores and keys, which stay behind.
+install(FILES ${PROJECT_SOURCE_DIR}/README.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR})
+file(GLOB linked_files RELATIVE ${PROJECT_SOURCE_DIR} CONFIGURE_DEPENDS
+     ${PROJECT_SOURCE_DIR}/examples/README.md ${PROJECT_SOURCE_DIR}/examples/*/README.md
+     ${PROJECT_SOURCE_DIR}/examples/*/CMakeLists.txt ${PROJECT_SOURCE_DIR}/examples/*/cluster.toml
+     ${PROJECT_SOURCE_DIR}/examples/*/*.[ch]pp ${PROJECT_SOURCE_DIR}/examples/*/*.h
+     ${PROJECT_SOURCE_DIR}/examples/*/*.py)
+foreach(file IN LISTS linked_files ITEMS bench/README.md bench/aged/README.md)
+  cmake_path(GET file PARENT_PATH folder)
+  install(FILES ${PROJECT_SOURCE_DIR}/${file} DESTINATION ${CMAKE_INSTALL_DOCDIR}/${folder})
+endforeach()
+
 if(PROJECT_IS_TOP_LEVEL)
   include(debian/package)
 endif()

@@ -139,7 +139,10 @@ list(FILTER command_sources EXCLUDE REGEX /main\\.cpp$)
 add_library(coppice_command_parts OBJECT ${command_sources})
 target_link_libraries(coppice_command_parts PUBLIC coppice_runtime
                       PRIVATE CLI11::CLI11 Boost::headers CURL::libcurl)
-target_compile_definitions(coppice_command_parts PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
+cmake_path(RELATIVE_PATH CMAKE_INSTALL_FULL_DOCDIR BASE_DIRECTORY "${CMAKE_INSTALL_FULL_BINDIR}"
+           OUTPUT_VARIABLE bindir_to_docdir)
+target_compile_definitions(coppice_command_parts PRIVATE COPPICE_VERSION="${PROJECT_VERSION}"
+                           COPPICE_BINDIR_TO_DOCDIR="${bindir_to_docdir}")
 add_executable(coppice_command command/main.cpp)
 set_target_properties(coppice_command PROPERTIES OUTPUT_NAME coppice INSTALL_RPATH_USE_LINK_PATH ON)
 target_link_libraries(coppice_command PRIVATE coppice_command_parts)

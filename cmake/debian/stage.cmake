@@ -10,7 +10,7 @@ if(pages)
   execute_process(COMMAND gzip -9nf ${pages} COMMAND_ERROR_IS_FATAL ANY)
 endif()
 
-file(COPY ${dev}/bin ${dev}/share DESTINATION ${runtime} PATTERN doc EXCLUDE)
+file(COPY ${dev}/bin ${dev}/share DESTINATION ${runtime})
 file(COPY ${dev}/lib/systemd DESTINATION ${runtime}/lib)
 file(COPY ${CPACK_COPPICE_DOCS}/coppice-dev DESTINATION ${dev}/share/doc)
 

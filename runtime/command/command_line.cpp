@@ -11,6 +11,7 @@
 #include <coppice/runtime/command/health.hpp>
 #include <coppice/runtime/command/help/bash_completion.hpp>
 #include <coppice/runtime/command/help/man_page.hpp>
+#include <coppice/runtime/command/help/manual_location.hpp>
 #include <coppice/runtime/command/load/load_flags.hpp>
 #include <coppice/runtime/command/modes.hpp>
 #include <coppice/runtime/command/queues.hpp>
@@ -150,7 +151,8 @@ command_line::command_line(const terminal& to) : to_(to) {
   app_.set_version_flag("--version", "coppice " COPPICE_VERSION);
   app_.footer(
       "The cluster file defaults to $COPPICE_CONFIG, or else ./cluster.toml.\n"
-      "Run `coppice COMMAND --help` for the options of a command.");
+      "Run `coppice COMMAND --help` for the options of a command.\n" +
+      manual_location());
 }
 
 CLI::App* command_line::command(CLI::App& parent, const char* name, const char* help,

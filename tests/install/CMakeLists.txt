@@ -85,6 +85,10 @@ add_test(NAME install.man_page
                  ${prefix}/${CMAKE_INSTALL_MANDIR}/man1/coppice.1)
 set_tests_properties(install.man_page PROPERTIES SKIP_RETURN_CODE 77)
 
+add_test(NAME install.manual
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/manual.sh ${prefix}/${CMAKE_INSTALL_BINDIR}/coppice
+                 ${prefix}/${CMAKE_INSTALL_DOCDIR})
+
 add_test(NAME install.bash_completion
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/bash_completion.py
                  ${prefix}/${CMAKE_INSTALL_DATADIR}/bash-completion/completions/coppice)
@@ -127,7 +131,7 @@ add_test(NAME install.refuses_another_caf
 
 set(tests install.headers install.cmake_package install.pkg_config install.readme install.check_coroutines
           install.check_coroutines_exemptions install.refuses_another_caf install.man_page
-          install.bash_completion install.gdb_printers)
+          install.manual install.bash_completion install.gdb_printers)
 set_tests_properties(install.start ${tests} PROPERTIES FIXTURES_REQUIRED installed)
 set_tests_properties(install.prefix install.part_of_a_project ${tests} PROPERTIES
                      TIMEOUT 300 LABELS install)

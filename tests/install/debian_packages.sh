@@ -16,7 +16,8 @@ switch_to() {
   output=$(PATH=$PATH:/usr/sbin:/sbin dpkg --root "$root" --log /dev/null \
     --force-depends,not-root --install "$directory/$1"_*.deb 2>&1) || fail "$output"
   for file in bin/coppice lib/systemd/system/coppice@.service share/man/man1/coppice.1.gz \
-    share/coppice/kubernetes/chart/templates/statefulset.yaml "share/doc/$1/copyright"; do
+    share/coppice/kubernetes/chart/templates/statefulset.yaml "share/doc/$1/copyright" \
+    share/doc/coppice/docs/operating/alerts.md; do
     [ -f "$root/usr/$file" ] || fail "$1 lacks $file"
   done
   compgen -G "$root/usr/lib/*/libcoppice_shared.so.*" >/dev/null || fail "$1 lacks the shared library"
@@ -24,7 +25,8 @@ switch_to() {
 
 switch_to coppice-dev
 switch_to coppice-runtime
-! find "$root" -name '*.hpp' -o -name '*.a' | grep . || fail "coppice-runtime has development files"
+! find "$root" -name '*.hpp' -o -name '*.a' | grep -v /share/doc/coppice/examples/ ||
+  fail "coppice-runtime has development files"
 switch_to coppice-dev
 [ -f "$root/usr/include/coppice/coppice.hpp" ] || fail "coppice-dev lacks the headers"
 [[ $(dependencies coppice-dev) != *coppice* ]] || fail "coppice-dev cannot be installed alone"
