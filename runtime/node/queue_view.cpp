@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+// Queues and their dead letters, for the admin API.
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/outside.hpp>
 #include <coppice/runtime/base/url_private.hpp>

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+// The link to an isolated replica that runs in a process of its own, over a socketpair.
 #include <coppice/runtime/base/inherited_settings_private.hpp>
 #include <coppice/runtime/process/process_registry_private.hpp>
 #include <coppice/runtime/process/replica_link_private.hpp>

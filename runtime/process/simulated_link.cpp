@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+// The link to an isolated replica in virtual time, where it has no process of its own.
 #include <coppice/runtime/process/replica_guest_private.hpp>
 #include <coppice/runtime/process/replica_link_private.hpp>
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+// The transport of TCP sockets in real time. It uses the wire's `listener` and `dialler`.
 #include <coppice/runtime/tcp/asio_network_private.hpp>
 
 #include <coppice/actors/detail/delivery.hpp>

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+// Serves the routes that routes.cpp declares.
 #include <coppice/runtime/http/routes.hpp>
 
 #include <coppice/actors/detail/clipped.hpp>
