@@ -23,13 +23,6 @@ from cluster import DEADLINE, Process, eventually, load, request, require, run_s
 from launched import Launched
 from ports import consecutive_ports
 
-parser = argparse.ArgumentParser(description=__doc__)
-parser.add_argument("build", type=Path)
-parser.add_argument("--only", metavar="SCENARIO")
-parser.add_argument("--faults", type=int, default=3)
-parser.add_argument("--replicas", type=int, default=3)
-OPTIONS = parser.parse_args()
-
 
 class Counters(Launched):
     def __init__(self, tls: bool = False) -> None:
@@ -385,4 +378,11 @@ def copied_cluster() -> None:
 
 SCENARIOS = (faults, from_a_file, lost_machines, killed_survivor, later_etcd_releases, differing_members,
              copied_cluster)
+
+parser = argparse.ArgumentParser(description=__doc__)
+parser.add_argument("build", type=Path)
+parser.add_argument("--only", metavar="SCENARIO", help=", ".join(f.__name__ for f in SCENARIOS))
+parser.add_argument("--faults", type=int, default=3)
+parser.add_argument("--replicas", type=int, default=3)
+OPTIONS = parser.parse_args()
 sys.exit(run_scenarios({f.__name__: f for f in SCENARIOS}, OPTIONS.only))

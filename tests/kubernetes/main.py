@@ -102,11 +102,25 @@ def run_separate(steps: dict[str, Step]) -> list[str]:
     return [name for name, step in steps.items() if not passes(name, step, Release(name))]
 
 
+def describe_steps() -> str:
+    def rows(steps: dict[str, Step]) -> str:
+        return "".join(f"  {name:17}{(step.func if isinstance(step, partial) else step).__doc__}\n"
+                       for name, step in steps.items() if not name.endswith("-helm3"))
+
+    return ("steps under load, in which each acknowledged write must be stored once and in order:\n"
+            f"{rows(SHARED_STEPS)}\n"
+            f"steps in a namespace of their own:\n{rows(separate_steps('coppice', 0))}\n"
+            f"steps that also run with Helm 3, as NAME-helm3:\n  {' '.join(HELM_STEPS)}")
+
+
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="run.sh")
+    parser = argparse.ArgumentParser(
+        prog="run.sh", description="Tests the chart and the manifests on a one-machine cluster.",
+        epilog=describe_steps(), formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build", type=Path)
-    parser.add_argument("steps", nargs="*")
-    parser.add_argument("--keys", type=int, default=300_000)
+    parser.add_argument("steps", nargs="*", help="default: all")
+    parser.add_argument("--keys", type=int, default=300_000,
+                        help="the number of keys in the step memory; default: %(default)s")
     parser.add_argument("--only-parse", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_intermixed_args()
     separate = separate_steps(str(options.build / "runtime/coppice"), options.keys)

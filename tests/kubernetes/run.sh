@@ -1,12 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
 # run.sh BUILD_DIRECTORY [STEP...] [--keys COUNT]: runs the steps of main.py, by default all, on a
-# one-machine Kubernetes cluster. The logs stay in build/kubernetes/log.
+# one-machine Kubernetes cluster. --help lists them. The logs stay in build/kubernetes/log.
 #
 # The cluster has its own namespaces, with no route to the outside, and its own cgroups below the
 # caller's. Its processes, mounts and state end with the first process of the namespaces.
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
+for argument; do
+  case $argument in -h | --h*) exec /usr/bin/python3 -B "$here/main.py" --help ;; esac
+done
 build=$(realpath "${1:?usage: run.sh BUILD_DIRECTORY [STEP...] [--keys COUNT]}")
 tools=$(realpath -m "$here/../../build/kubernetes")
 namespaces=(unshare --mount --net --pid --uts --ipc --cgroup --fork --kill-child --mount-proc
