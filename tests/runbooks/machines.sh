@@ -38,7 +38,7 @@ set -e
 mkdir -p /usr/local/units
 for package in "\${@:3}"; do
   case \$package in
-    ./coppice-dev_*.deb)
+    ./coppice-runtime_*.deb)
       [ -f "\$package" ]
       install -m 755 "$build/runtime/coppice" /usr/local/bin/
       cp "$here"/../../cmake/systemd/* /usr/local/units/
@@ -168,7 +168,7 @@ run_block() {
       set_up=${block#*$'\n'}
       for machine in alpha beta gamma; do
         mkdir "../$machine"
-        touch "../$machine/coppice-dev_0_amd64.deb"
+        touch "../$machine/coppice-runtime_0_amd64.deb"
         cp cluster.toml certificates/ca.crt "certificates/$machine".* "$program" "../$machine/"
         script_on $machine "$(first_line $machine)"$'\n'"$set_up"
       done
