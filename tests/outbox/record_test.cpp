@@ -2,6 +2,7 @@
 // Every later build reads the rows of the outbox, reminders, subscriptions and idempotency keys.
 #include "bank.hpp"
 
+#include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
@@ -128,7 +129,8 @@ TEST_CASE("a failed reply in a record is its code and text, followed by its kind
 
 TEST_CASE("the stored reply for an idempotency key is read with and without a failure kind") {
   std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/idempotency-rows.txt"};
-  for (const failure_kind kind : {failure_kind::unspecified, failure_kind::conflict}) {
+  constexpr auto low_memory = static_cast<failure_kind>(detail::cause_kind::low_memory);
+  for (const failure_kind kind : {failure_kind::unspecified, failure_kind::conflict, low_memory}) {
     std::string name, digits, bytes;
     REQUIRE(static_cast<bool>(file >> name >> digits));
     for (std::size_t i = 0; i < digits.size(); i += 2)
