@@ -127,6 +127,47 @@ TEST_CASE("an acknowledged message is applied once, at whichever step the proces
   CHECK(lost > 0);
 }
 
+TEST_CASE("a balance survives the loss of each node") {
+  using coppice::testing::simulated_node;
+  // These three must outlive the simulation.
+  coppice::testing::memory_store store;
+  std::optional<coppice::supervised_tree> trees[3];
+  coppice::ref<deposit, get_balance> accounts[3];
+
+  const auto start_node = [&](simulated_node& node) {
+    const std::size_t i = node.index();
+    store.connect(node);
+    trees[i].emplace(node.system(), "bank", [&accounts, i](coppice::children& top) {
+      accounts[i] = top.keyed<account>("accounts");
+    });
+    node.run().run_until_idle();
+    node.plant(trees[i]->root());
+  };
+  const auto end_node = [&](simulated_node& node) {
+    accounts[node.index()] = {};
+    trees[node.index()].reset();
+  };
+  coppice::testing::simulation run{
+      {.seed = 7, .nodes = {"alpha", "beta", "gamma"}, .on_start = start_node, .on_end = end_node}};
+  const auto ask_from = [&](std::size_t i, auto request) {
+    auto asked = run[i].run().begin_ask(accounts[i], std::move(request), 30s);
+    run.advance_until([&] { return asked.ready(); }, 31s);
+    return asked.take();
+  };
+
+  int expected = 0;
+  for (std::size_t victim = 0; victim < 3; ++victim) {
+    run.start();  // starts the nodes that are down
+    REQUIRE(run.advance_until([&] { return run.all_up(); }, 30s));
+    REQUIRE(ask_from(victim, deposit{"ann", 5}));
+    expected += 5;
+
+    run.end(victim, coppice::testing::crash::killed);
+    const std::size_t survivor = (victim + 1) % 3;
+    CHECK(ask_from(survivor, get_balance{"ann"}).value().cents == expected);
+  }
+}
+
 TEST_CASE("a singleton moves with a higher term when its simulated node is killed") {
   coppice::testing::memory_store store{{.max_latency = 2ms}};
   std::optional<coppice::supervised_tree> trees[2];
