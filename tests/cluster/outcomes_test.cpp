@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// How an ask between two nodes can end: those ask outcomes in docs/concepts/cluster.md that
+// How an ask between two nodes can end: those ask outcomes in docs/concepts/remote.md that
 // take a supervisor, or bytes that have changed on their way. The others are in exchange_test.
 #include "two_nodes.hpp"
 

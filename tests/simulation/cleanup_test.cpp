@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Runs every job that deletes or rewrites stored data many times in each seed, while keys are
 // created, erased and created again. `deletion_checker` judges each deletion, and `shelf_model`
-// each rewrite and each answer of the index. docs/internals/testing.md lists the jobs.
+// each rewrite and each answer of the index. docs/internals/background.md lists the jobs.
 //
 // A new job needs its rows in deletion_checker.cpp, its work in cleanup/, and a fault switch below.
 #include "cleanup/warehouse.hpp"
