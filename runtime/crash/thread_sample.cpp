@@ -13,11 +13,16 @@
 #include <mutex>
 #include <thread>
 
+#ifndef __has_feature
+#define __has_feature(x) 0
+#endif
+
 namespace coppice::detail {
 
 namespace {
 
-#if defined(__x86_64__)
+// ThreadSanitizer can defer a signal's handler until the interrupted call has returned.
+#if defined(__x86_64__) && !defined(__SANITIZE_THREAD__) && !__has_feature(thread_sanitizer)
 constexpr bool can_repeat_system_calls = true;
 #else
 constexpr bool can_repeat_system_calls = false;

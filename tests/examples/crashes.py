@@ -82,8 +82,9 @@ def poison_message() -> None:
 
 
 def blocked_replica() -> None:
-    # Only on x86-64 does a node take the stack trace of a handler that sleeps.
-    blocking = "/pool/ann/block" if os.uname().machine == "x86_64" else "/pool/ann/join"
+    # A node takes the stack trace of a sleeping handler only on x86-64, and without ThreadSanitizer.
+    traces_sleep = os.uname().machine == "x86_64" and b"__tsan_init" not in (BUILD / SERVICE).read_bytes()
+    blocking = "/pool/ann/block" if traces_sleep else "/pool/ann/join"
     with Launched(BUILD, SERVICE, (2, 2)) as cluster:
         shows(post(cluster, blocking), "^504")
         eventually(lambda: shows(cluster.coppice("status"), "/crashing/pool/1 .* is overdue", FRAME))

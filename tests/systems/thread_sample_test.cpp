@@ -97,5 +97,7 @@ TEST_CASE("a handler in a read without a timeout is sampled") {
     return skip_test("/proc shows the emulator's system calls, which have other numbers");
   const sampled_call call = sample_during(&receive_byte);
   CHECK(call.has_succeeded);
+#if !defined(UNDER_THREAD_SANITIZER)  // which defers the signal's handler until the read returns
   CHECK(call.has_trace);
+#endif
 }
