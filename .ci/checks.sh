@@ -154,7 +154,11 @@ run_part() {
     release:upgrade) release_upgrades ;;
     release:faults) release_faults ;;
     release:servers)
+      # Under a sanitizer, the test exhaustion.backlog is skipped. It mostly waits.
+      need build release coppice_command filling_service || return
+      start backlog python3 -B -u tests/examples/exhaustion.py build/release backlog
       server_tests asan
+      collect backlog
       kafka_memory
       ;;
     release:tsan)

@@ -197,7 +197,8 @@ if(COPPICE_EXAMPLES)
     add_test(NAME exhaustion.${scenario}
              COMMAND python3 -B -u ${CMAKE_CURRENT_SOURCE_DIR}/examples/exhaustion.py
                      ${PROJECT_BINARY_DIR} ${scenario})
-    set_tests_properties(exhaustion.${scenario} PROPERTIES TIMEOUT 900 LABELS servers COST 100)
+    set_tests_properties(exhaustion.${scenario} PROPERTIES TIMEOUT 900 LABELS servers COST 100
+                         SKIP_RETURN_CODE 77)
   endforeach()
   foreach(scenario long_chaos poison)
     add_test(NAME gateway.${scenario} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/examples/gateway_test.sh

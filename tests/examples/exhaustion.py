@@ -41,6 +41,9 @@ def leak() -> None:
 
 
 def backlog() -> None:
+    if re.search(b"__[at]san_init", (BUILD / PROGRAM).read_bytes()):
+        print("SKIPPED: a sanitizer takes far more memory than the backlog; pass build/release")
+        sys.exit(77)
     jobs, per_request = 250_000, 500
     with Launched(BUILD, PROGRAM, (1, 1), settings="[limits]\nmemory_bytes = 0") as cluster:
         cluster.coppice("queue", "pause", "jobs")
