@@ -150,6 +150,8 @@ class client {
     if (!revoked.empty() && !holds_revocations) finish_revocation();
   }
   void finish_revocation() {
+    if (drops_revoked_records)
+      std::erase_if(records, [this](const auto& r) { return revoked.contains(r.partition); });
     for (const std::int32_t partition : std::exchange(revoked, {})) owned.erase(partition);
     broker->finish_revocation();
   }
@@ -217,7 +219,7 @@ class client {
   std::vector<partitioned_broker::loss> losses;
   std::vector<partitioned_broker::position> log_starts;
   std::string trouble, warnings;
-  bool holds_revocations = false, lost = false;
+  bool holds_revocations = false, drops_revoked_records = false, lost = false;
 
  private:
   mutable std::mutex mutex_;

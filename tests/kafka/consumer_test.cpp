@@ -155,15 +155,14 @@ TEST_CASE("a rebalance does not wait behind prefetched records, and waits for it
   check_consecutive(first.records);
   for (const std::int32_t partition : first.revoked) first.broker->pause(partition, true);
   first.holds_revocations = false;
+  // The group can rebalance again, and nothing is committed, so each assignment starts at 0.
+  first.drops_revoked_records = second.drops_revoked_records = true;
   first.finish_revocation();
-  if (!cooperative) first.records.clear();
   REQUIRE(first.steps_until([&] {
     second.step();
-    std::size_t count = second.records.size();
-    for (const auto& r : first.records) count += first.owned.count(r.partition);
-    return count >= 40'000;
+    return first.owned.size() == 2 && first.records.size() + second.records.size() >= 40'000;
   }));
-  CHECK(first.owned.size() == 2);
+  CHECK(second.owned.size() == 2);
   check_consecutive(first.records);
   check_consecutive(second.records);
 }
