@@ -33,9 +33,9 @@ using std::chrono::milliseconds;
 namespace {
 
 constexpr std::size_t most_read = std::size_t{16} * 1024;
-/// How much input is drained from a rejected client so that it receives the response. Closing with
-/// unread bytes resets the connection, and the peer may lose unread data.
-constexpr std::size_t most_drained = std::size_t{1024} * 1024;
+/// A client that sends more than this while it receives a stream is disconnected.
+constexpr std::size_t max_stream_input = std::size_t{1024} * 1024;
+/// How long a connection stays open for a silent client after its last response.
 constexpr milliseconds drain_time{1'000};
 /// How long a client above the connection limit may take to send its header.
 constexpr milliseconds surplus_time{250};
@@ -544,17 +544,20 @@ void connection::on_written() {
   else read();
 }
 
+/// Discards input until the client closes, pauses, or reaches its request's deadline. Closing with
+/// unread input resets the connection, and a client that is still sending then misses the response.
 void connection::drain() {
   if (phase_ != phase::draining) {
     phase_ = phase::draining;
     deadline_ = clock::now() + drain_time;
     channel_->finish();
   }
+  const auto request_end = request_began_ + limits().request_deadline;
+  deadline_ = std::max(deadline_, std::min(clock::now() + drain_time, request_end));
   channel_->socket().async_read_some(asio::buffer(scratch_),
-                                     [me = shared_from_this()](error_code failed, std::size_t n) {
+                                     [me = shared_from_this()](error_code failed, std::size_t) {
                                        if (me->phase_ == phase::closed) return;
-                                       me->drained_ += n;
-                                       if (failed || me->drained_ > most_drained) me->close();
+                                       if (failed) me->close();
                                        else me->drain();
                                      });
 }
@@ -638,8 +641,8 @@ void connection::watch_for_end() {
   channel_->read(asio::buffer(scratch_),
                  [me = shared_from_this()](error_code failed, std::size_t n) {
                    if (me->phase_ != phase::streaming) return;
-                   me->drained_ += n;
-                   if (failed || me->drained_ > most_drained) me->close();
+                   me->stream_input_ += n;
+                   if (failed || me->stream_input_ > max_stream_input) me->close();
                    else me->watch_for_end();
                  });
 }

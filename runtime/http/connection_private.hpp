@@ -123,7 +123,7 @@ class connection : public std::enable_shared_from_this<connection> {
   bool writing_ = false;
   clock::time_point last_written_{};
   std::array<char, 4096> scratch_{};
-  std::size_t drained_ = 0;
+  std::size_t stream_input_ = 0;  ///< bytes that the client has sent during a stream
 };
 
 }  // namespace coppice::http

@@ -8,9 +8,11 @@
 #include <sys/resource.h>
 
 #include <ctime>
+#include <filesystem>
 #include <memory>
 #include <random>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "descriptors.hpp"
@@ -89,6 +91,51 @@ TEST_CASE("a refused client may finish its sentence: it is not cut off before it
   for (int i = 0; i < 50; ++i) CHECK(p.send(std::string(10'000, 'x')));
   CHECK(p.ended());
   CHECK(!p.was_reset());
+}
+
+TEST_CASE("a client that sends a large body before it reads gets its refusal") {
+  const http::manual_server_clock time;
+  const auto s = serve();
+  const std::string body(0x4000000, 'x');  // more than the sockets can buffer
+  const auto response_to = [&](const std::string& headers) {
+    peer client{s->address()};
+    CHECK(client.send(post + headers));
+    CHECK(client.send(body));
+    CHECK(client.ended());
+    return client.text();
+  };
+  const std::string length = "Content-Length: " + std::to_string(body.size()) + "\r\n\r\n";
+  CHECK(refused(response_to(length), 413, "65536"));
+  CHECK(refused(response_to("Transfer-Encoding: chunked\r\n\r\n4000000\r\n"), 413, "65536"));
+  CHECK(refused(response_to("X: " + std::string(9'000, 'x') + "\r\n" + length), 431, "8192"));
+  CHECK(refused(response_to("no colon\r\n" + length), 400, "invalid"));
+}
+
+TEST_CASE("a refused upload may continue until it pauses or reaches the request's deadline") {
+  http::manual_server_clock time;
+  const auto s = serve({.request_deadline = 4s});
+  peer client{s->address()};
+  client.send(post + "Content-Length: 9000000000\r\n\r\n");
+  REQUIRE(client.ended());  // only the server's direction
+  REQUIRE(refused(client.text(), 413, "65536"));
+  SUBCASE("the deadline") {
+    const std::string part(0x4000000, 'x');  // `send` returns only after the server has read some
+    for (int i = 0; i < 4; ++i) {
+      time.advance(900ms);
+      std::this_thread::sleep_for(2 * http::server_clock::tick);
+      REQUIRE(client.send(part));
+    }
+    time.advance(400ms);
+    CHECK(tools::eventually([&] { return !client.send("x"); }));
+  }
+  SUBCASE("a pause") {
+    const auto descriptors = [] {
+      return std::ranges::distance(std::filesystem::directory_iterator{"/proc/self/fd"});
+    };
+    const auto before = descriptors();
+    time.advance(1s);
+    CHECK(tools::eventually_equals(descriptors, before - 1));
+  }
 }
 
 TEST_CASE("a chunk's line without an end is refused") {
