@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-/// A durable actor's record as bytes; see "Stored data" in docs/compatibility.md. Pure.
+/// A durable actor's record as bytes; see docs/internals/formats.md. Pure.
 namespace coppice::detail {
 
 class unknown_fields;
