@@ -51,6 +51,16 @@ bool refused(const std::string& answer, int status, std::string_view text) {
          answer.find(text) != std::string::npos && tools::count_of(answer, "HTTP/1.1 4") == 1;
 }
 
+/// More than the sockets can buffer, so an upload completes only if the server reads.
+constexpr std::size_t upload_bytes = 0x4000000;
+
+bool upload(peer& client) {
+  const std::string part(0x10000, 'x');
+  for (std::size_t sent = 0; sent < upload_bytes; sent += part.size())
+    if (!client.send(part)) return false;
+  return true;
+}
+
 const std::string get = "GET / HTTP/1.1\r\nHost: localhost\r\n";
 const std::string post = "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n";
 
@@ -96,15 +106,14 @@ TEST_CASE("a refused client may finish its sentence: it is not cut off before it
 TEST_CASE("a client that sends a large body before it reads gets its refusal") {
   const http::manual_server_clock time;
   const auto s = serve();
-  const std::string body(0x4000000, 'x');  // more than the sockets can buffer
   const auto response_to = [&](const std::string& headers) {
     peer client{s->address()};
     CHECK(client.send(post + headers));
-    CHECK(client.send(body));
+    CHECK(upload(client));
     CHECK(client.ended());
     return client.text();
   };
-  const std::string length = "Content-Length: " + std::to_string(body.size()) + "\r\n\r\n";
+  const std::string length = "Content-Length: " + std::to_string(upload_bytes) + "\r\n\r\n";
   CHECK(refused(response_to(length), 413, "65536"));
   CHECK(refused(response_to("Transfer-Encoding: chunked\r\n\r\n4000000\r\n"), 413, "65536"));
   CHECK(refused(response_to("X: " + std::string(9'000, 'x') + "\r\n" + length), 431, "8192"));
@@ -119,11 +128,10 @@ TEST_CASE("a refused upload may continue until it pauses or reaches the request'
   REQUIRE(client.ended());  // only the server's direction
   REQUIRE(refused(client.text(), 413, "65536"));
   SUBCASE("the deadline") {
-    const std::string part(0x4000000, 'x');  // `send` returns only after the server has read some
     for (int i = 0; i < 4; ++i) {
       time.advance(900ms);
       std::this_thread::sleep_for(2 * http::server_clock::tick);
-      REQUIRE(client.send(part));
+      REQUIRE(upload(client));
     }
     time.advance(400ms);
     CHECK(tools::eventually([&] { return !client.send("x"); }));
