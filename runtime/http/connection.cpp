@@ -547,13 +547,14 @@ void connection::on_written() {
 /// Discards input until the client closes, pauses, or reaches its request's deadline. Closing with
 /// unread input resets the connection, and a client that is still sending then misses the response.
 void connection::drain() {
+  const auto now = clock::now();
   if (phase_ != phase::draining) {
     phase_ = phase::draining;
-    deadline_ = clock::now() + drain_time;
+    deadline_ = now + drain_time;
     channel_->finish();
   }
   const auto request_end = request_began_ + limits().request_deadline;
-  deadline_ = std::max(deadline_, std::min(clock::now() + drain_time, request_end));
+  deadline_ = std::max(deadline_, std::min(now + drain_time, request_end));
   channel_->socket().async_read_some(asio::buffer(scratch_),
                                      [me = shared_from_this()](error_code failed, std::size_t) {
                                        if (me->phase_ == phase::closed) return;
