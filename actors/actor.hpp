@@ -338,6 +338,7 @@ dispatch_result handle(T& object, node* x, E& value, bool asked_for, cell& here)
   } else if constexpr (takes_slot<T, E>) {
     E event = std::move(value);
     request* waiting_one = asked_for ? here.detach_in_hand() : nullptr;
+    const slot_scope for_time_left{waiting_one};
     auto slot = detail_slot::make<E>(waiting_one);  // answers if the event's move throws
     object.on(std::move(event), std::move(slot));
     return asked_for ? dispatch_result::kept : dispatch_result::done;

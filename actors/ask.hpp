@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include <coppice/actors/detail/slot_scope.hpp>
 #include <coppice/actors/ref.hpp>
 
 /// Waiting: for an answer (`asked`), for room in a mailbox (`room_wait`), for time to pass

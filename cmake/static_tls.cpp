@@ -6,13 +6,15 @@
 // `dlopen` must then fit all of the library's thread-local data into the loader's small reserve, so
 // tests/install/symbols.sh limits its size. The static libraries have no such restriction.
 #include <coppice/actors/detail/cell_private.hpp>
+#include <coppice/actors/detail/slot_scope.hpp>
 
 #include <array>
 
 namespace coppice::detail {
 
-[[gnu::used]] static std::array<const void*, 5> variables_of_each_message() {
-  return {&this_worker, &block_caches, &current_span, &message_scope::current, &last_delivery};
+[[gnu::used]] static std::array<const void*, 6> variables_of_each_message() {
+  return {&this_worker,   &block_caches,        &current_span, &message_scope::current,
+          &last_delivery, &slot_scope::deadline};
 }
 
 }  // namespace coppice::detail

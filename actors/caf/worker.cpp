@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/caf/worker_private.hpp>
 
+#include <coppice/actors/detail/busy_wait_private.hpp>
+
 #include <array>
 #include <utility>
 
@@ -24,12 +26,6 @@ constexpr std::uint32_t most_put_off = 8;
 /// While other jobs are ready on this worker, the end-of-slice work waits for up to this many of
 /// them, so that the replies of many actors to another node leave in one write.
 constexpr std::uint32_t max_deferring_jobs = 128;
-
-void relax() noexcept {
-#if defined(__x86_64__) || defined(__i386__)
-  __builtin_ia32_pause();
-#endif
-}
 
 }  // namespace
 
@@ -152,7 +148,7 @@ caf::resumable* scheduler::worker::search() {
     if (!job) job = take_injected();
     if (job) search_budget_.on_success(round);
     else
-      for (int i = 0; i < 16; ++i) relax();
+      for (int i = 0; i < 16; ++i) spin_pause();
   }
   if (!job) search_budget_.on_failure();
   const bool last = owner_.searching_.fetch_sub(1, std::memory_order_seq_cst) == 1;

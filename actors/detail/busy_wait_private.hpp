@@ -5,6 +5,13 @@
 
 namespace coppice::detail {
 
+/// Tells the processor that this thread spins.
+inline void spin_pause() noexcept {
+#if defined(__x86_64__) || defined(__i386__)
+  __builtin_ia32_pause();
+#endif
+}
+
 /// Decides whether a waiting thread spins before it sleeps. A wake-up takes longer than a short
 /// message, and several times as long on another core. The thread spins only if the previous wait
 /// ended within the spin time, so an unsuccessful spin costs that time once, and a quiet or slower

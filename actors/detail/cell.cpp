@@ -46,6 +46,7 @@ cell::cell(core& home, const actor_type& type, const factory_type& made_by,
       weight_limit_(
           std::max(in_kib(options.mailbox_bytes ? options.mailbox_bytes : home.mailbox_bytes), 1u)),
       shutdown_ms_(options.shutdown_ms),
+      is_owned_(options.is_owned),
       ends_with_incarnation_(options.ends_with_incarnation),
       screening_(options.policy == overflow::drop_oldest ? evicts_oldest : 0),
       policy_(options.policy),
@@ -72,6 +73,7 @@ cell::~cell() {
   for (node* x = system_list_.take_and_end(); x;) destroy(std::exchange(x, x->next));
   while (held_first_) destroy(std::exchange(held_first_, held_first_->next));
   delete extras_;
+  if (is_owned_) release_owner();
 }
 
 extras& cell::more() {
@@ -95,10 +97,19 @@ const cell_diagnostics* cell::find_diagnostics() const noexcept {
 
 std::string cell::path() const {
   if (type_->proxy) return type_->proxy->path(factory());
-  if (!parent_) return '/' + std::string{id()};
-  std::string text = parent_->path();
-  if (text != "/") text += '/';
-  return text.append(id());
+  // An empty id adds no segment.
+  const cell* top = this;
+  std::size_t size = 0;
+  for (; top && !top->type_->proxy; top = top->parent())
+    size += top->id_size_ > 0 ? top->id_size_ + 1U : 0;
+  std::string text = top ? top->path() : std::string{};
+  if (text == "/") text.clear();
+  text.resize(std::max<std::size_t>(text.size() + size, 1), '/');
+  char* end = text.data() + text.size();
+  for (const cell* x = this; x != top; x = x->parent())
+    if (const std::string_view segment = x->id(); !segment.empty())
+      end = std::copy_backward(segment.begin(), segment.end(), end) - 1;
+  return text;
 }
 
 bool cell::tell(control what, exit_reason why, cell* from) noexcept {
@@ -139,17 +150,26 @@ void cell::kill(exit_reason why, bool for_good) noexcept {
   if (!push_system(c)) destroy(c);
 }
 
+std::stop_source cell::post_end(control what, exit_reason why, bool for_good) noexcept {
+  auto* c = new control_node{what};
+  c->flag = for_good;
+  c->reason = std::move(why);
+  std::stop_source source = mark_stop_token();
+  if (!push_system(c)) destroy(c);
+  return source;
+}
+
 /// Before the control event, so that its handler knows that no mark comes later.
-void cell::raise_stop_token() noexcept {
-  if (!(stop_marks_.fetch_or(stop_asked, std::memory_order_acq_rel) & token_taken)) return;
-  std::stop_source source{std::nostopstate};
-  {
+std::stop_source cell::mark_stop_token() noexcept {
+  if (stop_marks_.fetch_or(stop_asked, std::memory_order_acq_rel) & token_taken) {
     std::lock_guard lock{home().stop_guard};
     const auto found = home().stop_sources.find(this);
-    if (found != home().stop_sources.end()) source = found->second;
+    if (found != home().stop_sources.end()) return found->second;
   }
-  source.request_stop();
+  return std::stop_source{std::nostopstate};
 }
+
+void cell::raise_stop_token() noexcept { mark_stop_token().request_stop(); }
 
 void cell::refused(node* x, lane::outcome why) noexcept {
   if (why == lane::outcome::gate && (why = push_at_gate(x)) == lane::outcome::put) return;
@@ -174,8 +194,7 @@ bool cell::admits_own_message(node* x, lane::outcome why) noexcept {
   if (depth() >= limit() + own_message_reserve ||
       (weight > 0 && weight_.load(std::memory_order_relaxed) > std::uint64_t{2} * weight_limit_))
     return false;
-  lane_.returned(1);
-  weight_.fetch_add(weight, std::memory_order_relaxed);
+  enters_mailbox(*x);
   x->next = nullptr;
   handle_later(x);
   return true;
@@ -338,11 +357,18 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
       return true;
     }
     node* x = nullptr;
+    bool has_stepped = false;
     const bool listens = state() == cell_state::running && !stop_wanted_ && !suspended_;
     if (listens && !turns_ && listening_ == listening::to_all) [[likely]] {
       x = next_event();
+    } else if (listens && listening_ == listening::postponing &&
+               (!turns_ || type_->is_interleaved)) {
+      has_stepped = step_postponing();
     } else if (listens && type_->is_interleaved && listening_ != listening::to_none) {
       x = next_interleaved();
+    } else if (awaits_children_) {
+      if (extras_->stop_until) want_wake(extras_->stop_until);
+      refuse_descendants(lane_.take());
     } else {
       // Only one that has not ended at once needs a deadline.
       if (extras_ && extras_->stop_until) want_wake(extras_->stop_until);
@@ -351,7 +377,7 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
       mark(this);
       continue;
     }
-    if (!x) {
+    if (!x && !has_stepped) {
       had_backlog_ = false;
       if (is_shedding()) [[unlikely]]
         note_idle();
@@ -361,7 +387,7 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
       continue;
     }
     ++work.steps;
-    dispatch(x);
+    if (x) dispatch(x);
     if (this_worker.after && this_worker.after_since != now()) [[unlikely]]
       end_of_slice();  // the next handlers may be slow
     if (state() == cell_state::ended) [[unlikely]]
@@ -370,9 +396,12 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
 }
 
 node* cell::next_event() noexcept {
-  if (extras_ && extras_->interleaved.first) [[unlikely]] {
-    extras_->partitioned = false;
-    return extras_->interleaved.pop();
+  if (extras_) {
+    if (extras_->interleaved.first) [[unlikely]] {
+      extras_->partitioned = false;
+      return extras_->pop_interleaved();
+    }
+    extras_->is_wait_timed = false;
   }
   if (!held_first_) {
     if (lane_.empty()) return nullptr;
@@ -425,9 +454,10 @@ node* cell::next_interleaved() noexcept {
     sort(std::exchange(held_first_, nullptr));
   }
   if (!lane_.empty()) sort(lane_.take());
-  std::uint32_t open = 0;
-  for (turn* t = turns_; t; t = t->next) ++open;
-  return open < max_turns ? e.interleaved.pop() : nullptr;
+  if (held_first_) time_blocked_message(nullptr);
+  if (!e.interleaved.first || open_turns() < max_turns) return e.pop_interleaved();
+  time_blocked_message(e.interleaved.last);
+  return nullptr;
 }
 
 void cell::append(node* first) noexcept {
@@ -452,21 +482,13 @@ bool cell::not_for_us(node* x) noexcept {
       bool ours = static_cast<notice*>(x)->incarnation == incarnation();
       if (ours && has_record(*x, notice_node<exit_signal>::type_record)) {
         const auto& s = static_cast<notice_node<exit_signal>*>(x)->value;
-        if (s.linked) {
-          auto& links = more().links;
-          const auto from = std::find_if(links.begin(), links.end(), [&](const cell_ptr& l) {
-            return l->number() == s.number;
-          });
-          ours = from != links.end();
-          if (ours) links.erase(from);
-        }
+        if (s.linked) ours = more().links.erase(more().links.find(s.number));
       }
       if (ours && has_record(*x, notice_node<ended>::type_record)) {
         const auto& e = static_cast<notice_node<ended>*>(x)->value;
         auto& watching = more().watching;
-        const auto from = std::find_if(watching.begin(), watching.end(),
-                                       [&](const cell_ptr& w) { return w->number() == e.number; });
-        if (from == watching.end())  // not watched any more; nobody and itself never are
+        const cell* const from = watching.find(e.number);
+        if (!from)  // not watched any more; nobody and itself never are
           ours = e.number == 0 || e.number == number();
         else if (e.gone) watching.erase(from);
       }

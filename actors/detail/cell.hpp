@@ -29,6 +29,8 @@ class actor_base;
 namespace detail {
 
 class attachment;
+class ownership;
+class pending_replies;
 struct arrival_node;
 struct cell_diagnostics;
 struct core;
@@ -145,6 +147,7 @@ struct cell_options {
   std::uint32_t shutdown_ms = 5'000;  ///< bounds `stopping` when nobody else's deadline does
   bool keeps_arguments = false;  ///< another address may be made of them
   std::uint32_t max_wait_ms = 0;  ///< for a request in the mailbox; zero: unlimited
+  bool is_owned = false;  ///< it reports to its parent's `ownership`
 };
 
 /// Control events: the runtime's own, in the system list.
@@ -169,6 +172,7 @@ enum class control : std::uint8_t {
   refuse_cycles,  ///< a group has passed on a request that this actor's own handler waits for
   call,  ///< see posted_call.hpp
   tail,  ///< see actor_tail_private.hpp
+  escalate,  ///< an owned child has used up its restarts
 };
 
 enum class report_kind : std::uint8_t {
@@ -189,7 +193,7 @@ struct child_ended {
 /// Which events a running cell handles.
 inline constexpr std::uint8_t caf_shown = 1, caf_ended = 2;  // of `caf_marks_`
 
-enum class listening : std::uint8_t { to_all, to_interleaved, to_none };
+enum class listening : std::uint8_t { to_all, to_interleaved, to_none, postponing };
 
 struct control_node : node {
   explicit control_node(control w) noexcept : node{nullptr, &type_record}, what(w) {}
@@ -243,6 +247,7 @@ struct turn {
   turn_kind kind = turn_kind::event;
   running_message message;  ///< empty: it is the envelope
   tick deadline = 0;  ///< see `slice_mark`
+  pending_replies* reply_sets = nullptr;  ///< the first of those that belong to it
 };
 
 /// Something a turn, or a continuation, waits for until a deadline. Lives in the frame that
@@ -325,6 +330,9 @@ class cell {
   /// `for_good`: its address ends with it.
   void stop(exit_reason why, tick until, bool for_good = false) noexcept;
   void kill(exit_reason why, bool for_good = false) noexcept;
+  /// Sends a `stop` or a `kill` under a lock. Stop callbacks are a program's code, so the caller
+  /// calls `request_stop` on the result once it has released the lock.
+  std::stop_source post_end(control what, exit_reason why, bool for_good) noexcept;
 
   /// E.g. `/shop/delivery/courier`.
   std::string path() const;
@@ -384,6 +392,20 @@ class cell {
   core& home() const noexcept { return *home_; }
   /// Null: the actor has never had a label or a tail.
   const cell_diagnostics* find_diagnostics() const noexcept;
+  /// Its parent is an actor that has spawned it, and not a supervisor.
+  bool is_owned() const noexcept { return is_owned_; }
+  /// An owned child has begun the end of its last incarnation. It stays true.
+  bool is_leaving() const noexcept { return marks_.load(std::memory_order_relaxed) & leaves; }
+  /// Null: the actor has never spawned a child.
+  ownership* find_ownership() const noexcept;
+  /// Its owned children and its postponed messages. Momentary figures.
+  std::uint32_t owned_count() const noexcept;
+  std::uint32_t postponed_count() const noexcept;
+  bool is_durable() const noexcept { return type_->screens_itself != nullptr; }
+  /// For an error, what kind of actor this is if it cannot spawn, delegate or postpone. Else null.
+  const char* restricted_kind() const noexcept {
+    return type_->is_isolated ? "an isolated actor" : is_durable() ? "a durable actor" : nullptr;
+  }
 
   // ---- the thread that runs the cell ----------------------------------------------------------
   /// Handles events until there are none, or `budget` of them. True: it has to run again.
@@ -392,6 +414,15 @@ class cell {
   /// False for the runtime's own actors, such as supervisors, groups and proxies.
   bool is_of_application() const noexcept { return is_of_application_; }
   cell_diagnostics& diagnostics();
+  bool has_own_thread() const noexcept { return own_thread_; }
+  /// Whether `stopping` runs, or the incarnation is past that point.
+  bool is_closing() const noexcept { return closing_; }
+  /// Once for each address.
+  void set_ownership(std::unique_ptr<ownership> made);
+  /// See postpone.hpp.
+  void postpone(const event_type& event, bool on);
+  /// Of the running handler. Null: there is none, or a reply slot has taken it.
+  const node* current_envelope() const noexcept { return turn_ ? turn_->envelope : in_hand_; }
 
   /// Starts a coroutine as the turn of the event in hand.
   dispatch_result begin_turn(frame* root, node* envelope, void (*at_end)(turn&));
@@ -478,6 +509,7 @@ class cell {
   friend void release(cell* x) noexcept;
   friend struct cell_layout;
   friend struct waiting;
+  friend class pending_replies;
   friend class coppice::system;
 
   /// As `push`; after `gate` the caller goes on with `push_at_gate`. `send` leaves that to
@@ -512,11 +544,17 @@ class cell {
     if (const std::uint32_t weight = weight_of(x)) [[unlikely]]
       take_off(weight);
   }
+  /// Undoes `leaves_mailbox`.
+  void enters_mailbox(const node& x) noexcept {
+    lane_.returned(1);
+    weight_.fetch_add(weight_of(x), std::memory_order_relaxed);
+  }
   bool evicts(const node& x) const noexcept;
 
   void schedule() noexcept;
   void schedule_for_event() noexcept;
   void run_in_sender() noexcept;
+  std::stop_source mark_stop_token() noexcept;
   void raise_stop_token() noexcept;
   void refused(node* x, lane::outcome why) noexcept;
   void refused(request* x, lane::outcome why) noexcept;
@@ -574,6 +612,27 @@ class cell {
   void call_tailed_handler(node* x);
   void call_tailed_notice_handler(node* x);
 
+  // Owned children: cell_owning.cpp.
+  bool is_owner() const noexcept;
+  void begin_closing() noexcept;
+  bool await_children(const exit_reason& why, bool was_starting) noexcept;
+  void check_children() noexcept;
+  void refuse_descendants(node* first) noexcept;
+  void release_owner() noexcept;
+
+  // Postponed messages: cell_postponing.cpp.
+  bool step_postponing();
+  bool is_postponed(const node& x) const noexcept;
+  void add_postponed(node* x);
+  void dispatch_released(node* x);
+  void sweep_postponed();
+  void schedule_postponed_sweep();
+  void return_postponed() noexcept;
+
+  // Messages that wait behind interleaved turns: cell_starvation.cpp.
+  void time_blocked_message(const node* interleaved);
+  void warn_of_blocked_message();
+
   void handle_system();
   void on_control(control_node& c);
   void on_reply(request* r);
@@ -582,6 +641,8 @@ class cell {
   node* next_event() noexcept;
   node* event_behind(node* arrival) noexcept;
   node* next_interleaved() noexcept;
+  std::uint32_t open_turns() const noexcept;
+  const event_type* event_in(const node& x) const noexcept;
   void append(node* first) noexcept;
   void dispatch(node* x);
   void time_turn(traced_node& x);
@@ -603,7 +664,8 @@ class cell {
   //   run_stopping        runs `stopping`
   //   crash               a handler threw: its frames go, then `stopping` runs if there is one
   //   kill_incarnation    ends it without `stopping`
-  //   finish_incarnation  the object goes, and others are told
+  //   finish_incarnation  its turns and timers go, and then its owned children
+  //   destroy_incarnation the object goes, and others are told
   //   end_address         nobody will be here again
   void make_incarnation(bool fresh_mailbox);
   void start_completed();
@@ -621,6 +683,7 @@ class cell {
   void leave_turns() noexcept;
   void kill_incarnation(exit_reason why) noexcept;
   void finish_incarnation(exit_reason why) noexcept;
+  void destroy_incarnation(exit_reason why, bool was_starting) noexcept;
   void end_address(const exit_reason& why) noexcept;
   void cleanup_foreign(const exit_reason& why) noexcept;  ///< tells CAF's monitors and links
   const void* factory() const noexcept;
@@ -672,6 +735,9 @@ class cell {
   std::atomic<bool> traps_{false};
   std::atomic<bool> has_timers_{false};
   std::atomic<bool> has_diagnostics_{false};
+  static constexpr std::uint8_t has_ownership = 1, has_postponed = 2, leaves = 4;
+  std::atomic<std::uint8_t> marks_{0};  ///< these, which are never cleared
+  const bool is_owned_;
   std::atomic<std::uint8_t> caf_marks_{0};  ///< CAF has had a handle; the address has ended
   std::atomic<bool> ends_with_incarnation_;  ///< links ask for it when they tell a peer of the cell
   std::atomic<std::uint8_t> stop_marks_{0};  ///< a token was taken; a stop was asked for
@@ -693,6 +759,8 @@ class cell {
   bool continues_asks_ : 1;  ///< its place in a call chain does not prove that it waits
   bool had_backlog_ : 1 = false;  ///< at the last `sample_backlog`, and it was not idle since
   bool is_of_application_ : 1;
+  bool awaits_children_ : 1 = false;  ///< the object exists, but only its destructor will run
+  bool kills_children_ : 1 = false;  ///< it was killed, or has missed the deadline of its stop
 };
 
 inline void retain(cell* x) noexcept { x->references_.fetch_add(1, std::memory_order_relaxed); }
@@ -713,6 +781,9 @@ void replace_factory(cell& x, void* factory) noexcept;
 /// Who waits for the answer to `r`, the asker first: the chain of what is asked on its behalf.
 /// Null: there are too many.
 chain_link* chain_behind(const request& r);
+
+/// Gives `x` the callers that wait for `r`, on whose behalf it is sent. False: there are too many.
+bool inherit_chain(request& x, const request& r);
 
 /// Whether `who` asks `r` or waits for its answer, and so could not give it.
 bool waits_for(const cell& who, const request& r) noexcept;

@@ -190,6 +190,8 @@ void cell::handle_held(std::uint32_t list) {
     if (x.type->kind == node_kind::credit && pushes_back() &&
         (!messages.is_oldest(x) || !messages.is_full()))
       return verdict::waits;
+    why.reset();
+    if (is_postponed(x)) return verdict::runs;  // it is screened when it is released
     message = identity_of(x);
     why = refusal_by_screen(*this, message);
     return !why ? verdict::runs : is_final_refusal(*why) ? verdict::is_dropped : verdict::waits;
@@ -203,6 +205,7 @@ void cell::handle_held(std::uint32_t list) {
   if (work.has_turn.at(list)) handle_first(new timer_node{{list, 0}});
   if (!next.message) return;
   if (why) drop_refused(next.message, *why);
+  else if (is_postponed(*next.message)) add_postponed(next.message);
   else call_admitted_handler(next.message, message);
 }
 

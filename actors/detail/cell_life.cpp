@@ -36,6 +36,7 @@ void cell::make_incarnation(bool fresh_mailbox) {
   ignores_ = false;
   listening_ = listening::to_all;
   closing_ = false;
+  kills_children_ = false;
   traps_.store(false, std::memory_order_relaxed);
   incarnation_.store(incarnation() + 1, std::memory_order_relaxed);
   state_.store(cell_state::starting, std::memory_order_relaxed);
@@ -104,7 +105,7 @@ void cell::stop_if_idle() noexcept {
 }
 
 void cell::run_stopping() noexcept {
-  closing_ = true;
+  begin_closing();
   state_.store(cell_state::stopping, std::memory_order_relaxed);
   if (!type_->stopping) {
     finish_incarnation(more().stop_reason);
@@ -122,7 +123,9 @@ void cell::run_stopping() noexcept {
 }
 
 void cell::crash(exit_reason why, const event_type* in_hand, bool is_in_delivery) noexcept {
-  if (state() != cell_state::starting && !type_->is_isolated)
+  // An escalation is recorded by the actor's own supervisor.
+  if (state() != cell_state::starting && !type_->is_isolated &&
+      why.what() != exit_reason::kind::exhausted)
     record_crash(*this, in_hand, why, is_in_delivery);
   leave_turns();
   if (state() == cell_state::starting) {
@@ -150,7 +153,11 @@ void cell::crash(exit_reason why, const event_type* in_hand, bool is_in_delivery
 
 /// Ends the incarnation without `stopping`; but a supervisor takes its children along first.
 void cell::kill_incarnation(exit_reason why) noexcept {
-  if (!type_->killed || !object_) {
+  if (awaits_children_) {
+    if (extras_->stop_reason.clean()) extras_->stop_reason = std::move(why);
+    kills_children_ = true;
+    check_children();
+  } else if (!type_->killed || !object_) {
     finish_incarnation(std::move(why));
   } else if (closing_) {
     more().stop_reason = std::move(why);
@@ -163,10 +170,12 @@ void cell::kill_incarnation(exit_reason why) noexcept {
   }
 }
 
-/// The incarnation is over: asks, frames, timers, object, envelopes; then others are told.
+/// The incarnation is over: asks, frames, timers, children, object, envelopes; then others are
+/// told.
 void cell::finish_incarnation(exit_reason why) noexcept {
+  if (awaits_children_) return;
   const bool was_starting = state() == cell_state::starting;
-  closing_ = true;
+  begin_closing();
   leave_turns();
   if (stop_marks_.exchange(0, std::memory_order_relaxed) & token_taken) {
     std::stop_source source{std::nostopstate};
@@ -179,7 +188,13 @@ void cell::finish_incarnation(exit_reason why) noexcept {
   }
   if (extras_) std::destroy_at(&extras_->timers), std::construct_at(&extras_->timers);
   has_timers_.store(false, std::memory_order_relaxed);
+  if (listening_ == listening::postponing) return_postponed();
   if (extras_ && extras_->held) return_held();
+  if (is_owner() && await_children(why, was_starting)) return;
+  destroy_incarnation(std::move(why), was_starting);
+}
+
+void cell::destroy_incarnation(exit_reason why, bool was_starting) noexcept {
   if (object_) type_->destroy(std::exchange(object_, nullptr));
   if (extras_) extras_->attachments.reset();
   if (in_hand_) settle(std::exchange(in_hand_, nullptr), why);
@@ -192,7 +207,8 @@ void cell::finish_incarnation(exit_reason why) noexcept {
     if (is_tailed()) e.diagnostics->tails.on_exited(*this, why);
     e.stop_until = 0;
     e.partitioned = false;
-    for (const cell_ptr& other : e.watching) other->tell(control::unwatch, {}, this);
+    e.is_wait_timed = false;
+    for (const auto& other : e.watching) other.who->tell(control::unwatch, {}, this);
     e.watching.clear();
     e.stop_reason = {};
     if (e.shedding) note_down();
@@ -202,14 +218,14 @@ void cell::finish_incarnation(exit_reason why) noexcept {
                     : why.what() == exit_reason::kind::start_failed ? report_kind::start_failed
                     : ignores_ && why.what() == exit_reason::kind::normal ? report_kind::ignored
                                                                           : report_kind::ended;
-  if (!extras_ && !ends_with_incarnation()) {
+  if (!extras_ && !ends_with_incarnation() && !is_owned_) {
     report(kind, std::move(why));
     return;
   }
   report(kind, why);
   if (extras_) {
-    for (const cell_ptr& other : std::exchange(extras_->links, {}))
-      signal_end(other.get(), why, true);
+    for (const auto& other : extras_->links) signal_end(other.who.get(), why, true);
+    extras_->links.clear();
     // An incarnation that ends with its address says so at the end, in one notice.
     if (!ends_with_incarnation()) tell_watchers(why, false);
   }
@@ -301,8 +317,7 @@ void cell::handle_again(node* first) noexcept {
   node* last = first;
   for (node* x = first; x; last = x, x = x->next) {
     if (trace_span* const span = span_of(*x)) span->end_tailed_turn("retried");
-    lane_.returned(1);
-    weight_.fetch_add(weight_of(*x), std::memory_order_relaxed);
+    enters_mailbox(*x);
     if (x->type->kind != node_kind::request) continue;
     auto& r = *static_cast<request*>(x);
     r.stage = request_stage::replayed;
@@ -369,6 +384,11 @@ void cell::tell_watchers(const exit_reason& why, bool gone) noexcept {
 
 void cell::report(report_kind kind, exit_reason why) noexcept {
   if (!parent_) return;
+  if (is_owned_) {
+    if (parent_->find_ownership()->on_report(*this, kind, std::move(why)))
+      ends_with_incarnation_.store(true, std::memory_order_relaxed);
+    return;
+  }
   auto* c = new control_node{control::report};
   c->report = kind;
   c->index = index();

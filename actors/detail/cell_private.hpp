@@ -16,6 +16,9 @@
 #include <coppice/actors/detail/cell_waits.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/held_messages_private.hpp>
+#include <coppice/actors/detail/ownership_private.hpp>
+#include <coppice/actors/detail/postponed_messages_private.hpp>
+#include <coppice/actors/detail/relation_set_private.hpp>
 #include <coppice/actors/detail/timer_queue.hpp>
 
 #include <array>
@@ -25,11 +28,12 @@
 /// What the parts of the cell share: cell.cpp (mailbox and run loop), cell_turns.cpp (turns and
 /// waits), cell_life.cpp (start to end of incarnation and address), cell_signals.cpp (control
 /// events, timers, watches, links), cell_shedding.cpp (load shedding), cell_screening.cpp and
-/// cell_holding.cpp (the quarantine), cell_tailing.cpp (`coppice tail`).
+/// cell_holding.cpp (the quarantine), cell_tailing.cpp (`coppice tail`), cell_owning.cpp (owned
+/// children), cell_postponing.cpp and cell_starvation.cpp (messages that wait).
 namespace coppice::detail {
 
 inline constexpr std::uint32_t max_turns = 1'000;  // of an actor with interleaved events, at a time
-inline constexpr std::size_t max_relations = 10'000;  // watches and links of one actor, each
+inline constexpr std::size_t max_relations = 1'000'000;  // watches and links of one actor, each
 inline constexpr std::uint8_t token_taken = 1,
                               stop_asked = 2;  // the marks of an incarnation's token
 
@@ -109,29 +113,64 @@ struct held_work {
   tick next_delay_warning = 0, next_drop_warning = 0;
 };
 
+/// A message whose wait behind interleaved turns is being timed.
+struct blocked_message {
+  const node* message = nullptr;  ///< only for comparison; null: the oldest ordinary one
+  tick check_at = 0, next_warning = 0;
+};
+
 /// What few cells need; made on first use.
 struct extras {
-  struct watcher {
-    cell_ptr who;
-    std::uint32_t incarnation;
-  };
-
   timer_queue timers;
   wait_shelves waits;  ///< beyond the cell's own list
-  std::vector<watcher> watchers;
-  std::vector<cell_ptr> watching;
-  std::vector<cell_ptr> links;
+  relation_set watchers, watching, links;
   exit_reason stop_reason;
   tick stop_until = 0;  ///< zero: no deadline
   node* envelopes = nullptr;  ///< of destroyed turns, settled when the object is gone
   node_queue interleaved;  ///< held events that may be handled while a turn waits
   bool partitioned = false;  ///< the held events have been looked through for such
   bool was_start_refused = false;  ///< the last start, by the quarantine
+  bool was_starting = false;  ///< when it began to wait for its children
+  bool is_wait_timed = false;  ///< see `blocked`
   std::unique_ptr<mailbox_shedding> shedding;  ///< set before the first `cell::sheds`, and kept
   std::unique_ptr<held_work> held;
   std::unique_ptr<attachment> attachments;
   std::unique_ptr<cell_diagnostics> diagnostics;  ///< set before `has_diagnostics_`, and kept
+  std::unique_ptr<ownership> owned;  ///< set before `cell::has_ownership`, and kept
+  std::unique_ptr<postponed_messages> postponed;  ///< set before `cell::has_postponed`, and kept
+  std::unique_ptr<blocked_message> blocked;
+
+  node* pop_interleaved() noexcept {
+    node* const x = interleaved.pop();
+    if (is_wait_timed && x && x == blocked->message) is_wait_timed = false;
+    return x;
+  }
 };
+
+/// Whether the current incarnation has spawned a child.
+inline bool cell::is_owner() const noexcept {
+  return extras_ && extras_->owned && extras_->owned->is_open.load(std::memory_order_relaxed);
+}
+
+/// A parent that learns of a child's end through a failed request must not find that child again.
+inline void cell::begin_closing() noexcept {
+  if (is_owned_ && !closing_ && ends_with_incarnation())
+    marks_.fetch_or(leaves, std::memory_order_relaxed);
+  closing_ = true;
+}
+
+inline std::uint32_t cell::open_turns() const noexcept {
+  std::uint32_t open = 0;
+  for (const turn* t = turns_; t; t = t->next) ++open;
+  return open;
+}
+
+/// What a handler would get for `x`. Null: nothing, as for a cancelled timer.
+inline const event_type* cell::event_in(const node& x) const noexcept {
+  if (x.type->kind != node_kind::timer) return x.type->event;
+  const timer_key key = static_cast<const timer_node&>(x).key;
+  return held_work::is_turn(key) ? nullptr : extras_->timers.event_of(key);
+}
 
 /// The delivery that this thread has begun last. A handler with a reply slot has given up its
 /// envelope by the time it throws, so the envelope cannot tell whether it was a delivery.

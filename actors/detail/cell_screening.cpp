@@ -35,7 +35,7 @@ void refuse_screened(const cell& receiver, node* x, const error& why) noexcept {
 running_message cell::current_message() const noexcept {
   if (message_scope::current) return *message_scope::current;
   if (turn_ && turn_->message.event) return turn_->message;
-  const node* const x = turn_ ? turn_->envelope : in_hand_;
+  const node* const x = current_envelope();
   return x && x->type->counted() ? running_message{x->type->event, x} : running_message{};
 }
 

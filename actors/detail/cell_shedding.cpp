@@ -137,9 +137,8 @@ bool cell::shed_at_start(node* x) {
     answer_failed(static_cast<request*>(x), errc::overloaded, std::move(because));
     return true;
   }
-  std::uint32_t open_turns = 1;
-  for (const turn* t = turns_; t; t = t->next) ++open_turns;
-  s.admission.on_start(open_turns >= max_turns ? open_turns : 1);
+  const std::uint32_t open = open_turns() + 1;
+  s.admission.on_start(open >= max_turns ? open : 1);
   const bool is_stricter = s.admission.tighten();
   if (priority != never_shed) s.admission.relax(deadline_in_mailbox(*x), behind);
   stop_shedding_if_inactive();

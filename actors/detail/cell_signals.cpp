@@ -53,7 +53,7 @@ void cell::on_control(control_node& c) {
       break;
     case control::stop:
       if (c.flag) ends_with_incarnation_.store(true, std::memory_order_relaxed);
-      if (s == cell_state::running && !turns_ && !type_->stopping) {
+      if (s == cell_state::running && !turns_ && !type_->stopping && !is_owner()) {
         finish_incarnation(std::move(c.reason));
       } else if (s == cell_state::running) {
         mark_stop(std::move(c.reason), stop_node::deadline_of(c));
@@ -71,6 +71,7 @@ void cell::on_control(control_node& c) {
     case control::kill:
       if (c.flag) ends_with_incarnation_.store(true, std::memory_order_relaxed);
       if (alive) {
+        kills_children_ = true;
         kill_incarnation(std::move(c.reason));
       } else if (s == cell_state::down) {
         stop_marks_.store(0, std::memory_order_relaxed);
@@ -79,6 +80,12 @@ void cell::on_control(control_node& c) {
       break;
     case control::end:
       if (s == cell_state::ended) break;
+      if (alive && is_owner()) {
+        ends_with_incarnation_.store(true, std::memory_order_relaxed);
+        kills_children_ = true;
+        kill_incarnation(std::move(c.reason));
+        break;
+      }
       ends_with_incarnation_.store(false, std::memory_order_relaxed);
       if (alive) finish_incarnation(c.reason);
       end_address(c.reason);
@@ -107,6 +114,9 @@ void cell::on_control(control_node& c) {
       if (alive) refuse_cycles();
       break;
     case control::tail: add_tail(c); break;
+    case control::escalate:
+      if (alive && !closing_ && c.incarnation == incarnation()) crash(std::move(c.reason));
+      break;
     case control::wake: on_wake(now()); break;
     case control::suspend: suspended_ = true; break;
     case control::resume: suspended_ = false; break;
@@ -118,16 +128,16 @@ void cell::on_control(control_node& c) {
             c.incarnation);
         if (c.from->push(n) != lane::outcome::put) destroy(n);
       } else {
-        more().watchers.push_back({c.from, c.incarnation});
+        more().watchers.add(c.from.get(), c.incarnation);
       }
       break;
     case control::unwatch:
-      if (extras_) std::erase_if(extras_->watchers, [&](const auto& w) { return w.who == c.from; });
+      if (extras_) extras_->watchers.erase(c.from.get());
       break;
     case control::link:
       if (alive && c.from.get() != this) {
         auto& links = more().links;
-        if (std::find(links.begin(), links.end(), c.from) == links.end()) links.push_back(c.from);
+        if (!links.contains(c.from.get())) links.add(c.from.get());
       } else if (!alive) {
         signal_end(c.from.get(),
                    exit_reason{exit_reason::kind::noproc,
@@ -138,7 +148,7 @@ void cell::on_control(control_node& c) {
       }
       break;
     case control::unlink:
-      if (extras_) std::erase(extras_->links, c.from);
+      if (extras_) extras_->links.erase(c.from.get());
       break;
     case control::signal:
       if (alive) on_signal(c);
@@ -146,7 +156,9 @@ void cell::on_control(control_node& c) {
       break;
     case control::report:
     case control::call:
-      if (alive) {
+      if (awaits_children_) {
+        check_children();
+      } else if (alive) {
         try {
           if (c.what == control::call) static_cast<posted_call&>(c).run_for(incarnation());
           else if (type_->child_report) type_->child_report(object_, c);
@@ -163,12 +175,12 @@ void cell::on_signal(control_node& c) {
   using kind = exit_reason::kind;
   const kind what = c.reason.what();
   if (c.flag) {
-    if (!extras_) return;
-    const auto link = std::find(extras_->links.begin(), extras_->links.end(), c.from);
-    if (link == extras_->links.end()) return;
-    if (!traps_.load(std::memory_order_relaxed)) extras_->links.erase(link);
+    if (!extras_ || !extras_->links.contains(c.from.get())) return;
+    if (!traps_.load(std::memory_order_relaxed)) extras_->links.erase(c.from.get());
   }
   const bool untrappable = !c.flag && what == kind::kill;
+  if (awaits_children_ && !untrappable)
+    return;  // a linked child must not cut the others' stop short
   if (traps_.load(std::memory_order_relaxed) && !untrappable) {
     if (!lane_.empty()) append(lane_.take());
     append(new notice_node<exit_signal>(
@@ -224,12 +236,12 @@ void cell::update_has_timers() noexcept {
 void cell::watch(cell* other) {
   if (other && other != this) {
     auto& watching = more().watching;
-    if (std::find(watching.begin(), watching.end(), cell_ptr{other}) != watching.end()) return;
+    if (watching.contains(other)) return;
     if (watching.size() == max_relations)
-      throw bad_result{error{errc::limit,
-                             "an actor watches at most 10000 others; spread them over more actors",
-                             path()}};
-    watching.push_back(cell_ptr{other});
+      throw bad_result{
+          error{errc::limit,
+                "an actor watches at most 1000000 others; spread them over more actors", path()}};
+    watching.add(other);
     if (other->tell(control::watch, {}, this)) return;
   }
   auto* n = new notice_node<ended>(
@@ -242,18 +254,18 @@ void cell::watch(cell* other) {
 
 void cell::unwatch(cell* other) noexcept {
   if (!other || !extras_) return;
-  if (std::erase(extras_->watching, cell_ptr{other})) other->tell(control::unwatch, {}, this);
+  if (extras_->watching.erase(other)) other->tell(control::unwatch, {}, this);
 }
 
 void cell::link(cell* other) {
   if (!other || other == this) return;
   auto& links = more().links;
-  if (std::find(links.begin(), links.end(), cell_ptr{other}) != links.end()) return;
-  if (links.size() == max_relations)
-    throw bad_result{
-        error{errc::limit,
-              "an actor is linked to at most 10000 others; spread them over more actors", path()}};
-  links.push_back(cell_ptr{other});
+  if (links.contains(other)) return;
+  if (links.size() >= max_relations)
+    throw bad_result{error{
+        errc::limit, "an actor is linked to at most 1000000 others; spread them over more actors",
+        path()}};
+  links.add(other);
   if (other->tell(control::link, {}, this)) return;
   auto* c = new control_node{control::signal};
   c->flag = true;
@@ -264,7 +276,7 @@ void cell::link(cell* other) {
 
 void cell::unlink(cell* other) noexcept {
   if (!other || !extras_) return;
-  if (std::erase(extras_->links, cell_ptr{other})) other->tell(control::unlink, {}, this);
+  if (extras_->links.erase(other)) other->tell(control::unlink, {}, this);
 }
 
 void cell::exit(cell* other, const exit_reason& why) noexcept {

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/detail/pending_replies.hpp>
 
 #include <algorithm>
 #include <string>
@@ -197,6 +198,7 @@ void cell::end_turn(turn& t) noexcept {
   while (*link != &t) link = &(*link)->next;
   *link = t.next;
   frame::destroy(t.root);
+  if (t.reply_sets) pending_replies::on_turn_end(t);
   if (t.envelope) destroy(t.envelope);
   delete &t;
 }
@@ -216,6 +218,7 @@ void cell::leave_turns() noexcept {
       frame::destroy(f);
       f = outer;
     }
+    if (t->reply_sets) pending_replies::on_turn_end(*t);
     if (t->envelope) {
       t->envelope->next = more().envelopes;
       more().envelopes = t->envelope;
@@ -249,8 +252,26 @@ void cell::expect(waiting& w, tick until) {
   if (until) want_wake(until);
 }
 
+namespace {
+
+/// A caller has stopped waiting for `r` if a deadline between the two has passed, or if it has no
+/// wait left. The waits of an actor in another process are unknown.
+bool is_waiting_caller(const cell& who, const request& r) noexcept {
+  if (!r.held) return false;
+  tick until = r.until;
+  bool is_caller = r.asker() == &who;
+  for (const chain_link* l = r.chain; l && !is_caller; l = l->next) {
+    until = std::min(until, l->until);
+    is_caller = l->who.get() == &who;
+  }
+  return is_caller && until > who.now() &&
+         (who.waits() > 0 || who.type().proxy || who.type().process);
+}
+
+}  // namespace
+
 bool cell::would_deadlock(cell* to, const event_type& event, std::string& chain) const {
-  if (state() == cell_state::starting && to == parent_.get()) {
+  if (state() == cell_state::starting && to == parent_.get() && !is_owned_) {
     chain = to->path() + " starts " + path() + ", which asks it";
     return true;
   }
@@ -258,12 +279,7 @@ bool cell::would_deadlock(cell* to, const event_type& event, std::string& chain)
   const auto* r = turn_->envelope && turn_->envelope->type->kind == node_kind::request
                       ? static_cast<const request*>(turn_->envelope)
                       : nullptr;
-  bool found = to == this;
-  if (!found && r && r->held) {
-    found = to == r->asker();
-    for (const chain_link* l = r->chain; l && !found; l = l->next) found = to == l->who.get();
-  }
-  if (!found) return false;
+  if (to != this && !(r && is_waiting_caller(*to, *r))) return false;
   chain = path() + " -> " + to->path();
   if (to == this) return true;
   std::string before;
@@ -285,17 +301,24 @@ chain_link* chain_behind(const request& r) {
   auto* link = new chain_link;
   link->who = cell_ptr{r.asker()};
   link->next = r.chain;
+  link->until = r.until;
   if (link->next) link->next->references.fetch_add(1, std::memory_order_relaxed);
   return link;
 }
 
+bool inherit_chain(request& x, const request& r) {
+  if (r.asker()) {
+    x.chain = chain_behind(r);
+    return x.chain != nullptr;
+  }
+  x.chain = r.chain;  // from a group or another node, which has put the caller into the chain
+  if (x.chain) x.chain->references.fetch_add(1, std::memory_order_relaxed);
+  return true;
+}
+
 bool waits_for(const cell& who, const request& r) noexcept {
-  if (!r.held || (who.type().is_interleaved && who.type().is_interleaved(r.type->event)))
-    return false;
-  if (r.asker() == &who) return true;
-  const chain_link* l = r.chain;
-  while (l && l->who.get() != &who) l = l->next;
-  return l;
+  if (who.type().is_interleaved && who.type().is_interleaved(r.type->event)) return false;
+  return is_waiting_caller(who, r);
 }
 
 request* cell::prepare_ask(cell* to, request* x, waiting& w, std::int64_t ms) {
@@ -334,15 +357,9 @@ request* cell::prepare_ask(cell* to, request* x, waiting& w, std::int64_t ms) {
     const node* envelope = turn_ ? turn_->envelope : nullptr;
     if (envelope && envelope->type->kind == node_kind::request) {
       const auto* r = static_cast<const request*>(envelope);
-      if (r->held && !r->asker()) {  // from another node: who waits there stands in the chain
-        x->chain = r->chain;
-        if (x->chain) x->chain->references.fetch_add(1, std::memory_order_relaxed);
-      } else if (r->held) {
-        x->chain = chain_behind(*r);
-        if (!x->chain) {
-          answer_failed(x, errc::cycle, make_cause("a chain of more than 64 asks", path()));
-          return nullptr;
-        }
+      if (r->held && r->until > now() && !inherit_chain(*x, *r)) {
+        answer_failed(x, errc::cycle, make_cause("a chain of more than 64 asks", path()));
+        return nullptr;
       }
     }
   }
@@ -403,11 +420,14 @@ void cell::want_wake(tick at) {
 void cell::on_wake(tick at) {
   if (wake_at_ && wake_at_ <= at) wake_at_ = std::exchange(wake_later_, 0);
   if (is_shedding() && state() != cell_state::ended) shed_overdue();
+  if (is_owned_) parent_->find_ownership()->on_wake(at);
   if (state() == cell_state::down || state() == cell_state::ended) return;
   if (extras_) {
     extras& e = *extras_;
+    if (e.owned) e.owned->on_wake(at);
     if (e.stop_until && e.stop_until <= at && (closing_ || stop_wanted_)) {
       e.stop_until = 0;
+      kills_children_ = true;
       kill_incarnation(e.stop_reason.clean()
                            ? exit_reason{exit_reason::kind::killed,
                                          make_cause("it did not stop within its deadline", path(),
@@ -416,6 +436,8 @@ void cell::on_wake(tick at) {
       return;
     }
     if (e.held && e.held->recheck_at && e.held->recheck_at <= at) recheck_held();
+    if (e.postponed && e.postponed->sweep_at && e.postponed->sweep_at <= at) sweep_postponed();
+    if (e.is_wait_timed && e.blocked->check_at <= at) warn_of_blocked_message();
     while (const auto key = e.timers.pop(at)) {
       if (type_->redirect_timer) type_->redirect_timer(*this, *key, e.timers.event_of(*key));
       else handle_later(new timer_node{*key});
@@ -444,6 +466,8 @@ void cell::next_wake() {
     if (const auto t = extras_->timers.next()) consider(*t);
     if (extras_->stop_until) consider(extras_->stop_until);
     if (extras_->held && extras_->held->recheck_at) consider(extras_->held->recheck_at);
+    if (extras_->postponed && extras_->postponed->sweep_at) consider(extras_->postponed->sweep_at);
+    if (extras_->is_wait_timed) consider(extras_->blocked->check_at);
     if (const tick due = extras_->waits.next()) consider(due);
   }
   if (first) want_wake(first);

@@ -238,6 +238,8 @@ struct chain_link {
   std::atomic<std::uint32_t> references{1};
   cell_ptr who;
   chain_link* next = nullptr;
+  /// From then on neither `who` nor the callers behind it wait for this request.
+  tick until = 0;
 
   static void release(chain_link* x) noexcept {
     while (x && x->references.fetch_sub(1, std::memory_order_acq_rel) == 1)
@@ -291,11 +293,12 @@ struct request : traced_node {
 
   chain_link* chain = nullptr;  ///< owned; beyond the asker itself
   tick until = 0;  ///< deadline; past it the request is not handled any more
-  std::uint32_t seq = 0;  ///< the asker's number for it
+  std::uint32_t seq = 0;  ///< the asker's number for it; or how often it has been `delegated`
   errc status{};  ///< an answer's outcome; zero: it holds a reply
   bool held = false;  ///< the asker handles nothing else while it waits
   request_stage stage = request_stage::waiting;
-  bool remote = false;  ///< an actor of another node asks
+  bool remote : 1 = false;  ///< an actor of another node asks
+  bool delegated : 1 = false;
 
  protected:
   ~request() {

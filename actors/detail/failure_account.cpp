@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/detail/payload_hash.hpp>
 
 #include <cstddef>
@@ -16,7 +17,8 @@ namespace {
 
 /// The actors of a group and the numbered children of a dynamic supervisor can be countless, so
 /// their failures are kept under their parent's path.
-std::string failure_group_of(const cell& x) {
+std::string failure_group_of(const cell& failed) {
+  const cell& x = topmost_owner(failed);
   const bool is_numbered = x.id().find_first_not_of("0123456789") == std::string_view::npos;
   const cell* const parent = x.parent();
   return parent && (parent->type().forwards || is_numbered) ? parent->path() : x.path();
@@ -109,7 +111,7 @@ void record_crash(const cell& where, const event_type* handling, const exit_reas
 
 void record_crashed_request(const cell& asker, const waiting& wait, const turn* turns) noexcept {
   if (is_library_type(asker.type().name)) return;
-  bool may_be_in_delivery = wait.resume != nullptr;  // a continuation outlives its turn
+  bool may_be_in_delivery = wait.discard != nullptr;  // a continuation outlives its turn
   for (const turn* t = turns; t && !may_be_in_delivery; t = t->next)
     may_be_in_delivery = has_attempt(t->envelope);
   if (may_be_in_delivery) asker.home().failures->count_crashed_request();

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/load_shedder.hpp>
+#include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/log.hpp>
 
 #include <algorithm>
@@ -26,7 +27,8 @@ constexpr tick overload_ends_after = static_cast<tick>(load_shedder::calm);
 bool is_group(const cell& x) { return x.type().forwards && x.type().child_report; }
 
 cell& reporter_of(cell& receiver) {
-  return receiver.parent() && is_group(*receiver.parent()) ? *receiver.parent() : receiver;
+  cell& x = topmost_owner(receiver);
+  return x.parent() && is_group(*x.parent()) ? *x.parent() : x;
 }
 
 }  // namespace

@@ -88,8 +88,7 @@ dispatch_result replica_host::forward(node* x) {
   } else {
     from = work_->on_forwarded(x, cell_->depth());
   }
-  if (head.kind == node_kind::request && !attempt_of(*static_cast<request*>(x)))
-    head.until = static_cast<request*>(x)->until;
+  if (head.kind == node_kind::request) head.until = handler_deadline(*static_cast<request*>(x));
   const wire_type* const codec = shared_->of.events.entries[head.event].codec;
   auto bytes = refs_.commit(make_frame(head, &refs_, [x, codec](writer& to) {
     if (x->type->counted()) codec->encode(x, to);
@@ -235,7 +234,7 @@ void replica_host::ask_for_process(const frames::message& head, cell& target, re
   ++open_asks_;
   asking_until_ = std::max(asking_until_, x->until);
   x->held = head.held && codec;
-  if (x->held) x->chain = new chain_link{1, cell_ptr{cell_}, waiting_callers()};
+  if (x->held) x->chain = new chain_link{1, cell_ptr{cell_}, waiting_callers(), x->until};
   if (!waits_for(target, *x)) return send_for_process(target, x);
   answer_failed(x, errc::cycle,
                 make_cause("a cycle of asks: " + target.path() + " waits for this answer", path()));

@@ -393,6 +393,8 @@ bool actor_session::on_request(lane on, reader& from) {
   x->seq = correlation;
   constexpr std::uint64_t most = detail::longest_wait.count();
   x->until = with_.home.clock.now() + static_cast<tick>(std::min(left, most)) + 1;
+  // The callers' own deadlines do not travel.
+  for (detail::chain_link* l = chain; l; l = l->next) l->until = x->until;
   await_answer(on, *x);
   return pass_on(on, from, start, x);
 }

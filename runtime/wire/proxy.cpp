@@ -298,14 +298,16 @@ bool proxy::forward_event(node* x) {
     to.unsigned_integer(static_cast<std::uint64_t>(std::max<tick>(left, 0)));
     // The actors that wait for the answer and handle nothing else meanwhile, nearest first.
     std::size_t length = 0;
+    const detail::chain_link* expired = r->chain;
     if (r->held) {
       length = r->asker() ? 1 : 0;
-      for (const detail::chain_link* l = r->chain; l; l = l->next) ++length;
+      for (; expired && expired->until > now(); expired = expired->next) ++length;
     }
     to.array(length);
     if (r->held) {
       if (r->asker()) with_->write(to, r->asker());
-      for (const detail::chain_link* l = r->chain; l; l = l->next) with_->write(to, l->who.get());
+      for (const detail::chain_link* l = r->chain; l != expired; l = l->next)
+        with_->write(to, l->who.get());
     }
   }
   put_event(to, *x, w);

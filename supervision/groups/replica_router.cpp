@@ -189,7 +189,8 @@ void group::router::came_back(const routed_request& x, std::size_t from_place) {
 bool group::router::all_wait(const request& x, const group_peer& there) const {
   const std::string below = there.group.path() + '/';
   std::uint32_t wait = 0;
-  for (const chain_link* l = x.held ? x.chain : nullptr; l; l = l->next)
+  for (const chain_link* l = x.held ? x.chain : nullptr; l && l->until > group_.cell_->now();
+       l = l->next)
     wait += l->who->path().starts_with(below);
   return wait >= capacity_of(there);
 }

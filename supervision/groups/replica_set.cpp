@@ -55,7 +55,7 @@ void group::replica_set::retire(added_replica& r) {
   const tick now = group_.cell_->now();
   if (r.actor->depth() > 0) r.needed_at = now;
   const bool is_busy = is_running(r.actor.get()) && (!r.actor->is_idle() || r.actor->waits() > 0);
-  const bool has_work = r.actor->depth() > 0 || is_busy;
+  const bool has_work = r.actor->depth() + r.actor->postponed_count() > 0 || is_busy;
   if (has_work && now - r.needed_at < max_retirement_wait) return;
   r.stopping = true;
   group_.put_away(r.index);

@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// Messages that wait because of `postpone`. While there are any, or a type is postponed, the run
+// loop takes messages through `step_postponing`, so other actors pay nothing for this.
+#include <coppice/actors/detail/cell_private.hpp>
+
+#include <coppice/actors/detail/cause_kind.hpp>
+#include <coppice/actors/detail/failure_account_private.hpp>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+bool is_expired_request(const node& x, tick now) noexcept {
+  return x.type->kind == node_kind::request && static_cast<const request&>(x).until <= now;
+}
+
+/// For an expired request or a cancelled timer.
+void discard_postponed(const cell& here, node* x) noexcept {
+  if (x->type->kind != node_kind::request) return destroy(x);
+  answer_failed(static_cast<request*>(x), errc::expired,
+                make_cause("its deadline passed while it was postponed", here.path()));
+}
+
+void refuse_postponed(const cell& here, node* x, bool is_memory_low) noexcept {
+  if (x->type->kind != node_kind::request) {
+    here.home().dead(dead_letter_reason::overflow, *x, &here);
+    return destroy(x);
+  }
+  cause_ptr why = is_memory_low
+                      ? cause_of_kind(cause_kind::low_memory, memory_refusal, here.path())
+                      : make_cause(
+                            "too many messages are postponed: they have reached the actor's "
+                            "`capacity` or `mailbox_bytes`",
+                            here.path());
+  record_failure({failure_type::refusal, here, why->what});
+  answer_failed(static_cast<request*>(x), errc::overloaded, std::move(why));
+}
+
+}  // namespace
+
+std::uint32_t cell::postponed_count() const noexcept {
+  return marks_.load(std::memory_order_acquire) & has_postponed ? extras_->postponed->counted() : 0;
+}
+
+void cell::postpone(const event_type& event, bool on) {
+  if (const char* const kind = restricted_kind())
+    throw bad_result{error{errc::invalid, std::string{kind} + " cannot postpone messages", path()}};
+  if (closing_ || (!on && listening_ != listening::postponing)) return;
+  if (!more().postponed) {
+    extras_->postponed = std::make_unique<postponed_messages>();
+    marks_.fetch_or(has_postponed, std::memory_order_release);
+  }
+  extras_->postponed->set(event, on);
+  listening_ = listening::postponing;
+}
+
+/// Handles or postpones one message. False: there is none that can run now.
+bool cell::step_postponing() {
+  postponed_messages& all = *extras_->postponed;
+  const auto may_run = [this](const event_type& event) {
+    return !turns_ || (type_->is_interleaved(&event) && open_turns() < max_turns);
+  };
+  if (node* const released = all.take_released(may_run)) {
+    if (!turns_) extras_->is_wait_timed = false;
+    dispatch_released(released);
+    return true;
+  }
+  if (turns_ && all.released_type()) time_blocked_message(nullptr);
+  if (!all.is_active()) listening_ = listening::to_all;
+  node* x = turns_ ? next_interleaved() : next_event();
+  if (!x) return false;
+  if (x->type->kind == node_kind::arrival) x = event_behind(x);
+  if (!x) return true;
+  if (is_postponed(*x)) {
+    if (x->type->counted()) leaves_mailbox(*x);
+    add_postponed(x);
+  } else {
+    dispatch(x);
+  }
+  return true;
+}
+
+bool cell::is_postponed(const node& x) const noexcept {
+  return listening_ == listening::postponing && extras_->postponed->is_on(event_in(x));
+}
+
+void cell::add_postponed(node* x) {
+  if (is_expired_request(*x, now())) return discard_postponed(*this, x);
+  postponed_messages& all = *extras_->postponed;
+  const std::uint32_t weight = weight_of(*x);
+  const auto is_full = [&] {
+    // An actor's timers have their own limit.
+    if (!x->type->counted())
+      return x->type->kind == node_kind::notice && all.uncounted() >= 2 * max_relations;
+    return all.counted() >= capacity_ ||
+           (weight > 0 && all.kib() > 0 && all.kib() + weight > weight_limit_);
+  };
+  const bool has_expired = all.first_deadline() != 0 && all.first_deadline() <= now();
+  if (all.needs_cleaning() || (has_expired && is_full())) sweep_postponed();
+  const bool is_memory_low =
+      weight > 0 && all.kib() >= backlog_kib_under_pressure && is_refused_for_memory(home(), *x);
+  if (is_memory_low || is_full()) return refuse_postponed(*this, x, is_memory_low);
+  all.add(x, *event_in(*x));
+  schedule_postponed_sweep();
+}
+
+/// The message bypasses load shedding and eviction, because its wait was no sign of overload.
+void cell::dispatch_released(node* x) {
+  if (!x->type->counted()) return dispatch(x);
+  if (is_expired_request(*x, now())) return discard_postponed(*this, x);
+  if (x->type->kind == node_kind::request) {
+    enters_mailbox(*x);
+    if (!begin_request(*static_cast<request*>(x))) return;
+    leaves_mailbox(*x);
+  }
+  if (home().is_screening.load(std::memory_order_acquire))
+    call_screened_handler(static_cast<traced_node*>(x));
+  else if (is_holding() && x->type->kind == node_kind::event) screen_one_way(x);
+  else call_admitted_handler(x, {x->type->event, x});
+}
+
+/// An expired request is answered promptly, because it holds a place in its group or guard.
+void cell::sweep_postponed() {
+  postponed_messages& all = *extras_->postponed;
+  all.remove_if(
+      [this, at = now()](const node& x) { return is_expired_request(x, at) || !event_in(x); },
+      [this](node* x) { discard_postponed(*this, x); });
+  all.sweep_at = 0;
+  schedule_postponed_sweep();
+}
+
+void cell::schedule_postponed_sweep() {
+  constexpr std::size_t checks_per_ms = 100;  // a sweep reads all messages
+  postponed_messages& all = *extras_->postponed;
+  if (all.first_deadline() == 0) return;
+  const auto interval = static_cast<tick>((all.counted() + all.uncounted()) / checks_per_ms);
+  const tick at = std::max(all.first_deadline(), now() + interval);
+  if (all.sweep_at != 0 && all.sweep_at <= at) return;
+  all.sweep_at = at;
+  want_wake(at);
+}
+
+/// From now on, the rules of the mailbox decide whether the next incarnation gets the messages.
+void cell::return_postponed() noexcept {
+  postponed_messages& all = *extras_->postponed;
+  all.release_all();
+  node_queue returned;
+  while (node* const x = all.take_released([](const event_type&) { return true; })) {
+    if (!x->type->counted() || is_expired_request(*x, now())) {
+      discard_postponed(*this, x);
+      continue;
+    }
+    x->next = nullptr;
+    enters_mailbox(*x);
+    returned.append(x);
+  }
+  sweep_postponed();
+  returned.append(std::exchange(extras_->interleaved, {}).first);
+  returned.append(held_first_);
+  held_first_ = returned.first;
+  held_last_ = returned.last;
+}
+
+}  // namespace coppice::detail

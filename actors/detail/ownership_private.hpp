@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/cell.hpp>
+
+#include <atomic>
+#include <cstdint>
+
+namespace coppice::detail {
+
+/// The owned children of one address, as cells see them. `supervision/owned/` implements it. It is
+/// created with the first child, and lives as long as the owner's cell, so any thread that holds
+/// that cell may use it. See docs/internals/children.md.
+class ownership {
+ public:
+  ownership() = default;
+  ownership(const ownership&) = delete;
+  ownership& operator=(const ownership&) = delete;
+  virtual ~ownership() = default;
+
+  /// On the child's thread. Returns whether the child is removed, so that its address must end.
+  virtual bool on_report(cell& child, report_kind kind, exit_reason why) noexcept = 0;
+  /// On the thread of the owner or of a child: a deadline may have passed.
+  virtual void on_wake(tick now) noexcept = 0;
+  /// On the owner's thread: stops or kills the children. False: some remain, and the owner will get
+  /// a `control::report`, at which it calls this again.
+  virtual bool end_children(bool kills) noexcept = 0;
+
+  /// The current incarnation has spawned a child, and `end_children` has not returned true yet.
+  std::atomic<bool> is_open{false};
+  std::atomic<std::uint32_t> size{0};  ///< the number of children
+};
+
+/// The nearest of `x` and its ancestors that is not an owned child. Owned children can be countless
+/// and have any names, so their failures and metrics are attributed to it. Also for signal
+/// handlers.
+template <class Cell>
+Cell& topmost_owner(Cell& x) noexcept {
+  Cell* top = &x;
+  while (top->is_owned()) top = top->parent();
+  return *top;
+}
+
+}  // namespace coppice::detail

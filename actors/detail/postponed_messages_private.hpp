@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/envelope.hpp>
+
+#include <algorithm>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <vector>
+
+namespace coppice::detail {
+
+/// The messages that one actor has postponed, in one list for each type, so that a switch reads no
+/// message. Pure: time is passed in. The owner must take all messages out again.
+class postponed_messages {
+ public:
+  /// Events and requests, as in a mailbox. Any thread.
+  std::uint32_t counted() const noexcept { return counted_.load(std::memory_order_relaxed); }
+  /// Timers and notices.
+  std::size_t uncounted() const noexcept { return uncounted_; }
+  std::uint64_t kib() const noexcept { return kib_; }
+  /// No later than the first deadline of a request. Zero: there is none.
+  tick first_deadline() const noexcept { return first_deadline_; }
+  /// Cancelled timers stay until the next `remove_if`, which is due when they may be the majority.
+  bool needs_cleaning() const noexcept { return uncounted_ > 2 * uncounted_at_cleaning_ + 64; }
+  /// Whether a type is postponed, or a released message waits.
+  bool is_active() const noexcept {
+    return std::ranges::any_of(types_, [](const of_type& t) { return t.is_on || !t.all.empty(); });
+  }
+  /// `event` may be null.
+  bool is_on(const event_type* event) const noexcept {
+    const std::size_t index = index_of(event);
+    return index < types_.size() && types_[index].is_on;
+  }
+
+  void set(const event_type& event, bool on) {
+    if (const std::size_t index = index_of(&event); index < types_.size()) types_[index].is_on = on;
+    else if (on) types_.push_back({&event, true, {}});
+  }
+  void release_all() noexcept {
+    for (of_type& t : types_) t.is_on = false;
+  }
+
+  /// Requires `is_on(&event)`.
+  void add(node* x, const event_type& event) {
+    types_[index_of(&event)].all.push_back({x, next_number_++});
+    count(*x, 1);
+    note_deadline(*x);
+  }
+
+  /// Takes the oldest released message of a type for which `may_run(type)`. Null: there is none.
+  template <class Filter>
+  node* take_released(Filter may_run) noexcept {
+    std::list<entry>* oldest = nullptr;
+    for (of_type& t : types_)
+      if (!t.is_on && !t.all.empty() && may_run(*t.event) &&
+          (!oldest || t.all.front().number < oldest->front().number))
+        oldest = &t.all;
+    if (!oldest) return nullptr;
+    node* const x = oldest->front().message;
+    oldest->pop_front();
+    count(*x, -1);
+    return x;
+  }
+  /// The type of any released message. Null: there is none.
+  const event_type* released_type() const noexcept {
+    for (const of_type& t : types_)
+      if (!t.is_on && !t.all.empty()) return t.event;
+    return nullptr;
+  }
+
+  /// Takes out the messages for which `is_over(message)`, and passes them to `dispose`.
+  template <class Filter, class Dispose>
+  void remove_if(Filter is_over, Dispose dispose) noexcept {
+    first_deadline_ = 0;
+    for (of_type& t : types_)
+      t.all.remove_if([&](const entry& e) {
+        if (!is_over(*e.message)) {
+          note_deadline(*e.message);
+          return false;
+        }
+        count(*e.message, -1);
+        dispose(e.message);
+        return true;
+      });
+    uncounted_at_cleaning_ = uncounted_;
+  }
+
+  tick sweep_at = 0;  ///< when the owner looks for expired requests; zero: it does not
+
+ private:
+  struct entry {
+    node* message;
+    std::uint64_t number;
+  };
+  struct of_type {
+    const event_type* event;
+    bool is_on;
+    std::list<entry> all;
+  };
+
+  std::size_t index_of(const event_type* event) const noexcept {
+    std::size_t index = 0;
+    while (index < types_.size() && !is_same_event(event, *types_[index].event)) ++index;
+    return index;
+  }
+  void count(const node& x, int change) noexcept {
+    if (x.type->counted())
+      counted_.store(counted() + static_cast<std::uint32_t>(change), std::memory_order_relaxed);
+    else uncounted_ += static_cast<std::size_t>(change);
+    kib_ += static_cast<std::uint64_t>(change) * weight_of(x);
+  }
+  void note_deadline(const node& x) noexcept {
+    if (x.type->kind != node_kind::request) return;
+    const tick until = static_cast<const request&>(x).until;
+    if (first_deadline_ == 0 || until < first_deadline_) first_deadline_ = until;
+  }
+
+  std::vector<of_type> types_;
+  std::atomic<std::uint32_t> counted_{0};
+  std::size_t uncounted_ = 0, uncounted_at_cleaning_ = 0;
+  std::uint64_t kib_ = 0, next_number_ = 0;
+  tick first_deadline_ = 0;
+};
+
+}  // namespace coppice::detail
