@@ -243,8 +243,9 @@ detail::start_child_call start_supervisor(const Options& options,
 using supervisor_ref = ref<detail::start_child_call, terminate_child, restart_child, delete_child,
                            which_children, which_child, count_children, get_childspec>;
 
-/// The supervisor behind an address, as `child_info::address`, to be asked in its turn. `invalid`
-/// if there is none.
+/// The supervisor behind an address, as `child_info::address`, to be asked in its turn. For an
+/// actor whose incarnation has spawned a child, a ref that answers these calls about its children
+/// until that incarnation ends. `invalid` for any other actor.
 result<supervisor_ref> supervisor_at(const ref<>& address);
 
 /// A dynamic supervisor: asked with an `E` it starts a child that is made of it.

@@ -145,20 +145,25 @@ void address_book::end_cells(const exit_reason& why) {
   built.clear();
 }
 
-cell_ptr make_child(cell& parent, const actor_type& type, factory_ref made_by,
-                    const child_spec& spec, std::string_view id, std::uint32_t index,
-                    bool made_once, milliseconds max_wait) {
+cell_options options_for(const child_spec& spec) noexcept {
   cell_options options;
-  options.max_wait_ms = static_cast<std::uint32_t>(max_wait.count());
   options.capacity = spec.capacity;
   options.mailbox_bytes = spec.mailbox_bytes;
   options.policy = spec.overflow;
   options.reject_while_restarting = spec.reject_while_restarting;
   options.own_thread = spec.own_thread;
   options.ends_with_incarnation = spec.restart == restart::temporary;
-  options.keeps_arguments = !made_once;
   if (spec.shutdown.what() == shutdown::kind::within)
     options.shutdown_ms = static_cast<std::uint32_t>(spec.shutdown.deadline().count());
+  return options;
+}
+
+cell_ptr make_child(cell& parent, const actor_type& type, factory_ref made_by,
+                    const child_spec& spec, std::string_view id, std::uint32_t index,
+                    bool made_once, milliseconds max_wait) {
+  cell_options options = options_for(spec);
+  options.max_wait_ms = static_cast<std::uint32_t>(max_wait.count());
+  options.keeps_arguments = !made_once;
   return make_cell(parent.home(), type, made_by, id, options, &parent, index);
 }
 

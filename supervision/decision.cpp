@@ -147,6 +147,10 @@ void decision::started(child_index child, std::uint32_t incarnation, time now, a
 
 void decision::ignored(child_index child, std::uint32_t incarnation, time now, actions& out) {
   record* r = current(child, incarnation);
+  // A stop has crossed this report. The child's address may have ended, so no other will follow.
+  if (r && (r->state == child_state::stopping || r->state == child_state::killing) &&
+      (policy(*r).restart == restart::temporary || spec_.strategy == strategy::simple_one_for_one))
+    return gone(child, incarnation, exit_reason::shutdown(), now, out);
   if (!r || r->state != child_state::starting) return;
   r->armed = deadline_kind::none;
   set(*r, child_state::stopped);

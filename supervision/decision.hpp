@@ -153,6 +153,10 @@ class decision {
   /// if it is taken over from the supervisor's previous incarnation. The spec's id is not used.
   child_index add(const child_spec& spec, std::uint32_t incarnation = 0);
 
+  /// From now on, a child that has used up its restarts is only reported and removed. The caller
+  /// decides when the other children stop.
+  void leave_escalation_to_caller() noexcept { escalates_ = false; }
+
   /// The index that the next child will have.
   child_index next_index() const noexcept {
     return free_children_.empty() ? static_cast<child_index>(children_.size())
@@ -187,7 +191,7 @@ class decision {
 
   // ---- calls: each is answered once, by an action. `call` may be none ------------------------
   /// Starts a child that has just been added. If that fails it is removed; or, if it `stays`, it is
-  /// started again as after any failure.
+  /// treated as after any failure.
   void start_added(child_index child, call_id call, actions& out, bool stays = false);
   void terminate_child(child_index child, call_id call, actions& out);
   void restart_child(child_index child, call_id call, actions& out);
@@ -383,6 +387,7 @@ class decision {
   bool brutal_ = false;  ///< the supervisor is being killed
   bool told_ = false;  ///< by its parent to stop
   bool noting_ = false;
+  bool escalates_ = true;
   bool resting_ = false;  ///< a batch is full, and `go_on` is in flight
   child_index pausing_ = no_child;  ///< whose pause begins when the rest of its group is down
   action end_{action::kind::exit};  ///< what follows when all children are down

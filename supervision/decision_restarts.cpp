@@ -13,6 +13,14 @@ std::string more_than(const intensity& limit) {
          std::to_string(limit.period.count()) + " ms";
 }
 
+/// Children that stop when their work is done are the usual cause of an exhausted supervisor.
+const char* remedy_for(const exit_reason& last) noexcept {
+  return last.clean()
+             ? "; the child stopped normally, but a `permanent` child is always restarted: "
+               "set `.restart = coppice::temporary` if it should end when its work is done"
+             : "";
+}
+
 /// A pseudo-random number for each `n` (Steele, Lea and Flood 2014: SplitMix).
 std::uint64_t drawn(std::uint64_t seed, std::uint64_t n) noexcept {
   std::uint64_t x = seed + (n + 1) * 0x9e37'79b9'7f4a'7c15;
@@ -62,6 +70,7 @@ void decision::start_broke(child_index child, const exit_reason& reason, time no
     set(r, child_state::stopped);
     return;
   }
+  if (!planned && policy(r).restart == restart::temporary) return remove(child, reason, out);
   set(r, child_state::restarting);
   out.push_back({.what = action::kind::retry_later, .child = child, .incarnation = r.incarnation});
   if (!planned) return;
@@ -153,18 +162,20 @@ void decision::start_again(child_index child, time now, actions& out) {
 cause_ptr decision::overspent(child_index child, const exit_reason& reason, time now) {
   trouble& t = trouble_of(children_[child]);
   if (spec_.per_child && !t.own.spend(now, *spec_.per_child, spec_.window))
-    return make_cause(
-        "child " + id(child) + ' ' + more_than(*spec_.per_child) + ", the limit of each child", {},
-        0, as_cause(child, reason));
+    return make_cause("child " + id(child) + ' ' + more_than(*spec_.per_child) +
+                          ", the limit of each child" + remedy_for(reason),
+                      {}, 0, as_cause(child, reason));
   if (!budget_.spend(now, spec_.intensity, spec_.window))
-    return make_cause("the children " + more_than(spec_.intensity) + ", the supervisor's limit", {},
-                      0, as_cause(child, reason));
+    return make_cause("the children " + more_than(spec_.intensity) + ", the supervisor's limit" +
+                          remedy_for(reason),
+                      {}, 0, as_cause(child, reason));
   return nullptr;
 }
 
 void decision::give_up(child_index child, cause_ptr why, time now, actions& out) {
   const exit_reason exhausted{exit_reason::kind::exhausted, std::move(why)};
   report(report_context::shutdown, child, exhausted, out);
+  if (!escalates_) return remove(child, trouble_of(children_[child]).last, out);
   end_ = {.what = action::kind::exit,
           .reason = spec_.exhausted_is_shutdown ? exit_reason::shutdown() : exhausted};
   stop_all(now, out);
@@ -199,7 +210,7 @@ cause_ptr decision::out_of_tries(child_index child, const exit_reason& reason) {
   if (row.parked) return nullptr;
   return make_cause("child " + id(child) + " has failed " + std::to_string(row.length) +
                         " times in a row, and its backoff allows " +
-                        std::to_string(spec.backoff.tries) + " tries",
+                        std::to_string(spec.backoff.tries) + " tries" + remedy_for(reason),
                     {}, 0, as_cause(child, reason));
 }
 

@@ -67,9 +67,8 @@ void tree_view::apply(const tree_change& change) {
   const auto known = rows_.find(path);
   if (!change.parent.empty() && !rows_.contains(change.parent)) return;
   const child_state state = change.child.state;
-  const bool has_children = change.child.kind == child_kind::supervisor &&
-                            (state == child_state::running || state == child_state::stopping ||
-                             state == child_state::killing);
+  const bool has_children = state == child_state::running || state == child_state::stopping ||
+                            state == child_state::killing;
   // Also of a change that the row shows already: changes of its children may have come before.
   if (!has_children) forget_below(path, change.version);
   if (known != rows_.end() && known->second.node.version >= change.version) return;

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/outside.hpp>
 #include <coppice/supervision/feed_private.hpp>
+#include <coppice/supervision/owned/owned_children_private.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -27,6 +28,23 @@ milliseconds until(clock::time_point then) {
   return std::max(std::chrono::duration_cast<milliseconds>(then - clock::now()), milliseconds{0});
 }
 
+/// Adds the owned children of `top` and their descendants, which needs no reply from any of them.
+void fill_owned(tree_node& node, const ref<>& top) {
+  std::vector<std::pair<tree_node*, ref<>>> owners{{&node, top}};
+  while (!owners.empty()) {
+    const auto [at, owner] = std::move(owners.back());
+    owners.pop_back();
+    child_list list = detail::owned_children::of(*detail_ref::get(owner))->list();
+    at->failures = std::move(list.failures);
+    at->children.reserve(list.children.size());
+    for (const child_info& child : list.children) {
+      at->children.push_back(as_tree_node(child, at->path));
+      if (detail_ref::get(child.address)->find_ownership())
+        owners.emplace_back(&at->children.back(), child.address);
+    }
+  }
+}
+
 /// Asks on from `node` downwards. Stops asking when the time is up. One that starts or stops
 /// would answer only afterwards, so it is not asked.
 void fill(outside& asker, tree_node& node, const supervisor_ref& from, clock::time_point deadline) {
@@ -42,20 +60,20 @@ void fill(outside& asker, tree_node& node, const supervisor_ref& from, clock::ti
   node.children.reserve(list->children.size());
   for (const child_info& child : list->children) {
     node.children.push_back(as_tree_node(child, node.path));
-    if (const auto below = supervisor_at(child.address))
+    if (detail_ref::get(child.address)->find_ownership())
+      fill_owned(node.children.back(), child.address);
+    else if (const auto below = supervisor_at(child.address))
       fill(asker, node.children.back(), *below, deadline);
   }
 }
 
 /// Whether there is a tree of this name that has not ended.
 bool is_taken(system& home, std::string_view name) {
-  using made_by = detail::factory<supervisor, detail::supervisor_place, children::builder>;
   const detail::cell_ptr root = detail::spawned(home, name);
-  if (!root || !root->type().is_same_class(detail::actor_type_of<supervisor>)) return false;
-  const auto& arguments = static_cast<const made_by*>(root->arguments())->arguments;
-  detail::supervision_scope& tree = *std::get<detail::supervisor_place>(arguments).scope;
-  std::lock_guard lock{tree.guard};
-  return !tree.ended;
+  detail::supervision_scope* const tree = root ? detail::scope_of_root(*root) : nullptr;
+  if (!tree) return false;
+  std::lock_guard lock{tree->guard};
+  return !tree->ended;
 }
 
 /// The name, or with a number behind it the first that no tree has: paths tell trees apart.

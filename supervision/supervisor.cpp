@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/label_private.hpp>
+#include <coppice/supervision/child_reporter_private.hpp>
 #include <coppice/supervision/children.hpp>
 #include <coppice/supervision/feed_private.hpp>
 
@@ -248,30 +249,8 @@ void supervisor::child_report(detail::control_node& r) {
   if (!mind_) return;
   const bool own = r.report == detail::report_kind::go_on;
   if (!own && book_->at(r.index) != r.from.get()) return;
-  switch (r.report) {
-    case detail::report_kind::go_on: mind_->go_on(now(), actions_); break;
-    case detail::report_kind::started:
-      mind_->started(r.index, r.incarnation, now(), actions_);
-      break;
-    case detail::report_kind::ignored:
-      mind_->ignored(r.index, r.incarnation, now(), actions_);
-      break;
-    case detail::report_kind::start_failed:
-      mind_->start_failed(r.index, r.incarnation, std::move(r.reason), now(), actions_);
-      break;
-    case detail::report_kind::ended: {
-      // A supervisor handles the calls of everybody who looks at it: that says nothing of its work.
-      // And an actor that has many events in hand has begun them, which counts as handled.
-      const detail::actor_type& type = r.from->type();
-      const bool counts =
-          mind_->spec(r.index).backoff != no_backoff && !type.child_report && !type.is_interleaved;
-      mind_->ended(r.index, r.incarnation, std::move(r.reason), now(), actions_,
-                   type.served ? type.served(*r.from)
-                   : counts    ? r.from->handled()
-                               : 0);
-      break;
-    }
-  }
+  detail::pass_report(*mind_, r.report, r.index, r.from.get(), r.incarnation, std::move(r.reason),
+                      now(), actions_);
   apply();
 }
 
@@ -332,8 +311,7 @@ void supervisor::carry_out(action& a) {
       book_->tell(a.child, detail::control::hold);
       break;
     case action::kind::remove:
-      scope_->misses_no_more(&cell_of(a.child), false);
-      tell_removed(a.child);
+      reporter().report_removal(cell_of(a.child));
       for (listing& l : listings_)
         if (l.next == a.child) l.next = mind_->next(a.child);
       book_->end(a.child, a.reason);
@@ -343,39 +321,14 @@ void supervisor::carry_out(action& a) {
     case action::kind::park: book_->tell(a.child, detail::control::park); break;
     case action::kind::runs_again: scope_->misses_no_more(&cell_of(a.child), true); break;
     case action::kind::rest: cell_->go_on_later(); break;
-    case action::kind::report: report(a); break;
+    case action::kind::report: reporter().report(a, book_->at(a.child)); break;
     case action::kind::answer: close(a); break;
-    case action::kind::stuck:
-      if (scope_->watch) scope_->watch->on_stuck(cell_of(a.child).path());
-      break;
+    case action::kind::stuck: reporter().report_stuck(cell_of(a.child)); break;
     default: break;
   }
 }
 
-/// Enters a report about `child` into the account of failures.
-void supervisor::record_outcome(const action& a, const detail::cell& child) const {
-  using detail::failure_type;
-  detail::failure_account& account = *cell_->home().failures;
-  if (a.about == report_context::progress) {
-    account.on_started(child);
-  } else if (a.about == report_context::start_error) {
-    const cause_ptr& why = a.reason.why();
-    account.record({failure_type::start, child, why ? "" : name(a.reason.what()), why});
-  } else if (a.about == report_context::child_terminated && !a.reason.clean()) {
-    if (mind_->spec(a.child).restart != restart::temporary) account.count_restart();
-    if (!detail::is_own_crash(a.reason, child.path(), a.incarnation))
-      account.record({failure_type::crash, child, name(a.reason.what()), a.reason.why()});
-  }
-}
-
-void supervisor::report(const action& a) const {
-  const detail::cell* child = book_->at(a.child);
-  if (child) record_outcome(a, *child);
-  if (!scope_->watch) return;
-  const child_spec* spec = child ? &mind_->spec(a.child) : nullptr;
-  scope_->watch->on_report(
-      supervisor_report{a.about, a.reason, *cell_, child, spec, a.incarnation});
-}
+detail::child_reporter supervisor::reporter() const { return {*mind_, *cell_, scope_.get()}; }
 
 void supervisor::pause_or_retry(const action& a) {
   const detail::cell& child = cell_of(a.child);
@@ -386,11 +339,7 @@ void supervisor::pause_or_retry(const action& a) {
     return;
   }
   arm(a);
-  const child_view v = mind_->view(a.child);
-  if (!v.row) return;  // what came later in the same breath has changed it
-  scope_->misses(&child, {{child.path(), v.last_reason->text(), a.incarnation, v.row->length,
-                           v.row->parked, mind_->spec(a.child).park, a.after},
-                          v.row->next});
+  reporter().report_pause(a, child);
 }
 
 /// For the lengths of pauses: another one for each supervisor and incarnation. What a tree draws is
@@ -405,37 +354,20 @@ std::uint64_t supervisor::chance() const {
 }
 
 void supervisor::arm(const action& a) {
-  // Most deadlines are cancelled: throw those out before they outgrow the ones that count.
-  constexpr std::size_t worth_sweeping = 64;
-  if (deadlines_.size() > worth_sweeping && deadlines_.size() == deadlines_.capacity()) {
-    std::erase_if(deadlines_, [this](const deadline_entry& d) {
-      return !mind_->awaits(d.child, d.incarnation, d.which);
-    });
-    std::make_heap(deadlines_.begin(), deadlines_.end());
-    deadlines_.reserve(2 * deadlines_.size());  // else the next sweep may come after one more
-  }
-  deadlines_.push_back({now() + a.after, a.child, a.incarnation, a.which, address_of(a.child)});
-  // They mostly come in order, and stand in their place at once.
-  if (deadlines_.size() > 1 && deadlines_[deadlines_.size() / 2 - 1] < deadlines_.back())
-    std::push_heap(deadlines_.begin(), deadlines_.end());
+  deadlines_.add({now() + a.after, a.child, a.incarnation, a.which}, *mind_, book_->cells);
 }
 
 void supervisor::watch_deadlines() {
   if (deadlines_.empty()) return;
-  const detail::tick first = deadlines_.front().at.count();
+  const detail::tick first = deadlines_.first();
   if (alarm_.previous && alarm_.until <= first) return;
   alarm_.forget();
   cell_->expect(alarm_, first);
 }
 
 void supervisor::deadlines_passed() {
-  while (!deadlines_.empty() && deadlines_.front().at <= now()) {
-    std::pop_heap(deadlines_.begin(), deadlines_.end());
-    const deadline_entry d = deadlines_.back();
-    deadlines_.pop_back();
-    if (mind_->awaits(d.child, d.incarnation, d.which) && address_of(d.child) == d.address)
-      mind_->deadline(d.child, d.incarnation, d.which, now(), actions_);
-  }
+  while (const auto due = deadlines_.take_due(now(), *mind_, book_->cells))
+    mind_->deadline(due->child, due->incarnation, due->which, now(), actions_);
   apply();
 }
 
@@ -472,14 +404,6 @@ void supervisor::tell_top(child_state state) const {
   change.child.waiting = cell_->depth();
   change.child.handled = cell_->handled();
   if (state != child_state::running) change.child.last_reason = why_.text();
-  scope_->tell(std::move(change));
-}
-
-void supervisor::tell_removed(child_index child) {
-  if (!scope_->followed.load(std::memory_order_relaxed)) return;
-  tree_change change{0, path(), {}};
-  change.child.id = cell_of(child).id();
-  change.child.state = child_state::removed;
   scope_->tell(std::move(change));
 }
 

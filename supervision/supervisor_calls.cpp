@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/children.hpp>
 
-#include <coppice/actors/detail/label_private.hpp>
+#include <coppice/supervision/owned/owned_children_private.hpp>
 
 #include <algorithm>
 #include <charconv>
@@ -50,6 +50,8 @@ void child_address::check(const detail::actor_type* type) const {
 result<supervisor_ref> supervisor_at(const ref<>& address) {
   detail::cell* x = detail_ref::get(address);
   if (x && x->type().child_report) return detail_ref::make<supervisor_ref>(x);
+  if (detail::owned_children* const owned = x ? detail::owned_children::of(*x) : nullptr)
+    if (supervisor_ref agent = owned->agent()) return agent;
   return error{errc::invalid, "there is no supervisor at this address", address.path()};
 }
 
@@ -240,41 +242,7 @@ void supervisor::on(const delete_child& call, reply_slot<done> slot) {
 // ---- calls that only look ----------------------------------------------------------------------
 
 child_info supervisor::info(child_index child) const {
-  const child_view v = mind_->view(child);
-  const detail::cell& x = cell_of(child);
-  child_info row;
-  row.id = x.id();
-  // By what it is: what its spec calls it is only counted.
-  const bool supervises = x.type().child_report;
-  row.kind = supervises ? child_kind::supervisor : child_kind::worker;
-  row.type = supervises ? "supervisor" : x.type().name;
-  row.state = v.state;
-  row.incarnation = v.incarnation;
-  row.restarts = v.restarts;
-  if (v.last_reason) {
-    row.last_reason = v.last_reason->text();
-    row.last_ended = now() - v.last_at;
-    row.last_up = v.last_up;
-  }
-  if (v.state == child_state::running) row.up = now() - v.started_at;
-  row.waiting = x.depth();
-  row.handled = x.handled();
-  row.label = detail::current_label(x);
-  const bool missing = v.state == child_state::restarting || v.state == child_state::parked;
-  if (missing)
-    row.next_attempt = v.row ? std::max(v.row->next - now(), milliseconds{0}) : milliseconds{0};
-  if (v.row) {
-    row.failed_in_a_row = v.row->length;
-    row.away = now() - v.row->since;
-  }
-  if (x.type().process) {
-    const detail::process_usage used = x.type().process(x);
-    row.pid = used.pid;
-    row.memory_bytes = used.memory_bytes;
-  }
-  row.version = scope_->version.load(std::memory_order_acquire);
-  row.address = detail_ref::make<ref<>>(book_->at(child));
-  return row;
+  return reporter().info(child, cell_of(child));
 }
 
 result<child_info> supervisor::on(const which_child& call) {
@@ -335,9 +303,7 @@ bool supervisor::write_slice(listing& l) const {
   // OTP's lists begin with the newest child.
   l.list.newest_first = mind_->spec().serial;
   if (l.list.newest_first) std::reverse(l.list.children.begin(), l.list.children.end());
-  for (restart_record& r : mind_->history())
-    l.list.failures.push_back(
-        {std::move(r.id), r.incarnation, r.reason.text(), now() - r.at, r.up});
+  l.list.failures = reporter().failures();
   l.slot.answer(std::move(l.list));
   return true;
 }

@@ -16,7 +16,7 @@ namespace {
 /// Of one supervisor. One that is busy with a restart answers later; then the caller tries
 /// again.
 constexpr auto timeout = 2s;
-constexpr std::size_t deepest = 64;
+constexpr std::size_t deepest = 2'048;  // the segments of the longest path
 
 }  // namespace
 

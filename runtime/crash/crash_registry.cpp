@@ -29,7 +29,9 @@ bool can_be_refused(const death_report& r) {
 }
 
 /// Its messages are blamed on its parent, which is neither a group of replicas nor a keyed one.
+/// Owned children are treated alike, unless a key tells them apart.
 bool is_dynamic_child(const cell& x, const culprit& who) {
+  if (x.is_owned()) return who.key.view().empty();
   return x.parent() && who.group.view() != who.actor.view() && !who.is_replica &&
          !x.parent()->type().routes_keys;
 }

@@ -2,15 +2,22 @@
 #include <coppice/runtime/crash/culprit_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/ownership_private.hpp>
 
 namespace coppice::detail {
 
 namespace {
 
+/// Does not recurse, because a signal handler's stack is small.
 void append_path(culprit::text& to, const cell& x) noexcept {
-  if (x.parent()) append_path(to, *x.parent());
-  if (to.view() != "/") to << "/";
-  to << x.id();
+  for (const cell* above = nullptr;
+       above != &x && to.view().size() < death_report::max_text_bytes;) {
+    const cell* next = &x;
+    while (next->parent() != above) next = next->parent();
+    if (to.view() != "/") to << "/";
+    to << next->id();
+    above = next;
+  }
 }
 
 /// Replicas and the children of a dynamic supervisor have numbers, and are interchangeable.
@@ -24,7 +31,8 @@ void culprit::identify(const cell& running, const event_type* message, bool is_s
   if (running.type().proxy) return;
   append_path(actor, running);
   if (message) event << suspect_name(*message);
-  const cell* const parent = running.parent();
+  const cell& top = topmost_owner(running);
+  const cell* const parent = top.parent();
   const bool has_key = parent && parent->type().routes_keys;
   // Without any other actor, the tree could not start at all.
   const bool may_refuse_start = is_starting && has_key && !is_library_type(running.type().name);
@@ -33,9 +41,9 @@ void culprit::identify(const cell& running, const event_type* message, bool is_s
   if (message && !message->request && is_library_type(message->type_name) &&
       is_library_type(running.type().name))
     return;
-  append_path(group, parent && (has_key || is_numbered(running)) ? *parent : running);
-  if (has_key && parent->type().keyed) key << running.id();
-  is_replica = parent && parent->type().forwards && !has_key;
+  append_path(group, parent && (has_key || is_numbered(top)) ? *parent : top);
+  if (has_key && parent->type().keyed) key << top.id();
+  is_replica = parent && parent->type().forwards && !has_key && !running.is_owned();
 }
 
 void culprit::identify_running() noexcept {

@@ -148,6 +148,8 @@ json::array row_array(const std::vector<tree_row>& rows) {
                      {"up_ms", child.up.count()},
                      {"waiting", child.waiting},
                      {"handled", child.handled}};
+    if (const detail::cell* const x = detail_ref::get(child.address); x && x->owned_count() > 0)
+      row["owned_children"] = x->owned_count();
     if (child.pid != 0) row.insert({{"pid", child.pid}, {"memory_bytes", child.memory_bytes}});
     if (!child.label.empty()) row["label"] = to_utf8(child.label);
     if (child.next_attempt) row["next_attempt_ms"] = child.next_attempt->count();

@@ -26,7 +26,7 @@ struct tree_browser::listing {
   std::vector<std::string> ids{};  ///< in the order of their start
   std::vector<std::string> labels{};  ///< in the same order, up to the last child that has one
   std::vector<child_info> rows{};  ///< empty for a large supervisor
-  std::vector<supervisor_ref> running_supervisors{};
+  std::vector<ref<>> parents{};  ///< running supervisors, and actors with children
   time_point expires{};
 };
 
@@ -35,7 +35,8 @@ result<std::shared_ptr<const tree_browser::listing>> tree_browser::list(const su
   const time_point now = std::chrono::steady_clock::now();
   std::erase_if(large_, [now](const auto& entry) { return entry.second->expires <= now; });
   const std::string path = of.path();
-  if (const auto kept = large_.find(path); kept != large_.end()) return kept->second;
+  if (const auto kept = large_.find(path); kept != large_.end() && kept->second->supervisor == of)
+    return kept->second;
 
   auto reply = asker_.ask(of, which_children{}, time_until(deadline));
   if (!reply) return reply.error();
@@ -49,8 +50,9 @@ result<std::shared_ptr<const tree_browser::listing>> tree_browser::list(const su
       made.labels.resize(made.ids.size());
       made.labels.back() = child.label;
     }
-    if (child.kind != child_kind::supervisor || child.state != child_state::running) continue;
-    if (const auto below = supervisor_at(child.address)) made.running_supervisors.push_back(*below);
+    if (child.kind == child_kind::supervisor ? child.state == child_state::running
+                                             : detail_ref::get(child.address)->owned_count() > 0)
+      made.parents.push_back(child.address);
   }
   if (rows.size() < large_supervisor) {
     made.rows = std::move(rows);
@@ -108,9 +110,9 @@ search_result tree_browser::search(supervised_tree& tree, const std::string& tex
       if (child) found.rows.push_back({path, std::move(*child)});
       else if (child.error().code() != errc::not_found) return cut_short();
     }
-    for (const supervisor_ref& below : all.running_supervisors) {
-      if (supervisors.size() < max_searched_supervisors) supervisors.push_back(below);
-      else found.more = true;
+    for (const ref<>& parent : all.parents) {
+      if (supervisors.size() >= max_searched_supervisors) found.more = true;
+      else if (const auto below = supervisor_at(parent)) supervisors.push_back(*below);
     }
   }
   return found;

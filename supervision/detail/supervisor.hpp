@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/health.hpp>
 #include <coppice/supervision/calls.hpp>
 #include <coppice/supervision/decision.hpp>
+#include <coppice/supervision/detail/child_deadlines.hpp>
 #include <coppice/supervision/detail/id_index.hpp>
 #include <coppice/supervision/report.hpp>
 
@@ -25,6 +26,7 @@ struct tree_change;
 
 namespace detail {
 
+struct child_reporter;
 struct feed_queue;
 
 extern template struct wire_record<which_children>;
@@ -256,14 +258,6 @@ class supervisor
   struct alarm : detail::waiting {
     supervisor* owner = nullptr;
   };
-  struct deadline_entry {
-    std::chrono::milliseconds at;
-    child_index child;
-    std::uint32_t incarnation;
-    deadline_kind which;
-    std::uint32_t address;  ///< the child's number: another may have its place since
-    bool operator<(const deadline_entry& other) const noexcept { return at > other.at; }
-  };
   struct listing {
     reply_slot<child_list> slot;
     child_list list;
@@ -276,17 +270,12 @@ class supervisor
   void apply();
   void carry_out(action& a);
   void arm(const action& a);
-  std::uint32_t address_of(child_index child) const {
-    return static_cast<std::uint32_t>(cell_of(child).number());
-  }
   void watch_deadlines();
   void deadlines_passed();
-  void report(const action& a) const;
-  void record_outcome(const action& a, const detail::cell& child) const;
+  detail::child_reporter reporter() const;
   void pause_or_retry(const action& a);
   void tell_changes();
   void tell_top(child_state state) const;
-  void tell_removed(child_index child);
   detail::cell& cell_of(child_index child) const { return *book_->cells[child]; }
 
   void add_and_start(const detail::child_maker& maker, const child_spec& spec, std::string_view id,
@@ -313,7 +302,7 @@ class supervisor
   exit_reason why_;  ///< why this incarnation ends
   gate* open_when_up_ = nullptr;
   gate* open_when_down_ = nullptr;
-  std::vector<deadline_entry> deadlines_;  ///< a heap; forgotten ones stay for a while
+  detail::child_deadlines deadlines_;
   alarm alarm_;
   std::vector<detail::open_call> calls_;  ///< by call_id
   std::vector<call_id> free_calls_;
@@ -321,6 +310,8 @@ class supervisor
 };
 
 namespace detail {
+
+cell_options options_for(const child_spec& spec) noexcept;
 
 /// Makes the cell of a child: what its spec asks for of it. `made_once`: nobody makes another one
 /// of the same arguments when its address has ended.

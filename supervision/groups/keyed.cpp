@@ -66,6 +66,15 @@ bool has_recent_state(const cell& group, const cell& actor, tick asked_at) {
          group.now() - asked_at < recent_ms;
 }
 
+/// Whether an actor is in use although it is idle: passivation would end its children, or drop its
+/// postponed messages.
+bool has_dependents(const cell& actor) noexcept {
+  return actor.owned_count() > 0 || actor.postponed_count() > 0;
+}
+bool has_background_work(const cell& actor) noexcept {
+  return actor.has_timers() || has_dependents(actor);
+}
+
 }  // namespace
 
 keyed_group::keyed_group(const supervisor_place& where, builder build, const keyed_limits& limits,
@@ -280,7 +289,9 @@ bool keyed_group::passivate_oldest(bool spares_timers) {
       --may_skip;
       --looked_at;
     }
-    if (!is_idle(e) || (spares_timers && e.actor->has_timers())) continue;
+    if (!is_idle(e) || e.actor->postponed_count() > 0 ||
+        (spares_timers && has_background_work(*e.actor)))
+      continue;
     leave(e);
     return true;
   }
@@ -300,13 +311,13 @@ bool keyed_group::has_memory_for(const std::string& key, const node& x) {
   for (int looked_at = 0; at != by_age_.end() && looked_at < most_looked_at; ++looked_at, ++at) {
     const entry& e = **at;
     if (has_recent_state(*cell_, *e.actor, e.asked_at)) return false;
-    if (has_ended(e) || (is_idle(e) && !e.actor->has_timers())) break;
+    if (has_ended(e) || (is_idle(e) && !has_background_work(*e.actor))) break;
   }
   return passivate_oldest(true);
 }
 
 /// Passivates up to a quarter of the actors, the least recently used first. Actors with recent
-/// state stay. So do those with timers, because passivation would cancel the timers.
+/// state stay. So do those with timers, children or postponed messages.
 void keyed_group::reclaim_memory() {
   constexpr std::size_t max_passivations = 20'000;  // the group routes nothing meanwhile
   is_reclaim_posted_ = false;
@@ -318,7 +329,7 @@ void keyed_group::reclaim_memory() {
     if (has_recent_state(*cell_, *e.actor, e.asked_at)) break;
     if (has_ended(e)) {
       forget(e);
-    } else if (is_idle(e) && !e.actor->has_timers()) {
+    } else if (is_idle(e) && !has_background_work(*e.actor)) {
       leave(e);
       ++count;
     }
@@ -341,7 +352,7 @@ void keyed_group::on_alarm() {
     // An actor that is busy or already being passivated is checked again later.
     e.asked_at = cell_->now();
     by_age_.splice(by_age_.end(), by_age_, e.place);
-    if (is_idle(e)) leave(e);
+    if (is_idle(e) && !has_dependents(*e.actor)) leave(e);
   }
   set_alarm();
 }

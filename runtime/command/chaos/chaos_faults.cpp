@@ -26,7 +26,7 @@ result<boost::json::value> tree_at(const cluster_config& config, const node_conf
   if (got->status == 404) return boost::json::value{};
   if (got->status != 200) return error{errc::failed, refusal_in(*got)};
   boost::json::parse_options deep;
-  deep.max_depth = 256;
+  deep.max_depth = 2'256;  // two for each level of supervisors and of owned children
   return boost::json::parse(got->body, {}, deep);
 }
 

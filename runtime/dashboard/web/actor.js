@@ -6,12 +6,13 @@ import {h} from './dom.js';
 import {bytes, count, duration} from './format.js';
 import {badge, button, card, code, empty, facts, name, note} from './widgets.js';
 
-function kill(node, {path, supervisor}) {
+function kill(node, {path, supervisor, owned_children}) {
+  const who = owned_children ? 'The actor and all its children end' : 'The actor ends';
   return {
     label: 'Kill',
     title: `Kill ${path} on ${node.name}`,
     effect:
-      `${supervisor ? 'The supervisor and all its children end' : 'The actor ends'} at ` +
+      `${supervisor ? 'The supervisor and all its children end' : who} at ` +
       'once, and state that is not durable is lost. Its supervisor handles this like a crash, ' +
       'and counts it towards its restart limit.',
     route: 'kill',

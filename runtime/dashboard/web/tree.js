@@ -78,8 +78,10 @@ function linesBelow(tree, path, level) {
   ];
 }
 
+const isParent = actor => actor.supervisor || actor.owned_children > 0;
+
 function linesOf(tree, actor, label, level) {
-  const isOpen = actor.supervisor && tree.open.has(actor.path);
+  const isOpen = isParent(actor) && tree.open.has(actor.path);
   return [
     {actor, label, level, isOpen},
     ...(isOpen ? linesBelow(tree, actor.path, level + 1) : []),
@@ -91,7 +93,7 @@ function onKey(event, tree, lines, line) {
   const index = lines.indexOf(line),
     {actor, level, isOpen} = line;
   const focus = i => event.currentTarget.parentNode.querySelectorAll('tr.actor')[i]?.focus();
-  const toggle = () => actor.supervisor && tree.toggle(actor.path);
+  const toggle = () => isParent(actor) && tree.toggle(actor.path);
   const parent = () => focus(lines.findLastIndex((other, i) => i < index && other.level < level));
   const handler = {
     ArrowDown: () => focus(index + 1),
@@ -123,16 +125,16 @@ function grid(tree, lines) {
         tabindex: line === tabStop ? 0 : -1,
         'aria-level': level + 1,
         'aria-selected': actor.path === tree.selected,
-        'aria-expanded': actor.supervisor ? line.isOpen : null,
+        'aria-expanded': isParent(actor) ? line.isOpen : null,
         onfocus: () => tree.select(actor.path),
-        onclick: () => actor.supervisor && tree.toggle(actor.path),
+        onclick: () => isParent(actor) && tree.toggle(actor.path),
         onkeydown: event => onKey(event, tree, actors, line),
       },
       h(
         'td.indented',
         h(
           'div.actor-label',
-          h('span.twisty', actor.supervisor && icon('chevron')),
+          h('span.twisty', isParent(actor) && icon('chevron')),
           ui.name(line.label),
           actor.label && h('bdi.own-label', {title: actor.label}, actor.label),
           h('span.muted.kind', actor.kind.replace(/^coppice::(detail::)?/, '')),

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/supervision/spawn_child.hpp>
+
+#include <coppice/supervision/owned/owned_children_private.hpp>
+
+#include <algorithm>
+#include <memory>
+
+namespace coppice {
+
+namespace detail {
+
+result<cell_ptr> spawn_owned(cell& parent, const spawn_child_options& options,
+                             const actor_type& type, factory_ref made_by) {
+  if (const char* const kind = parent.restricted_kind())
+    return error{errc::invalid, std::string{kind} + " cannot spawn a child", parent.path()};
+  if (parent.is_closing())
+    return error{errc::stopped, "an actor that is stopping cannot spawn a child", parent.path()};
+  if (!parent.find_ownership()) parent.set_ownership(std::make_unique<owned_children>(parent));
+  owned_children& all = *owned_children::of(parent);
+  child_spec spec{.id = options.id ? *options.id : all.next_free_number(),
+                  .restart = options.restart,
+                  .shutdown = options.shutdown,
+                  .start_deadline = options.start_deadline,
+                  .capacity = options.capacity,
+                  .own_thread = options.own_thread,
+                  .backoff = options.backoff,
+                  .park = options.park};
+  if (const result<void> valid = validate(spec); !valid)
+    return error{errc::invalid, valid.error().why()->what, parent.path()};
+  return all.spawn(spec, options.id.has_value(), type, made_by);
+}
+
+cell_ptr find_owned(const cell& parent, std::string_view id, const actor_type& type) {
+  owned_children* const all = owned_children::of(parent);
+  cell_ptr found = all ? all->find(id) : cell_ptr{};
+  if (found && !found->type().is_same_class(type))
+    throw bad_result{error{
+        errc::invalid,
+        "the child is a " + std::string{found->type().name} + ", not a " + std::string{type.name},
+        found->path()}};
+  return found;
+}
+
+std::vector<cell_ptr> all_owned(const cell& parent, const actor_type& type) {
+  owned_children* const all = owned_children::of(parent);
+  if (!all) return {};
+  std::vector<cell_ptr> found = all->of_class(type);
+  std::sort(found.begin(), found.end(),
+            [](const cell_ptr& a, const cell_ptr& b) { return a->id() < b->id(); });
+  return found;
+}
+
+}  // namespace detail
+
+bool stop_child(actor_base& parent, std::string_view id) {
+  detail::owned_children* const all = detail::owned_children::of(detail::cell_of::get(parent));
+  return all && all->stop(id);
+}
+
+}  // namespace coppice
