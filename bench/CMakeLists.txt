@@ -11,7 +11,8 @@ target_compile_definitions(coppice_bench PRIVATE
   "BENCH_SOURCES=\"${CMAKE_CURRENT_SOURCE_DIR}\""
   "BENCH_INCLUDES=\"$<JOIN:${includes},:>\"")
 
-add_executable(bench_coppice_rows coppice_rows.cpp coppice_supervision_rows.cpp coppice_guards.cpp)
+add_executable(bench_coppice_rows coppice_rows.cpp coppice_supervision_rows.cpp coppice_guards.cpp
+                                  coppice_owned_rows.cpp)
 target_link_libraries(bench_coppice_rows PRIVATE coppice_supervision)
 add_executable(bench_shared_rows EXCLUDE_FROM_ALL $<TARGET_OBJECTS:bench_coppice_rows>)
 target_link_libraries(bench_shared_rows PRIVATE coppice_shared)

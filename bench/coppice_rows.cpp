@@ -5,6 +5,7 @@
 
 #include "coppice_guards.hpp"
 #include "coppice_house.hpp"
+#include "coppice_owned_rows.hpp"
 #include "coppice_supervision_rows.hpp"
 
 #include <malloc.h>
@@ -307,6 +308,7 @@ int main(int argc, char** argv) {
   if (name == "--list") {
     list_rows(rows);
     list_rows(supervision_rows);
+    list_rows(owned_rows);
     return 0;
   }
   if (name == "--list-guards") {
@@ -315,6 +317,7 @@ int main(int argc, char** argv) {
   }
   auto* found = find_row(rows, name);
   if (found == nullptr) found = find_row(supervision_rows, name);
+  if (found == nullptr) found = find_row(owned_rows, name);
   if (found == nullptr) found = find_row(guards, name);
   if (found == nullptr) {
     std::fprintf(stderr, "usage: bench_coppice_rows ROW | --list | --list-guards\n");

@@ -62,6 +62,8 @@ constexpr target targets[] = {
     {"idle_wake_p99", 1.0, {}},
     {"start", 2.5, 8.0},
     {"stop", 8.0, 40.0},
+    {"owned_beside_10", {}, {}, 1.0},
+    {"owned_beside_100k", {}, {}, 1.0},
     {"restart_1000", 3.0, 8.0},
     {"one_for_all", 8.0, 25.0},
     {"remote_rtt_p50", {}, 1 / 1.1, 1 / 1.25},

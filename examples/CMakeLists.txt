@@ -29,6 +29,13 @@ if(TARGET booking_test)
   coppice_instrument(booking_test)
 endif()
 
+# devices: actors that own their children.
+add_subdirectory(devices)
+coppice_instrument(devices)
+if(TARGET devices_test)
+  coppice_instrument(devices_test)
+endif()
+
 # gateway: an actor for each TCP connection, and channels.
 add_subdirectory(gateway)
 coppice_instrument(gateway)
@@ -141,7 +148,7 @@ endif()
 
 coppice_header_set(services PROGRAM <coppice/coppice.hpp> LINKS coppice_runtime)
 foreach(program auction auction_test bank booking booking_test catalog crashing_service decoder
-                filling_service first gateway
+                devices devices_test filling_service first gateway
                 fleet fleet_1 fleet_test hits hooks hooks_world https_service lockers orders sensor
                 settings_service starter stock supervision tickets workers_service)
   if(TARGET ${program})

@@ -6,7 +6,7 @@
 # Its tests have no TIMEOUT of their own, because a busy machine must not fail them.
 #
 # The label `concurrency`, built by the target concurrency_tests, is what also has to pass under
-# ThreadSanitizer in CI: the scheduler and all that is lock-free. The other tests that start threads
+# ThreadSanitizer in CI: the scheduler, owned children and all that is lock-free. The other tests that start threads
 # run under it in `./dev check release`; see real_time.cmake.
 
 # An assertion of doctest expands into much code, on which an optimiser and the sanitizers would
@@ -54,6 +54,7 @@ coppice_header_set(simulation_tests PROGRAM ${test_headers} LINKS coppice_runtim
 
 coppice_tests(actors actor LINKS coppice_actors_testing LABELS concurrency)
 coppice_tests(supervision actor LINKS coppice_supervision coppice_actors_testing rapidcheck)
+coppice_tests(ownership actor LINKS coppice_runtime_core coppice_actors_testing LABELS concurrency)
 coppice_tests(config tree LINKS coppice_runtime)
 coppice_tests(wire tree LINKS coppice_runtime_core coppice_actors_testing)
 coppice_tests(cluster tree LINKS coppice_runtime_core coppice_actors_testing INCLUDES wire)
@@ -153,7 +154,7 @@ set_tests_properties(${simulations} PROPERTIES COST 50)
 set_tests_properties(outbox.calendar_test outbox.deferral_test queue.partition_schedule_test
                      routes.presence_test PROPERTIES COST 40)
 
-add_dependencies(concurrency_tests actors_tests)
+add_dependencies(concurrency_tests actors_tests ownership_tests)
 # Long, and of one thread only.
 set_tests_properties(actors.codec_test actors.wheel_test PROPERTIES LABELS actors)
 set_tests_properties(actors.codec_peers_test PROPERTIES LABELS "actors;real_time")
@@ -162,7 +163,7 @@ set_tests_properties(actors.codec_peers_test PROPERTIES LABELS "actors;real_time
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   add_executable(test_coroutines
     actors/ask_test.cpp actors/coroutine_constructs_test.cpp actors/coroutine_test.cpp
-    actors/coroutines_page_test.cpp actors/turn_test.cpp)
+    actors/coroutines_page_test.cpp actors/reply_set_test.cpp actors/turn_test.cpp)
   target_link_libraries(test_coroutines PRIVATE doctest_main coppice_actors_testing)
   target_compile_definitions(test_coroutines PRIVATE
     COPPICE_SOURCE_DIR="${PROJECT_SOURCE_DIR}" COPPICE_BUILD_DIR="${PROJECT_BINARY_DIR}")
@@ -176,8 +177,9 @@ endif()
 # builds only the target quick_examples, and leaves the tests with the label `long` to `./dev ci`.
 if(COPPICE_EXAMPLES)
   add_custom_target(quick_examples)
-  add_dependencies(quick_examples coppice_command auction auction_test first hits sensor tickets)
-  add_dependencies(deterministic_tests auction_test)
+  add_dependencies(quick_examples coppice_command auction auction_test devices_test first hits sensor
+                   tickets)
+  add_dependencies(deterministic_tests auction_test devices_test)
   file(GLOB scripts CONFIGURE_DEPENDS examples/*_test.sh)
   foreach(script IN LISTS scripts)
     cmake_path(GET script STEM name)

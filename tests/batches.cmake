@@ -32,6 +32,7 @@ batch(actors executor lane metric_registry pool processors rate_limit result run
       load_shedder slice search_budget timer_queue wheel codec_golden reader writer)
 batch(actors address ask mailbox metrics timer turn exit_order link watch event logging_page shape)
 batch(actors coroutine coroutines_page cycle failure probe ref weight)
+batch(actors delegate finished_caller patterns_page relation_set reply_set starvation)
 batch(actors outside deferred_work stress missing_threads own_thread eventually codec_peers)
 
 batch(supervision backoff_model budget choice decision guard_rules id_index plan spec verdict)
@@ -39,6 +40,7 @@ batch(supervision address arguments auto_shutdown backoff call_order calls child
       failure_account)
 batch(supervision group guard ignore restart shutdown subtree supervision_otp tree mode overload
       pending_asks pool_scaling)
+batch(supervision owned_children postpone)
 
 batch(config digest formats golden keys ranges read reference rules secret store toml url warnings
       settings)
@@ -104,6 +106,6 @@ batch(simulation away failure_kind group group_chaos group_troubles keyed keyed_
 batch(simulation actor_log clocks event_stream mixed_builds modes outbox overload overload_chaos
       queue_chaos scaling simulation contested_queue quarantine announcement delayed_work held_work
       new_build contested_key replaced_process established_children)
-batch(simulation channel group_client tcp_nodes background)
+batch(simulation channel group_client tcp_nodes background actor_model)
 
-batch(trace context export stored turn wire actor_tools)
+batch(trace context export stored turn wire actor_tools delegation)

@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: BSD-3-Clause
+cmake_minimum_required(VERSION 3.25)
+project(devices LANGUAGES CXX)
+
+set(COPPICE_GIT_URL "" CACHE STRING "Build Coppice from this repository; empty: use the installed one")
+set(COPPICE_GIT_TAG main CACHE STRING "Its branch, tag or commit")
+if(COPPICE_GIT_URL)
+  include(FetchContent)
+  FetchContent_Declare(coppice GIT_REPOSITORY ${COPPICE_GIT_URL} GIT_TAG ${COPPICE_GIT_TAG})
+  FetchContent_MakeAvailable(coppice)
+elseif(NOT TARGET coppice::runtime)  # it exists in Coppice's own tree
+  find_package(coppice 0.7 REQUIRED COMPONENTS runtime runtime_testing)
+endif()
+
+add_executable(devices main.cpp)
+target_link_libraries(devices PRIVATE coppice::runtime)
+coppice_check_coroutines(devices)
+
+find_package(doctest QUIET)
+if(doctest_FOUND AND (PROJECT_IS_TOP_LEVEL OR COPPICE_TESTS))
+  enable_testing()
+  add_executable(devices_test devices_test.cpp)
+  target_link_libraries(devices_test PRIVATE coppice::runtime_testing doctest::doctest)
+  add_test(NAME devices_test COMMAND devices_test)
+endif()

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// Parents and owned children whose handlers block.
+#include "eventually.hpp"
+#include "puppet.hpp"
+
+#include <coppice/supervision/spawn_child.hpp>
+#include <coppice/supervision/supervised_tree.hpp>
+
+#include <doctest/doctest.h>
+
+#include <atomic>
+#include <mutex>
+
+using namespace coppice;
+using namespace puppets;
+
+namespace {
+
+struct threaded_family : supervision_observer {
+  threaded_family() { REQUIRE(tree.wait_until_up(1min)); }
+  ~threaded_family() override { is_released = true; }
+
+  void on_stuck(const std::string& path) noexcept override {
+    const std::lock_guard lock{mutex};
+    stuck = path;
+  }
+  puppet::address spawn(const puppet::address& by, const spawn_child_options& options) {
+    puppet::address made;
+    out.ask(by, act{[&](puppet& me) { made = spawn_child<puppet>(me, options).value(); }}, 1min)
+        .value();
+    return made;
+  }
+  void block(const puppet::address& actor) {
+    out.send(actor, act{[this](puppet& me) {
+               const std::stop_callback on_stop{me.stop_token(), [this] { was_told = true; }};
+               is_blocked = true;
+               tools::eventually([this] { return is_released.load(); }, {.limit = 5min});
+             }});
+    REQUIRE(tools::eventually([this] { return is_blocked.load(); }));
+  }
+
+  std::atomic<bool> is_blocked{false}, is_released{false}, was_told{false};
+  std::mutex mutex;
+  std::string stuck;
+  puppet::address parent;
+  actor_runtime home{{.workers = 2}};
+  outside out{home};
+  supervised_tree tree{home, "app",
+                       [this](children& top) {
+                         top.spec().stuck_limit = 100ms;
+                         parent = top.add<puppet>({.id = "p", .own_thread = true});
+                       },
+                       this};
+};
+
+}  // namespace
+
+TEST_CASE("children restart and are listed while their parent blocks") {
+  threaded_family f;
+  const auto child =
+      f.spawn(f.parent, {.id = "c", .restart = permanent, .backoff = {.initial_delay = 5ms}});
+  f.block(f.parent);
+  f.out.send(child, act{boom});
+  CHECK(f.out.ask(child, echo{}, 1min));
+  const tree_node shown = f.tree.snapshot(1min).children.at(0);
+  CHECK(shown.kind == "puppets::puppet");
+  CHECK(shown.children.at(0).restarts == 1);
+  CHECK(f.out.ask(f.tree.find("/app/p", 1min).value(), which_child{"c"}, 1min));
+  f.is_released = true;
+  CHECK(f.tree.stop(1min));
+}
+
+TEST_CASE("a stuck descendant is named, and its killed ancestor is not replaced") {
+  threaded_family f;
+  f.block(f.spawn(f.spawn(f.parent, {.id = "c"}), {.id = "g", .own_thread = true}));
+  f.out.exit(f.parent, exit_reason::kill());
+  CHECK(tools::eventually([&] { return f.was_told.load(); }));
+  CHECK(f.tree.snapshot(1min).children.at(0).incarnation == 1);
+  f.out.exit(f.tree.root(), exit_reason::kill());
+  CHECK(tools::eventually_equals(
+      [&] {
+        const std::lock_guard lock{f.mutex};
+        return f.stuck;
+      },
+      "/app/p/c/g"));
+  f.is_released = true;
+  CHECK(f.tree.wait_until_ended(1min));
+}
