@@ -121,8 +121,10 @@ class cluster {
   std::vector<member> members() const;
   coppice::traffic traffic() const;
 
-  /// From now on `who` is sent what is thought of each node, and each change of it. At most 1,000
-  /// followers; one that has ended is forgotten.
+  /// Sends `who` the current opinion of each node, and then each change once, until its address
+  /// ends. Calling it again, as an actor should at each start, repeats only the current opinions.
+  /// Up to 1,000 events wait for room in a full mailbox. Beyond 1,000 live followers, the call only
+  /// logs a warning. See docs/concepts/liveness.md.
   void follow(const ref<member_changed>& who);
 
  private:

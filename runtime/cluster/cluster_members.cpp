@@ -7,31 +7,13 @@
 
 namespace coppice {
 
-constexpr std::size_t most_followers = 1'000;
-
-void cluster_shell::tell(const member_changed& change) {
-  std::vector<ref<member_changed>> all;
-  {
-    std::lock_guard lock{guard_};
-    std::erase_if(followers_, [](const auto& f) {
-      return detail_ref::get(f)->state() == detail::cell_state::ended;
-    });
-    all = followers_;
-  }
-  for (const auto& f : all)
-    detail_ref::get(f)->send(new detail::event_node<member_changed>(member_changed{change}));
-}
-
 void cluster_shell::follow(const ref<member_changed>& who) {
-  if (!who) return;
-  {
-    std::lock_guard lock{guard_};
-    if (followers_.size() >= most_followers) return;
-    followers_.push_back(who);
-  }
-  for (const member& m : members())
-    detail_ref::get(who)->send(new detail::event_node<member_changed>(
-        {m.name, m.incarnation, opinion::unknown, m.opinion, m.reason}));
+  if (!who || followers_->add(who)) return;
+  log_.say(refused_followers_, cluster_options::weight::warning,
+           "`cluster::follow` is ignored for " + detail_ref::get(who)->path() + ": the limit of " +
+               std::to_string(detail::member_followers::max_followers) +
+               " followers is reached; let one actor follow and inform the others",
+           now());
 }
 
 std::vector<member> cluster_shell::members() const {

@@ -52,7 +52,8 @@ void cluster_shell::carry_out(detail::liveness_actions& todo) {
            change.to == opinion::left ? "node " + change.reason
                                       : "node " + change.peer + " is " +
                                             std::string{name(change.to)} + ": " + change.reason);
-      tell({change.peer, to_string(change.incarnation), change.from, change.to, change.reason});
+      followers_->publish(
+          {change.peer, to_string(change.incarnation), change.from, change.to, change.reason});
       // The peer hangs or the network drops packets, so the connection would never report its end.
       // Treat it as lost: the session limit starts to run, and another connection is attempted.
       if (silent) silent->close("node " + change.peer + " has been silent for too long");

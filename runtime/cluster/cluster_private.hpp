@@ -7,6 +7,7 @@
 #include <coppice/runtime/cluster/directory.hpp>
 #include <coppice/runtime/cluster/group_hosts_private.hpp>
 #include <coppice/runtime/cluster/liveness.hpp>
+#include <coppice/runtime/cluster/member_followers_private.hpp>
 #include <coppice/runtime/cluster/mode_sync_private.hpp>
 #include <coppice/runtime/cluster/optional_peers_private.hpp>
 #include <coppice/runtime/cluster/permissions.hpp>
@@ -170,8 +171,6 @@ class cluster_shell final : public wire::link_events {
   void close_links_of_ended_cuts(time_point at);
   /// By time or by bytes, whichever comes first.
   void acknowledge_if_due(peer& p, time_point at);
-  /// Tells the actors that follow the members.
-  void tell(const member_changed& change);
   void log_violation(std::string_view address, std::string_view what);
   void log_violation(peer& by, std::string_view what);
   void note(peer& about, cluster_options::weight w, const std::string& text);
@@ -208,9 +207,12 @@ class cluster_shell final : public wire::link_events {
   detail::cluster_log log_;
   detail::cluster_log::subject& unauthenticated_;
 
+  // Of any thread.
+  std::optional<detail::member_followers> followers_;
+  detail::cluster_log::subject& refused_followers_ = log_.limit("refused followers", 1);
+
   mutable std::mutex guard_;  ///< of what follows
   std::condition_variable changed_;
-  std::vector<ref<member_changed>> followers_;
   std::optional<time_point> part_by_;
   bool started_ = false, parted_ = false, stopped_ = false;
 

@@ -124,6 +124,7 @@ cluster_shell::cluster_shell(system& home, cluster_options options,
   if (carrier_) context.roles = own_->roles;
   context.nodes = options_.nodes.size();
   context.node = options_.node;
+  followers_.emplace(members(), carrier_ != nullptr);
   hosts_.emplace(home, options_, *actors_);
   if (options_.nodes.size() > 1) follow(hosts_->follower());
   modes_.emplace(home, options_, *actors_);
@@ -232,6 +233,7 @@ void cluster_shell::on_time() {
   if (const auto since = at - actors_time_; since >= actors_period) {
     actors_time_ = at;
     actors_->time();
+    followers_->retry();
     for (const auto& p : peers_) {
       std::lock_guard lock{p->guard};
       p->seen.phi = liveness_->view(p->index).phi;
