@@ -105,5 +105,6 @@ batch(simulation actor_log clocks event_stream mixed_builds modes outbox overloa
       queue_chaos scaling simulation contested_queue quarantine announcement delayed_work held_work
       new_build contested_key replaced_process established_children)
 batch(simulation channel group_client tcp_nodes background)
+batch(simulation follow remote_room)
 
 batch(trace context export stored turn wire actor_tools)
