@@ -82,7 +82,8 @@ coppice_tests(examples simulation LINKS coppice_runtime_testing
               INCLUDES ${PROJECT_SOURCE_DIR}/examples)
 
 # Compiles only if no released header declares a name that a released program may have.
-add_library(released_names OBJECT upgrade/released_names.cpp)
+add_library(released_names OBJECT upgrade/released_names.cpp upgrade/released_names_0_6.cpp)
+set_target_properties(released_names PROPERTIES UNITY_BUILD OFF)
 target_link_libraries(released_names PRIVATE coppice_runtime_testing)
 
 # g++ warns about types from anonymous namespaces in included files, so only clang builds batches.

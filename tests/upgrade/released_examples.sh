@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
 # released_examples.sh [PATTERN]: the examples of each release compile, unchanged and without
-# warnings, against the current headers. So does released_names.cpp.
+# warnings, against the current headers. So do released_names*.cpp.
 #
 # PATTERN is an extended regular expression that selects sources by RELEASE/PATH, such as
 # '0.3/examples/auction'. COMPILERS overrides "g++ clang++", and JOBS the number of processors.
@@ -17,7 +17,7 @@ trap 'rm -rf "$work"' EXIT
 cd "$work"
 mkdir -p include/coppice sources/current
 ln -s "$root"/{actors,supervision,runtime,runtime/coppice.hpp} include/coppice/
-cp "$root/tests/upgrade/released_names.cpp" sources/current/
+cp "$root"/tests/upgrade/released_names*.cpp sources/current/
 
 for release in "${releases[@]}"; do
   version=${release%:*} commit=${release#*:}
