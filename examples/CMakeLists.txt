@@ -115,7 +115,7 @@ set_target_properties(tickets PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/tickets)
 
 # tests/upgrade/run.sh compiles these services itself. The targets give clang-tidy compile commands.
-foreach(name service outbox_service rows_service workflow_service)
+foreach(name service channel_service outbox_service rows_service workflow_service)
   add_executable(upgrade_${name} EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/tests/upgrade/${name}.cpp)
   target_link_libraries(upgrade_${name} PRIVATE coppice_runtime)
   coppice_instrument(upgrade_${name})
