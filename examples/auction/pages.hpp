@@ -4,6 +4,7 @@
 #include "appraiser.hpp"
 #include "auction.hpp"
 
+#include <coppice/actors/reentrant.hpp>
 #include <coppice/coppice.hpp>
 
 #include <chrono>
@@ -28,9 +29,9 @@ struct get_page {
   using reply = page;
 };
 
-/// Combines an auction with its estimate. The requests are interleaved, so a page that waits for a
+/// Combines an auction with its estimate. The actor is reentrant, so a page that waits for a
 /// reply does not delay the others.
-class pages : public coppice::actor<coppice::interleaved<get_page>> {
+class pages : public coppice::reentrant_actor<get_page> {
  public:
   pages(coppice::ref<get> auction_group, coppice::ref<appraise> appraisers,
         coppice::mode basic_mode)

@@ -4,6 +4,7 @@
 //     curl -X POST 'http://127.0.0.1:8080/transfer?id=7&from=ann&to=bo&cents=250'
 //     curl 'http://127.0.0.1:8080/balance?account=bo'
 //     curl 'http://127.0.0.1:8080/spending?account=ann'
+#include <coppice/actors/reentrant.hpp>
 #include <coppice/coppice.hpp>
 
 #include <algorithm>
@@ -104,7 +105,7 @@ class ticker : public coppice::actor<transferred> {
   }
 };
 
-class gate : public coppice::actor<coppice::interleaved<http::request>> {
+class gate : public coppice::reentrant_actor<http::request> {
  public:
   gate(coppice::ref<transfer, get_amount> accounts, coppice::ref<get_amount> totals)
       : accounts_(std::move(accounts)), totals_(std::move(totals)) {}

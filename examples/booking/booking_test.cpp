@@ -3,6 +3,7 @@
 #define DOCTEST_CONFIG_IMPLEMENT_WITH_MAIN
 #include "service.hpp"
 
+#include <coppice/actors/reentrant.hpp>
 #include <coppice/runtime/testing/memory_store.hpp>
 
 #include <doctest/doctest.h>
@@ -24,7 +25,7 @@ struct provider_books {
   unsigned status = 200;
 };
 
-class fake_provider : public coppice::actor<coppice::interleaved<http::fetch>> {
+class fake_provider : public coppice::reentrant_actor<http::fetch> {
  public:
   explicit fake_provider(provider_books* books) : books_(*books) {}
 

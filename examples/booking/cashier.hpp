@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/reentrant.hpp>
 #include <coppice/coppice.hpp>
 #include <coppice/runtime/http/client.hpp>
 #include <coppice/runtime/http/json.hpp>
@@ -47,7 +48,7 @@ struct refund {
 };
 
 /// Calls the payment provider. It has no state, and leaves retries to its activities.
-class cashier : public coppice::actor<coppice::interleaved<charge>, coppice::interleaved<refund>> {
+class cashier : public coppice::reentrant_actor<charge, refund> {
  public:
   cashier(coppice::ref<http::fetch> web, std::string provider)
       : web_(std::move(web)), provider_(std::move(provider)) {}

@@ -3,6 +3,7 @@
 // leaves out the tips.
 //
 //     coppice load 'http://127.0.0.1:8080/product-{n}' --rate 400 --for 10s
+#include <coppice/actors/reentrant.hpp>
 #include <coppice/coppice.hpp>
 
 #include <string>
@@ -41,7 +42,7 @@ class database : public coppice::actor<get_price, get_tips> {
   }
 };
 
-class pages : public coppice::actor<coppice::interleaved<http::request>> {
+class pages : public coppice::reentrant_actor<http::request> {
  public:
   pages(coppice::ref<get_price> prices, coppice::ref<get_tips> tips, coppice::mode basic)
       : prices_(std::move(prices)), tips_(std::move(tips)), basic_(std::move(basic)) {}

@@ -2,6 +2,7 @@
 // Accepts webhooks, stores them, and delivers them to receivers that are sometimes unavailable.
 //
 //     curl 'http://127.0.0.1:8080/?id=7&url=http://127.0.0.1:9000/' -d 'hello'
+#include <coppice/actors/reentrant.hpp>
 #include <coppice/coppice.hpp>
 
 using namespace std::chrono_literals;
@@ -38,7 +39,7 @@ class courier : public coppice::actor<hook> {
 };
 
 // Responds with 202 once the hook is committed.
-class gate : public coppice::actor<coppice::interleaved<http::request>> {
+class gate : public coppice::reentrant_actor<http::request> {
  public:
   explicit gate(coppice::ref<hook> hooks) : hooks_(std::move(hooks)) {}
   coppice::task<http::response> on(const http::request& r) {

@@ -3,14 +3,15 @@
 
 #include "events.hpp"
 
+#include <coppice/actors/reentrant.hpp>
 #include <coppice/runtime/http/door.hpp>
 
 #include <charconv>
 #include <utility>
 
-/// The shop on the web. It is `interleaved`: while one request waits for an answer others are
+/// The shop on the web. It is reentrant: while one request waits for an answer others are
 /// served. The HTTP listener turns a returned error into a status code.
-class gate : public coppice::actor<coppice::interleaved<coppice::http::request>> {
+class gate : public coppice::reentrant_actor<coppice::http::request> {
  public:
   gate(coppice::ref<place> inbox, coppice::ref<look_up> orders, coppice::ref<count_stock> stock,
        coppice::ref<get_balance> accounts)
