@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// What compilers get wrong about coroutines. The constructs that Coppice allows are asserted; the
-// others run in a child process, because they corrupt memory where they are wrong, and their state
-// on this compiler is printed. docs/coroutines.md tells users which is which.
+// What compilers get wrong about coroutines. The constructs that are safe everywhere run directly.
+// The others run in a child process, because they corrupt memory where they are wrong. Each must be
+// right if cmake/coroutine_rules.sh allows it for this compiler. See docs/coroutines.md.
 //
 // A tiny coroutine type of its own keeps the library out of the picture.
+#include <array>
 #include <coroutine>
 #include <csignal>
 #include <cstdio>
@@ -12,14 +13,13 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <doctest/doctest.h>
-
-#include "skip.hpp"
 
 namespace {
 
@@ -39,7 +39,7 @@ class part {
     mark_ = 0;
     --alive;
   }
-  int value() const { return value_; }
+  int value() const { return mark_ == lives ? value_ : -1; }
 
  private:
   static constexpr unsigned lives = 0xc0ffee;
@@ -66,6 +66,25 @@ wait ask(event e) { return {e.content.value() + e.quantity}; }
 wait ask_by_reference(const event& e) { return {e.content.value() + e.quantity}; }
 wait ask_number(int value) { return {value}; }
 int add(int a, int b) { return a + b; }
+
+/// Like the library's awaitables, it is immovable, has a destructor and returns a class.
+class request {
+ public:
+  explicit request(const event& e) : reply_(e.content.value() + e.quantity) {}
+  request(request&&) = delete;
+
+  struct awaiter : wait {
+    part await_resume() const { return awaited->reply_; }
+    const request* awaited;
+  };
+  awaiter operator co_await() const { return {{0}, this}; }
+
+ private:
+  part reply_;
+};
+request ask_part(event e) { return request{e}; }
+int add_parts(part a, part b) { return a.value() + b.value(); }
+std::vector<part> list_of(const part& p) { return {p}; }
 
 class job {
  public:
@@ -146,7 +165,7 @@ job side_by_side(part p) {
   co_return a + b - 43;
 }
 
-// ---- not allowed ------------------------------------------------------------------------------
+// ---- refused with g++ 12 ----------------------------------------------------------------------
 
 job temporary_aggregate(part p) {
   int answer = co_await ask(event{p, 1});
@@ -202,6 +221,105 @@ job await_in_a_choice(part p) {
 job await_in_a_return(part p) { co_return co_await ask_number(p.value() + 1); }
 job choice_by_an_await_in_a_return(part p) {
   co_return co_await ask_number(p.value()) == 41 ? 42 : 0;
+}
+job immovable_temporary(part p) {
+  auto answer = co_await ask_part(event{p, 1});
+  co_return answer.value();
+}
+job nested_aggregates(part p) {
+  struct order {
+    part first;
+    std::array<event, 2> lines;
+    std::string note;
+  };
+  const auto ask_order = [](order o) { return request{o.lines[1]}; };
+  auto answer = co_await ask_order({p, {{{p, 0}, {p, 1}}}, std::string(40, 'x')});
+  co_return answer.value();
+}
+job member_of_a_result(part p) { co_return (co_await ask_part(event{p, 1})).value(); }
+job temporary_in_an_if(part p) {
+  if (auto answer = co_await ask_part(event{p, 1}); answer.value()) co_return answer.value();
+  co_return 0;
+}
+job temporary_in_a_condition(part p) {
+  if ((co_await ask_part(event{p, 1})).value() == 42) co_return 42;
+  co_return 0;
+}
+job reference_to_a_result(part p) {
+  const auto& answer = co_await ask_part(event{p, 1});
+  co_await ask_number(0);
+  co_return answer.value();
+}
+job objects_as_arguments(part p) { co_return add_parts(p, co_await ask_part(event{p, -40})); }
+job awaited_objects_as_arguments(part p) {
+  co_return add_parts(co_await ask_part(event{p, 0}), co_await ask_part(event{p, -40}));
+}
+job await_in_an_awaited_event(part p) { co_return co_await ask(event{p, co_await ask_number(1)}); }
+#if defined(__clang__) || __GNUC__ >= 14  // g++ 12 and 13.1 fail to compile a list
+job await_in_a_list(part p) {
+  const std::vector<part> all{p, co_await ask_part(event{p, 1})};
+  co_return all[1].value();
+}
+job list_in_an_argument(part p) { co_return co_await ask(event{std::vector<part>{p, p}[1], 1}); }
+#endif
+job await_in_a_capture(part p) {
+  const auto sum = [p, n = co_await ask_number(1)] { return p.value() + n; };
+  co_return sum();
+}
+job choice_of_objects(part p) {
+  auto answer = p.value() == 41 ? co_await ask_part(event{p, 1}) : co_await ask_part(event{p, 2});
+  co_return answer.value();
+}
+job choice_in_an_argument(part p) {
+  auto answer = co_await ask_part(p.value() == 41 ? event{p, 1} : event{p, 2});
+  co_return answer.value();
+}
+job choice_in_a_field(part p) {
+  auto answer = co_await ask_part(event{p.value() == 41 ? p : part{0}, 1});
+  co_return answer.value();
+}
+job unchosen_operand(part p) {
+  int calls = 0;
+  const int answer = co_await ask_number(p.value() == 41 ? 42 : ask(event{p, ++calls}).value);
+  co_return answer + calls;
+}
+job choice_of_numbers(part p) {
+  int calls = 0;
+  const int answer = co_await ask(event{p, p.value() == 41 || ++calls > 0 ? 1 : ++calls});
+  co_return answer + calls;
+}
+job choice_as_an_argument(part p) {
+  co_return add_parts(p, p.value() != 41 ? co_await ask_part(event{p, 1}) : part{1});
+}
+job short_circuit(part p) {
+  int asks = 0;
+  const bool both = p.value() != 41 && co_await ask(event{p, ++asks}) > 0;
+  co_return both ? 0 : 42 + asks;
+}
+job short_circuit_in_an_argument(part p) {
+  int calls = 0;
+  co_await ask_number(p.value() != 41 && ask(event{p, ++calls}).value > 0);
+  co_return 42 + calls;
+}
+job short_circuit_as_an_argument(part p) {
+  int asks = 0;
+  const int sum = add(42, p.value() != 41 && co_await ask(event{p, ++asks}) > 0);
+  co_return sum + asks;
+}
+job short_circuit_in_a_loop(part p) {
+  int asks = 0;
+  while (p.value() != 41 && (co_await ask_part(event{p, ++asks})).value() > 0) ++asks;
+  co_return 42 + asks;
+}
+job choice_in_an_assignment(part p) {
+  int asks = 0;
+  p = p.value() != 41 ? co_await ask_part(event{p, ++asks}) : part{42};
+  co_return p.value() + asks;
+}
+job await_in_a_range(part p) {
+  int sum = 0;
+  for (const part& each : list_of(co_await ask_part(event{p, 1}))) sum += each.value();
+  co_return sum;
 }
 
 /// An `await_transform` that hands out a reference to the awaitable that it was given.
@@ -325,9 +443,22 @@ void print(const char* construct, bool right) {
   std::printf("  %-45s %s\n", construct, right ? "right" : "WRONG");
 }
 
+/// The part of a construct that a rule for a compiler other than g++ 12 refuses.
+enum class hazard { none, initialiser, conditional };
+
+bool is_allowed_here(hazard what) {
+#ifdef __clang__
+  return __clang_major__ >= 19 || what != hazard::initialiser;
+#else
+  if (__GNUC__ >= 16) return what == hazard::none;
+  return __GNUC__ >= 13 && what != hazard::conditional;
+#endif
+}
+
 struct construct {
   const char* text;
   job (*run)(part);
+  hazard has = hazard::none;
 };
 
 constexpr construct allowed[] = {
@@ -340,21 +471,47 @@ constexpr construct allowed[] = {
     {"several side by side", &side_by_side},
 };
 
-constexpr construct refused[] = {
+constexpr construct restricted[] = {
     {"co_await ask(event{...})", &temporary_aggregate},
     {"co_await ask(event{...}), by reference", &temporary_aggregate_by_reference},
     {"co_await ask({...})", &braces_as_an_argument},
     {"co_await ask({.content = ...})", &designated_braces},
     {"co_await f([copy] { ... }())", &lambda_with_a_copy},
     {"co_await ask(event{...}), other", &comma_behind},
-    {"event e{copy, co_await a}", &await_in_braces},
+    {"event e{copy, co_await a}", &await_in_braces, hazard::initialiser},
     {"switch (co_await a)", &switch_on_an_await},
     {"f(co_await a, co_await b)", &await_as_an_argument},
     {"while (co_await a)", &await_in_a_loop_condition},
     {"while (co_await a) {}", &await_in_a_loop_with_an_empty_body},
-    {"r = b ? co_await a : co_await c", &await_in_a_choice},
+    {"r = b ? co_await a : co_await c", &await_in_a_choice, hazard::conditional},
     {"co_return co_await a", &await_in_a_return},
-    {"co_return co_await a ? b : c", &choice_by_an_await_in_a_return},
+    {"co_return co_await a ? b : c", &choice_by_an_await_in_a_return, hazard::conditional},
+    {"auto r = co_await immovable(event{...})", &immovable_temporary},
+    {"co_await ask({copy, {{...}, {...}}, text})", &nested_aggregates},
+    {"(co_await a).value()", &member_of_a_result},
+    {"if (auto r = co_await ask(...); r)", &temporary_in_an_if},
+    {"if (co_await ask(...))", &temporary_in_a_condition},
+    {"const auto& r = co_await a", &reference_to_a_result},
+    {"f(copy, co_await a)", &objects_as_arguments},
+    {"f(co_await a, co_await b), with objects", &awaited_objects_as_arguments},
+    {"co_await ask(event{copy, co_await a})", &await_in_an_awaited_event, hazard::initialiser},
+#if defined(__clang__) || __GNUC__ >= 14
+    {"std::vector v{copy, co_await a}", &await_in_a_list, hazard::initialiser},
+    {"co_await ask(std::vector{copy, copy})", &list_in_an_argument},
+#endif
+    {"[copy, r = co_await a] { ... }", &await_in_a_capture, hazard::initialiser},
+    {"r = b ? co_await a : co_await c, with objects", &choice_of_objects, hazard::conditional},
+    {"co_await ask(b ? event{...} : event{...})", &choice_in_an_argument, hazard::conditional},
+    {"co_await ask(event{b ? copy : other})", &choice_in_a_field, hazard::conditional},
+    {"co_await ask(b ? 1 : f(event{...}))", &unchosen_operand, hazard::conditional},
+    {"co_await ask(event{b || c ? 1 : 2})", &choice_of_numbers, hazard::conditional},
+    {"f(b ? co_await a : other)", &choice_as_an_argument, hazard::conditional},
+    {"b && co_await a", &short_circuit, hazard::conditional},
+    {"co_await ask(b && f(event{...}))", &short_circuit_in_an_argument, hazard::conditional},
+    {"f(b && co_await a)", &short_circuit_as_an_argument, hazard::conditional},
+    {"while (b && co_await a)", &short_circuit_in_a_loop, hazard::conditional},
+    {"object = b ? co_await a : other", &choice_in_an_assignment, hazard::conditional},
+    {"for (auto& x : f(co_await a))", &await_in_a_range},
 };
 
 }  // namespace
@@ -367,17 +524,19 @@ TEST_CASE("the constructs that coppice allows are right on this compiler") {
   }
 }
 
-TEST_CASE("the state of the constructs that coppice refuses is known") {
+TEST_CASE("a construct that is wrong on this compiler is refused for it") {
 #if defined(__clang__)
   std::printf("coroutine constructs, clang %s\n", __clang_version__);
 #else
   std::printf("coroutine constructs, g++ %s\n", __VERSION__);
 #endif
   std::set<std::string> wrong;
-  for (const construct& each : refused) {
+  for (const construct& each : restricted) {
     const bool right =
         right_in_a_child([&] { return runs_right(each.run) && is_destroyed_right(each.run); });
     print(each.text, right);
+    CAPTURE(std::string{each.text});
+    if (is_allowed_here(each.has)) CHECK(right);
     if (!right) wrong.insert(each.text);
   }
   print("an await_transform that returns a reference", right_in_a_child([] {
@@ -396,16 +555,17 @@ TEST_CASE("the state of the constructs that coppice refuses is known") {
         }));
 
   // The table in docs/coroutines.md.
-#if defined(__clang__) && __clang_major__ == 14
-  CHECK(wrong == std::set<std::string>{"event e{copy, co_await a}"});
+#if defined(__clang__) && __clang_major__ < 19
+  CHECK(wrong ==
+        std::set<std::string>{"event e{copy, co_await a}", "co_await ask(event{copy, co_await a})",
+                              "std::vector v{copy, co_await a}", "[copy, r = co_await a] { ... }"});
 #elif !defined(__clang__) && __GNUC__ == 12 && __GNUC_MINOR__ == 2
-  CHECK(wrong == std::set<std::string>{
-                     "co_await ask(event{...})", "co_await ask(event{...}), by reference",
-                     "co_await ask({...})", "co_await ask({.content = ...})",
-                     "co_await f([copy] { ... }())", "co_await ask(event{...}), other",
-                     "event e{copy, co_await a}", "switch (co_await a)", "while (co_await a) {}"});
-#else
-  skip_test("docs/coroutines.md has no results for this compiler");
+  for (const char* text :
+       {"co_await ask(event{...})", "co_await ask(event{...}), by reference", "co_await ask({...})",
+        "co_await ask({.content = ...})", "co_await f([copy] { ... }())",
+        "co_await ask(event{...}), other", "event e{copy, co_await a}", "switch (co_await a)",
+        "while (co_await a) {}"})
+    CHECK(wrong.contains(text));
 #endif
 }
 
