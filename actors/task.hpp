@@ -17,8 +17,10 @@
 ///       ...
 ///     }
 ///
-/// Rules, because g++ 12 gets the rest wrong (see docs/coroutines.md): what is awaited is a named
-/// variable, and a `co_await` stands alone: `co_await x;` or `auto y = co_await x;`.
+/// With clang, or g++ 13 and later, `co_await ask(...)` needs no variable. g++ 12 requires one, and
+/// a statement for each `co_await`. docs/coroutines.md lists the forms that each compiler gets
+/// wrong.
+///
 /// A task starts when it is awaited (a handler's own: when it is returned), runs on its actor
 /// only, and is destroyed with its actor's incarnation, innermost frame first.
 namespace coppice {
@@ -32,7 +34,7 @@ struct frame {
   std::coroutine_handle<> handle;
   frame* parent = nullptr;  ///< the frame that awaits this one
   frame** owner = nullptr;  ///< where its owner keeps the pointer to it; cleared on destruction
-  turn* in = nullptr;       ///< set when it starts to run
+  turn* in = nullptr;  ///< set when it starts to run
   std::exception_ptr failure;
 
   /// Destroys the coroutine and tells its owner.
@@ -52,6 +54,15 @@ std::exception_ptr caught() noexcept;
 /// promise after its first suspension clang 14 takes for unused, and leaves out when it optimises.
 void own(frame& fresh, std::coroutine_handle<> coroutine, frame*& owner) noexcept;
 
+/// g++ 12 destroys the temporary aggregates of a `co_await` expression twice.
+#if defined(__clang__) || __GNUC__ >= 13
+inline constexpr bool can_await_temporaries = true;
+#else
+inline constexpr bool can_await_temporaries = false;
+#endif
+
+/// An awaiter may point to its awaitable: a temporary one lives until the end of the full
+/// expression. `await_resume` must return a value, because the result outlives that expression.
 template <class A>
 concept awaitable_here = requires(A& a) { a.make_awaiter(); };
 
@@ -67,9 +78,10 @@ struct promise_base : frame {
   auto await_transform(A&& awaited) {
     static_assert(awaitable_here<std::remove_reference_t<A>>,
                   "coppice: a task can wait for asks, tasks, pauses and room only");
-    static_assert(std::is_lvalue_reference_v<A>,
+    static_assert(can_await_temporaries || std::is_lvalue_reference_v<A>,
                   "coppice: name what you wait for: `auto asked = ask(...); auto answer = "
-                  "co_await asked;` (g++ 12 destroys temporaries of a co_await expression twice)");
+                  "co_await asked;`, or compile with g++ 13 or later, or with clang (g++ 12 "
+                  "destroys temporaries of a co_await expression twice)");
     return awaited.make_awaiter();
   }
 };
@@ -90,7 +102,10 @@ class [[nodiscard]] task {
     detail::fresh<promise_type> get_return_object() noexcept { return {this}; }
     template <class U = T>
     void return_value(U&& v) {
-      value.emplace(std::forward<U>(v));
+      static_assert(std::is_constructible_v<T, U>,
+                    "coppice: this value does not convert to the R of task<R>; to co_return an "
+                    "error or a result, declare the coroutine as task<result<R>>");
+      if constexpr (std::is_constructible_v<T, U>) value.emplace(std::forward<U>(v));
     }
     std::optional<T> value;
   };
