@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include <coppice/actors/ask.hpp>
+#include <coppice/actors/detail/class_warnings.hpp>
 
 /// What a user writes: a class derived from `actor<Events...>` with one `on` per event.
 ///
@@ -20,6 +21,7 @@
 /// if it also takes a `reply_slot<R>`. A throw is a crash: the incarnation ends, and its
 /// supervisor decides. Optional: `void started()` or `task<> started()` completes the start;
 /// `stopping(const exit_reason&)`, void or `task<>`, is run before a stop or after a crash.
+/// Both hooks must be public.
 ///
 /// An actor is neither copied nor moved; each incarnation is constructed afresh from copies of
 /// the same arguments. All members below may be called by the actor itself only.
@@ -442,7 +444,7 @@ inline constexpr dispatch_function dispatch_of =
     &T::template events<handlers>::template dispatch<T>;
 
 template <class T>
-constexpr actor_type describe() {
+constexpr actor_type describe_class() {
   static_assert(
       requires { T::is_coppice_actor; },
       "coppice: an actor class derives from coppice::actor<Events...>");
@@ -473,6 +475,20 @@ constexpr actor_type describe() {
     };
   if constexpr (requires(T& o) { o.killed(); })
     t.killed = [](void* object) { static_cast<T*>(object)->killed(); };
+  return t;
+}
+
+template <class T>
+void warn_and_start(void* object, cell& here) {
+  log_class_warnings<T>(here);
+  constexpr actor_type plain = describe_class<T>();
+  if (auto* hook = plain.started) hook(object, here);
+}
+
+template <class T>
+constexpr actor_type describe() {
+  actor_type t = describe_class<T>();
+  if constexpr (has_class_warnings<T>) t.started = &warn_and_start<T>;
   return t;
 }
 template <class T>

@@ -8,8 +8,8 @@
 #include <coppice/actors/ref.hpp>
 
 /// Waiting: for an answer (`asked`), for room in a mailbox (`room_wait`), for time to pass
-/// (`pause_wait`). Made by an actor's `ask`, `room` and `pause`; awaited as named variables, or,
-/// for answers, continued with `then`. Every wait has a deadline.
+/// (`pause_wait`). Made by an actor's `ask`, `room` and `pause`; awaited or, for answers,
+/// continued with `then`. Every wait has a deadline.
 namespace coppice {
 
 namespace detail {
@@ -60,6 +60,19 @@ struct continuation final : waiting {
   running_message origin;  ///< whose handler has asked
 };
 
+/// A task starts only when it is awaited, and nothing awaits the result of a continuation.
+template <class F, class R>
+concept task_continuation = is_task<std::invoke_result_t<F&, result<R>>>;
+
+template <class F>
+struct discarding_task {
+  template <class R>
+  void operator()(result<R> outcome) {
+    (void)body(std::move(outcome));
+  }
+  F body;
+};
+
 }  // namespace detail
 
 /// An ask in flight. The question was sent when this was made; several may run side by side.
@@ -75,8 +88,9 @@ class [[nodiscard]] asked : private detail::waiting {
   auto make_awaiter() noexcept { return awaiter{this}; }
 
   /// Goes on with `f(coppice::result<reply>)` when the answer is there or the deadline has
-  /// passed, on the same actor, between its events. A throw in `f` is a crash. Unlike an awaited
-  /// ask it does not hold the actor: other events are handled meanwhile.
+  /// passed, on the same actor: between its events, and also while one of its handlers is
+  /// suspended. A throw in `f` is a crash. Unlike an awaited ask it does not hold the actor: other
+  /// events are handled meanwhile. `f` must not be a coroutine.
   template <class F>
   void then(F f) && {
     static_assert(std::is_invocable_r_v<void, F&, result<reply>>,
@@ -87,6 +101,11 @@ class [[nodiscard]] asked : private detail::waiting {
     }
     auto* next_step = new detail::continuation<E, F>(std::move(f), *here);
     detail::hand_over(*this, *next_step);
+  }
+  template <detail::task_continuation<reply> F>
+  [[deprecated("coppice: a coroutine passed to `then` never runs; co_await the ask instead")]] void
+  then(F f) && {
+    std::move(*this).then(detail::discarding_task<F>{std::move(f)});
   }
 
  private:
