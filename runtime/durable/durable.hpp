@@ -61,6 +61,11 @@ class [[nodiscard]] durable_ask {
     };
     std::move(asked_).then(std::move(in_turn));
   }
+  template <detail::task_continuation<reply> F>
+  [[deprecated("coppice: a coroutine passed to `then` never runs; co_await the ask instead")]] void
+  then(F f) && {
+    std::move(*this).then(detail::discarding_task<F>{std::move(f)});
+  }
 
  private:
   template <class State, class... Es>

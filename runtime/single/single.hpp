@@ -95,6 +95,7 @@ class leased_actor final : public lease_holder {
       return actor_type_of<T>.dispatch(&self.place_, x, here);
     };
     t.started = [](void* object, cell& here) {
+      log_class_warnings<T>(here);
       here.begin_phase(static_cast<leased_actor*>(object)->start().release(), turn_kind::started);
     };
     if (t.stopping)
