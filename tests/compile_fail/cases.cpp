@@ -206,6 +206,8 @@ void mistake(coppice::system& s) { (void)s.spawn<wrong>({.id = "wrong"}); }
 
 #elif CASE == 18
 // expect: name what you wait for
+// expect also: g++ 13 or later, or with clang
+// only with g++ 12
 struct mistake : actor<opened> {
   explicit mistake(ref<reserve> to) : to_(to) {}
   task<> on(const opened&) { auto answer = co_await ask(to_, reserve{}, 1s); }
@@ -894,6 +896,22 @@ void mistake(wrong& self) { (void)tcp::connect(self, {}); }
 void mistakes(actor<>& self) {
   (void)tcp::connect(self, {});
   follow_drain(self);
+}
+
+#elif CASE == 100
+// expect only: declare the coroutine as task<result<R>>
+task<reserved> mistake() { co_return fail("sold out"); }
+
+#elif CASE == 101
+// expect warning: a coroutine passed to `then` never runs
+void mistake(asked<reserve>& pending) {
+  std::move(pending).then([](result<reserved>) -> task<> { co_return; });
+}
+
+#elif CASE == 102
+// expect warning: a coroutine passed to `then` never runs
+void mistake(durable_ask<reserve>& pending) {
+  std::move(pending).then([](auto) -> task<> { co_return; });
 }
 
 #endif

@@ -2,7 +2,9 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # run.sh COMPILER INCLUDE-DIRECTORY...: each mistake of cases.cpp is refused, and our sentence is
 # the first error, or with "expect only" the only one; case 0 compiles. Each preset asks its own compiler.
-# The text of each "expect also" must be somewhere in the output.
+# The text of each "expect also" must be somewhere in the output. A case with "expect warning" must
+# compile, with the warning in its own code, because system headers show none. A case marked "only with
+# g++ 12" must compile with every other compiler.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 cases=$here/cases.cpp
@@ -40,6 +42,9 @@ precompile() {
   fi
 }
 
+is_gcc_12() { [ "$("$compiler" -E -P -x c++ - <<<__GNUC__ | xargs)" = 12 ]; }
+case_text() { sed -nE "/^#(if|elif) CASE == $1\$/,/^#/p" "$cases"; }
+
 last=$(grep -cE '^#(if|elif) CASE ==' "$cases")
 precompile "$compiler" || complain "$compiler: the headers do not compile" ""
 if ! said=$(compile "$compiler" 0) || [ -n "$said" ]; then
@@ -47,9 +52,17 @@ if ! said=$(compile "$compiler" 0) || [ -n "$said" ]; then
 fi
 for ((i = 1; i <= last; ++i)); do
   heading=$(grep -A1 -E "^#(if|elif) CASE == $i\$" "$cases")
-  expected=$(sed -nE 's,^// expect( only)?: ,,p' <<<"$heading")
+  expected=$(sed -nE 's,^// expect( only| warning)?: ,,p' <<<"$heading")
   if [ -z "$expected" ]; then
     complain "case $i expects no sentence" ""
+  elif [[ $(case_text "$i") == *"// only with g++ 12"* ]] && ! is_gcc_12; then
+    said=$(compile "$compiler" "$i") || complain "$compiler: case $i does not compile" "$said"
+    continue
+  elif [[ $heading == *"// expect warning: "* ]]; then
+    if ! said=$(compile "$compiler" "$i") ||
+      [[ $(grep -m1 'warning: ' <<<"$said") != "$cases:"*"coppice: $expected"* ]]; then
+      complain "$compiler: case $i must compile with the warning: $expected" "$said"
+    fi
   elif said=$(compile "$compiler" "$i"); then
     complain "$compiler: case $i compiles; expected: $expected" "$said"
   elif first=$(grep -m1 'error: ' <<<"$said") && [[ $first != *"coppice: "*"$expected"* ]]; then
@@ -60,7 +73,7 @@ for ((i = 1; i <= last; ++i)); do
   fi
   while read -r text; do
     [[ $said == *"$text"* ]] || complain "$compiler: case $i: the output lacks: $text" "$said"
-  done < <(sed -nE "/^#(if|elif) CASE == $i\$/,/^#/s,^// expect also: ,,p" "$cases")
+  done < <(case_text "$i" | sed -n 's,^// expect also: ,,p')
 done
 [ $failed = 0 ] && echo "$last mistakes explained by $compiler"
 exit $failed
