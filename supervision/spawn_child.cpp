@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/spawn_child.hpp>
 
+#include <coppice/actors/failure_kind.hpp>
 #include <coppice/supervision/owned/owned_children_private.hpp>
 
 #include <algorithm>
@@ -26,8 +27,12 @@ result<cell_ptr> spawn_owned(cell& parent, const spawn_child_options& options,
                   .own_thread = options.own_thread,
                   .backoff = options.backoff,
                   .park = options.park};
-  if (const result<void> valid = validate(spec); !valid)
-    return error{errc::invalid, valid.error().why()->what, parent.path()};
+  if (const result<void> valid = validate(spec); !valid) {
+    // Like a key, an id often comes from a client, which a route then answers with 400.
+    const bool is_id_valid = validate(child_spec{.id = spec.id}).has_value();
+    return error{errc::invalid, cause_of_kind(is_id_valid ? 0 : invalid_request_kind,
+                                              valid.error().why()->what, parent.path())};
+  }
   return all.spawn(spec, options.id.has_value(), type, made_by);
 }
 

@@ -40,7 +40,7 @@ batch(supervision address arguments auto_shutdown backoff call_order calls child
       failure_account)
 batch(supervision group guard ignore restart shutdown subtree supervision_otp tree mode overload
       pending_asks pool_scaling)
-batch(supervision owned_children postpone)
+batch(supervision owned_children owned_page postpone)
 
 batch(config digest formats golden keys ranges read reference rules secret store toml url warnings
       settings)

@@ -117,6 +117,7 @@ struct held_work {
 struct blocked_message {
   const node* message = nullptr;  ///< only for comparison; null: the oldest ordinary one
   tick check_at = 0, next_warning = 0;
+  std::uint64_t handled = 0;  ///< the actor's count when the timing began
 };
 
 /// What few cells need; made on first use.

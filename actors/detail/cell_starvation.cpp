@@ -29,6 +29,7 @@ void cell::time_blocked_message(const node* interleaved) {
   if (!e.blocked) e.blocked = std::make_unique<blocked_message>();
   e.is_wait_timed = true;
   e.blocked->message = interleaved;
+  e.blocked->handled = handled();
   e.blocked->check_at = std::max(now() + starvation_ms, e.blocked->next_warning);
   want_wake(e.blocked->check_at);
 }
@@ -36,7 +37,10 @@ void cell::time_blocked_message(const node* interleaved) {
 void cell::warn_of_blocked_message() {
   extras& e = *extras_;
   e.is_wait_timed = false;
-  if (suspended_ || !has_interleaved_turn(turns_, *type_)) return;
+  // The turns of an isolated replica are in its process, so only passing messages show them.
+  const bool is_interleaving =
+      type_->process ? handled() > e.blocked->handled : has_interleaved_turn(turns_, *type_);
+  if (suspended_ || !is_interleaving) return;
   const node* const timed = e.blocked->message;
   const event_type* event = !timed && e.postponed ? e.postponed->released_type() : nullptr;
   for (const node* x = timed ? e.interleaved.first : held_first_; x && !event; x = x->next)

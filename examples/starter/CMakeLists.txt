@@ -8,7 +8,7 @@ endif()
 
 add_executable(starter starter.cpp)
 target_link_libraries(starter PRIVATE coppice::runtime)
-coppice_check_coroutines(starter)  # refuses what g++ 12 gets wrong without a word
+coppice_check_coroutines(starter)  # rejects code that the compiler gets wrong
 
 # A Debug build is for editing: it parses Coppice's headers only once, and uses a fast linker.
 if(PROJECT_IS_TOP_LEVEL AND CMAKE_BUILD_TYPE STREQUAL "Debug")

@@ -7,7 +7,7 @@
 //     /lock?cart=C, /unlock    a locked cart refuses items, so its orders become dead letters
 //     /gift?from=F&cart=C&item=I  the cart F delivers the item to C, and sets a reminder
 //     /crash?cause=TEXT        crashes the worker, or its process if the text is SIGSEGV
-//     /sessions?count=N&label=L  starts N actors
+//     /sessions?count=N&label=L  starts N actors, of which number 102 owns a child
 //     /lag?records=N           reports a lag for the queue, as if it were on Kafka
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/detail/core.hpp>
@@ -17,6 +17,7 @@
 #include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/queue/topic.hpp>
 #include <coppice/supervision/mode.hpp>
+#include <coppice/supervision/spawn_child.hpp>
 
 #include <csignal>
 #include <cstdint>
@@ -114,7 +115,10 @@ class cart : public coppice::durable<contents, add_item, set_lock, give_item> {
 class worker : public coppice::actor<crash> {
  public:
   worker() = default;
-  explicit worker(const open_session& s) { coppice::set_label(*this, s.label); }
+  explicit worker(const open_session& s) {
+    coppice::set_label(*this, s.label);
+    if (path().ends_with("/102")) coppice::spawn_child<worker>(*this, {.id = "owned"}).value();
+  }
   void on(const crash& c) {
     coppice::set_label(*this, "doomed");
     if (c.cause == "SIGSEGV") std::raise(SIGSEGV);

@@ -914,4 +914,24 @@ void mistake(durable_ask<reserve>& pending) {
   std::move(pending).then([](auto) -> task<> { co_return; });
 }
 
+#elif CASE == 103
+// expect: a durable actor cannot spawn a child
+// expect also: a durable actor cannot delegate
+// expect also: a durable actor cannot postpone
+struct child : actor<> {};
+struct wrong : durable<reserved, reserve> {};
+void mistakes(wrong& self, reply_slot<reserved> slot) {
+  (void)spawn_child<child>(self, {});
+  delegate(self, ref<reserve>{}, reserve{}, std::move(slot));
+  postpone<reserve>(self, true);
+}
+
+#elif CASE == 104
+// expect: takes one or more of the actor's own events
+// expect also: takes only requests whose reply is R
+void mistakes(actor<>& self, reply_set<done>& replies) {
+  postpone<reserve>(self, true);
+  replies.ask(ref<reserve>{}, reserve{}, {});
+}
+
 #endif

@@ -14,8 +14,11 @@
 #include <vector>
 
 #include <coppice/actors/codec/ref_codec.hpp>
+#include <coppice/actors/delegate.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/outside.hpp>
+#include <coppice/actors/postpone.hpp>
+#include <coppice/actors/reply_set.hpp>
 #include <coppice/actors/system.hpp>
 #include <coppice/runtime/cluster/channel.hpp>
 #include <coppice/runtime/http/json.hpp>
@@ -26,3 +29,4 @@
 #include <coppice/runtime/queue/topic.hpp>
 #include <coppice/runtime/tcp/connect.hpp>
 #include <coppice/supervision/children.hpp>
+#include <coppice/supervision/spawn_child.hpp>

@@ -56,6 +56,7 @@ class census {
 
 /// Makes an actor or one of its descendants do something that follows from `choice`.
 struct stir {
+  static constexpr std::string_view name = "family.stir";
   std::uint64_t choice = 0;
   std::string family = "k";
   static constexpr auto key = &stir::family;

@@ -159,6 +159,15 @@ struct hermit : actor<inquiry, chore> {
   ref<inquiry> peer;
 };
 
+struct busy_hermit : actor<interleaved<chore>, shutter> {
+  task<done> on(const chore&) {
+    auto working = pause(1s);
+    co_await working;
+    co_return done{};
+  }
+  done on(const shutter&) { return {}; }
+};
+
 struct one_process {
   void plant(const children::builder& build) {
     store.connect(run);
@@ -272,4 +281,16 @@ TEST_CASE_FIXTURE(one_process,
   CHECK(run.ask(hermits, inquiry{.what = "spawn"}).error().code() == errc::invalid);
   CHECK(run.ask(hermits, inquiry{.what = "delegate"}).error().code() == errc::invalid);
   CHECK(run.ask(hermits, inquiry{.what = "postpone"}).error().code() == errc::crashed);
+}
+
+TEST_CASE_FIXTURE(one_process, "a starved message of an isolated actor is reported") {
+  ref<chore, shutter> hermits;
+  plant([&](children& top) { hermits = top.isolated<busy_hermit>({.id = "hermits"}, {}); });
+  for (int i = 0; i < 30; ++i, run.advance(500ms)) {
+    run.begin_ask(hermits, chore{});
+    if (i == 1) run.send(hermits, shutter{});
+  }
+  CHECK(std::ranges::count_if(run.logged(), [](const std::string& record) {
+          return record.find("reentrant_actor") != std::string::npos;
+        }) == 1);
 }

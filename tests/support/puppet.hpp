@@ -106,7 +106,9 @@ struct theatre : coppice::testing::executor {
     return system().spawn<T>({.id = "a" + std::to_string(++spawned)}, arguments...);
   }
   /// Runs `body` in a handler of `actor`.
-  void in(const coppice::ref<act>& actor, step body) { ask(actor, act{std::move(body)}).value(); }
+  void in(const coppice::ref<act>& actor, puppets::step body) {
+    ask(actor, act{std::move(body)}).value();
+  }
   /// Starts `body` as a turn of `actor`, and runs until it waits.
   question<play> begin(const coppice::ref<play>& actor, script body) {
     auto asked = begin_ask(actor, play{std::move(body)}, 1h);
