@@ -128,6 +128,7 @@ struct child_numbers {
 struct child_names {
   std::string (*path)(const void* context, child_index child) = nullptr;
   const void* context = nullptr;
+  bool suggests_options = false;  ///< the texts also name the child's option that would help
 };
 
 /// The rules of OTP (`docs/semantics.md`, exit verdicts) as one explicit machine per child and

@@ -14,8 +14,8 @@ std::string more_than(const intensity& limit) {
 }
 
 /// Children that stop when their work is done are the usual cause of an exhausted supervisor.
-const char* remedy_for(const exit_reason& last) noexcept {
-  return last.clean()
+const char* remedy_for(const exit_reason& last, const child_names& names) noexcept {
+  return last.clean() && names.suggests_options
              ? "; the child stopped normally, but a `permanent` child is always restarted: "
                "set `.restart = coppice::temporary` if it should end when its work is done"
              : "";
@@ -163,11 +163,11 @@ cause_ptr decision::overspent(child_index child, const exit_reason& reason, time
   trouble& t = trouble_of(children_[child]);
   if (spec_.per_child && !t.own.spend(now, *spec_.per_child, spec_.window))
     return make_cause("child " + id(child) + ' ' + more_than(*spec_.per_child) +
-                          ", the limit of each child" + remedy_for(reason),
+                          ", the limit of each child" + remedy_for(reason, names_),
                       {}, 0, as_cause(child, reason));
   if (!budget_.spend(now, spec_.intensity, spec_.window))
     return make_cause("the children " + more_than(spec_.intensity) + ", the supervisor's limit" +
-                          remedy_for(reason),
+                          remedy_for(reason, names_),
                       {}, 0, as_cause(child, reason));
   return nullptr;
 }
@@ -210,7 +210,7 @@ cause_ptr decision::out_of_tries(child_index child, const exit_reason& reason) {
   if (row.parked) return nullptr;
   return make_cause("child " + id(child) + " has failed " + std::to_string(row.length) +
                         " times in a row, and its backoff allows " +
-                        std::to_string(spec.backoff.tries) + " tries" + remedy_for(reason),
+                        std::to_string(spec.backoff.tries) + " tries" + remedy_for(reason, names_),
                     {}, 0, as_cause(child, reason));
 }
 

@@ -177,7 +177,7 @@ void supervisor::build() {
   const child_names names{[](const void* self, child_index child) {
                             return static_cast<const supervisor*>(self)->cell_of(child).path();
                           },
-                          this};
+                          this, true};
   mind_.emplace(all.spec_, names, chance());
   told_all_ = scope_->followed.load(std::memory_order_relaxed);
   mind_->note_changes(told_all_);

@@ -24,7 +24,7 @@ owned_children::generation::generation(const supervisor_spec& spec, std::uint64_
             {[](const void* self, child_index child) {
                return static_cast<const generation*>(self)->cells[child]->path();
              },
-             this},
+             this, true},
             chance) {}
 
 /// The mutex is held for much less time than a thread needs to sleep and wake.

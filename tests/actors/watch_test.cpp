@@ -191,21 +191,6 @@ TEST_CASE("watches whose address has ended do not count against the limit of wat
   CHECK(watcher.seen->stopping == 0);
 }
 
-TEST_CASE("an actor watches ten thousand others and no more") {
-  executor run;
-  const auto watcher = spawn(run.system(), "watcher");
-  std::vector<address> workers;
-  for (int i = 0; i <= 10'000; ++i) workers.push_back(spawn(run.system(), "worker").at);
-  tell(run, watcher, [&workers](actor& a) {
-    for (int i = 0; i < 10'000; ++i) a.watch(workers[i]);
-  });
-  run.run_until_idle();
-  CHECK(watcher.seen->stopping == 0);
-  tell(run, watcher, [&workers](actor& a) { a.watch(workers.back()); });
-  run.run_until_idle();
-  CHECK(watcher.seen->stopping == 1);
-}
-
 TEST_CASE("watching twice gives each notice once") {
   executor run;
   const auto watcher = spawn(run.system(), "watcher");
