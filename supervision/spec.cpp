@@ -94,28 +94,28 @@ result<void> validate(const child_spec& spec) {
   if (bad != spec.id.end())
     return invalid("a child id has a control character at byte " +
                    std::to_string(bad - spec.id.begin() + 1) + ": use printable text");
-  const std::string child = "child \"" + spec.id + "\": ";
+  const auto child = [&spec] { return "child \"" + spec.id + "\": "; };
   if (spec.id.find('/') != std::string::npos)
-    return invalid(child + "an id may not contain '/', which separates the ids in a path");
+    return invalid(child() + "an id may not contain '/', which separates the ids in a path");
   if (spec.capacity < 1 || spec.capacity > largest_capacity)
-    return invalid(child + "the capacity is " + std::to_string(spec.capacity) + ": choose 1 to " +
+    return invalid(child() + "the capacity is " + std::to_string(spec.capacity) + ": choose 1 to " +
                    std::to_string(largest_capacity));
   if (!within(spec.start_deadline, milliseconds{1}))
-    return invalid(range(child + "the start deadline", spec.start_deadline, milliseconds{1}));
+    return invalid(range(child() + "the start deadline", spec.start_deadline, milliseconds{1}));
   if (spec.shutdown.what() == shutdown::kind::within &&
       !within(spec.shutdown.deadline(), milliseconds{0}))
     return invalid(
-        range(child + "the shutdown deadline", spec.shutdown.deadline(), milliseconds{0}) +
+        range(child() + "the shutdown deadline", spec.shutdown.deadline(), milliseconds{0}) +
         ", coppice::infinity or coppice::brutal_kill");
   if (spec.backoff == no_backoff) {
     if (!spec.park) return {};
-    return invalid(child + "`park` requires a backoff: add one, as in .backoff = {}");
+    return invalid(child() + "`park` requires a backoff: add one, as in .backoff = {}");
   }
   if (spec.restart == restart::temporary)
-    return invalid(child +
+    return invalid(child() +
                    "a temporary child has no backoff, because it is never restarted: remove the "
                    "backoff, or make the child permanent or transient");
-  return validate(spec.backoff, child + "its backoff");
+  return validate(spec.backoff, child() + "its backoff");
 }
 
 result<void> validate(const child_spec& spec, const supervisor_spec& of) {

@@ -257,15 +257,14 @@ namespace {
 /// A caller has stopped waiting for `r` if a deadline between the two has passed, or if it has no
 /// wait left. The waits of an actor in another process are unknown.
 bool is_waiting_caller(const cell& who, const request& r) noexcept {
-  if (!r.held) return false;
+  if (!r.held || (who.waits() == 0 && !who.type().proxy && !who.type().process)) return false;
   tick until = r.until;
   bool is_caller = r.asker() == &who;
   for (const chain_link* l = r.chain; l && !is_caller; l = l->next) {
     until = std::min(until, l->until);
     is_caller = l->who.get() == &who;
   }
-  return is_caller && until > who.now() &&
-         (who.waits() > 0 || who.type().proxy || who.type().process);
+  return is_caller && until > who.now();
 }
 
 }  // namespace
