@@ -26,7 +26,8 @@ std::chrono::milliseconds timeout_until(const cell& here, tick deadline) noexcep
 
 std::optional<error> prepare_delegation(const cell& from, const cell* to, request& x,
                                         const request& original) {
-  x.until = handler_deadline(original);
+  // A hop between nodes rounds the deadline up, so a loop of such hops would never reach it.
+  x.until = handler_deadline(original) - (original.remote ? 2 : 0);
   x.held = original.held;
   x.delegated = true;
   x.seq = original.delegated ? original.seq + 1 : 1;
@@ -59,8 +60,17 @@ trace_span* delegation::span_for(const request& original) noexcept {
   return original.trace && original.trace->has_context() ? original.trace.get() : nullptr;
 }
 
+delegation::~delegation() {
+  if (owner_) --owner_->find_ownership()->delegated;
+}
+
 void delegation::send(cell& from, cell* to, request* x, const request& original) noexcept {
   x->from(this);
+  if (!from.is_owned() && is_owned_by(to, from)) {
+    owner_ = cell_ptr{&from};
+    from.find_ownership()->last_delegated_at = from.now();
+    ++from.find_ownership()->delegated;
+  }
   const std::optional<error> why = prepare_delegation(from, to, *x, original);
   if (!why) return to->ask(x);
   record_error_reply(from, original, *why);

@@ -26,12 +26,14 @@ class delegation : public answer_sink, public pool_allocated {
   /// The span that the new request's is a child of. May be null.
   static trace_span* span_for(const request& original) noexcept;
 
-  virtual ~delegation() = default;
+  virtual ~delegation();
   void send(cell& from, cell* to, request* x, const request& original) noexcept;
   void answered(request* x) noexcept final;
 
  private:
   virtual void pass_on(request& reply) noexcept = 0;
+
+  cell_ptr owner_;  ///< the forwarder, if the receiver is its descendant
 };
 
 template <class E>

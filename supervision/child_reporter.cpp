@@ -22,6 +22,9 @@ void record_outcome(const action& a, const cell& child, const child_spec& spec) 
   } else if (a.about == report_context::start_error) {
     const cause_ptr& why = a.reason.why();
     account.record({failure_type::start, child, why ? "" : name(a.reason.what()), why});
+    // Such a child starts only once, so no streak of failed starts would expose a bad build.
+    if (child.is_owned() && spec.restart == restart::temporary)
+      account.record({failure_type::crash, child, name(a.reason.what()), why});
   } else if (a.about == report_context::child_terminated && !a.reason.clean()) {
     if (spec.restart != restart::temporary) account.count_restart();
     if (!is_own_crash(a.reason, child.path(), a.incarnation))

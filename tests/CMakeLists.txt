@@ -54,7 +54,7 @@ coppice_header_set(simulation_tests PROGRAM ${test_headers} LINKS coppice_runtim
 
 coppice_tests(actors actor LINKS coppice_actors_testing LABELS concurrency)
 coppice_tests(supervision actor LINKS coppice_supervision coppice_actors_testing rapidcheck)
-coppice_tests(ownership actor LINKS coppice_runtime_core coppice_actors_testing LABELS concurrency)
+coppice_tests(ownership actor LINKS coppice_supervision coppice_actors_testing LABELS concurrency)
 coppice_tests(config tree LINKS coppice_runtime)
 coppice_tests(wire tree LINKS coppice_runtime_core coppice_actors_testing)
 coppice_tests(cluster tree LINKS coppice_runtime_core coppice_actors_testing INCLUDES wire)

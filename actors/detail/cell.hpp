@@ -615,6 +615,7 @@ class cell {
   // Owned children: cell_owning.cpp.
   bool is_owner() const noexcept;
   void begin_closing() noexcept;
+  bool defer_until_start(control_node& c);
   bool await_children(const exit_reason& why, bool was_starting) noexcept;
   void check_children() noexcept;
   void refuse_descendants(node* first) noexcept;
@@ -626,7 +627,7 @@ class cell {
   void add_postponed(node* x);
   void dispatch_released(node* x);
   void sweep_postponed();
-  void schedule_postponed_sweep();
+  void schedule_postponed_sweep(tick due);
   void return_postponed() noexcept;
 
   // Messages that wait behind interleaved turns: cell_starvation.cpp.

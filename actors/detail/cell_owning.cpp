@@ -7,15 +7,12 @@
 
 namespace coppice::detail {
 
-namespace {
-
 bool is_owned_by(const cell* x, const cell& owner) noexcept {
   for (; x && x->is_owned(); x = x->parent())
     if (x->parent() == &owner) return true;
   return false;
 }
 
-/// Whether a descendant of `owner` cannot finish its turn, and hence stop, until `x` is answered.
 bool blocks_descendant(const node& x, const cell& owner) noexcept {
   if (x.type->kind != node_kind::request && x.type->kind != node_kind::credit) return false;
   const auto& asked = static_cast<const request&>(x);
@@ -25,7 +22,11 @@ bool blocks_descendant(const node& x, const cell& owner) noexcept {
   return is_owned_by(asked.asker(), owner);
 }
 
-}  // namespace
+bool has_delegated_work(const cell& owner) noexcept {
+  const ownership* const owned = owner.find_ownership();
+  return owned && owned->delegated > 0 &&
+         owner.now() < owned->last_delegated_at + owner.shutdown_ms();
+}
 
 ownership* cell::find_ownership() const noexcept {
   return marks_.load(std::memory_order_acquire) & has_ownership ? extras_->owned.get() : nullptr;
@@ -39,6 +40,27 @@ void cell::set_ownership(std::unique_ptr<ownership> made) {
 std::uint32_t cell::owned_count() const noexcept {
   const ownership* const owned = find_ownership();
   return owned ? owned->size.load(std::memory_order_relaxed) : 0;
+}
+
+/// A successor waits for its predecessor's end, but its ref must work as if it had started. It
+/// therefore keeps the signals for its first incarnation. False: `c` is to be handled now.
+bool cell::defer_until_start(control_node& c) {
+  switch (c.what) {
+    case control::stop:
+    case control::kill:
+    case control::suspend:
+    case control::resume:
+    case control::link:
+    case control::unlink:
+    case control::signal: c.next = std::exchange(more().envelopes, &c); return true;
+    case control::start:
+    case control::end:
+      // They follow `c` in the list that is being handled.
+      while (node* const x = extras_ ? extras_->envelopes : nullptr)
+        extras_->envelopes = std::exchange(x->next, std::exchange(c.next, x));
+      return false;
+    default: return false;
+  }
 }
 
 /// False: there are none to wait for.

@@ -43,7 +43,7 @@ void refuse_postponed(const cell& here, node* x, bool is_memory_low) noexcept {
 }  // namespace
 
 std::uint32_t cell::postponed_count() const noexcept {
-  return marks_.load(std::memory_order_acquire) & has_postponed ? extras_->postponed->counted() : 0;
+  return marks_.load(std::memory_order_acquire) & has_postponed ? extras_->postponed->size() : 0;
 }
 
 void cell::postpone(const event_type& event, bool on) {
@@ -100,17 +100,19 @@ void cell::add_postponed(node* x) {
            (weight > 0 && all.kib() > 0 && all.kib() + weight > weight_limit_);
   };
   const bool has_expired = all.first_deadline() != 0 && all.first_deadline() <= now();
-  if (all.needs_cleaning() || (has_expired && is_full())) sweep_postponed();
+  if (has_expired && is_full()) sweep_postponed();
   const bool is_memory_low =
       weight > 0 && all.kib() >= backlog_kib_under_pressure && is_refused_for_memory(home(), *x);
   if (is_memory_low || is_full()) return refuse_postponed(*this, x, is_memory_low);
+  if (x->type->on_postponed) x->type->on_postponed(x, true);
   all.add(x, *event_in(*x));
-  schedule_postponed_sweep();
+  schedule_postponed_sweep(all.first_deadline());
 }
 
 /// The message bypasses load shedding and eviction, because its wait was no sign of overload.
 void cell::dispatch_released(node* x) {
   if (!x->type->counted()) return dispatch(x);
+  if (x->type->on_postponed) x->type->on_postponed(x, false);
   if (is_expired_request(*x, now())) return discard_postponed(*this, x);
   if (x->type->kind == node_kind::request) {
     enters_mailbox(*x);
@@ -130,15 +132,16 @@ void cell::sweep_postponed() {
       [this, at = now()](const node& x) { return is_expired_request(x, at) || !event_in(x); },
       [this](node* x) { discard_postponed(*this, x); });
   all.sweep_at = 0;
-  schedule_postponed_sweep();
+  schedule_postponed_sweep(all.first_deadline());
 }
 
-void cell::schedule_postponed_sweep() {
+/// `due`: zero if no sweep is needed.
+void cell::schedule_postponed_sweep(tick due) {
   constexpr std::size_t checks_per_ms = 100;  // a sweep reads all messages
   postponed_messages& all = *extras_->postponed;
-  if (all.first_deadline() == 0) return;
-  const auto interval = static_cast<tick>((all.counted() + all.uncounted()) / checks_per_ms);
-  const tick at = std::max(all.first_deadline(), now() + interval);
+  if (due == 0) return;
+  const auto interval = static_cast<tick>(all.size() / checks_per_ms);
+  const tick at = std::max(due, now() + interval);
   if (all.sweep_at != 0 && all.sweep_at <= at) return;
   all.sweep_at = at;
   want_wake(at);

@@ -127,7 +127,9 @@ struct extras {
   relation_set watchers, watching, links;
   exit_reason stop_reason;
   tick stop_until = 0;  ///< zero: no deadline
-  node* envelopes = nullptr;  ///< of destroyed turns, settled when the object is gone
+  /// Of destroyed turns, settled when the object is gone. Before the first start, the signals of
+  /// `defer_until_start`.
+  node* envelopes = nullptr;
   node_queue interleaved;  ///< held events that may be handled while a turn waits
   bool partitioned = false;  ///< the held events have been looked through for such
   bool was_start_refused = false;  ///< the last start, by the quarantine

@@ -27,8 +27,10 @@ void cell::handle_system() {
     } else if (x->type->kind == node_kind::credit) {
       x->type = &credit_node::as_reply;
       answer(static_cast<request*>(x));
-    } else {
-      auto& c = *static_cast<control_node*>(x);
+    } else if (auto& c = *static_cast<control_node*>(x); !is_owned_ || incarnation() > 0 ||
+                                                         state() != cell_state::down ||
+                                                         !defer_until_start(c)) {
+      next = c.next;
       on_control(c);
       destroy(x);
     }
@@ -231,6 +233,9 @@ bool cell::cancel_timer(std::string_view name) noexcept {
 
 void cell::update_has_timers() noexcept {
   has_timers_.store(extras_ && extras_->timers.size() > 0, std::memory_order_relaxed);
+  // A postponed timer may have been cancelled, and must not keep the actor from passivation.
+  if (listening_ == listening::postponing && extras_ && extras_->postponed->uncounted() > 0)
+    schedule_postponed_sweep(now() + 1);
 }
 
 void cell::watch(cell* other) {

@@ -89,6 +89,8 @@ struct node_type {
   std::uint32_t fingerprint = 0;  ///< see `has_record`
   /// Tells the sender of a one-way message that it has become a dead letter. May be null.
   void (*on_dead_letter)(const node*, dead_letter_reason) noexcept = nullptr;
+  /// Tells the sender that the message is postponed, and later that it is released. May be null.
+  void (*on_postponed)(const node*, bool is_postponed) noexcept = nullptr;
 
   bool counted() const noexcept { return kind <= node_kind::request; }
 };

@@ -29,7 +29,18 @@ class ownership {
   /// The current incarnation has spawned a child, and `end_children` has not returned true yet.
   std::atomic<bool> is_open{false};
   std::atomic<std::uint32_t> size{0};  ///< the number of children
+  /// The unanswered requests that the owner has delegated to its descendants.
+  std::atomic<std::uint32_t> delegated{0};
+  std::atomic<tick> last_delegated_at{0};
 };
+
+/// Whether `x`, which may be null, is a descendant of `owner`.
+bool is_owned_by(const cell* x, const cell& owner) noexcept;
+/// Whether a descendant of `owner` cannot finish its turn, and hence stop, until `x` is answered.
+bool blocks_descendant(const node& x, const cell& owner) noexcept;
+/// Whether stopping an owner would fail requests that it has delegated. A group then leaves it
+/// running, for up to its `shutdown` time after the last one. A momentary answer.
+bool has_delegated_work(const cell& owner) noexcept;
 
 /// The nearest of `x` and its ancestors that is not an owned child. Owned children can be countless
 /// and have any names, so their failures and metrics are attributed to it. Also for signal

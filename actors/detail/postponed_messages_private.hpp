@@ -16,15 +16,15 @@ namespace coppice::detail {
 /// message. Pure: time is passed in. The owner must take all messages out again.
 class postponed_messages {
  public:
-  /// Events and requests, as in a mailbox. Any thread.
-  std::uint32_t counted() const noexcept { return counted_.load(std::memory_order_relaxed); }
+  /// Any thread. It includes cancelled timers until the next `remove_if`.
+  std::uint32_t size() const noexcept { return size_.load(std::memory_order_relaxed); }
+  /// Events and requests, which count towards a capacity.
+  std::size_t counted() const noexcept { return size() - uncounted_; }
   /// Timers and notices.
   std::size_t uncounted() const noexcept { return uncounted_; }
   std::uint64_t kib() const noexcept { return kib_; }
   /// No later than the first deadline of a request. Zero: there is none.
   tick first_deadline() const noexcept { return first_deadline_; }
-  /// Cancelled timers stay until the next `remove_if`, which is due when they may be the majority.
-  bool needs_cleaning() const noexcept { return uncounted_ > 2 * uncounted_at_cleaning_ + 64; }
   /// Whether a type is postponed, or a released message waits.
   bool is_active() const noexcept {
     return std::ranges::any_of(types_, [](const of_type& t) { return t.is_on || !t.all.empty(); });
@@ -85,7 +85,6 @@ class postponed_messages {
         dispose(e.message);
         return true;
       });
-    uncounted_at_cleaning_ = uncounted_;
   }
 
   tick sweep_at = 0;  ///< when the owner looks for expired requests; zero: it does not
@@ -107,9 +106,8 @@ class postponed_messages {
     return index;
   }
   void count(const node& x, int change) noexcept {
-    if (x.type->counted())
-      counted_.store(counted() + static_cast<std::uint32_t>(change), std::memory_order_relaxed);
-    else uncounted_ += static_cast<std::size_t>(change);
+    size_.store(size() + static_cast<std::uint32_t>(change), std::memory_order_relaxed);
+    if (!x.type->counted()) uncounted_ += static_cast<std::size_t>(change);
     kib_ += static_cast<std::uint64_t>(change) * weight_of(x);
   }
   void note_deadline(const node& x) noexcept {
@@ -119,8 +117,8 @@ class postponed_messages {
   }
 
   std::vector<of_type> types_;
-  std::atomic<std::uint32_t> counted_{0};
-  std::size_t uncounted_ = 0, uncounted_at_cleaning_ = 0;
+  std::atomic<std::uint32_t> size_{0};
+  std::size_t uncounted_ = 0;
   std::uint64_t kib_ = 0, next_number_ = 0;
   tick first_deadline_ = 0;
 };

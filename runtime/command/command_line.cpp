@@ -235,7 +235,7 @@ void command_line::cluster_commands() {
   tail_command();
 
   CLI::App* kill = command(
-      app_, "kill", "Kills a node or an actor; the actor's supervisor restarts it.", [this] {
+      app_, "kill", "Kills a node or an actor; an actor restarts unless it is temporary.", [this] {
         return with_cluster(
             [this](const cluster_config& c) { return command::kill(c, o_.file, o_.what, to_); });
       });

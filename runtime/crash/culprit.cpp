@@ -42,6 +42,7 @@ void culprit::identify(const cell& running, const event_type* message, bool is_s
       is_library_type(running.type().name))
     return;
   append_path(group, parent && (has_key || is_numbered(top)) ? *parent : top);
+  if (running.is_owned()) group << "/*";  // the owner may pass the same event on, and is innocent
   if (has_key && parent->type().keyed) key << top.id();
   is_replica = parent && parent->type().forwards && !has_key && !running.is_owned();
 }

@@ -198,6 +198,10 @@ void socket_core::on_frame_handled() {
   });
 }
 
+void socket_core::on_frame_postponed(bool is_postponed) {
+  update([&](tick now) { state_.on_frame_postponed(is_postponed, now); });
+}
+
 void socket_core::close(close_reason why, std::string_view details) {
   update([&](tick now) { state_.close(why, now, details); });
 }

@@ -49,6 +49,7 @@ class socket_core final : public transport::waiter,
   void attach(detail::cell& actor);
   void detach();
   void on_frame_handled();
+  void on_frame_postponed(bool is_postponed);
   /// See `socket_state`.
   void end(close_reason why, std::string_view details);
   void abort(close_reason why, std::string_view details);

@@ -34,6 +34,9 @@ constinit const detail::node_type frame_envelope::record = [] {
       from.end(close_reason::quarantined, "see `coppice status`");
     else from.end(close_reason::mailbox_full, "the actor's mailbox has dropped a frame");
   };
+  own.on_postponed = [](const node* x, bool is_postponed) noexcept {
+    static_cast<const frame_envelope*>(x)->origin->on_frame_postponed(is_postponed);
+  };
   return own;
 }();
 

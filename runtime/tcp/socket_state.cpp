@@ -36,6 +36,7 @@ void socket_state::enforce_limits(tick now) {
     end(close_reason::slow_peer, "the peer has ended its output, and has stopped reading");
   if (now < idle_deadline()) return;
   if (is_backed_up()) abort(close_reason::slow_peer, "the peer has not read for `idle_timeout`");
+  else if (is_frame_postponed_) end(close_reason::idle, "a frame was postponed for `idle_timeout`");
   else end(close_reason::idle, "no frame has arrived for `idle_timeout`");
 }
 
@@ -81,10 +82,11 @@ tick socket_state::deadline() const noexcept {
   return std::min({handshake_deadline_, drain_deadline_, idle_deadline()});
 }
 
-/// Time in which the peer waits for the actor does not count.
+/// Time in which the peer waits for the actor does not count, except for a postponed frame, which
+/// has no other deadline.
 tick socket_state::idle_deadline() const noexcept {
-  const bool waits =
-      actor_ == actor_phase::running && !is_frame_in_flight_ && settle_deadline_ == never;
+  const bool waits = actor_ == actor_phase::running &&
+                     (!is_frame_in_flight_ || is_frame_postponed_) && settle_deadline_ == never;
   return waits && rules_.idle_ms > 0 ? idle_since_ + rules_.idle_ms : never;
 }
 
@@ -147,6 +149,11 @@ void socket_state::on_detached(tick now) {
 
 void socket_state::on_frame_handled(tick now) noexcept {
   is_frame_in_flight_ = false;
+  idle_since_ = now;
+}
+
+void socket_state::on_frame_postponed(bool is_postponed, tick now) noexcept {
+  is_frame_postponed_ = is_postponed;
   idle_since_ = now;
 }
 

@@ -81,6 +81,7 @@ class socket_state {
   /// The actor has ended, or there will be none.
   void on_detached(tick now);
   void on_frame_handled(tick now) noexcept;
+  void on_frame_postponed(bool is_postponed, tick now) noexcept;
   void on_actor_checked(bool is_busy);
   bool can_write() const noexcept { return output_ == phase::open && !is_output_broken_; }
   /// Requires `can_write`, and a payload that the framing accepts.
@@ -129,6 +130,7 @@ class socket_state {
   close_reason reason_ = close_reason::none;
   bool has_input_ended_ = false, is_output_broken_ = false, is_output_pending_ = false;
   bool has_lost_output_ = false, is_frame_in_flight_ = false, has_had_frame_ = false;
+  bool is_frame_postponed_ = false;
   bool takes_half_closed_ = false, is_check_due_ = true;
   // The actions that were returned.
   bool told_half_closed_ = false, told_draining_ = false, is_reported_ = false;

@@ -431,6 +431,7 @@ bool actor_session::on_failure(reader& from) {
   using enum detail::request_stage;
   x->stage = untouched ? (qualified ? replayed : waiting) : (qualified ? declined : begun);
   if (!knows_kinds_) why = detail::older_errors::from_peer(why);
+  if (known_code(code) == errc::gone && untouched && why && !why->because) with_.doubt(why->where);
   detail::answer_failed(x, known_code(code), std::move(why));
   return true;
 }

@@ -93,7 +93,7 @@ void actor_session::write(writer& to, cell* x) {
   to.unsigned_integer(export_handle(x));
   to.unsigned_integer(x->number());
   to.text(x->path());
-  to.boolean(x->ends_with_incarnation());
+  to.boolean(x->ends_with_incarnation() || x->is_owned());
 }
 
 cell_ptr actor_session::read(reader& from) {

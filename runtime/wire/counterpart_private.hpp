@@ -28,6 +28,8 @@ class counterpart {
   std::uint64_t begin_asking(remote_address& at);
   /// The existing proxies, such as one by path and one by ref.
   std::vector<cell_ptr> known_proxies(std::string_view path, std::uint64_t number) const;
+  /// Makes the path-bound proxy of `node:/path`, if any, check whether its address has ended.
+  void doubt(std::string_view place) const;
   /// Notifies `who` when the send buffer has space. It must try once more after this call, because
   /// space may have been freed meanwhile.
   void wait_for_room(cell_ptr who);

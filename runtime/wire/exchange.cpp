@@ -287,6 +287,14 @@ std::vector<cell_ptr> counterpart::known_proxies(std::string_view path,
   return proxies.standing_for(path, number);
 }
 
+void counterpart::doubt(std::string_view place) const {
+  if (!place.starts_with(name + ':')) return;
+  std::unique_lock lock{guard};
+  const cell_ptr bound = proxies.find(place.substr(name.size() + 1), 0, false);
+  lock.unlock();
+  if (bound) tell(*bound, new proxy_event{proxy_event::about::doubted});
+}
+
 bool counterpart::anything_waits() const {
   std::lock_guard lock{guard};
   return proxies.any_of([](const cell& x) { return !x.is_idle(); });

@@ -679,6 +679,13 @@ void proxy::hear(proxy_event& n) {
         n.what_about == proxy_event::about::going ? begin_going() : become_gone();
       else if (with_ && wants_target()) resolve();
       break;
+    case proxy_event::about::doubted:
+      // Until this proxy is gone, `at` returns it instead of one for the path's next actor.
+      // Watchers and links learn of the end themselves.
+      if (!with_ || state_ != state::ready || wants_target()) break;
+      forget_target();
+      resolve(true);
+      break;
     case proxy_event::about::time:
       if (state_ != state::absent || !wants_target()) break;
       if (now() < retry_at_) {

@@ -84,6 +84,7 @@ struct proxy_event : detail::control_node {
     unresolved,
     going,  ///< it has ended; what it has sent may still be in flight, in the other lane
     gone,
+    doubted,  ///< an address with its path has refused a request as `gone`
     time,
     sweep,
     add_link,

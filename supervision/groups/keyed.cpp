@@ -7,6 +7,7 @@
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/hex_private.hpp>
 #include <coppice/actors/detail/memory_pressure.hpp>
+#include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/supervision/detail/event_key.hpp>
@@ -156,6 +157,8 @@ void keyed_group::serve(std::string&& key, node* x) {
       by_age_.splice(by_age_.end(), by_age_, e->place);
     }
     if (!e->leaving) return give(*e, x);
+    if (blocks_descendant(*x, *e->actor))
+      return refuse(x, errc::cycle, "the key's actor is ending, and waits for the child that asks");
     if (is_buffer_full(e->buffered, *x, *e->actor))
       return refuse(x, errc::overloaded,
                     std::to_string(e->buffered.size()) +
@@ -257,7 +260,8 @@ bool keyed_group::is_idle(const entry& e) const {
   const cell& child = *e.actor;
   if (child.state() == cell_state::down)
     return supervises(e) && is_parked(e.index) && child.depth() == 0;
-  return child.state() == cell_state::running && child.is_idle() && child.waits() == 0;
+  return child.state() == cell_state::running && child.is_idle() && child.waits() == 0 &&
+         !has_delegated_work(child);
 }
 
 /// Whether the actor has exited or was stopped, other than by passivation.
@@ -376,7 +380,7 @@ void keyed_group::passivate_if(const std::function<bool(const std::string& key)>
     if (!leaves(*e.key) || e.leaving) continue;
     if (has_ended(e)) {
       forget(e);
-    } else if (limits_.always > 0 || is_idle(e)) {
+    } else if (limits_.always > 0 ? !has_delegated_work(*e.actor) : is_idle(e)) {
       leave(e);
     }
   }

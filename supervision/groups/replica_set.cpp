@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/groups/replica_set_private.hpp>
 
+#include <coppice/actors/detail/ownership_private.hpp>
+
 #include <algorithm>
 
 namespace coppice::detail {
@@ -55,7 +57,8 @@ void group::replica_set::retire(added_replica& r) {
   const tick now = group_.cell_->now();
   if (r.actor->depth() > 0) r.needed_at = now;
   const bool is_busy = is_running(r.actor.get()) && (!r.actor->is_idle() || r.actor->waits() > 0);
-  const bool has_work = r.actor->depth() + r.actor->postponed_count() > 0 || is_busy;
+  const bool has_work =
+      r.actor->depth() + r.actor->postponed_count() > 0 || is_busy || has_delegated_work(*r.actor);
   if (has_work && now - r.needed_at < max_retirement_wait) return;
   r.stopping = true;
   group_.put_away(r.index);

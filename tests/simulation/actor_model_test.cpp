@@ -9,6 +9,7 @@
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/process/isolated.hpp>
 #include <coppice/runtime/queue/queue.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 #include <coppice/supervision/spawn_child.hpp>
 
 #include <algorithm>
@@ -43,14 +44,25 @@ struct sightings {
   int alive = 0;
   std::int64_t left_ms = 0;
   std::function<void()> crash;
+  ref<inquiry> told_at_stop;
+  errc outcome_at_stop{};
 };
 
 struct lamp : actor<inquiry> {
   explicit lamp(sightings* to) : seen(*to) { ++seen.alive; }
   ~lamp() { --seen.alive; }
-  finding on(const inquiry& q) {
-    if (q.room == "poison") seen.crash();
-    return {path(), seen.left_ms = time_left(*this, 1h).count()};
+  task<finding> on(const inquiry& q) {
+    if (q.room.starts_with("poison")) seen.crash();
+    if (q.room == "slow") {
+      auto working = pause(50ms);
+      co_await working;
+    }
+    co_return finding{path(), seen.left_ms = time_left(*this, 1h).count()};
+  }
+  task<> stopping(const exit_reason&) {
+    auto asked = ask(std::exchange(seen.told_at_stop, {}), inquiry{}, 1min);
+    const auto reply = co_await asked;
+    seen.outcome_at_stop = reply ? errc{} : reply.error().code();
   }
   sightings& seen;
 };
@@ -76,8 +88,8 @@ struct passage : actor<inquiry> {
 };
 
 struct model_refs {
-  ref<inquiry, shutter> plain, rooms;
-  ref<inquiry> front;
+  ref<inquiry, shutter> plain, rooms, only;
+  ref<inquiry> front, loop;
 };
 
 struct building_sightings {
@@ -86,14 +98,21 @@ struct building_sightings {
 };
 struct building : building_sightings, three_trees<model_refs> {
   building()
-      : three_trees{{}, false, [this](children& top, model_refs& own, std::size_t node) {
+      : three_trees{{}, true, [this](children& top, model_refs& own, std::size_t node) {
                       seen.at(node).crash = [this, node] {
                         ++crashes;
                         run.segfault(node);
+                        run.after(300ms, [this, node] { run.start(node); });
                       };
                       own.plain = top.add<chamber>("plain", &seen.at(node));
                       own.rooms = top.keyed<chamber>({.id = "rooms", .passivate_after = 1s},
                                                      &seen.at(node));
+                      own.only = top.single<chamber>("only", &seen.at(node));
+                      own.loop = top.add<passage>(
+                          "loop", run[node]
+                                      .cluster()
+                                      .at<inquiry>(node == 0 ? "beta:/app/loop" : "alpha:/app/loop")
+                                      .value());
                       own.front = top.add<passage>(
                           "front", run[node].cluster().at<inquiry>("gamma:/app/plain").value());
                     }} {
@@ -190,6 +209,63 @@ TEST_CASE("a request is delegated across nodes with its deadline, and a child is
   CHECK(std::abs(found.left_ms - 10'000) < 100);
   CHECK(b.ask(1, b.run[1].cluster().at<inquiry>("gamma:/app/plain/a").value(), inquiry{}));
   CHECK_FALSE(b.ask(1, b.run[1].cluster().at<inquiry>("gamma:/app/plain/b").value(), inquiry{}));
+}
+
+TEST_CASE("a loop of delegations between nodes ends") {
+  building b;
+  auto asked = b.run[0].run().begin_ask(b.at[0].loop, inquiry{}, 100ms);
+  b.run.advance(5s);
+  CHECK(detail_ref::get(b.at[1].loop)->handled() > 1);
+  CHECK(detail_ref::get(b.at[1].loop)->handled() <= 51);
+}
+
+TEST_CASE("a path leads to a child's successor once a request has found the child gone") {
+  building b;
+  const auto by_path = [&] { return b.run[1].cluster().at<inquiry>("gamma:/app/plain/a").value(); };
+  REQUIRE(b.ask(2, b.at[2].plain, inquiry{}));
+  const ref<inquiry> old = by_path();
+  REQUIRE(b.ask(1, old, inquiry{}));
+  outside{b.run[2].system()}.exit(b.at[2].plain, exit_reason::kill());
+  REQUIRE(b.ask(2, b.at[2].plain, inquiry{}));
+  CHECK(b.ask(1, old, inquiry{}).error().code() == errc::gone);
+  b.run.advance(100ms);
+  CHECK(b.ask(1, by_path(), inquiry{}));
+  CHECK_FALSE(b.ask(1, old, inquiry{}));
+}
+
+TEST_CASE("a drain waits for the requests that a parent has delegated to its child") {
+  for (const auto group : {&model_refs::rooms, &model_refs::only}) {
+    building b;
+    REQUIRE(b.ask(0, b.at[0].*group, inquiry{"slow"}));
+    const std::size_t owner = b.node_with_child(), other = (owner + 1) % 3;
+    std::vector<testing::executor::question<inquiry>> all;
+    while (all.size() < 20) all.push_back(b.begin(other, b.at.at(other).*group, inquiry{"slow"}));
+    b.run.advance(20ms);
+    b.drain(owner);
+    b.run.advance(3s);
+    CHECK(std::ranges::all_of(all, [](auto& asked) { return asked.take().has_value(); }));
+    CHECK(b.seen.at(owner).alive == 0);
+  }
+}
+
+TEST_CASE_FIXTURE(one_process,
+                  "a child that asks its evicted parent through the group gets cycle") {
+  ref<inquiry> rooms;
+  plant([&](children& top) { rooms = top.keyed<chamber>({.id = "rooms", .capacity = 1}, &seen); });
+  REQUIRE(run.ask(rooms, inquiry{}));
+  seen.told_at_stop = rooms;
+  REQUIRE(run.ask(rooms, inquiry{"attic"}));
+  CHECK(seen.outcome_at_stop == errc::cycle);
+}
+
+TEST_CASE("the quarantine of a type spares the owner and its established children") {
+  building b;
+  REQUIRE(b.ask(1, b.at[1].plain, inquiry{"hall", "old"}));
+  for (int i = 0; i < 5; ++i, b.run.advance(3s))
+    b.send(0, b.at[0].plain, inquiry{"poison " + std::to_string(i), std::to_string(i)});
+  REQUIRE(b.crashes == 5);
+  CHECK(b.ask(1, b.at[1].plain, inquiry{"hall", "old"}));
+  CHECK_FALSE(b.ask(1, b.at[1].plain, inquiry{"hall", "new"}));
 }
 
 TEST_CASE("children keep a keyed parent from passivation, but end when it moves") {

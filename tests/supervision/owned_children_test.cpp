@@ -224,6 +224,7 @@ TEST_CASE("a failed or late start counts as a crash of the child") {
   family f;
   CHECK(f.state_of(f.spawn(f.parent, {.start_deadline = 10ms}, failing)) == "gone");
   CHECK(f.failures().count(detail::failure_type::start) == 1);
+  CHECK(f.failures().count(detail::failure_type::crash) == 1);  // which a deployment watches
   CHECK_FALSE(mentions(f.reports, "exhausted"));
   f.spawn(f.parent, {.restart = transient, .start_deadline = 10ms}, failing);
   f.run.advance(1s);
@@ -285,6 +286,18 @@ TEST_CASE("stop_child frees the id at once, and a successor starts after its pre
     CHECK(f.state_of(successor) == "gone");
     CHECK(f.news() == lines{"stopping c", "-c", "-p", "+p"});
   }
+}
+
+TEST_CASE("links and signals to a successor wait for its start") {
+  family f;
+  f.spawn(f.parent, {.id = "c"}, {.stopping = pausing(1s)});
+  f.run.in(f.parent, [](puppet& me) { stop_child(me, "c"); });
+  const auto successor = f.spawn(f.parent, {.id = "c"});
+  f.run.in(f.parent, [&](puppet& me) { me.link(successor); });
+  f.run.kill(successor);
+  CHECK(f.news().back() == "stopping c");
+  f.run.advance(2s);
+  CHECK(f.news() == lines{"-c", "+c", "-c", "-p", "+p"});
 }
 
 TEST_CASE("a stop that crosses a child's ignore does not wait for it") {

@@ -181,6 +181,8 @@ TEST_CASE("a postponed timer waits, and can be cancelled or replaced") {
   for (int i = 0; i < 300; ++i, o.run.advance(5ms))
     o.in([i](desk& d) { d.send_after("replaced", 1ms, letter{std::to_string(i)}); });
   o.in([](desk& d) { CHECK(d.cancel("cancelled")); });
+  o.run.advance(5ms);
+  CHECK(o.waiting() == 1);
   o.set<letter>(false);
   CHECK(o.seen == lines{"299"});
 }
