@@ -86,6 +86,10 @@ void delegation::answered(request* x) noexcept {
   due = &replies;
   while (auto* const reply = static_cast<request*>(replies.pop())) {
     const scoped_delete<delegation> sink{static_cast<delegation*>(reply->sink())};
+    // The system of an owner that has ended may be destroyed.
+    if (const cell* const owner = sink.object->owner_.get();
+        owner && owner->state() == cell_state::running)
+      owner->find_ownership()->last_delegated_at = owner->now();
     sink.object->pass_on(*reply);
     destroy(reply);
   }

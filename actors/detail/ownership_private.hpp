@@ -31,7 +31,7 @@ class ownership {
   std::atomic<std::uint32_t> size{0};  ///< the number of children
   /// The unanswered requests that the owner has delegated to its descendants.
   std::atomic<std::uint32_t> delegated{0};
-  std::atomic<tick> last_delegated_at{0};
+  std::atomic<tick> last_delegated_at{0};  ///< or when one was last answered
 };
 
 /// Whether `x`, which may be null, is a descendant of `owner`.
@@ -39,7 +39,7 @@ bool is_owned_by(const cell* x, const cell& owner) noexcept;
 /// Whether a descendant of `owner` cannot finish its turn, and hence stop, until `x` is answered.
 bool blocks_descendant(const node& x, const cell& owner) noexcept;
 /// Whether stopping an owner would fail requests that it has delegated. A group then leaves it
-/// running, for up to its `shutdown` time after the last one. A momentary answer.
+/// running, until they make no progress for its `shutdown` time. A momentary answer.
 bool has_delegated_work(const cell& owner) noexcept;
 
 /// The nearest of `x` and its ancestors that is not an owned child. Owned children can be countless

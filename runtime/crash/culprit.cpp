@@ -42,7 +42,9 @@ void culprit::identify(const cell& running, const event_type* message, bool is_s
       is_library_type(running.type().name))
     return;
   append_path(group, parent && (has_key || is_numbered(top)) ? *parent : top);
-  if (running.is_owned()) group << "/*";  // the owner may pass the same event on, and is innocent
+  // The owner may pass the same event on, and is innocent. A child's start counts as that of its
+// key.
+  if (running.is_owned() && message) group << "/*";
   if (has_key && parent->type().keyed) key << top.id();
   is_replica = parent && parent->type().forwards && !has_key && !running.is_owned();
 }

@@ -98,7 +98,8 @@ class leased_actor final : public lease_holder {
       log_class_warnings<T>(here);
       here.begin_phase(static_cast<leased_actor*>(object)->start().release(), turn_kind::started);
     };
-    if (t.stopping)
+    // With UBSan, g++ cannot compare a function's address in a constant expression.
+    if constexpr (is_stopped_by_hook)
       t.stopping = [](void* object, cell& here, const exit_reason& why) {
         auto& self = *static_cast<leased_actor*>(object);
         if (self.made_) actor_type_of<T>.stopping(&self.place_, here, why);
@@ -107,6 +108,10 @@ class leased_actor final : public lease_holder {
   }
 
  private:
+  static constexpr bool is_stopped_by_hook = requires(T& object, const exit_reason& why) {
+    object.stopping(why);
+  } || requires { typename T::durable_turns; };
+
   task<> start() {
     auto acquired = acquire(has_term<T>);
     const std::uint64_t term = co_await acquired;

@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/system.hpp>
 
 #include <algorithm>
@@ -158,6 +159,10 @@ void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
   if (!tracked && owner_of(key, owner) && !owner && !pending_->has(key))
     return group_.serve(std::move(key), x);
   auto* const r = static_cast<request*>(x);
+  // A key moves only when its actor's children have finished, so they must not wait for the move.
+  if (const auto local = durable_ || !r->held ? group_.all_.end() : group_.all_.find(key);
+      local != group_.all_.end() && blocks_descendant(*x, *local->second.actor))
+    return group_.serve(std::move(key), x);
   if (r->held && r->asker()) {  // the callers in the chain will wait for the target too
     chain_link* const chain = chain_behind(*r);
     if (!chain) return refuse(r, errc::cycle, "a chain of more than 64 asks");

@@ -45,17 +45,25 @@ struct sightings {
   std::int64_t left_ms = 0;
   std::function<void()> crash;
   ref<inquiry> told_at_stop;
+  ref<shutter> own_group;
+  bool crashes_at_start = false;
   errc outcome_at_stop{};
 };
 
 struct lamp : actor<inquiry> {
-  explicit lamp(sightings* to) : seen(*to) { ++seen.alive; }
+  explicit lamp(sightings* to) : seen(*to) {
+    ++seen.alive;
+    if (std::exchange(seen.crashes_at_start, false)) seen.crash();
+  }
   ~lamp() { --seen.alive; }
   task<finding> on(const inquiry& q) {
     if (q.room.starts_with("poison")) seen.crash();
     if (q.room == "slow") {
-      auto working = pause(50ms);
+      auto working = pause(400ms);
       co_await working;
+      auto asked = ask(seen.own_group, shutter{"slow", false}, 1min);
+      const auto reply = co_await asked;
+      reply.value();
     }
     co_return finding{path(), seen.left_ms = time_left(*this, 1h).count()};
   }
@@ -236,13 +244,14 @@ TEST_CASE("a path leads to a child's successor once a request has found the chil
 TEST_CASE("a drain waits for the requests that a parent has delegated to its child") {
   for (const auto group : {&model_refs::rooms, &model_refs::only}) {
     building b;
+    for (std::size_t node = 0; node < 3; ++node) b.seen.at(node).own_group = b.at.at(node).*group;
     REQUIRE(b.ask(0, b.at[0].*group, inquiry{"slow"}));
     const std::size_t owner = b.node_with_child(), other = (owner + 1) % 3;
     std::vector<testing::executor::question<inquiry>> all;
     while (all.size() < 20) all.push_back(b.begin(other, b.at.at(other).*group, inquiry{"slow"}));
     b.run.advance(20ms);
     b.drain(owner);
-    b.run.advance(3s);
+    b.run.advance(10s);
     CHECK(std::ranges::all_of(all, [](auto& asked) { return asked.take().has_value(); }));
     CHECK(b.seen.at(owner).alive == 0);
   }
@@ -266,6 +275,17 @@ TEST_CASE("the quarantine of a type spares the owner and its established childre
   REQUIRE(b.crashes == 5);
   CHECK(b.ask(1, b.at[1].plain, inquiry{"hall", "old"}));
   CHECK_FALSE(b.ask(1, b.at[1].plain, inquiry{"hall", "new"}));
+}
+
+TEST_CASE("a child's start that has crashed a node quarantines the start of its owner's key") {
+  building b;
+  REQUIRE(b.ask(0, b.at[0].rooms, inquiry{}));
+  const std::size_t owner = b.node_with_child(), other = (owner + 1) % 3;
+  b.seen.at(owner).crashes_at_start = true;
+  b.send(other, b.at.at(other).rooms, inquiry{"hall", "b"});
+  b.run.advance(2s);
+  REQUIRE(b.crashes == 1);
+  CHECK(b.ask(other, b.at.at(other).rooms, inquiry{}).error().code() == errc::quarantined);
 }
 
 TEST_CASE("children keep a keyed parent from passivation, but end when it moves") {

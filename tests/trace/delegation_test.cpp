@@ -5,6 +5,7 @@
 #include <coppice/actors/postpone.hpp>
 #include <coppice/actors/reply_set.hpp>
 #include <coppice/actors/testing/executor.hpp>
+#include <coppice/supervision/calls.hpp>
 
 #include <optional>
 
