@@ -25,12 +25,12 @@ std::string call_back(milliseconds a_waits, milliseconds b_waits, bool a_awaits 
   };
   const script in_b = [&](puppet& me) -> task<> {
     auto asked = me.ask(c, play{in_c}, b_waits);
-    [[maybe_unused]] const auto reply = co_await asked;
+    const auto reply = co_await asked;
   };
   run.begin(a, [&](puppet& me) -> task<> {
     auto asked = me.ask(b, play{in_b}, a_waits);
     if (!a_awaits) co_return;
-    [[maybe_unused]] const auto reply = co_await asked;
+    const auto reply = co_await asked;
     auto other_work = me.pause(3s);
     co_await other_work;
   });
