@@ -74,7 +74,8 @@ class puppet : public coppice::actor<echo, act, play, coppice::ended> {
   std::vector<std::uint64_t> notices;
 
  private:
-  static coppice::task<> nothing() { co_return; }
+  /// Not static, because clang 14 cannot compile an inline static coroutine with UBSan.
+  coppice::task<> nothing() const { co_return; }
   void note(const std::string& what) const {
     if (own_.journal) own_.journal->push_back(what + path().substr(path().rfind('/') + 1));
   }
