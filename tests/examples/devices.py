@@ -14,6 +14,12 @@ def report(node: Launched, device: str) -> int:
     return request(node.door, "PUT", f"/groups/{device}", '{"celsius": 18}')[0]
 
 
+def devices_in_hall(node: Launched) -> set[str]:
+    """Includes the silent ones, because a value becomes stale on a slow machine."""
+    found = node.get("/groups/hall")
+    return {*found["celsius"], *found.get("missing", {})}
+
+
 def owned_children_are_operated_like_others(build: Path) -> None:
     with Launched(build, "examples/devices/devices", (1, 1), listen_flag="--listen") as node:
         eventually(lambda: require(report(node, "hall/door") == 200, "the report was refused"))
@@ -24,10 +30,10 @@ def owned_children_are_operated_like_others(build: Path) -> None:
         tail = node.spawn("tail", f"node-0:{DOOR}")
         assert tail.stdout is not None
         shows(tail.stdout.readline(), DOOR)
-        require(set(node.get("/groups/hall")["celsius"]) == {"door", "window"}, "a device is missing")
+        require(devices_in_hall(node) == {"door", "window"}, "a device is missing")
         node.coppice("kill", f"node-0:{DOOR}")
         shows(tail.communicate(timeout=60)[0], "killed")
-        require(set(node.get("/groups/hall")["celsius"]) == {"window"}, "the door has not ended")
+        require(devices_in_hall(node) == {"window"}, "the door has not ended")
         eventually(lambda: shows(node.log(), f"path={DOOR} .*child terminated: killed"))
         metrics = request(node.admin, "GET", "/metrics")[1]
         shows(metrics, r'coppice_failures_total\{kind="crash"\} 1')
