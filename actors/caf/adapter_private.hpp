@@ -28,13 +28,24 @@
 /// all the code that depends on CAF's version.
 namespace coppice::detail {
 
+class cell;
+
+/// Learns of each message to a mailbox with a backlog, on the sender's thread.
+class backlog_listener {
+ public:
+  virtual void on_backlog(cell& receiver) = 0;
+
+ protected:
+  ~backlog_listener() = default;
+};
+
 #if CAF_MAJOR_VERSION == 0
 
 /// What CAF passes to a job, so that the job can schedule other jobs on its thread.
 using job_context = caf::execution_unit;
 
 /// A thread that runs jobs. Subclasses implement `exec_later`, which only that thread calls.
-class execution_unit : public caf::execution_unit {
+class execution_unit : public caf::execution_unit, public backlog_listener {
  public:
   explicit execution_unit(caf::actor_system* system) : caf::execution_unit(system) {}
 };
@@ -61,7 +72,7 @@ class scheduler;
 
 using job_context = caf::scheduler;
 
-class execution_unit : public caf::scheduler {
+class execution_unit : public caf::scheduler, public backlog_listener {
  public:
   using scheduler = detail::scheduler;  ///< in subclasses, the name would otherwise mean CAF's
 
@@ -100,7 +111,7 @@ class shell_base : public caf::abstract_actor, public caf::resumable {
 #endif
 
 /// A scheduler of Coppice, as the adapter drives it. The CAF system owns it.
-class scheduler_base {
+class scheduler_base : public backlog_listener {
  public:
   explicit scheduler_base(caf::actor_system& home) noexcept : system_(home) {}
   virtual ~scheduler_base() = default;

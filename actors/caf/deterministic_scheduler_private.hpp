@@ -7,20 +7,25 @@
 
 #include <caf/actor_system.hpp>
 
+#include <coppice/actors/caf/extra_slices_private.hpp>
 #include <coppice/actors/caf/scheduler_private.hpp>
 
 namespace coppice::detail {
 
 /// One thread, the caller's; virtual time; the next job drawn from a seed. Cells and CAF actors
 /// run on it unchanged.
-class deterministic_scheduler final : public scheduler_base {
+class deterministic_scheduler final : public scheduler_base, private extra_slices::runner {
  public:
   explicit deterministic_scheduler(caf::actor_system& system)
       : scheduler_base(system),
         home_(*static_cast<const caf_config&>(system.config()).home),
         unit_(*this) {}
 
-  void enqueue(caf::resumable* job) override { ready_.push_back(job); }
+  void enqueue(caf::resumable* job) override {
+    shell::mark_queued(*job);
+    ready_.push_back(job);
+  }
+  void on_backlog(cell& receiver) override;
 
   void seed(std::uint64_t value) { order_.seed(value); }
   /// Runs one ready job. False: there was none.
@@ -48,6 +53,10 @@ class deterministic_scheduler final : public scheduler_base {
   void stop(const caf::actor& printer) override;
 
  private:
+  std::chrono::nanoseconds run_time() noexcept override;
+  void requeue(caf::resumable* job) override { enqueue(job); }
+  void run_regular_slice();
+
   std::chrono::milliseconds since_start() const noexcept {
     return std::chrono::milliseconds{home_.clock.now() - first_tick};
   }
@@ -56,12 +65,16 @@ class deterministic_scheduler final : public scheduler_base {
   struct unit final : execution_unit {
     explicit unit(deterministic_scheduler& s) : execution_unit(&s.system()), owner(s) {}
     void exec_later(caf::resumable* job) override { owner.enqueue(job); }
+    void on_backlog(cell& receiver) override { owner.on_backlog(receiver); }
     deterministic_scheduler& owner;
   };
 
   core& home_;
   unit unit_;
   std::vector<caf::resumable*> ready_;
+  extra_slices extra_{*this};
+  bool is_in_round_ = false;
+  std::chrono::nanoseconds run_time_{};
   std::mt19937_64 order_{0};
   tick timed_at_ = 0;  ///< when an actor was last told to time an event, see `handler_times`
   /// The same in each run: the first of January 2020.

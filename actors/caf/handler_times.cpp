@@ -8,7 +8,7 @@ namespace coppice::detail {
 caf::resumable::resume_result handler_times::timed(caf::resumable& job, execution_unit& unit,
                                                    std::size_t budget) {
   if (this_worker.mark) home_.count_messages(*this_worker.mark);
-  auto* const x = dynamic_cast<shell*>(&job);
+  auto* const x = shell::from(job);
   if (!x) return job.resume(&unit, budget);
   x->time_next_event();
   metric_series& times = of(x->type());  // the job may be destroyed afterwards
@@ -18,7 +18,7 @@ caf::resumable::resume_result handler_times::timed(caf::resumable& job, executio
   if (handled)
     times.observe(std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count());
   // A job that is requeued with events left wakes another worker, which then takes it.
-  if (outcome == caf::resumable::resume_later) {
+  if (outcome == caf::resumable::resume_later && !this_worker.must_yield) {
     outcome = x->run_slice(shell::events_per_slice - 1);
     this_worker.handled += handled;
   }

@@ -20,6 +20,7 @@ class scheduler::own_thread final : public execution_unit {
   void adopt(cell_ptr x) noexcept { cell_ = std::move(x); }
 
   void exec_later(caf::resumable* job) override { owner_.inject(job); }
+  void on_backlog(cell& receiver) override { owner_.on_backlog(receiver); }
   void wake() noexcept;
   void quit() noexcept;
   std::thread& thread() { return thread_; }

@@ -32,6 +32,7 @@ scheduler::~scheduler() = default;
 
 void scheduler::inject(std::span<caf::resumable* const> jobs) {
   if (jobs.empty()) return;
+  for (caf::resumable* const job : jobs) shell::mark_queued(*job);
   {
     std::lock_guard lock{inject_guard_};
     injected_.insert(injected_.end(), jobs.begin(), jobs.end());
@@ -50,6 +51,20 @@ std::size_t scheduler::take_injected(std::array<caf::resumable*, 32>& into) {
   }
   injected_count_.store(injected_.size(), std::memory_order_seq_cst);
   return n;
+}
+
+void scheduler::on_backlog(cell& receiver) {
+  if (!receiver.claim().can_borrow()) return;
+  const std::lock_guard lock{backlogs_mutex_};
+  if (!stopping_.load() && backlogs_.size() < fairness<cell_ptr>::max_receivers &&
+      backlogs_.try_emplace(&receiver, &receiver).second)
+    has_backlogs_.store(true, std::memory_order_relaxed);
+}
+
+std::unordered_map<cell*, cell_ptr> scheduler::take_backlogs() {
+  const std::lock_guard lock{backlogs_mutex_};
+  has_backlogs_.store(false, std::memory_order_relaxed);
+  return std::exchange(backlogs_, {});
 }
 
 void scheduler::wake_one() noexcept {
@@ -222,6 +237,7 @@ void scheduler::stop(const caf::actor& printer) {
     waiter->wait_for(printer);
   }
   stopping_.store(true, std::memory_order_seq_cst);
+  take_backlogs();
   clock_parker_.wake();
   if (clock_thread_.joinable()) clock_thread_.join();
   const auto until = std::chrono::steady_clock::now() + stop_deadline_;
@@ -273,7 +289,7 @@ void scheduler::stop(const caf::actor& printer) {
     for (int slices = 1'000'000; slices > 0 && !injected_.empty(); --slices) {
       caf::resumable* job = injected_.front();
       injected_.pop_front();
-      if (!dynamic_cast<shell*>(job)) discard_job(job);
+      if (!shell::from(*job)) discard_job(job);
       else if (job->resume(nullptr, 1) == caf::resumable::resume_later) injected_.push_back(job);
     }
   }

@@ -54,6 +54,8 @@ class scheduler final : public scheduler_base {
   void inject(caf::resumable* job) { inject(std::span{&job, 1}); }
   /// One worker is woken for all of them, and wakes the next.
   void inject(std::span<caf::resumable* const> jobs);
+  /// For senders that are no workers. The next worker that begins a job takes the receiver over.
+  void on_backlog(cell& receiver) override;
 
   /// Runs a cell on the thread it has to itself.
   void run_on_own_thread(cell& x);
@@ -110,6 +112,7 @@ class scheduler final : public scheduler_base {
   class own_thread;
 
   std::size_t take_injected(std::array<caf::resumable*, 32>& into);
+  std::unordered_map<cell*, cell_ptr> take_backlogs();
   void wake_one() noexcept;
   result<void> add_worker();
   void run_clock();
@@ -130,6 +133,7 @@ class scheduler final : public scheduler_base {
   std::array<std::atomic<worker*>, max_workers> workers_{};
   std::atomic<std::size_t> count_{0};
   std::atomic<bool> stopping_{false};
+  std::atomic<bool> has_backlogs_{false};
   std::mutex grow_guard_;
   std::vector<worker*> left_;  ///< workers that were stuck and have left: to be used again
   tick next_spare_at_ = 0;  ///< of the clock thread: the last one could not be started
@@ -141,6 +145,9 @@ class scheduler final : public scheduler_base {
 
   alignas(64) std::atomic<std::uint64_t> sleepers_{0};
   alignas(64) std::atomic<int> searching_{0};
+
+  std::mutex backlogs_mutex_;
+  std::unordered_map<cell*, cell_ptr> backlogs_;
 
   std::mutex own_guard_;
   std::unordered_map<cell*, std::unique_ptr<own_thread>> own_threads_;

@@ -124,16 +124,31 @@ caf::resumable::resume_result shell::resume(job_context*, std::size_t) {
   return run_slice(events_per_slice);
 }
 
-caf::resumable::resume_result shell::run_slice(std::uint32_t events) {
-  this_worker.job_owns_itself = true;
-  this_worker.cell_ended = false;
+inline bool shell::run_and_count(std::uint32_t events, slice_work work) {
   const bool counts = is_of_application();  // the cell may be gone afterwards
-  slice_work work;
   const bool again = run(events, work);
   this_worker.handled = work.steps;
   if (counts && this_worker.mark)
     this_worker.mark->uncounted_messages += work.steps - work.system_passes;
-  return again ? resume_later : awaiting_message;
+  return again;
+}
+
+caf::resumable::resume_result shell::run_slice(std::uint32_t events) {
+  this_worker.job_owns_itself = true;
+  this_worker.cell_ended = false;
+  if (claim().has_entry()) {
+    this_worker.handled = 0;
+    if (!claim().dequeue()) return awaiting_message;
+    if (state() == cell_state::ended) [[unlikely]] {  // while it was borrowed
+      release(this);
+      return awaiting_message;
+    }
+  }
+  return run_and_count(events, {}) ? resume_later : awaiting_message;
+}
+
+bool shell::run_borrowed(std::uint32_t events) {
+  return state() != cell_state::ended && run_and_count(events, {.is_borrowed = true});
 }
 
 void shell::clean_up(caf::error why) { cleanup(std::move(why), this_worker.unit); }
@@ -159,11 +174,13 @@ void cell::schedule_for_event() noexcept {
   const cell_ptr alive{this};
   slice_mark* const marks = std::exchange(this_worker.mark, nullptr);  // a stall is the sender's
   const bool ended = this_worker.cell_ended;
+  const bool sender_yields = std::exchange(this_worker.must_yield, false);
   const trace_scope not_the_senders{nullptr};
   slice_work work;
   const bool again = run(events_within, work);
   this_worker.mark = marks;
   this_worker.cell_ended = ended;
+  if (sender_yields) this_worker.must_yield = true;
   if (again) this_worker.unit->exec_later(&shell::of(*this));
   else if (this_worker.after && !this_worker.is_guest && home_->clock.asleep())
     home_->clock.rouse();  // to see if the slice does not end
@@ -175,6 +192,13 @@ void cell::schedule() noexcept {
   else if (this_worker.unit && this_worker.home == home_) [[likely]]
     this_worker.unit->exec_later(&self);
   else home_->scheduler->enqueue(&self);
+}
+
+/// Called before the push, after which the sender may hold no reference to this cell.
+void cell::report_backlog() noexcept {
+  if (this_worker.running == this) return;
+  if (this_worker.unit && this_worker.home == home_) this_worker.unit->on_backlog(*this);
+  else if (claim_.can_borrow()) home_->scheduler->on_backlog(*this);
 }
 
 void cell::cleanup_foreign(const exit_reason& why) noexcept {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <typeinfo>
+
 #include <coppice/actors/caf/adapter_private.hpp>
 #include <coppice/actors/detail/cell.hpp>
 #include <coppice/actors/detail/core.hpp>
@@ -22,6 +24,8 @@ class shell final : public shell_base, public cell {
   static constexpr std::uint32_t events_per_slice = 64;
   /// Handles so many events at most.
   resume_result run_slice(std::uint32_t events);
+  /// The same for a borrower; see `queue_claim`. Returns whether work is left.
+  bool run_borrowed(std::uint32_t events);
   void receive_from_caf(caf::mailbox_element_ptr message) override;
   const char* name() const override { return "coppice.cell"; }
 
@@ -30,6 +34,17 @@ class shell final : public shell_base, public cell {
   static shell& of(const cell& x) noexcept {
     return const_cast<shell&>(static_cast<const shell&>(x));
   }
+  /// Null: the job is an actor of CAF.
+  static shell* from(caf::resumable& job) noexcept {
+    return typeid(job) == typeid(shell) ? static_cast<shell*>(&job) : nullptr;
+  }
+  /// Call before a job goes into a run queue. A worker's slot is no queue.
+  static void mark_queued(caf::resumable& job) noexcept {
+    if (shell* const actor = from(job)) actor->claim().enqueue();
+  }
+
+ private:
+  [[gnu::always_inline]] inline bool run_and_count(std::uint32_t events, slice_work work);
 };
 
 /// One allocation: control block, shell, factory, incarnation, id.

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/busy_wait_private.hpp>
 
 #include <array>
+#include <chrono>
 #include <utility>
 
 #include <unistd.h>
@@ -26,6 +27,9 @@ constexpr std::uint32_t most_put_off = 8;
 /// While other jobs are ready on this worker, the end-of-slice work waits for up to this many of
 /// them, so that the replies of many actors to another node leave in one write.
 constexpr std::uint32_t max_deferring_jobs = 128;
+/// Reading the slots of other workers slows them down, so only one of this many messages to a
+/// backlog looks for its receiver there.
+constexpr std::uint32_t slot_search_interval = 64;
 
 }  // namespace
 
@@ -52,6 +56,7 @@ void scheduler::worker::exec_later(caf::resumable* job) {
     // This worker usually runs a single job in the ring before another worker could wake up.
     // Otherwise `run` wakes one, or the watchdog does if the current job does not return.
     const bool alone = queue.ring_empty();
+    shell::mark_queued(*displaced);
     if (!queue.push(displaced)) owner_.inject(displaced);
     else if (!alone) owner_.wake_one();
   }
@@ -59,40 +64,92 @@ void scheduler::worker::exec_later(caf::resumable* job) {
 }
 
 void scheduler::worker::share(caf::resumable* job) {
+  shell::mark_queued(*job);
   if (queue.push(job)) owner_.wake_one();
   else owner_.inject(job);
 }
 
+void scheduler::worker::on_backlog(cell& receiver) {
+  if (!receiver.claim().can_borrow()) {
+    caf::resumable* const job = &shell::of(receiver);
+    bool was_in_slot = queue.take_next_if(job);
+    if (unready_backlogs_++ % slot_search_interval == 0)
+      for (std::size_t i = 0; !was_in_slot && i < owner_.worker_count(); ++i)
+        was_in_slot = owner_.workers_[i].load(std::memory_order_acquire)->queue.take_next_if(job);
+    if (was_in_slot) share(job);
+  }
+  if (extra_.on_backlog(receiver) && this_worker.running) this_worker.must_yield = true;
+}
+
+[[gnu::noinline]] void scheduler::worker::take_backlogs() {
+  for (const auto& [receiver, reference] : owner_.take_backlogs()) extra_.on_backlog(*receiver);
+}
+
+[[gnu::noinline]] void scheduler::worker::run_extra_slices() {
+  while (!owner_.stopping_.load(std::memory_order_relaxed) && !abandoned.load()) {
+    epoch.store(epoch.load(std::memory_order_relaxed) + 2, std::memory_order_relaxed);
+    if (!extra_.run_next()) return;
+    since_injected_ += this_worker.handled;
+    if (this_worker.after && !defers_end_of_slice(true)) finish_deferred_work();
+    if (queue.empty() || owner_.sleepers_.load(std::memory_order_relaxed) == 0) continue;
+    if (caf::resumable* const waiting = queue.take_next()) share(waiting);
+    else owner_.wake_one();
+  }
+}
+
+inline void scheduler::worker::run_job(caf::resumable* job) {
+  for (;;) {
+    this_worker.job_owns_itself = false;
+    this_worker.handled = 1;
+    if (extra_.is_active()) [[unlikely]]
+      extra_.before_regular_slice(*job);
+    const bool has_work =
+        times_.resume(*job, *this, owner_.max_throughput()) == caf::resumable::resume_later;
+    streak_ += this_worker.handled;
+    since_injected_ += this_worker.handled;
+    const bool has_round =
+        extra_.is_active() &&
+        extra_.after_regular_slice(has_work ? job : nullptr, owner_.home_.clock.now());
+    // With no other work the job continues, and no other worker needs to be woken.
+    const bool goes_on = has_work && !has_round && queue.empty() &&
+                         !owner_.injected_count_.load(std::memory_order_relaxed) &&
+                         !owner_.stopping_.load(std::memory_order_relaxed) && !abandoned.load();
+    if (this_worker.after && !defers_end_of_slice(goes_on)) finish_deferred_work();
+    if (goes_on) {
+      epoch.store(epoch.load(std::memory_order_relaxed) + 2, std::memory_order_relaxed);
+      continue;
+    }
+    if (has_work) {
+      shell::mark_queued(*job);
+      if (!queue.push(job)) owner_.inject(job);
+    } else if (!this_worker.job_owns_itself) {
+      caf::intrusive_ptr_release(job);
+    }
+    if (has_round) [[unlikely]]
+      run_extra_slices();
+    return;
+  }
+}
+
 void scheduler::worker::run() {
+  using steady = std::chrono::steady_clock;
   while (caf::resumable* job = next()) {
+    if (owner_.has_backlogs_.load(std::memory_order_relaxed)) [[unlikely]]
+      take_backlogs();
+    steady::time_point timed_since;
     // Deferred until now: the next job is usually the one that waited, and needs no other worker.
-    if (queue.ring_empty()) passed_over_ = 0;
-    else if (++passed_over_ > 1) owner_.wake_one();
-    epoch.store(epoch.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
-    for (;;) {
-      this_worker.job_owns_itself = false;
-      this_worker.handled = 1;
-      const auto outcome = times_.resume(*job, *this, owner_.max_throughput());
-      streak_ += this_worker.handled;
-      since_injected_ += this_worker.handled;
-      // With no other work the job continues, and no other worker needs to be woken.
-      const bool goes_on = outcome == caf::resumable::resume_later && queue.empty() &&
-                           !owner_.injected_count_.load(std::memory_order_relaxed) &&
-                           !owner_.stopping_.load(std::memory_order_relaxed) && !abandoned.load();
-      if (this_worker.after && !defers_end_of_slice(goes_on)) finish_deferred_work();
-      if (outcome == caf::resumable::resume_later) {
-        if (goes_on) {
-          epoch.store(epoch.load(std::memory_order_relaxed) + 2, std::memory_order_relaxed);
-          continue;
-        }
-        if (!queue.push(job)) owner_.inject(job);
-      } else if (!this_worker.job_owns_itself) {
-        caf::intrusive_ptr_release(job);
-      }
-      break;
+    if (queue.ring_empty()) {
+      passed_over_ = 0;
+    } else {
+      if (++passed_over_ > 1 || early_wake_.should_wake()) owner_.wake_one();
+      if (passed_over_ == 1 && early_wake_.should_time()) timed_since = steady::now();
     }
     epoch.store(epoch.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
+    run_job(job);
+    epoch.store(epoch.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
+    if (timed_since != steady::time_point{}) early_wake_.on_timed(steady::now() - timed_since);
   }
+  while (extra_.is_active()) extra_.clear();
   finish_deferred_work();
   while (caf::resumable* job = queue.take_next()) owner_.inject(job);
   while (caf::resumable* job = queue.pop()) owner_.inject(job);
@@ -135,6 +192,10 @@ caf::resumable* scheduler::worker::next() {
       continue;
     }
     if (caf::resumable* job = take_injected()) return job;
+    if (extra_.is_active()) {
+      extra_.clear();
+      continue;
+    }
     if (caf::resumable* job = search()) return job;
     if (caf::resumable* job = sleep()) return job;
   }

@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/caf/early_wake_private.hpp>
+#include <coppice/actors/caf/extra_slices_private.hpp>
 #include <coppice/actors/caf/handler_times_private.hpp>
 #include <coppice/actors/caf/scheduler_private.hpp>
 #include <coppice/actors/caf/search_budget_private.hpp>
+#include <coppice/actors/caf/thread_run_clock_private.hpp>
 
 namespace coppice::detail {
 
 /// A thread that runs ready jobs: first its own, then jobs stolen from other workers.
-class scheduler::worker final : public execution_unit {
+class scheduler::worker final : public execution_unit, private extra_slices::runner {
  public:
   worker(scheduler& owner, std::size_t id)
       : execution_unit(&owner.system()), owner_(owner), id_(id), times_(owner.home_) {}
@@ -16,6 +19,7 @@ class scheduler::worker final : public execution_unit {
   result<void> begin();
   /// Called by the running job: the new job runs next, and the one it displaces goes to the ring.
   void exec_later(caf::resumable* job) override;
+  void on_backlog(cell& receiver) override;
   std::thread& thread() { return thread_; }
 
   run_queue<caf::resumable> queue;
@@ -32,7 +36,13 @@ class scheduler::worker final : public execution_unit {
   handler_watch watched;
 
  private:
+  std::chrono::nanoseconds run_time() noexcept override { return clock_.now(); }
+  void requeue(caf::resumable* job) override { share(job); }
+
   void run();
+  [[gnu::always_inline]] inline void run_job(caf::resumable* job);
+  void take_backlogs();
+  void run_extra_slices();
   bool defers_end_of_slice(bool goes_on);
   void finish_deferred_work();
   caf::resumable* next();
@@ -47,6 +57,10 @@ class scheduler::worker final : public execution_unit {
   handler_times times_;
   std::thread thread_;
   search_budget search_budget_;
+  early_wake early_wake_;
+  thread_run_clock clock_;
+  extra_slices extra_{*this};
+  std::uint32_t unready_backlogs_ = 0;  ///< messages to a backlog whose receiver was in no queue
   std::uint32_t streak_ = 0;
   std::uint32_t passed_over_ = 0;  ///< jobs chosen while others waited in the ring
   std::uint32_t since_injected_ = 0;  ///< events handled

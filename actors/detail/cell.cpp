@@ -41,7 +41,6 @@ cell::cell(core& home, const actor_type& type, const factory_type& made_by,
       factory_(&made_by),
       parent_(parent),
       index_(index),
-      gate_(std::min(options.capacity, first_gate)),
       capacity_(options.capacity),
       weight_limit_(
           std::max(in_kib(options.mailbox_bytes ? options.mailbox_bytes : home.mailbox_bytes), 1u)),
@@ -63,6 +62,7 @@ cell::cell(core& home, const actor_type& type, const factory_type& made_by,
       is_cleared_(false),
       continues_asks_(false),
       is_of_application_(is_application_class(type)) {
+  gate_.store(std::min(backlog_depth(), first_gate), std::memory_order_relaxed);
   if (options.max_wait_ms > 0) start_shedding(options.max_wait_ms);
 }
 
@@ -272,6 +272,7 @@ bool cell::put_on(std::uint32_t weight) noexcept {
 
 lane::outcome cell::push_weighed(node* x) noexcept {
   const std::uint32_t weight = weight_of(*x);
+  if (weight && has_heavy_backlog()) report_backlog();
   if (weight && weight_.load(std::memory_order_relaxed) >= backlog_kib_under_pressure &&
       is_refused_for_memory(home(), *x))
     return lane::outcome::heavy;
@@ -294,11 +295,14 @@ lane::outcome cell::push_at_gate(node* x) noexcept {
     type_->redirect(*this, x);
     return lane::outcome::put;
   }
+  const std::uint32_t most = limit(), waiting = lane_.depth(), backlog = backlog_depth();
+  if (waiting >= backlog) report_backlog();
   if (is_shedding()) return push_or_shed(x);
-  const std::uint32_t most = limit(), waiting = lane_.depth();
-  gate_.store(std::min(most, 4 * (waiting + 1)), std::memory_order_relaxed);
+  const bool is_timed = gate_.load(std::memory_order_relaxed) < backlog;
+  if (is_timed) gate_.store(std::min(backlog, 4 * (waiting + 1)), std::memory_order_relaxed);
   // What a proxy has waits for an actor on another node.
-  node* const arrival = waiting < most && !type_->proxy ? new arrival_node{home().time()} : nullptr;
+  node* const arrival =
+      is_timed && waiting < most && !type_->proxy ? new arrival_node{home().time()} : nullptr;
   const auto outcome = arrival ? lane_.push_behind(arrival, x, most) : lane_.push(x, true, most);
   if (outcome == lane::outcome::wake) {
     schedule_for_event();
@@ -334,10 +338,10 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
     ~context() { this_worker.running = previous; }
   } scope{this};
   // The address has ended, in whatever was done last: nothing may look at the mailbox again.
-  const auto leave = [this] {
+  const auto leave = [this, &work] {
     mark(nullptr);
     this_worker.cell_ended = true;
-    release(this);
+    if (!work.is_borrowed) release(this);
     return false;
   };
   mark(this);
@@ -347,12 +351,12 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
       ++work.steps;
       ++work.system_passes;
       if (state() == cell_state::ended) return leave();
-      if (!yields_) continue;
+      if (!yields_ && work.steps < budget && !this_worker.must_yield) continue;
       yields_ = false;
       mark(nullptr);
       return true;
     }
-    if (work.steps >= budget) {
+    if (work.steps >= budget || this_worker.must_yield) {
       mark(nullptr);
       return true;
     }
@@ -373,7 +377,7 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
       // Only one that has not ended at once needs a deadline.
       if (extras_ && extras_->stop_until) want_wake(extras_->stop_until);
       mark(nullptr);
-      if (lane_.suspend()) return false;
+      if (work.is_borrowed || lane_.suspend()) return false;
       mark(this);
       continue;
     }
@@ -382,7 +386,7 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
       if (is_shedding()) [[unlikely]]
         note_idle();
       mark(nullptr);
-      if (lane_.park()) return false;
+      if (work.is_borrowed || lane_.park()) return false;
       mark(this);
       continue;
     }
@@ -405,10 +409,13 @@ node* cell::next_event() noexcept {
   }
   if (!held_first_) {
     if (lane_.empty()) return nullptr;
-    append(lane_.take());
+    held_last_ = lane_.take_newest_first();
+    held_first_ = lane::reversed(held_last_);
+    if (extras_) extras_->partitioned = false;
   }
   node* x = held_first_;
   held_first_ = x->next;
+  __builtin_prefetch(held_first_);
   if (!held_first_) held_last_ = nullptr;
   return x;
 }

@@ -12,6 +12,7 @@
 
 #include <coppice/actors/detail/envelope.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
+#include <coppice/actors/detail/queue_claim.hpp>
 #include <coppice/actors/detail/running_message.hpp>
 #include <coppice/actors/exit_reason.hpp>
 #include <coppice/actors/mailbox_policy.hpp>
@@ -287,6 +288,7 @@ struct timer_key {
 struct slice_work {
   std::uint32_t steps = 0;  ///< messages from the mailbox, and passes through the system list
   std::uint32_t system_passes = 0;
+  bool is_borrowed = false;  ///< set by the caller; see `queue_claim`
 };
 
 class cell {
@@ -353,6 +355,9 @@ class cell {
     return references_.load(std::memory_order_acquire) <= 1 + others;
   }
   std::uint32_t depth() const noexcept { return lane_.depth(); }
+  /// The mailbox is at least a quarter full, in messages or in bytes. A momentary figure.
+  bool has_backlog() const noexcept { return depth() >= backlog_depth() || has_heavy_backlog(); }
+  queue_claim& claim() noexcept { return claim_; }
   /// Before CAF gets a handle of it: from now on CAF is told of its end.
   void show_to_caf() noexcept;
   /// Nobody runs it, and nothing waits for it.
@@ -531,6 +536,11 @@ class cell {
   }
   /// How many events may wait.
   std::uint32_t limit() const noexcept;
+  std::uint32_t backlog_depth() const noexcept { return capacity_ < 4 ? capacity_ : capacity_ / 4; }
+  bool has_heavy_backlog() const noexcept {
+    return weight_.load(std::memory_order_relaxed) > weight_limit_ / 4;
+  }
+  void report_backlog() noexcept;
   lane::outcome push_at_gate(node* x) noexcept;
   /// Apart, so that a light event's way stays short enough to be inlined.
   lane::outcome push_weighed(node* x) noexcept;
@@ -721,7 +731,7 @@ class cell {
   std::atomic<std::uint32_t> index_;
   std::atomic<std::uint32_t> incarnation_{0};
   /// While so many events wait, `push_at_gate` looks at the next one: it is timed, or the mailbox
-  /// is full. It is one comparison for both, so that events which are not timed cost nothing.
+  /// has a backlog. It is one comparison for both, so that other events cost nothing.
   std::atomic<std::uint32_t> gate_;
   std::uint32_t capacity_;
   std::atomic<std::uint32_t> weight_{0};  ///< of what waits, in KiB; see weight.hpp
@@ -744,6 +754,7 @@ class cell {
   std::atomic<std::uint8_t> stop_marks_{0};  ///< a token was taken; a stop was asked for
   /// Why each message needs a check before its handler. One byte, so that it is one comparison.
   std::atomic<std::uint8_t> screening_;
+  queue_claim claim_;
   overflow policy_;
   listening listening_ = listening::to_all;
   bool reject_while_restarting_ : 1;

@@ -130,6 +130,7 @@ struct extras {
   /// Of destroyed turns, settled when the object is gone. Before the first start, the signals of
   /// `defer_until_start`.
   node* envelopes = nullptr;
+  node* unhandled_system = nullptr;  ///< what was left of the system list when the cell yielded
   node_queue interleaved;  ///< held events that may be handled while a turn waits
   bool partitioned = false;  ///< the held events have been looked through for such
   bool was_start_refused = false;  ///< the last start, by the quarantine

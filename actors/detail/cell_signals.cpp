@@ -16,7 +16,10 @@ namespace coppice::detail {
 // ---- system events ------------------------------------------------------------------------
 
 void cell::handle_system() {
-  for (node* x = system_list_.take(); x;) {
+  const bool resumes = extras_ && extras_->unhandled_system;
+  if (resumes) lane_.signal();  // for the list itself
+  for (node* x = resumes ? std::exchange(extras_->unhandled_system, nullptr) : system_list_.take();
+       x;) {
     node* next = x->next;
     if (this_worker.mark) this_worker.mark->next_signal();
     if (x->type->kind == node_kind::reply) {
@@ -35,6 +38,12 @@ void cell::handle_system() {
       destroy(x);
     }
     x = next;
+    // Each of many replies may run a continuation that sends.
+    if (x && this_worker.must_yield && state() == cell_state::running) [[unlikely]] {
+      more().unhandled_system = x;
+      lane_.signal();
+      return;
+    }
   }
 }
 

@@ -88,6 +88,7 @@ struct thread_context {
   bool is_guest = false;  ///< a delivery, which another thread than the clock's looks after
   bool job_owns_itself = false;  ///< the last job was a cell: nothing of it may be touched
   bool cell_ended = false;  ///< and it has ended
+  bool must_yield = false;  ///< the slice ends after the running handler; see `fairness`
   after_slice* after = nullptr;  ///< what is to be done when the slice has ended
   tick after_since = 0;  ///< the time of the first of these
 

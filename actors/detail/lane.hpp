@@ -87,7 +87,8 @@ class lane {
   bool empty() const noexcept { return !head(word_.load(std::memory_order_acquire)); }
 
   /// Consumer: everything pushed so far, oldest first. The counted ones are held from now on.
-  node* take() noexcept {
+  node* take() noexcept { return reversed(take_newest_first()); }
+  node* take_newest_first() noexcept {
     std::uint64_t seen = word_.load(std::memory_order_relaxed);
     while (!word_.compare_exchange_weak(seen, seen & flag_bits, std::memory_order_acq_rel,
                                         std::memory_order_relaxed)) {
@@ -95,7 +96,7 @@ class lane {
     held_.store(
         held_.load(std::memory_order_relaxed) + static_cast<std::uint32_t>(seen >> count_shift),
         std::memory_order_relaxed);
-    return reversed(head(seen));
+    return head(seen);
   }
 
   /// Consumer: `n` held nodes have been handled or discarded.

@@ -38,6 +38,12 @@ class run_queue {
     return slot_.exchange(nullptr, std::memory_order_acq_rel);
   }
 
+  /// Any thread: takes `job` out of the slot. False: it is not there.
+  bool take_next_if(Job* job) noexcept {
+    return slot_.load(std::memory_order_relaxed) == job &&
+           slot_.compare_exchange_strong(job, nullptr, std::memory_order_acq_rel);
+  }
+
   /// Owner: puts a job at the ring's tail. False: the ring is full.
   bool push(Job* job) noexcept {
     const auto tail = tail_.load(std::memory_order_relaxed);

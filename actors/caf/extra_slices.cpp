@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/caf/extra_slices_private.hpp>
+
+#include <utility>
+
+namespace coppice::detail {
+
+bool extra_slices::on_backlog(cell& receiver) {
+  timed_.reset();
+  const bool is_ready = receiver.claim().can_borrow();
+  if (!is_ready && !is_in_extra_slice()) return false;
+  // A handler that sends a burst reads the clock only once.
+  const auto now = due_since_ ? *due_since_ : thread_.run_time();
+  const bool yields = rule_.on_backlog(receiver.number(), &receiver, is_ready, now);
+  if (yields) due_since_ = now;
+  return yields;
+}
+
+void extra_slices::before_regular_slice(caf::resumable& job) {
+  if (const shell* const actor = shell::from(job); actor && actor->has_backlog())
+    timed_ = {actor->number(), thread_.run_time()};
+}
+
+bool extra_slices::after_regular_slice(caf::resumable* unfinished, tick now) {
+  if (const auto timed = std::exchange(timed_, std::nullopt))
+    rule_.on_backlog_slice(timed->actor, thread_.run_time() - timed->begin);
+  const bool has_yielded = std::exchange(this_worker.must_yield, false);
+  if (!std::exchange(due_since_, std::nullopt) && now == last_round_) return false;
+  last_round_ = now;
+  fairness<cell_ptr>::slice rest;
+  shell* const sender = has_yielded && unfinished ? shell::from(*unfinished) : nullptr;
+  if (sender && this_worker.handled < shell::events_per_slice)
+    rest = {cell_ptr{sender}, shell::events_per_slice - this_worker.handled};
+  rule_.begin_round(thread_.run_time(), std::move(rest));
+  return true;
+}
+
+bool extra_slices::run_next() {
+  const auto slice = rule_.next();
+  if (!slice) return false;
+  shell& actor = shell::of(*slice->actor);
+  const std::uint32_t depth = actor.depth();
+  bool has_work = true;
+  this_worker.handled = 0;
+  if (actor.claim().borrow()) {
+    has_work = actor.run_borrowed(slice->messages);
+    if (!actor.claim().give_back()) thread_.requeue(&actor);
+  }
+  this_worker.must_yield = false;
+  due_since_.reset();
+  const remaining_work left = actor.has_backlog()     ? remaining_work::backlog
+                              : actor.depth() < depth ? remaining_work::shrinking
+                                                      : remaining_work::steady;
+  rule_.on_slice_end(this_worker.handled, has_work ? left : remaining_work::none,
+                     thread_.run_time());
+  return true;
+}
+
+}  // namespace coppice::detail
