@@ -30,6 +30,14 @@ constexpr std::uint32_t max_deferring_jobs = 128;
 /// Reading the slots of other workers slows them down, so only one of this many messages to a
 /// backlog looks for its receiver there.
 constexpr std::uint32_t slot_search_interval = 64;
+/// Other workers cannot steal from the `spawn_stack`, so it is used only beside this many jobs that
+/// they can steal.
+constexpr std::size_t depth_first_from = 32;
+
+bool is_new_child(caf::resumable& job) noexcept {
+  const shell* const actor = shell::from(job);
+  return actor && actor->is_owned() && actor->incarnation() == 0;
+}
 
 }  // namespace
 
@@ -55,10 +63,12 @@ void scheduler::worker::exec_later(caf::resumable* job) {
   if (caf::resumable* displaced = queue.put_next(job)) {
     // This worker usually runs a single job in the ring before another worker could wake up.
     // Otherwise `run` wakes one, or the watchdog does if the current job does not return.
-    const bool alone = queue.ring_empty();
+    const std::size_t waiting = queue.ring_size();
     shell::mark_queued(*displaced);
-    if (!queue.push(displaced)) owner_.inject(displaced);
-    else if (!alone) owner_.wake_one();
+    if (waiting < depth_first_from || !is_new_child(*displaced) || !spawned.push(displaced)) {
+      if (!queue.push(displaced)) owner_.inject(displaced);
+      else if (waiting > 0) owner_.wake_one();
+    }
   }
   if (owner_.clock_asleep_.load(std::memory_order_relaxed)) owner_.clock_parker_.wake();
 }
@@ -111,7 +121,7 @@ inline void scheduler::worker::run_job(caf::resumable* job) {
         extra_.is_active() &&
         extra_.after_regular_slice(has_work ? job : nullptr, owner_.home_.clock.now());
     // With no other work the job continues, and no other worker needs to be woken.
-    const bool goes_on = has_work && !has_round && queue.empty() &&
+    const bool goes_on = has_work && !has_round && queue.empty() && spawned.empty() &&
                          !owner_.injected_count_.load(std::memory_order_relaxed) &&
                          !owner_.stopping_.load(std::memory_order_relaxed) && !abandoned.load();
     if (this_worker.after && !defers_end_of_slice(goes_on)) finish_deferred_work();
@@ -152,6 +162,7 @@ void scheduler::worker::run() {
   while (extra_.is_active()) extra_.clear();
   finish_deferred_work();
   while (caf::resumable* job = queue.take_next()) owner_.inject(job);
+  while (caf::resumable* const job = spawned.pop()) owner_.inject(job);
   while (caf::resumable* job = queue.pop()) owner_.inject(job);
   // The thread that woke this worker before it left needs another worker.
   if (owner_.injected_count_.load(std::memory_order_seq_cst)) owner_.wake_one();
@@ -180,6 +191,10 @@ caf::resumable* scheduler::worker::next() {
   }
   if (streak_ < slot_streak)
     if (caf::resumable* job = queue.take_next()) return job;
+  while (caf::resumable* const job = spawned.pop()) {
+    if (streak_ < slot_streak && !queue.ring_empty()) return job;
+    share(job);
+  }
   streak_ = 0;
   for (;;) {
     if (owner_.stopping_.load(std::memory_order_acquire) ||
@@ -187,6 +202,7 @@ caf::resumable* scheduler::worker::next() {
       return nullptr;
     if (caf::resumable* job = queue.pop()) return job;
     if (caf::resumable* job = queue.take_next()) return job;
+    if (caf::resumable* const job = spawned.pop()) return job;
     if (this_worker.after) {  // the jobs that it waited for were stolen
       finish_deferred_work();
       continue;

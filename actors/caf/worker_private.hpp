@@ -6,6 +6,7 @@
 #include <coppice/actors/caf/handler_times_private.hpp>
 #include <coppice/actors/caf/scheduler_private.hpp>
 #include <coppice/actors/caf/search_budget_private.hpp>
+#include <coppice/actors/caf/spawn_stack_private.hpp>
 #include <coppice/actors/caf/thread_run_clock_private.hpp>
 
 namespace coppice::detail {
@@ -23,6 +24,7 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   std::thread& thread() { return thread_; }
 
   run_queue<caf::resumable> queue;
+  spawn_stack<caf::resumable> spawned;
   slice_mark mark;
   /// Odd while inside a job. The watchdog compares it between its rounds.
   std::atomic<std::uint64_t> epoch{0};

@@ -84,6 +84,10 @@ class run_queue {
     }
   }
 
+  /// Owner.
+  std::size_t ring_size() const noexcept {
+    return tail_.load(std::memory_order_relaxed) - head_.load(std::memory_order_relaxed);
+  }
   bool ring_empty() const noexcept {
     return head_.load(std::memory_order_acquire) >= tail_.load(std::memory_order_acquire);
   }
