@@ -157,7 +157,8 @@ set_tests_properties(outbox.calendar_test outbox.deferral_test queue.partition_s
 
 add_dependencies(concurrency_tests actors_tests ownership_tests)
 # Long, and of one thread only.
-set_tests_properties(actors.codec_test actors.wheel_test PROPERTIES LABELS actors)
+set_tests_properties(actors.codec_test actors.fairness_test actors.wheel_test
+                     PROPERTIES LABELS actors)
 set_tests_properties(actors.codec_peers_test PROPERTIES LABELS "actors;real_time")
 
 # g++ 12 gets coroutines wrong, so these run with it each time, too.

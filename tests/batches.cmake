@@ -33,7 +33,9 @@ batch(actors executor lane metric_registry pool processors rate_limit result run
 batch(actors address ask mailbox metrics timer turn exit_order link watch event logging_page shape)
 batch(actors coroutine coroutines_page cycle failure probe ref weight)
 batch(actors delegate finished_caller patterns_page relation_set reply_set starvation)
-batch(actors outside deferred_work stress missing_threads own_thread eventually codec_peers)
+batch(actors backlog early_wake fairness queue_claim)
+batch(actors outside deferred_work stress missing_threads own_thread eventually codec_peers
+      busy_workers)
 
 batch(supervision backoff_model budget choice decision guard_rules id_index plan spec verdict)
 batch(supervision address arguments auto_shutdown backoff call_order calls children dynamic feed
@@ -107,6 +109,6 @@ batch(simulation actor_log clocks event_stream mixed_builds modes outbox overloa
       queue_chaos scaling simulation contested_queue quarantine announcement delayed_work held_work
       new_build contested_key replaced_process established_children)
 batch(simulation channel group_client tcp_nodes background actor_model)
-batch(simulation follow remote_room)
+batch(simulation follow remote_room collector)
 
 batch(trace context export stored turn wire actor_tools delegation)

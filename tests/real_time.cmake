@@ -22,7 +22,7 @@ endfunction()
 
 real_time_files(actors codec_peers coroutine_constructs deferred_work eventually handler_times
                 lifetime missing_threads outside own_thread printer scheduler stall stress
-                using_namespace)
+                busy_workers using_namespace)
 real_time_files(cluster attacks cluster configuration crowds liveness_suspended members silent
                 supervisor_calls)
 real_time_files(command backup bring_up failure_views load modes output pids remote store

@@ -7,11 +7,15 @@ namespace coppice::detail {
 
 bool extra_slices::on_backlog(cell& receiver) {
   timed_.reset();
-  const bool is_ready = receiver.claim().can_borrow();
-  if (!is_ready && !is_in_extra_slice()) return false;
+  const cell* const sender = this_worker.running;
+  const backlog_state mailbox{.is_ready = receiver.claim().can_borrow(),
+                              .eighths = receiver.eighths_full(),
+                              .may_slow_sender = sender && sender->is_of_application() &&
+                                                 receiver.policy() == overflow::reject};
+  if (!mailbox.is_ready && !mailbox.is_at_risk() && !is_in_extra_slice()) return false;
   // A handler that sends a burst reads the clock only once.
   const auto now = due_since_ ? *due_since_ : thread_.run_time();
-  const bool yields = rule_.on_backlog(receiver.number(), &receiver, is_ready, now);
+  const bool yields = rule_.on_backlog(receiver.number(), &receiver, mailbox, now);
   if (yields) due_since_ = now;
   return yields;
 }

@@ -20,13 +20,25 @@ enum class remaining_work : std::uint8_t {
   backlog,
 };
 
+/// A mailbox with a backlog, as a sender finds it.
+struct backlog_state {
+  bool is_ready = true;  ///< its actor waits for a worker
+  std::uint32_t eighths = 2;  ///< how full it is
+  /// False if the mailbox may drop messages, or if the sender routes the messages of others.
+  bool may_slow_sender = true;
+
+  /// Whether a slower sender may prevent an overflow. Near the limit it is too late for that.
+  bool is_at_risk() const noexcept { return may_slow_sender && eighths >= 4 && eighths < 7; }
+};
+
 /// Decides when one worker gives extra slices to receivers with a backlog. Pure.
 ///
 /// A run queue gives each actor one slice per pass, however many others send to it. So a sender
 /// that finds a backlog yields after its handler, and a *round* of extra slices follows. Then the
-/// sender gets the rest of its slice. Each receiver earns as much time for extra slices as the
-/// worker spends on regular ones. A receiver that is cheaper than its senders therefore keeps up,
-/// and a slower one takes only half of the worker.
+/// sender gets the rest of its slice, unless the mailbox is at risk and its actor cannot run.
+///
+/// Each receiver earns as much time for extra slices as the worker spends on regular ones. One that
+/// is cheaper than its senders therefore keeps up, and a slower one takes only half of the worker.
 ///
 /// `Actor` is a handle that keeps an actor alive. Its destructor may call `on_backlog`.
 template <class Actor>
@@ -56,21 +68,19 @@ class fairness {
   bool is_active() const noexcept { return !receivers_.empty(); }
   bool is_in_extra_slice() const noexcept { return running_ != nullptr; }
 
-  /// A message goes to a mailbox with a backlog. `is_ready`: its receiver waits for a worker.
-  /// Returns whether the sender must yield.
-  bool on_backlog(std::uint64_t id, const auto& actor, bool is_ready, duration now) {
+  /// A message goes to a mailbox with a backlog. Returns whether the sender must yield.
+  bool on_backlog(std::uint64_t id, const auto& actor, backlog_state mailbox, duration now) {
     if (receivers_.size() == max_receivers && !receivers_.contains(id)) return false;
     if (!is_active()) {
-      total_credit_ = initial_credit;
+      total_credit_ = cheap_credit_ = initial_credit;
       since_ = now;
     }
     const duration earned = running_ ? duration{} : now - since_;
     receiver& r = receivers_.try_emplace(id, id, actor).first->second;
     if (!std::exchange(r.is_behind, true)) r.credit = std::min(r.credit, initial_credit - earned);
-    const bool can_run = is_ready && r.credit + earned > duration{} &&
-                         total_credit_ + max_extra_ratio * earned > duration{};
-    if (!running_) return can_run;
-    if (!std::exchange(r.is_fed, true)) fed_.push_back(&r);
+    const bool can_run = mailbox.is_ready && may_run(r, earned);
+    if (!can_run && !running_ && !mailbox.is_at_risk()) return false;
+    if (running_ && !std::exchange(r.is_fed, true)) fed_.push_back(&r);
     is_blocked_ = is_blocked_ || !can_run;
     return true;
   }
@@ -91,12 +101,12 @@ class fairness {
 
   /// The slice to run now. Empty: the worker goes on with its run queue.
   std::optional<slice> next() {
-    for (; !round_.empty() && total_credit_ > duration{}; round_.pop_back())
-      if (receiver& r = *round_.back(); r.credit > duration{}) {
+    for (; !round_.empty(); round_.pop_back())
+      if (receiver& r = *round_.back(); may_run(r)) {
         running_ = &r;
         return slice{r.actor, r.slice_messages};
       }
-    round_.clear();
+    is_blocked_ = false;
     if (!resume_until_) resume_until_ = since_ + max_resume_time;
     if (sender_.messages > 0 && since_ < *resume_until_) return sender_;
     sender_ = {};
@@ -122,6 +132,7 @@ class fairness {
  private:
   struct receiver {
     receiver(std::uint64_t number, const auto& handle) : id(number), actor(handle) {}
+    bool is_cheap() const noexcept { return message_cost < extra_slice_time; }
 
     std::uint64_t id;
     Actor actor;
@@ -132,16 +143,24 @@ class fairness {
     bool is_fed = false;  ///< it is in `fed_`
   };
 
+  bool may_run(const receiver& r, duration earned = {}) const noexcept {
+    const duration shared = r.is_cheap() ? cheap_credit_ : total_credit_;
+    return std::min(r.credit + earned, shared + max_extra_ratio * earned) > duration{};
+  }
+
   void plan_round(duration now) {
     const duration regular = now - std::exchange(since_, now);
     const duration earned = regular - std::exchange(unearned_, {});
-    total_credit_ = std::min(total_credit_, initial_credit) + max_extra_ratio * regular;
+    for (duration* const shared : {&total_credit_, &cheap_credit_})
+      *shared = std::min(*shared, initial_credit) + max_extra_ratio * earned +
+                (regular - earned) / max_extra_ratio;
+    if (std::exchange(is_blocked_, false)) sender_.messages = 0;
     std::vector<Actor> released;
     round_.clear();
     for (auto at = receivers_.begin(); at != receivers_.end();) {
       receiver& r = at->second;
       r.credit = std::min(r.credit, initial_credit) + earned;
-      if (r.is_behind && r.credit > duration{}) round_.push_back(&r);
+      if (r.is_behind && may_run(r)) round_.push_back(&r);
       const bool stays = r.is_behind || r.credit < initial_credit;
       if (!stays) released.push_back(std::move(r.actor));
       at = stays ? std::next(at) : receivers_.erase(at);
@@ -158,8 +177,9 @@ class fairness {
       r.slice_messages = static_cast<std::uint32_t>(std::clamp<std::int64_t>(
           extra_slice_time / r.message_cost, 1, std::min(4 * handled, max_slice_messages)));
     }
-    // A stage of a pipeline keeps its last messages if the next stage cannot take them now.
-    const bool is_blocked = std::exchange(is_blocked_, false) || handled == 0;
+    if (r.is_cheap()) cheap_credit_ -= took;
+    // A stage of a pipeline keeps its last messages if a later stage cannot take them now.
+    const bool is_blocked = (is_blocked_ && !fed_.empty()) || handled == 0;
     r.is_behind =
         left == remaining_work::backlog || (left == remaining_work::shrinking && !is_blocked);
     if (!r.is_behind || handled == 0) round_.pop_back();
@@ -185,12 +205,13 @@ class fairness {
   std::vector<receiver*> round_;  ///< the last one runs first
   receiver* running_ = nullptr;  ///< in an extra slice
   std::vector<receiver*> fed_;  ///< the backlogs to which that slice has added
-  bool is_blocked_ = false;  ///< one of their receivers cannot run
+  bool is_blocked_ = false;  ///< in this round or regular slice, a fed receiver could not run
   slice sender_;
   std::optional<duration> resume_until_;
   duration since_{};  ///< when the credits were last updated
   duration unearned_{};  ///< of the time since then
-  duration total_credit_ = initial_credit;
+  duration total_credit_{};  ///< of all receivers together
+  duration cheap_credit_{};  ///< the same without long handlers, whose debts take long to repay
 };
 
 }  // namespace coppice::detail

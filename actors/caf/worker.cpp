@@ -88,7 +88,9 @@ void scheduler::worker::on_backlog(cell& receiver) {
         was_in_slot = owner_.workers_[i].load(std::memory_order_acquire)->queue.take_next_if(job);
     if (was_in_slot) share(job);
   }
-  if (extra_.on_backlog(receiver) && this_worker.running) this_worker.must_yield = true;
+  if (!extra_.on_backlog(receiver) || !this_worker.running) return;
+  this_worker.must_yield = true;
+  streak_ = slot_streak;
 }
 
 [[gnu::noinline]] void scheduler::worker::take_backlogs() {

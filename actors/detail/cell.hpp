@@ -357,6 +357,7 @@ class cell {
   std::uint32_t depth() const noexcept { return lane_.depth(); }
   /// The mailbox is at least a quarter full, in messages or in bytes. A momentary figure.
   bool has_backlog() const noexcept { return depth() >= backlog_depth() || has_heavy_backlog(); }
+  std::uint32_t eighths_full() const noexcept;
   queue_claim& claim() noexcept { return claim_; }
   /// Before CAF gets a handle of it: from now on CAF is told of its end.
   void show_to_caf() noexcept;

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "local_cluster.hpp"
+#include "record_flow.hpp"
 
 #include <doctest/doctest.h>
+
+#include <thread>
 
 using namespace coppice;
 using namespace std::chrono_literals;
@@ -28,4 +31,19 @@ TEST_CASE("the longer a peer is silent, the more surprising that is") {
   c.nodes[1].reset();
   REQUIRE(eventually([&] { return c[0].opinion_of("beta") == opinion::left; }));
   CHECK(eventually([&] { return seen(c[0], 1).phi > 100; }));
+}
+
+TEST_CASE("heartbeats go on while deep mailboxes occupy all workers") {
+  record_flow::ledger book;
+  local::cluster c{2};
+  REQUIRE(c.all_up());
+  // Each worker stays in one slice for 3.2 s, which is five times the limit of silence.
+  const record_flow::stage::hook slowly = [](auto&) { std::this_thread::sleep_for(50ms); };
+  for (int i = 0; i < 2; ++i) {
+    const auto slow = c[0].system->spawn<record_flow::stage>({.id = "slow"}, &book,
+                                                             ref<record_flow::record>{}, slowly);
+    for (int k = 0; k < 9'000; ++k) c[0].outside().send(slow, record_flow::record{});
+  }
+  REQUIRE(local::eventually([&] { return book.handled >= 80; }));
+  CHECK_FALSE(c[1].logged("node alpha is unreachable"));
 }

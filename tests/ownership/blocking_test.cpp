@@ -86,3 +86,19 @@ TEST_CASE("a stuck descendant is named, and its killed ancestor is not replaced"
   f.is_released = true;
   CHECK(f.tree.wait_until_ended(1min));
 }
+
+TEST_CASE("all children that a handler has spawned start while it blocks its worker") {
+  threaded_family f;
+  const auto first = f.spawn(f.parent, {}), second = f.spawn(f.parent, {});
+  f.block(first);  // so that no worker steals the children while they are spawned
+  std::atomic<int> started{0};
+  bool have_started = false;
+  const act spawn_and_block{[&](puppet& me) {
+    for (int i = 0; i < 100; ++i)
+      spawn_child<puppet>(me, {}, hooks{.constructor = [&](puppet&) { ++started; }}).value();
+    f.is_released = true;
+    have_started = tools::eventually([&] { return started == 100; });
+  }};
+  REQUIRE(f.out.ask(second, spawn_and_block, 5min));
+  CHECK(have_started);
+}
