@@ -77,3 +77,5 @@ target_link_libraries(bench_shard_service PRIVATE coppice_runtime)
 add_executable(bench_aged_service EXCLUDE_FROM_ALL aged/service.cpp)
 target_link_libraries(bench_aged_service PRIVATE coppice_runtime)
 add_dependencies(bench_aged_service coppice_command)
+
+add_subdirectory(savina)
