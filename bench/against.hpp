@@ -110,6 +110,11 @@ inline constexpr release_target release_targets[] = {
     // The last commit without tracing, to bound the cost of tracing while it is off.
     {"3dff419", "ping_pong", 0.97},
     {"3dff419", "ask", 0.97},
+    // Release 0.6, to bound the cost of the scheduler's fairness. `counting` is a Savina row.
+    {"0935fd14", "ping_pong", 0.95},
+    {"0935fd14", "ask", 0.95},
+    {"0935fd14", "fan_in_4", 0.95},
+    {"0935fd14", "counting", 0.95},
 };
 
 inline std::optional<double> target_against(const std::string& commit, const std::string& row) {
@@ -191,6 +196,13 @@ class other_build {
     build("-DCMAKE_PROJECT_coppice_INCLUDE=" + (sources / "against.cmake").string(),
           {"against_counter_service", "coppice_command"});
     return {build_ / "against_counter_service", build_ / "runtime" / "coppice"};
+  }
+
+  /// Builds the Savina rows below `sources` with the commit's libraries, and returns the program.
+  std::filesystem::path build_savina(const std::filesystem::path& sources) const {
+    build("-DCMAKE_PROJECT_coppice_INCLUDE=" + (sources / "against.cmake").string(),
+          {"against_savina"});
+    return build_ / "against_savina";
   }
 
  private:
