@@ -11,6 +11,7 @@ function(add_bench_services)
   set(savina ${bench_sources}/savina)
   add_executable(against_savina EXCLUDE_FROM_ALL ${savina}/coppice_main.cpp
                  ${savina}/messaging_rows.cpp ${savina}/creation_rows.cpp)
+  target_include_directories(against_savina PRIVATE ${bench_sources})
   target_link_libraries(against_savina PRIVATE coppice_runtime_core)
   if(EXISTS ${PROJECT_SOURCE_DIR}/supervision/spawn_child.hpp)
     target_sources(against_savina PRIVATE ${savina}/owned_rows.cpp)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # Only `./dev bench savina` builds these programs; see README.md.
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
+include_directories(..)
 
 add_executable(savina_coppice EXCLUDE_FROM_ALL coppice_main.cpp messaging_rows.cpp creation_rows.cpp
                                                owned_rows.cpp)

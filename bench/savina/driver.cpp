@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Runs the Savina row programs in alternating rounds, and prints the tables; see README.md.
-#include "../against.hpp"
-#include "../process.hpp"
-#include "../rows.hpp"
+#include "against.hpp"
+#include "process.hpp"
 #include "results.hpp"
+#include "rows.hpp"
 
 #include <chrono>
 #include <exception>

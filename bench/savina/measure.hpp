@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include "../rows.hpp"
+#include "rows.hpp"
 #include "tally.hpp"
 #include "workloads.hpp"
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include "../figures.hpp"
-#include "../table.hpp"
+#include "figures.hpp"
+#include "table.hpp"
 
 #include <algorithm>
 #include <array>
