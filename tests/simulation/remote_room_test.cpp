@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// Backpressure between nodes, as docs/concepts/remote.md describes it.
+// Backpressure within and between nodes, as docs/concepts/patterns.md and remote.md describe it.
 #include "three_trees.hpp"
 
 using namespace simulated_trees;
@@ -20,12 +20,24 @@ class slow_recorder : public actor<sample> {
   explicit slow_recorder(int* recorded) : recorded_(*recorded) {}
   task<> on(const sample&) {
     if (++recorded_ % 100 != 0) co_return;
-    auto writing = pause(50ms);
+    auto writing = pause(10ms);
     co_await writing;
   }
 
  private:
   int& recorded_;
+};
+
+class unpaced_uploader : public actor<upload> {
+ public:
+  explicit unpaced_uploader(ref<sample> to) : recorder_(std::move(to)) {}
+  done on(const upload& job) {
+    for (int i = 1; i <= job.count; ++i) send(recorder_, sample{i});
+    return {};
+  }
+
+ private:
+  ref<sample> recorder_;
 };
 
 class offering_uploader : public actor<upload> {
@@ -46,7 +58,7 @@ class paced_uploader : public actor<upload> {
   task<result<done>> on(const upload& job) {
     for (int i = 1; i <= job.count; ++i) {
       send(recorder_, sample{i});
-      if (i % 1'000 != 0) continue;
+      if (i % 1'000 != 0 && i != job.count) continue;
       auto waiting = room(recorder_, 30s);
       const auto caught_up = co_await waiting;
       if (!caught_up) co_return caught_up.error();
@@ -58,31 +70,54 @@ class paced_uploader : public actor<upload> {
   ref<sample> recorder_;
 };
 
-/// How many of 5,000 samples reach an actor on another node, whose mailbox holds 1,000.
+ref<sample> remote_recorder(testing::simulated_node& node) {
+  return node.cluster().at<sample>("beta:/app/recorder").value();
+}
+
+enum class recorder_on { same_node, other_node };
+
+/// How many samples do not reach a slow actor whose mailbox holds 1,000.
 template <class Uploader>
-int samples_recorded() {
+int samples_lost(recorder_on where, int per_job, int jobs = 1) {
+  const bool is_local = where == recorder_on::same_node;
   int recorded = 0;
-  three_trees<ref<upload>> c{{}, false, [&](children& top, ref<upload>&, std::size_t) {
-                               top.add<slow_recorder>({.id = "recorder", .capacity = 1'000},
-                                                      &recorded);
+  ref<sample> local;
+  three_trees<ref<upload>> c{{}, false, [&](children& top, ref<upload>&, std::size_t index) {
+                               const auto added = top.add<slow_recorder>(
+                                   {.id = "recorder", .capacity = 1'000}, &recorded);
+                               if (index == 0) local = added;
                              }};
   c.start();
   c.run.run_on(0, [&](testing::simulated_node& n) {
-    c.at[0] = n.system().spawn<Uploader>({.id = "uploader"},
-                                         n.cluster().at<sample>("beta:/app/recorder").value());
+    c.at[0] = n.system().spawn<Uploader>({.id = "uploader"}, is_local ? local : remote_recorder(n));
+    local = {};
   });
-  REQUIRE(c.ask(0, c.at[0], upload{5'000}));
+  for (int i = 0; i < jobs; ++i) REQUIRE(c.ask(0, c.at[0], upload{per_job}));
   c.run.advance(10s);
-  CHECK(c.dead(1, dead_letter_reason::overflow) == 5'000 - recorded);
-  return recorded;
+  const int lost = per_job * jobs - recorded;
+  CHECK(c.dead(is_local ? 0 : 1, dead_letter_reason::overflow) == lost);
+  return lost;
 }
 
 }  // namespace
 
 TEST_CASE("an offer to another node succeeds although the receiver's mailbox is full") {
-  CHECK(samples_recorded<offering_uploader>() < 5'000);
+  CHECK(samples_lost<offering_uploader>(recorder_on::other_node, 5'000) > 0);
+}
+
+TEST_CASE("a sender that never waits overflows the mailbox of a slow receiver") {
+  CHECK(samples_lost<unpaced_uploader>(recorder_on::same_node, 5'000) > 0);
+  CHECK(samples_lost<unpaced_uploader>(recorder_on::other_node, 5'000) > 0);
+}
+
+TEST_CASE("a sender that awaits room after each batch loses nothing on its own node") {
+  CHECK(samples_lost<paced_uploader>(recorder_on::same_node, 20'000) == 0);
 }
 
 TEST_CASE("a sender that awaits room after each batch loses nothing on another node") {
-  CHECK(samples_recorded<paced_uploader>() == 5'000);
+  CHECK(samples_lost<paced_uploader>(recorder_on::other_node, 20'000) == 0);
+}
+
+TEST_CASE("a paced sender loses nothing of many jobs that are smaller than a batch") {
+  CHECK(samples_lost<paced_uploader>(recorder_on::same_node, 900, 10) == 0);
 }
