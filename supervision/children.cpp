@@ -35,11 +35,9 @@ std::uint32_t address_book::hash(std::string_view id) const noexcept {
 
 /// Ends an address and all below it. What the blueprint makes again keeps the blueprints in it.
 void address_book::end_entry(const entry& e, const exit_reason& why) const {
-  const auto made_again = [&e](const blueprint::child& each) { return each.below == e.below; };
   if (!e.below) {
     // It is no supervisor.
-  } else if (as_built &&
-             std::any_of(as_built->children.begin(), as_built->children.end(), made_again)) {
+  } else if (as_built && as_built->books.contains(e.below.get())) {
     e.below->end_cells(why);
   } else {
     e.below->end_all(why);
@@ -381,6 +379,7 @@ void children::end_subtree() {
     const auto under = book_.below.find(i);
     built.children.push_back({std::move(specs_[i]), book_.cells[i],
                               under == book_.below.end() ? nullptr : under->second});
+    if (under != book_.below.end()) built.books.insert(under->second.get());
   }
 }
 

@@ -30,6 +30,7 @@ void decision::terminate_child(child_index child, call_id call, actions& out) {
         remove(child, exit_reason::shutdown(), out);
         return;
       }
+      if (alone() && backs_off(r)) return hold(child, out);
       // Children that the group restart had not reached stay as they are: they are not started now.
       for (child_index c = first_; c != no_child; c = next(c))
         if (children_[c].state == child_state::stopped) hold(c, out);

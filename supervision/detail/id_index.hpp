@@ -13,7 +13,8 @@ namespace coppice::detail {
 /// the memory: a table that had to look at them to grow spent most of its time on that.
 ///
 /// The owner chooses the hash: for ids that are numbers given in turn, the number itself keeps
-/// neighbours together.
+/// neighbours together. Such ids fill long runs of slots, so a search that meets another id jumps
+/// to a distant slot instead of trying the next one.
 class id_index {
  public:
   static constexpr std::uint32_t none = 0xffff'ffff;
@@ -26,7 +27,7 @@ class id_index {
   template <class IsIt>
   std::uint32_t find(std::uint32_t hash, const IsIt& is_it) const {
     if (slots_.empty()) return none;
-    for (std::size_t i = start(hash);; i = next(i)) {
+    for (std::size_t i = start(hash);; i = next(i, hash)) {
       const slot& s = slots_[i];
       if (s.index == none) return none;
       if (s.hash == hash && s.index != erased && is_it(s.index)) return s.index;
@@ -37,18 +38,25 @@ class id_index {
   void insert(std::uint32_t index, std::uint32_t hash) {
     if ((used_ + 1) * 8 > slots_.size() * 6) grow();
     put({hash, index});
-    ++used_;
     ++size_;
   }
 
   void erase(std::uint32_t index, std::uint32_t hash) {
     if (slots_.empty()) return;
-    for (std::size_t i = start(hash); slots_[i].index != none; i = next(i)) {
+    for (std::size_t i = start(hash); slots_[i].index != none; i = next(i, hash)) {
       if (slots_[i].index != index) continue;
       slots_[i].index = erased;
       --size_;
       return;
     }
+  }
+
+  /// The most slots that an operation with this hash visits.
+  std::size_t probes(std::uint32_t hash) const {
+    if (slots_.empty()) return 0;
+    std::size_t count = 1;
+    for (std::size_t i = start(hash); slots_[i].index != none; i = next(i, hash)) ++count;
+    return count;
   }
 
  private:
@@ -60,11 +68,18 @@ class id_index {
   };
 
   std::size_t start(std::uint32_t hash) const { return hash & (slots_.size() - 1); }
-  std::size_t next(std::size_t i) const { return (i + 1) & (slots_.size() - 1); }
+  /// A linear congruential sequence. It reaches every slot, because its factor is 1 modulo 4 and
+  /// its increment is odd.
+  std::size_t next(std::size_t i, std::uint32_t hash) const {
+    const std::uint64_t increment = std::uint64_t{hash} * 0x9e37'79b9'7f4a'7c15 >> 32U | 1U;
+    return (5 * i + increment) & (slots_.size() - 1);
+  }
 
+  /// Reuses erased slots. Otherwise an id that comes and goes would lengthen its own search.
   void put(slot s) {
     std::size_t i = start(s.hash);
-    while (slots_[i].index != none) i = next(i);
+    while (slots_[i].index < erased) i = next(i, s.hash);
+    if (slots_[i].index == none) ++used_;
     slots_[i] = s;
   }
   void grow() {
@@ -72,7 +87,7 @@ class id_index {
     while ((size_ + 1) * 8 > size * 5) size *= 2;
     std::vector<slot> old(size);
     old.swap(slots_);
-    used_ = size_;
+    used_ = 0;
     for (const slot& s : old)
       if (s.index < erased) put(s);
   }

@@ -17,6 +17,7 @@
 #include <optional>
 #include <string>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 namespace coppice {
@@ -153,6 +154,7 @@ struct blueprint {
   supervisor_spec spec{};
   bool ignored = false;
   std::vector<child> children{};
+  std::unordered_set<const address_book*> books{};  ///< each `below` of `children`
 };
 
 /// A failed restart is tried again when what waits in the supervisor's mailbox has been handled.

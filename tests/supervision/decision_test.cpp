@@ -899,3 +899,15 @@ TEST_CASE("whatever children do, a supervisor keeps order, keeps its budget and 
     world{seed}.run();
   }
 }
+
+TEST_CASE("terminating an independent child during its backoff involves no sibling") {
+  child_spec backing_off = child_with(transient);
+  backing_off.backoff = {100ms, 1s, 5};
+  supervisor s{{}, std::vector<child_spec>(3, backing_off)};
+  s.all_up().stopped(0);
+  s.crashed(2);
+  REQUIRE(s.mind.state(0) == child_state::stopped);
+  REQUIRE(s.mind.state(2) == child_state::restarting);
+  s.mind.terminate_child(2, 7, s.out);
+  CHECK(s.done() == "answer 7 done, hold 2#1");
+}

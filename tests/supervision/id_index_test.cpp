@@ -89,3 +89,26 @@ TEST_CASE("whatever is put in and erased, an index agrees with a map") {
     for (const auto& [name, at] : model) REQUIRE(n.find(name) == at);
   }
 }
+
+TEST_CASE("numbers that wrap around the table do not search the run of long-lived ones") {
+  constexpr std::uint32_t staying = 10'000, last = 100'000;
+  id_index index;
+  for (std::uint32_t number = 1; number <= staying; ++number) index.insert(number, number);
+  std::size_t probes = 0;
+  for (std::uint32_t number = staying + 1; number <= last; ++number) {
+    probes += index.probes(number);
+    index.insert(0, number);
+    index.erase(0, number);
+  }
+  CHECK(probes / (last - staying) < 8);
+}
+
+TEST_CASE("an id that comes and goes does not lengthen its own search") {
+  named n;
+  for (int i = 0; i < 7'000; ++i) n.add(std::to_string(i));
+  const std::uint32_t guest = id_index::hash_of("guest");
+  n.index.erase(n.add("guest"), guest);
+  const std::size_t at_first = n.index.probes(guest);
+  for (int i = 0; i < 1'000; ++i) n.index.erase(n.add("guest"), guest);
+  CHECK(n.index.probes(guest) == at_first);
+}
