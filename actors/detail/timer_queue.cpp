@@ -33,11 +33,10 @@ timer_key timer_queue::arm(std::string_view name, tick at, tick period, node* ev
   s.event = event;
   s.copy = copy;
   s.fired = false;
-  s.named = !name.empty();
   ++live_;
   push_heap(index);
   const timer_key key{index, s.generation};
-  if (s.named) names_.insert_or_assign(std::string{name}, key);
+  if (!name.empty()) s.name = &names_.emplace(name, key).first->first;
   return key;
 }
 
@@ -54,7 +53,7 @@ bool timer_queue::cancel(std::string_view name) noexcept {
   names_.erase(found);
   slot* s = find(key);
   if (!s) return false;
-  s->named = false;
+  s->name = nullptr;
   retire(key.slot);
   return true;
 }
@@ -109,14 +108,7 @@ void timer_queue::retire(std::uint32_t index) noexcept {
   slot& s = slots_[index];
   if (s.position != nowhere) remove_from_heap(s.position);
   if (s.event) destroy(std::exchange(s.event, nullptr));
-  if (s.named) {
-    // Named timers are few; a search here saves every slot from keeping its name.
-    for (auto it = names_.begin(); it != names_.end(); ++it)
-      if (it->second.slot == index) {
-        names_.erase(it);
-        break;
-      }
-  }
+  if (s.name) names_.erase(names_.find(*std::exchange(s.name, nullptr)));
   ++s.generation;
   free_.push_back(index);
   --live_;

@@ -54,10 +54,10 @@ class timer_queue {
     tick period = 0;
     node* event = nullptr;
     node* (*copy)(const node*) = nullptr;
+    const std::string* name = nullptr;  ///< its key in `names_`; null: it has none
     std::uint32_t generation = 1;
     std::uint32_t position = nowhere;  ///< in the heap
     bool fired = false;
-    bool named = false;
   };
 
   slot* find(timer_key key) noexcept;

@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <random>
+#include <string>
 
 using coppice::detail::event_node;
 using coppice::detail::node;
@@ -225,5 +226,26 @@ TEST_CASE("over random use a timer queue does what a sorted list does") {
       REQUIRE(first > now);
     }
     CHECK(f.events() == static_cast<long>(live.size()));
+  }
+}
+
+TEST_CASE("a name refers to its own timer, however the earlier timers of its slot have ended") {
+  fixture f;
+  std::mt19937 random{1};
+  std::map<int, timer_key> model;  // by the number that is also the name and the deadline
+  for (int step = 0; step < 10'000; ++step) {
+    const int number = static_cast<int>(random() % 500);
+    const std::string name = std::to_string(number);
+    const auto choice = random() % 6;
+    if (choice == 0) {
+      REQUIRE(f.timers.cancel(name) == (model.erase(number) == 1));
+    } else if (choice == 1 && model.contains(number)) {
+      REQUIRE(f.timers.cancel(model.extract(number).mapped()));
+    } else if (choice == 2 && !model.empty()) {
+      REQUIRE(f.fire(500) == model.extract(model.begin()).key());
+    } else {
+      model[number] = f.once(number, number, name);
+    }
+    REQUIRE(f.timers.size() == model.size());
   }
 }
