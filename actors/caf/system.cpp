@@ -80,7 +80,7 @@ detail::deterministic_scheduler* system::implementation::steps() const noexcept 
 void system::implementation::start_root(const detail::cell_ptr& root) {
   {
     std::lock_guard lock{roots_guard};
-    roots.push_back(root);
+    roots.add(root);
   }
   root->start(false);
 }
@@ -88,12 +88,8 @@ void system::implementation::start_root(const detail::cell_ptr& root) {
 void system::implementation::root_ended(detail::cell* root) noexcept {
   detail::cell_ptr last;
   std::lock_guard lock{roots_guard};
-  const auto found = std::find_if(roots.begin(), roots.end(),
-                                  [&](const detail::cell_ptr& r) { return r.get() == root; });
-  if (found == roots.end()) return;
-  last = std::move(*found);
-  roots.erase(found);
-  roots_changed.notify_all();
+  last = roots.remove(root);
+  if (roots.empty()) roots_changed.notify_all();
 }
 
 void system::implementation::run_on_own_thread(detail::cell& x) noexcept {
@@ -115,7 +111,7 @@ std::vector<std::string> system::implementation::stop_all(std::chrono::milliseco
     std::lock_guard lock{roots_guard};
     if (std::exchange(stopped, true)) return stuck;
     stop_deadline = until;
-    all = roots;
+    all = roots.oldest_first();
   }
   // Kill a little before the deadline, so that what still can end does so within it.
   const detail::tick gentle = until - std::max<detail::tick>(deadline.count() / 10, 1);
@@ -132,7 +128,7 @@ std::vector<std::string> system::implementation::stop_all(std::chrono::milliseco
   wait_until(gentle);
   {
     std::lock_guard lock{roots_guard};
-    all = roots;
+    all = roots.oldest_first();
   }
   for (const auto& root : all) root->kill(exit_reason::killed());
   if (!all.empty()) wait_until(until);
@@ -250,9 +246,7 @@ cell_ptr spawned(system& s, std::string_view id) { return spawned(*s.impl_, id);
 cell_ptr spawned(core& home, std::string_view id) {
   auto& all = system_access::of(home);
   std::lock_guard lock{all.roots_guard};
-  for (const cell_ptr& root : all.roots)
-    if (root->id() == id) return root;
-  return {};
+  return all.roots.find(id);
 }
 
 cell_ptr make_cell(core& home, const actor_type& type, factory_ref made_by, std::string_view id,

@@ -11,6 +11,7 @@
 
 #include <coppice/actors/caf/deterministic_scheduler_private.hpp>
 #include <coppice/actors/caf/interop.hpp>
+#include <coppice/actors/caf/root_set_private.hpp>
 #include <coppice/actors/caf/scheduler_private.hpp>
 #include <coppice/actors/caf/shell_private.hpp>
 #include <coppice/actors/system.hpp>
@@ -42,7 +43,7 @@ struct system::implementation final : detail::core {
   detail::caf_bridge bridge;
   std::mutex roots_guard;
   std::condition_variable roots_changed;
-  std::vector<detail::cell_ptr> roots;
+  detail::root_set roots;
   bool stopped = false;
   std::vector<std::string> stuck;
   std::shared_ptr<detail::outside_gate> gate;

@@ -244,7 +244,9 @@ struct turn {
   frame* ready = nullptr;  ///< the frame to be resumed next; null: the turn waits
   void (*finish)(turn& t) = nullptr;  ///< takes the root's value and answers with it
   turn* next = nullptr;
+  turn* previous = nullptr;
   turn_kind kind = turn_kind::event;
+  std::uint32_t open = 1;  ///< the length of the cell's list; valid only in its first turn
   running_message message;  ///< empty: it is the envelope
   tick deadline = 0;  ///< see `slice_mark`
   pending_replies* reply_sets = nullptr;  ///< the first of those that belong to it

@@ -162,11 +162,7 @@ inline void cell::begin_closing() noexcept {
   closing_ = true;
 }
 
-inline std::uint32_t cell::open_turns() const noexcept {
-  std::uint32_t open = 0;
-  for (const turn* t = turns_; t; t = t->next) ++open;
-  return open;
-}
+inline std::uint32_t cell::open_turns() const noexcept { return turns_ ? turns_->open : 0; }
 
 /// What a handler would get for `x`. Null: nothing, as for a cancelled timer.
 inline const event_type* cell::event_in(const node& x) const noexcept {

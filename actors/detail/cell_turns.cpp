@@ -119,13 +119,30 @@ void answer_failed(request* x, errc code, cause_ptr because) noexcept {
 
 // ---- turns --------------------------------------------------------------------------------
 
+namespace {
+
+void link_turn(turn& t, turn*& first) noexcept {
+  t.next = std::exchange(first, &t);
+  if (!t.next) return;
+  t.next->previous = &t;
+  t.open = t.next->open + 1;
+}
+
+void unlink_turn(turn& t, turn*& first) noexcept {
+  const std::uint32_t open = first->open - 1;
+  (&t == first ? first : t.previous->next) = t.next;
+  if (t.next) t.next->previous = t.previous;
+  if (first) first->open = open;
+}
+
+}  // namespace
+
 turn& cell::add_turn(frame* root, turn_kind kind) {
   auto* t = new turn;
   t->here = this;
   t->root = t->leaf = t->ready = root;
   t->kind = kind;
-  t->next = turns_;
-  turns_ = t;
+  link_turn(*t, turns_);
   root->in = t;
   return *t;
 }
@@ -194,9 +211,7 @@ inline void cell::run_frames(turn& t) {
 }
 
 void cell::end_turn(turn& t) noexcept {
-  turn** link = &turns_;
-  while (*link != &t) link = &(*link)->next;
-  *link = t.next;
+  unlink_turn(t, turns_);
   frame::destroy(t.root);
   if (t.reply_sets) pending_replies::on_turn_end(t);
   if (t.envelope) destroy(t.envelope);
@@ -212,7 +227,8 @@ void cell::leave_turns() noexcept {
     if (w->discard) w->discard(*w);
   }
   while (turns_) {
-    turn* t = std::exchange(turns_, turns_->next);
+    turn* t = turns_;
+    unlink_turn(*t, turns_);
     for (frame* f = t->leaf; f;) {
       frame* outer = f->parent;
       frame::destroy(f);
@@ -372,9 +388,9 @@ void cell::ask(cell* to, request* x, waiting& w, std::int64_t ms) {
 void cell::await_room(cell* to, waiting& w, std::int64_t ms) { ask(to, new credit_node, w, ms); }
 
 void cell::on_reply(request* r) {
-  waiting* w = waiting_;
+  waiting* w = extras_ ? extras_->waits.find(r->seq) : nullptr;
+  if (!w) w = waiting_;
   while (w && w->seq != r->seq) w = w->next;
-  if (!w && extras_) w = extras_->waits.find(r->seq);
   if (!w) {  // too late, or nobody waits any more: the asker knows already
     destroy(r);
     return;

@@ -77,8 +77,10 @@ void clockwork::throw_out_stale() {
                          due_);
     each->next.store(each->wheel.next().value_or(never), std::memory_order_relaxed);
   }
-  const auto found = static_cast<std::uint32_t>(due_.size());
-  stale_.fetch_sub(std::min(found, stale_.load(std::memory_order_relaxed)),
+  // A cell that ends while its wake is in flight counts an entry that has left the wheel. If that
+  // count remained, it would cause a sweep at every tick.
+  const auto settled = std::max(stale, static_cast<std::uint32_t>(due_.size()));
+  stale_.fetch_sub(std::min(settled, stale_.load(std::memory_order_relaxed)),
                    std::memory_order_relaxed);
   due_.clear();  // not under a lock: the last reference to a cell may go here
 }
