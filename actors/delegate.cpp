@@ -42,8 +42,7 @@ std::optional<error> prepare_delegation(const cell& from, const cell* to, reques
   if (x.seq > max_delegations)
     return refuse(errc::limit, "the request was delegated more than " +
                                    std::to_string(max_delegations) + " times: look for a loop");
-  if (x.held && !inherit_chain(x, original))
-    return refuse(errc::cycle, "a chain of more than 64 asks");
+  if (x.held && !inherit_chain(x, original)) return chain_too_long(from);
   if (waits_for(*to, x))
     return refuse(errc::cycle, "a cycle of asks: " + to->path() + " waits for this answer");
   return std::nullopt;

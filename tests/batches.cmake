@@ -33,6 +33,7 @@ batch(actors executor lane metric_registry pool processors rate_limit result run
 batch(actors address ask mailbox metrics timer turn exit_order link watch event logging_page shape)
 batch(actors coroutine coroutines_page cycle failure probe ref weight)
 batch(actors delegate finished_caller patterns_page relation_set reply_set starvation)
+batch(actors many_actors overflow_advice wait_shelves)
 batch(actors outside deferred_work stress missing_threads own_thread eventually codec_peers)
 
 batch(supervision backoff_model budget choice decision guard_rules id_index plan spec verdict)
@@ -40,7 +41,7 @@ batch(supervision address arguments auto_shutdown backoff call_order calls child
       failure_account)
 batch(supervision group guard ignore restart shutdown subtree supervision_otp tree mode overload
       pending_asks pool_scaling)
-batch(supervision owned_children owned_page postpone)
+batch(supervision owned_children owned_page postpone long_chain)
 
 batch(config digest formats golden keys ranges read reference rules secret store toml url warnings
       settings)

@@ -12,6 +12,7 @@
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/memory_pressure.hpp>
+#include <coppice/actors/detail/overflow_advice_private.hpp>
 
 namespace coppice::detail {
 
@@ -178,7 +179,7 @@ void cell::refused(node* x, lane::outcome why) noexcept {
     return;
   }
   if (admits_own_message(x, why)) return;
-  home().dead(as_dead_letter(why), *x, this);
+  home().dead(as_dead_letter(why), *x, this, overflow_advice(*this, why));
   destroy(x);
 }
 
@@ -218,14 +219,10 @@ void cell::refused(request* x, lane::outcome why) noexcept {
 }
 
 cause_ptr refusal(const cell& to, lane::outcome why) {
-  const char* text = "the address has ended";
+  std::string_view text = "the address has ended";
   switch (why) {
-    case lane::outcome::full: text = "the mailbox is full: its `capacity` is reached"; break;
-    case lane::outcome::heavy:
-      text =
-          "the mailbox is full: its `mailbox_bytes` limit is reached; set it in the actor's spec, "
-          "or for all actors in system_options or as actors.mailbox_bytes in the cluster file";
-      break;
+    case lane::outcome::full:
+    case lane::outcome::heavy: text = overflow_advice(to, why); break;
     case lane::outcome::stopped: text = "the actor is not running"; break;
     case lane::outcome::restarting: text = "the actor is being restarted"; break;
     case lane::outcome::parked:
@@ -233,14 +230,14 @@ cause_ptr refusal(const cell& to, lane::outcome why) {
       break;
     default: break;
   }
-  return make_cause(text, to.path());
+  return make_cause(std::string{text}, to.path());
 }
 
 result<void> refuse_offer(cell& to, node* event, lane::outcome why) {
   const dead_letter_reason reason = as_dead_letter(why);
   const bool full = why == lane::outcome::full || why == lane::outcome::heavy;
   const bool dropped = full && to.policy() != overflow::reject;
-  if (dropped) to.home().dead(reason, *event, &to);
+  if (dropped) to.home().dead(reason, *event, &to, overflow_advice(to, why));
   destroy(event);
   if (dropped) return {};
   return error{as_error(reason), refusal(to, why)};

@@ -561,7 +561,7 @@ class cell {
   void refused(node* x, lane::outcome why) noexcept;
   void refused(request* x, lane::outcome why) noexcept;
   bool admits_own_message(node* x, lane::outcome why) noexcept;
-  void drop(node* x, dead_letter_reason why) noexcept;
+  void drop(node* x, dead_letter_reason why, std::string_view advice = {}) noexcept;
   void drop_mailbox(dead_letter_reason why) noexcept;
   void gather() noexcept;
   template <class Take>
@@ -595,6 +595,7 @@ class cell {
   bool pushes_back() const noexcept {
     return screening_.load(std::memory_order_relaxed) & holds_many;
   }
+  friend std::string_view overflow_advice(const cell& to, lane::outcome why) noexcept;
   held_work& held();
   void screen_timer(timer_key key);
   void update_has_timers() noexcept;
@@ -787,6 +788,13 @@ chain_link* chain_behind(const request& r);
 
 /// Gives `x` the callers that wait for `r`, on whose behalf it is sent. False: there are too many.
 bool inherit_chain(request& x, const request& r);
+
+/// The error for a request that would exceed `max_call_chain`.
+error chain_too_long(const cell& where);
+
+/// For a group or guard that takes the asker's place, because the asker will wait for the target
+/// too. False: the chain is too long, and `x` has been answered.
+[[nodiscard]] bool add_asker_to_chain(request* x, const cell& forwarder);
 
 /// Whether `who` asks `r` or waits for its answer, and so could not give it.
 bool waits_for(const cell& who, const request& r) noexcept;

@@ -3,6 +3,7 @@
 // a refusal that ends only delays them.
 #include <coppice/actors/detail/cell_private.hpp>
 
+#include <coppice/actors/detail/overflow_advice_private.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/ref.hpp>
 
@@ -116,7 +117,7 @@ void cell::screen_one_way(node* x) {
   }
   held_messages& messages = held().lists.at(list);
   if (!x->type->counted() && messages.uncounted() >= lane::max_capacity) {
-    if (event) home().dead(dead_letter_reason::overflow, *x, this);
+    if (event) home().dead(dead_letter_reason::overflow, *x, this, quarantine_overflow_advice);
     return drop(x, dead_letter_reason::overflow);
   }
   messages.add(x, now());
@@ -199,7 +200,8 @@ void cell::handle_held(std::uint32_t list) {
   const bool drops_oldest = policy_ == overflow::drop_oldest;
   while (!next.message && messages.is_over_limit())
     drop(messages.take_event(drops_oldest),
-         drops_oldest ? dead_letter_reason::evicted : dead_letter_reason::overflow);
+         drops_oldest ? dead_letter_reason::evicted : dead_letter_reason::overflow,
+         quarantine_overflow_advice);
   note_held();
   work.has_turn.at(list) = next.message && messages.has_unchecked();
   if (work.has_turn.at(list)) handle_first(new timer_node{{list, 0}});

@@ -258,14 +258,14 @@ void cell::settle(node* x, const exit_reason& why) noexcept {
   destroy(x);
 }
 
-void cell::drop(node* x, dead_letter_reason why) noexcept {
+void cell::drop(node* x, dead_letter_reason why, std::string_view advice) noexcept {
   switch (x->type->kind) {
     case node_kind::request:
     case node_kind::credit:
       answer_failed(static_cast<request*>(x), as_error(why),
                     make_cause("dropped from the mailbox", path()));
       return;
-    case node_kind::event: home().dead(why, *x, this); break;
+    case node_kind::event: home().dead(why, *x, this, advice); break;
     default: break;
   }
   destroy(x);

@@ -5,6 +5,7 @@
 
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/detail/overflow_advice_private.hpp>
 
 #include <algorithm>
 #include <memory>
@@ -27,15 +28,11 @@ void discard_postponed(const cell& here, node* x) noexcept {
 
 void refuse_postponed(const cell& here, node* x, bool is_memory_low) noexcept {
   if (x->type->kind != node_kind::request) {
-    here.home().dead(dead_letter_reason::overflow, *x, &here);
+    here.home().dead(dead_letter_reason::overflow, *x, &here, postponed_overflow_advice);
     return destroy(x);
   }
-  cause_ptr why = is_memory_low
-                      ? cause_of_kind(cause_kind::low_memory, memory_refusal, here.path())
-                      : make_cause(
-                            "too many messages are postponed: they have reached the actor's "
-                            "`capacity` or `mailbox_bytes`",
-                            here.path());
+  cause_ptr why = is_memory_low ? cause_of_kind(cause_kind::low_memory, memory_refusal, here.path())
+                                : make_cause(std::string{postponed_overflow_advice}, here.path());
   record_failure({failure_type::refusal, here, why->what});
   answer_failed(static_cast<request*>(x), errc::overloaded, std::move(why));
 }

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/actors/detail/pending_replies.hpp>
 
 #include <algorithm>
@@ -283,6 +284,12 @@ bool is_waiting_caller(const cell& who, const request& r) noexcept {
   return is_caller && until > who.now();
 }
 
+int length_of(const chain_link* chain) noexcept {
+  int length = 0;
+  for (; chain; chain = chain->next) ++length;
+  return length;
+}
+
 }  // namespace
 
 bool cell::would_deadlock(cell* to, const event_type& event, std::string& chain) const {
@@ -310,9 +317,7 @@ bool cell::would_deadlock(cell* to, const event_type& event, std::string& chain)
 }
 
 chain_link* chain_behind(const request& r) {
-  int length = 0;
-  for (const chain_link* l = r.chain; l; l = l->next) ++length;
-  if (length == max_call_chain) return nullptr;
+  if (length_of(r.chain) >= max_call_chain) return nullptr;
   auto* link = new chain_link;
   link->who = cell_ptr{r.asker()};
   link->next = r.chain;
@@ -326,9 +331,35 @@ bool inherit_chain(request& x, const request& r) {
     x.chain = chain_behind(r);
     return x.chain != nullptr;
   }
+  if (x.asker() && length_of(r.chain) > max_call_chain) return false;
   x.chain = r.chain;  // from a group or another node, which has put the caller into the chain
   if (x.chain) x.chain->references.fetch_add(1, std::memory_order_relaxed);
   return true;
+}
+
+error chain_too_long(const cell& where) {
+  return exceeded(lasting_limit::service,
+                  "the chain of asks is too long: more than " + std::to_string(max_call_chain) +
+                      " callers are waiting for one reply; pass the request on with `delegate`, "
+                      "or ask with `then` from a handler that is not a coroutine",
+                  where.path());
+}
+
+namespace {
+
+[[gnu::noinline]] void refuse_long_chain(request* x, const cell& where) {
+  const error why = chain_too_long(where);
+  answer_failed(x, why.code(), why.why());
+}
+
+}  // namespace
+
+bool add_asker_to_chain(request* x, const cell& forwarder) {
+  if (!x->held || !x->asker()) return true;
+  chain_link* const chain = chain_behind(*x);
+  if (chain) chain_link::release(std::exchange(x->chain, chain));
+  else refuse_long_chain(x, forwarder);
+  return chain != nullptr;
 }
 
 bool waits_for(const cell& who, const request& r) noexcept {
@@ -373,7 +404,7 @@ request* cell::prepare_ask(cell* to, request* x, waiting& w, std::int64_t ms) {
     if (envelope && envelope->type->kind == node_kind::request) {
       const auto* r = static_cast<const request*>(envelope);
       if (r->held && r->until > now() && !inherit_chain(*x, *r)) {
-        answer_failed(x, errc::cycle, make_cause("a chain of more than 64 asks", path()));
+        refuse_long_chain(x, *this);
         return nullptr;
       }
     }

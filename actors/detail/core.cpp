@@ -110,7 +110,7 @@ void clockwork::clear() {
 }
 
 void dead_letter_office::note(dead_letter_reason why, const event_type* event, const cell* to,
-                              tick now, observer* watch) noexcept {
+                              tick now, observer* watch, std::string_view advice) noexcept {
   counts_[static_cast<std::size_t>(why)].fetch_add(1, std::memory_order_relaxed);
   if (!watch) return;
   std::uint64_t left_out = 0;
@@ -131,7 +131,7 @@ void dead_letter_office::note(dead_letter_reason why, const event_type* event, c
       why == dead_letter_reason::unknown_event && event && !event->wire && to && to->type().proxy;
   watch->on_dead_letter(dead_letter{why, event ? std::string{event->type_name} : std::string{},
                                     to ? to->path() : std::string{}, left_out,
-                                    cannot_leave ? unnamed(*event) : std::string{}});
+                                    cannot_leave ? unnamed(*event) : std::string{advice}});
 }
 
 dead_letter_counts dead_letter_office::counts() const noexcept {

@@ -165,7 +165,7 @@ class dead_letter_office {
   static constexpr std::uint32_t records_per_second = 10;
 
   void note(dead_letter_reason why, const event_type* event, const cell* to, tick now,
-            observer* watch) noexcept;
+            observer* watch, std::string_view advice = {}) noexcept;
   dead_letter_counts counts() const noexcept;
 
  private:
@@ -199,15 +199,18 @@ struct core {
   core(const core&) = delete;
   core& operator=(const core&) = delete;
 
-  void dead(dead_letter_reason why, const event_type* event, const cell* to) noexcept {
-    letters.note(why, event, to, clock.now(), watch);
+  /// `advice` becomes `dead_letter::text`.
+  void dead(dead_letter_reason why, const event_type* event, const cell* to,
+            std::string_view advice = {}) noexcept {
+    letters.note(why, event, to, clock.now(), watch, advice);
   }
   /// The same for a message whose span has to show it.
-  void dead(dead_letter_reason why, const node& message, const cell* to) noexcept {
+  void dead(dead_letter_reason why, const node& message, const cell* to,
+            std::string_view advice = {}) noexcept {
     if (message.type->on_dead_letter) message.type->on_dead_letter(&message, why);
     if (to && to->type().is_isolated && why == dead_letter_reason::crashed) return;
     if (trace_span* const span = span_of(message)) span->fail(name(why), nullptr, to);
-    dead(why, message.type->event, to);
+    dead(why, message.type->event, to, advice);
   }
 
   /// Starts a cell without a parent. The system stops it at its own stop.

@@ -57,7 +57,7 @@ void refuse_unrouted(node* x, const cell& here, const error& why) {
   here.home().dead(why.code() == errc::overloaded      ? dead_letter_reason::overflow
                    : why.code() == errc::unknown_event ? dead_letter_reason::unknown_event
                                                        : dead_letter_reason::unreachable,
-                   *x, &here);
+                   *x, &here, why.code() == errc::overloaded ? why.message() : "");
   destroy(x);
 }
 

@@ -196,7 +196,7 @@ void persister::detect_changes() {
 
 void persister::count_refused_send(const node& x, const error& why) noexcept {
   if (error_access::of(why) == execution::refused || error_access::of(why) == execution::declined)
-    here_.home().dead(dead_letter_reason::overflow, x, &here_);
+    here_.home().dead(dead_letter_reason::overflow, x, &here_, why.message());
 }
 
 void persister::ask(cell* to, request* x, waiting& w, std::int64_t ms) {
@@ -363,7 +363,7 @@ void persister::roll_back(node* event, const turn_state& turn, const error& why)
   } else if (event) {
     const bool is_full = error_access::of(why) == execution::refused;
     here_.home().dead(is_full ? dead_letter_reason::overflow : dead_letter_reason::crashed, *event,
-                      &here_);
+                      &here_, is_full ? why.message() : "");
     destroy(event);
   }
   if (!commits_.has_failed()) fail(exit_reason::kind::renewed, why);

@@ -96,7 +96,7 @@ void refuse_message(const cell& receiver, node* x, const error& why) {
   if (x->type->kind == node_kind::event) {
     receiver.home().dead(
         why.code() == errc::invalid ? dead_letter_reason::malformed : dead_letter_reason::overflow,
-        *x, &receiver);
+        *x, &receiver, why.message());
     return destroy(x);
   }
   auto* const asked = static_cast<request*>(x);

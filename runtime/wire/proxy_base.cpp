@@ -58,7 +58,11 @@ void proxy_base::refuse(detail::node* x, const refusal& why) noexcept {
           static_cast<request*>(x), why.code,
           detail::cause_of_kind(static_cast<std::uint8_t>(why.limit), why.why, path()));
       return;
-    case node_kind::event: cell_->home().dead(why.letter, *x, cell_); break;
+    case node_kind::event:
+      if (why.letter == dead_letter_reason::overflow)
+        cell_->home().dead(why.letter, *x, cell_, why.why);
+      else cell_->home().dead(why.letter, *x, cell_);
+      break;
     default: break;
   }
   detail::destroy(x);

@@ -163,11 +163,7 @@ void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
   if (const auto local = durable_ || !r->held ? group_.all_.end() : group_.all_.find(key);
       local != group_.all_.end() && blocks_descendant(*x, *local->second.actor))
     return group_.serve(std::move(key), x);
-  if (r->held && r->asker()) {  // the callers in the chain will wait for the target too
-    chain_link* const chain = chain_behind(*r);
-    if (!chain) return refuse(r, errc::cycle, "a chain of more than 64 asks");
-    chain_link::release(std::exchange(r->chain, chain));
-  }
+  if (!add_asker_to_chain(r, *group_.cell_)) return;
   routed_request ask{r};
   ask.call =
       std::make_shared<pending_ask>(pending_, std::move(key), ++order_, context_.node, r->mark());

@@ -157,11 +157,7 @@ void group::router::route_event(node* event) {
 // ---- asks ---------------------------------------------------------------------------------------
 
 void group::router::route_event(request* x) {
-  if (x->held && x->asker()) {  // the callers in the chain will wait for the replica too
-    chain_link* const chain = chain_behind(*x);
-    if (!chain) return refuse(x, errc::cycle, "a chain of more than 64 asks");
-    chain_link::release(std::exchange(x->chain, chain));
-  }
+  if (!add_asker_to_chain(x, *group_.cell_)) return;
   if (!wait_queue_.empty() || !try_route({x})) return wait_for_replica(x);
   sizer_.on_drained(group_.cell_->now());
   if (admission_.is_active()) serve();

@@ -2,6 +2,7 @@
 #include <coppice/supervision/guard/dispatcher_private.hpp>
 
 #include <coppice/actors/detail/deferral_scope.hpp>
+#include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/actors/log.hpp>
 
 #include <algorithm>
@@ -42,13 +43,7 @@ guard::dispatcher::dispatcher(guard& of, cell_ptr to, const guard_spec& spec,
 void guard::dispatcher::take(request* x, const guarded_type& type) {
   x->stage = request_stage::waiting;  // the target has not received it yet
   if (x->trace) begin_span(x->trace, here());
-  if (x->held && x->asker()) {  // the callers in the chain will wait for the target too
-    chain_link* const chain = chain_behind(*x);
-    if (!chain)
-      return answer_failed(x, errc::cycle,
-                           make_cause("a chain of more than 64 asks", guard_.path()));
-    chain_link::release(std::exchange(x->chain, chain));
-  }
+  if (!add_asker_to_chain(x, here())) return;
   if (x->chain && waits_for(*to_, *x))
     return answer_failed(
         x, errc::cycle,
@@ -134,6 +129,8 @@ void guard::dispatcher::answered(guarded_ask& x) {
   }
   x.uncertain = x.uncertain || may_have_run;
   drop_answer(x);
+  if (find_exceeded(lasting_limit::service, error{code, x.why}))
+    return retry_or_give_up(x, false, code);
   // Each crash costs the supervisor a restart, so a request that crashes twice is not retried.
   retry_or_give_up(
       x, verdict.again && !(code == errc::crashed && std::exchange(x.has_crashed, true)), code);

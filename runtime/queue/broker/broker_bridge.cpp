@@ -187,7 +187,8 @@ void broker_bridge::refuse(reply_slot<done>& slot, const error& why) {
 
 void broker_bridge::fail(reply_slot<done>& slot, const error& why) {
   if (slot) return slot.answer(why);
-  context_->here.home().dead(dead_letter_reason::overflow, &queue_.event, &context_->here);
+  context_->here.home().dead(dead_letter_reason::overflow, &queue_.event, &context_->here,
+                             why.message());
 }
 
 broker_codec::on_stored broker_bridge::relay_to(reply_slot<done> slot) {
