@@ -6,6 +6,7 @@
 #include "coppice_guards.hpp"
 #include "coppice_house.hpp"
 #include "coppice_owned_rows.hpp"
+#include "coppice_scale_rows.hpp"
 #include "coppice_supervision_rows.hpp"
 
 #include <malloc.h>
@@ -313,12 +314,14 @@ int main(int argc, char** argv) {
   }
   if (name == "--list-guards") {
     std::fputs(guard_names, stdout);
+    list_rows(scale_rows);
     return 0;
   }
   auto* found = find_row(rows, name);
   if (found == nullptr) found = find_row(supervision_rows, name);
   if (found == nullptr) found = find_row(owned_rows, name);
   if (found == nullptr) found = find_row(guards, name);
+  if (found == nullptr) found = find_row(scale_rows, name);
   if (found == nullptr) {
     std::fprintf(stderr, "usage: bench_coppice_rows ROW | --list | --list-guards\n");
     return 2;
