@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/actors/detail/pending_replies.hpp>
 
 #include <algorithm>
@@ -119,13 +120,30 @@ void answer_failed(request* x, errc code, cause_ptr because) noexcept {
 
 // ---- turns --------------------------------------------------------------------------------
 
+namespace {
+
+void link_turn(turn& t, turn*& first) noexcept {
+  t.next = std::exchange(first, &t);
+  if (!t.next) return;
+  t.next->previous = &t;
+  t.open = t.next->open + 1;
+}
+
+void unlink_turn(turn& t, turn*& first) noexcept {
+  const std::uint32_t open = first->open - 1;
+  (&t == first ? first : t.previous->next) = t.next;
+  if (t.next) t.next->previous = t.previous;
+  if (first) first->open = open;
+}
+
+}  // namespace
+
 turn& cell::add_turn(frame* root, turn_kind kind) {
   auto* t = new turn;
   t->here = this;
   t->root = t->leaf = t->ready = root;
   t->kind = kind;
-  t->next = turns_;
-  turns_ = t;
+  link_turn(*t, turns_);
   root->in = t;
   return *t;
 }
@@ -194,9 +212,7 @@ inline void cell::run_frames(turn& t) {
 }
 
 void cell::end_turn(turn& t) noexcept {
-  turn** link = &turns_;
-  while (*link != &t) link = &(*link)->next;
-  *link = t.next;
+  unlink_turn(t, turns_);
   frame::destroy(t.root);
   if (t.reply_sets) pending_replies::on_turn_end(t);
   if (t.envelope) destroy(t.envelope);
@@ -212,7 +228,8 @@ void cell::leave_turns() noexcept {
     if (w->discard) w->discard(*w);
   }
   while (turns_) {
-    turn* t = std::exchange(turns_, turns_->next);
+    turn* t = turns_;
+    unlink_turn(*t, turns_);
     for (frame* f = t->leaf; f;) {
       frame* outer = f->parent;
       frame::destroy(f);
@@ -267,6 +284,12 @@ bool is_waiting_caller(const cell& who, const request& r) noexcept {
   return is_caller && until > who.now();
 }
 
+int length_of(const chain_link* chain) noexcept {
+  int length = 0;
+  for (; chain; chain = chain->next) ++length;
+  return length;
+}
+
 }  // namespace
 
 bool cell::would_deadlock(cell* to, const event_type& event, std::string& chain) const {
@@ -294,9 +317,7 @@ bool cell::would_deadlock(cell* to, const event_type& event, std::string& chain)
 }
 
 chain_link* chain_behind(const request& r) {
-  int length = 0;
-  for (const chain_link* l = r.chain; l; l = l->next) ++length;
-  if (length == max_call_chain) return nullptr;
+  if (length_of(r.chain) >= max_call_chain) return nullptr;
   auto* link = new chain_link;
   link->who = cell_ptr{r.asker()};
   link->next = r.chain;
@@ -310,9 +331,35 @@ bool inherit_chain(request& x, const request& r) {
     x.chain = chain_behind(r);
     return x.chain != nullptr;
   }
+  if (x.asker() && length_of(r.chain) > max_call_chain) return false;
   x.chain = r.chain;  // from a group or another node, which has put the caller into the chain
   if (x.chain) x.chain->references.fetch_add(1, std::memory_order_relaxed);
   return true;
+}
+
+error chain_too_long(const cell& where) {
+  return exceeded(lasting_limit::service,
+                  "the chain of asks is too long: more than " + std::to_string(max_call_chain) +
+                      " callers are waiting for one reply; pass the request on with `delegate`, "
+                      "or ask with `then` from a handler that is not a coroutine",
+                  where.path());
+}
+
+namespace {
+
+[[gnu::noinline]] void refuse_long_chain(request* x, const cell& where) {
+  const error why = chain_too_long(where);
+  answer_failed(x, why.code(), why.why());
+}
+
+}  // namespace
+
+bool add_asker_to_chain(request* x, const cell& forwarder) {
+  if (!x->held || !x->asker()) return true;
+  chain_link* const chain = chain_behind(*x);
+  if (chain) chain_link::release(std::exchange(x->chain, chain));
+  else refuse_long_chain(x, forwarder);
+  return chain != nullptr;
 }
 
 bool waits_for(const cell& who, const request& r) noexcept {
@@ -357,7 +404,7 @@ request* cell::prepare_ask(cell* to, request* x, waiting& w, std::int64_t ms) {
     if (envelope && envelope->type->kind == node_kind::request) {
       const auto* r = static_cast<const request*>(envelope);
       if (r->held && r->until > now() && !inherit_chain(*x, *r)) {
-        answer_failed(x, errc::cycle, make_cause("a chain of more than 64 asks", path()));
+        refuse_long_chain(x, *this);
         return nullptr;
       }
     }
@@ -372,9 +419,9 @@ void cell::ask(cell* to, request* x, waiting& w, std::int64_t ms) {
 void cell::await_room(cell* to, waiting& w, std::int64_t ms) { ask(to, new credit_node, w, ms); }
 
 void cell::on_reply(request* r) {
-  waiting* w = waiting_;
+  waiting* w = extras_ ? extras_->waits.find(r->seq) : nullptr;
+  if (!w) w = waiting_;
   while (w && w->seq != r->seq) w = w->next;
-  if (!w && extras_) w = extras_->waits.find(r->seq);
   if (!w) {  // too late, or nobody waits any more: the asker knows already
     destroy(r);
     return;

@@ -77,8 +77,10 @@ void clockwork::throw_out_stale() {
                          due_);
     each->next.store(each->wheel.next().value_or(never), std::memory_order_relaxed);
   }
-  const auto found = static_cast<std::uint32_t>(due_.size());
-  stale_.fetch_sub(std::min(found, stale_.load(std::memory_order_relaxed)),
+  // A cell that ends while its wake is in flight counts an entry that has left the wheel. If that
+  // count remained, it would cause a sweep at every tick.
+  const auto settled = std::max(stale, static_cast<std::uint32_t>(due_.size()));
+  stale_.fetch_sub(std::min(settled, stale_.load(std::memory_order_relaxed)),
                    std::memory_order_relaxed);
   due_.clear();  // not under a lock: the last reference to a cell may go here
 }
@@ -108,7 +110,7 @@ void clockwork::clear() {
 }
 
 void dead_letter_office::note(dead_letter_reason why, const event_type* event, const cell* to,
-                              tick now, observer* watch) noexcept {
+                              tick now, observer* watch, std::string_view advice) noexcept {
   counts_[static_cast<std::size_t>(why)].fetch_add(1, std::memory_order_relaxed);
   if (!watch) return;
   std::uint64_t left_out = 0;
@@ -129,7 +131,7 @@ void dead_letter_office::note(dead_letter_reason why, const event_type* event, c
       why == dead_letter_reason::unknown_event && event && !event->wire && to && to->type().proxy;
   watch->on_dead_letter(dead_letter{why, event ? std::string{event->type_name} : std::string{},
                                     to ? to->path() : std::string{}, left_out,
-                                    cannot_leave ? unnamed(*event) : std::string{}});
+                                    cannot_leave ? unnamed(*event) : std::string{advice}});
 }
 
 dead_letter_counts dead_letter_office::counts() const noexcept {
