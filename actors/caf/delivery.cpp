@@ -50,7 +50,7 @@ class delivery::unit final : public execution_unit {
   /// Only workers give extra slices, so this thread passes its jobs on to them.
   void on_backlog(cell& receiver) override {
     if (guest_.inside.load(std::memory_order_relaxed)) {
-      this_worker.must_yield = true;
+      this_worker.yields_to = &receiver;
       give_away();
     } else {
       hand_over();
@@ -81,7 +81,7 @@ class delivery::unit final : public execution_unit {
     lost_.store(false, std::memory_order_seq_cst);
     guest_.since.store(home_.clock.read(), std::memory_order_relaxed);
     guest_.inside.store(true, std::memory_order_release);
-    for (int slices = 0; slices < most_slices && !this_worker.must_yield; ++slices) {
+    for (int slices = 0; slices < most_slices && !this_worker.yields_to; ++slices) {
       caf::resumable* job = next_.exchange(nullptr, std::memory_order_acq_rel);
       if (!job) break;
       this_worker.job_owns_itself = false;

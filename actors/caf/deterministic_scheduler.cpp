@@ -27,7 +27,7 @@ std::chrono::nanoseconds deterministic_scheduler::run_time() noexcept {
 
 void deterministic_scheduler::on_backlog(cell& receiver) {
   if (!extra_.is_in_extra_slice()) run_time_ += simulated_send_cost;
-  if (extra_.on_backlog(receiver) && this_worker.unit == &unit_) this_worker.must_yield = true;
+  if (extra_.on_backlog(receiver) && this_worker.unit == &unit_) this_worker.yields_to = &receiver;
 }
 
 bool deterministic_scheduler::step() {

@@ -28,7 +28,8 @@ void extra_slices::before_regular_slice(caf::resumable& job) {
 bool extra_slices::after_regular_slice(caf::resumable* unfinished, tick now) {
   if (const auto timed = std::exchange(timed_, std::nullopt))
     rule_.on_backlog_slice(timed->actor, thread_.run_time() - timed->begin);
-  const bool has_yielded = std::exchange(this_worker.must_yield, false);
+  if (this_worker.paced_receiver != 0) rule_.on_paced(std::exchange(this_worker.paced_receiver, 0));
+  const bool has_yielded = std::exchange(this_worker.yields_to, nullptr) != nullptr;
   if (!std::exchange(due_since_, std::nullopt) && now == last_round_) return false;
   last_round_ = now;
   fairness<cell_ptr>::slice rest;
@@ -50,7 +51,8 @@ bool extra_slices::run_next() {
     has_work = actor.run_borrowed(slice->messages);
     if (!actor.claim().give_back()) thread_.requeue(&actor);
   }
-  this_worker.must_yield = false;
+  this_worker.yields_to = nullptr;
+  this_worker.paced_receiver = 0;
   due_since_.reset();
   const remaining_work left = actor.has_backlog()     ? remaining_work::backlog
                               : actor.depth() < depth ? remaining_work::shrinking

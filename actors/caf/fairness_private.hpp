@@ -91,6 +91,12 @@ class fairness {
     if (receivers_.contains(id)) unearned_ += took;
   }
 
+  /// The sender waits until the backlog is gone, so only another sender needs extra slices for it.
+  void on_paced(std::uint64_t id) {
+    if (const auto found = receivers_.find(id); found != receivers_.end())
+      found->second.is_behind = false;
+  }
+
   /// Call after a sender has yielded, with the `rest` of its slice, and about once a millisecond.
   /// Then run each slice that `next` returns.
   void begin_round(duration now, slice rest = {}) {

@@ -120,7 +120,7 @@ shell::~shell() {
   f.destroy(base_of(*this) + cell_layout::factory_at(f));
 }
 
-caf::resumable::resume_result shell::resume(job_context*, std::size_t) {
+[[gnu::flatten]] caf::resumable::resume_result shell::resume(job_context*, std::size_t) {
   return run_slice(events_per_slice);
 }
 
@@ -162,7 +162,7 @@ void shell::receive_from_caf(caf::mailbox_element_ptr message) {
 /// Something has come into the user lane. What an actor on this thread sends to one elsewhere is
 /// passed on by this very thread, whose caches it is in, and nobody need be woken. It leaves with
 /// the sender's slice, hence not so for one with a thread to itself, which may stay in a handler.
-void cell::schedule_for_event() noexcept {
+[[gnu::flatten]] void cell::schedule_for_event() noexcept {
   const cell* sender = this_worker.running;
   if (!type_->proxy || !sender || sender->type_->proxy || sender->own_thread_ ||
       this_worker.home != home_ || !this_worker.unit)
@@ -174,13 +174,13 @@ void cell::schedule_for_event() noexcept {
   const cell_ptr alive{this};
   slice_mark* const marks = std::exchange(this_worker.mark, nullptr);  // a stall is the sender's
   const bool ended = this_worker.cell_ended;
-  const bool sender_yields = std::exchange(this_worker.must_yield, false);
+  const cell* const yields_to = std::exchange(this_worker.yields_to, nullptr);
   const trace_scope not_the_senders{nullptr};
   slice_work work;
   const bool again = run(events_within, work);
   this_worker.mark = marks;
   this_worker.cell_ended = ended;
-  if (sender_yields) this_worker.must_yield = true;
+  if (yields_to) this_worker.yields_to = yields_to;
   if (again) this_worker.unit->exec_later(&shell::of(*this));
   else if (this_worker.after && !this_worker.is_guest && home_->clock.asleep())
     home_->clock.rouse();  // to see if the slice does not end

@@ -38,7 +38,7 @@ class shell final : public shell_base, public cell {
   static shell* from(caf::resumable& job) noexcept {
     return typeid(job) == typeid(shell) ? static_cast<shell*>(&job) : nullptr;
   }
-  /// Call before a job goes into a run queue. A worker's slot is no queue.
+  /// Call before a job goes into a run queue. A worker's slot needs no mark, which saves time.
   static void mark_queued(caf::resumable& job) noexcept {
     if (shell* const actor = from(job)) actor->claim().enqueue();
   }

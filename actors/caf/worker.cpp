@@ -34,11 +34,6 @@ constexpr std::uint32_t slot_search_interval = 64;
 /// they can steal.
 constexpr std::size_t depth_first_from = 32;
 
-bool is_new_child(caf::resumable& job) noexcept {
-  const shell* const actor = shell::from(job);
-  return actor && actor->is_owned() && actor->incarnation() == 0;
-}
-
 }  // namespace
 
 result<void> scheduler::worker::begin() {
@@ -60,21 +55,30 @@ result<void> scheduler::worker::begin() {
 }
 
 void scheduler::worker::exec_later(caf::resumable* job) {
-  if (caf::resumable* displaced = queue.put_next(job)) {
-    // This worker usually runs a single job in the ring before another worker could wake up.
-    // Otherwise `run` wakes one, or the watchdog does if the current job does not return.
-    const std::size_t waiting = queue.ring_size();
-    shell::mark_queued(*displaced);
-    if (waiting < depth_first_from || !is_new_child(*displaced) || !spawned.push(displaced)) {
-      if (!queue.push(displaced)) owner_.inject(displaced);
-      else if (waiting > 0) owner_.wake_one();
-    }
-  }
+  if (caf::resumable* displaced = queue.put_next(job)) queue_displaced(displaced);
   if (owner_.clock_asleep_.load(std::memory_order_relaxed)) owner_.clock_parker_.wake();
 }
 
-void scheduler::worker::share(caf::resumable* job) {
+[[gnu::noinline]] void scheduler::worker::queue_displaced(caf::resumable* job) {
+  const std::size_t waiting = queue.ring_size();
+  if (shell* const actor = shell::from(*job)) {
+    actor->claim().enqueue();
+    const bool is_new_child = actor->is_owned() && actor->incarnation() == 0;
+    if (is_new_child && waiting >= depth_first_from && spawned.push(job)) return;
+  }
+  // This worker usually runs a single job in the ring before another worker could wake up.
+  // Otherwise `run` wakes one, or the watchdog does if the current job does not return.
+  if (!queue.push(job)) owner_.inject(job);
+  else if (waiting > 0) owner_.wake_one();
+}
+
+void scheduler::worker::requeue(caf::resumable* job) {
   shell::mark_queued(*job);
+  share(job);
+}
+
+/// For a job that comes from another queue.
+void scheduler::worker::share(caf::resumable* job) {
   if (queue.push(job)) owner_.wake_one();
   else owner_.inject(job);
 }
@@ -86,10 +90,14 @@ void scheduler::worker::on_backlog(cell& receiver) {
     if (unready_backlogs_++ % slot_search_interval == 0)
       for (std::size_t i = 0; !was_in_slot && i < owner_.worker_count(); ++i)
         was_in_slot = owner_.workers_[i].load(std::memory_order_acquire)->queue.take_next_if(job);
-    if (was_in_slot) share(job);
+    // It stays on this worker: a receiver that runs beside its sender slows both down.
+    if (was_in_slot) {
+      shell::mark_queued(*job);
+      exec_later(job);
+    }
   }
   if (!extra_.on_backlog(receiver) || !this_worker.running) return;
-  this_worker.must_yield = true;
+  this_worker.yields_to = &receiver;
   streak_ = slot_streak;
 }
 
@@ -98,13 +106,17 @@ void scheduler::worker::on_backlog(cell& receiver) {
 }
 
 [[gnu::noinline]] void scheduler::worker::run_extra_slices() {
+  const tick begin = owner_.home_.clock.now();
   while (!owner_.stopping_.load(std::memory_order_relaxed) && !abandoned.load()) {
     epoch.store(epoch.load(std::memory_order_relaxed) + 2, std::memory_order_relaxed);
     if (!extra_.run_next()) return;
     since_injected_ += this_worker.handled;
     if (this_worker.after && !defers_end_of_slice(true)) finish_deferred_work();
-    if (queue.empty() || owner_.sleepers_.load(std::memory_order_relaxed) == 0) continue;
-    if (caf::resumable* const waiting = queue.take_next()) share(waiting);
+    // In a long round, idle workers take over the jobs that wait.
+    if (owner_.home_.clock.now() == begin || queue.empty() ||
+        owner_.sleepers_.load(std::memory_order_relaxed) == 0)
+      continue;
+    if (caf::resumable* const waiting = queue.take_next()) requeue(waiting);
     else owner_.wake_one();
   }
 }
@@ -186,13 +198,17 @@ void scheduler::worker::finish_deferred_work() {
   end_of_slice();
 }
 
-caf::resumable* scheduler::worker::next() {
+inline caf::resumable* scheduler::worker::next() {
   if (since_injected_ >= injection_interval) {
     since_injected_ = 0;
     if (caf::resumable* job = take_injected()) return job;
   }
   if (streak_ < slot_streak)
     if (caf::resumable* job = queue.take_next()) return job;
+  return next_behind_slot();
+}
+
+caf::resumable* scheduler::worker::next_behind_slot() {
   while (caf::resumable* const job = spawned.pop()) {
     if (streak_ < slot_streak && !queue.ring_empty()) return job;
     share(job);

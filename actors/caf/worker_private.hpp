@@ -39,7 +39,7 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
 
  private:
   std::chrono::nanoseconds run_time() noexcept override { return clock_.now(); }
-  void requeue(caf::resumable* job) override { share(job); }
+  void requeue(caf::resumable* job) override;
 
   void run();
   [[gnu::always_inline]] inline void run_job(caf::resumable* job);
@@ -47,11 +47,13 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   void run_extra_slices();
   bool defers_end_of_slice(bool goes_on);
   void finish_deferred_work();
-  caf::resumable* next();
+  [[gnu::always_inline]] inline caf::resumable* next();
+  caf::resumable* next_behind_slot();
   caf::resumable* search();
   caf::resumable* sleep();
   caf::resumable* steal();
   caf::resumable* take_injected();
+  void queue_displaced(caf::resumable* job);
   void share(caf::resumable* job);
 
   scheduler& owner_;

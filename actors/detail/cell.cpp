@@ -299,10 +299,13 @@ lane::outcome cell::push_at_gate(node* x) noexcept {
     return lane::outcome::put;
   }
   const std::uint32_t most = limit(), waiting = lane_.depth(), backlog = backlog_depth();
+  const bool is_burst = waiting >= backlog && this_worker.yields_to == this;
   if (waiting >= backlog) report_backlog();
   if (is_shedding()) return push_or_shed(x);
   const bool is_timed = gate_.load(std::memory_order_relaxed) < backlog;
   if (is_timed) gate_.store(std::min(backlog, 4 * (waiting + 1)), std::memory_order_relaxed);
+  // This sender will yield, so its next messages can pass. `run` lowers the gate again.
+  if (is_burst) gate_.store(std::min(most, waiting + backlog / 32), std::memory_order_relaxed);
   // What a proxy has waits for an actor on another node.
   node* const arrival =
       is_timed && waiting < most && !type_->proxy ? new arrival_node{home().time()} : nullptr;
@@ -334,6 +337,11 @@ void cell::mark(cell* running) noexcept {
   slice->running.store(running, std::memory_order_release);
 }
 
+inline void cell::lower_gate() noexcept {
+  if (gate_.load(std::memory_order_relaxed) > backlog_depth()) [[unlikely]]
+    gate_.store(backlog_depth(), std::memory_order_relaxed);
+}
+
 bool cell::run(std::uint32_t budget, slice_work& work) {
   struct context {
     cell* previous;
@@ -354,12 +362,13 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
       ++work.steps;
       ++work.system_passes;
       if (state() == cell_state::ended) return leave();
-      if (!yields_ && work.steps < budget && !this_worker.must_yield) continue;
+      if (!yields_ && work.steps < budget && !this_worker.yields_to) continue;
       yields_ = false;
       mark(nullptr);
       return true;
     }
-    if (work.steps >= budget || this_worker.must_yield) {
+    if (work.steps >= budget || this_worker.yields_to) {
+      lower_gate();
       mark(nullptr);
       return true;
     }
@@ -379,6 +388,7 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
     } else {
       // Only one that has not ended at once needs a deadline.
       if (extras_ && extras_->stop_until) want_wake(extras_->stop_until);
+      lower_gate();
       mark(nullptr);
       if (work.is_borrowed || lane_.suspend()) return false;
       mark(this);
@@ -386,6 +396,7 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
     }
     if (!x && !has_stepped) {
       had_backlog_ = false;
+      lower_gate();
       if (is_shedding()) [[unlikely]]
         note_idle();
       mark(nullptr);

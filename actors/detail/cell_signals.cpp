@@ -39,7 +39,7 @@ void cell::handle_system() {
     }
     x = next;
     // Each of many replies may run a continuation that sends.
-    if (x && this_worker.must_yield && state() == cell_state::running) [[unlikely]] {
+    if (x && this_worker.yields_to && state() == cell_state::running) [[unlikely]] {
       more().unhandled_system = x;
       lane_.signal();
       return;

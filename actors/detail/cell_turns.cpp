@@ -416,7 +416,10 @@ void cell::ask(cell* to, request* x, waiting& w, std::int64_t ms) {
   if (request* const ready = prepare_ask(to, x, w, ms)) to->ask(ready);
 }
 
-void cell::await_room(cell* to, waiting& w, std::int64_t ms) { ask(to, new credit_node, w, ms); }
+void cell::await_room(cell* to, waiting& w, std::int64_t ms) {
+  if (to && this_worker.yields_to == to) this_worker.paced_receiver = to->number();
+  ask(to, new credit_node, w, ms);
+}
 
 void cell::on_reply(request* r) {
   waiting* w = extras_ ? extras_->waits.find(r->seq) : nullptr;

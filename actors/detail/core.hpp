@@ -88,7 +88,9 @@ struct thread_context {
   bool is_guest = false;  ///< a delivery, which another thread than the clock's looks after
   bool job_owns_itself = false;  ///< the last job was a cell: nothing of it may be touched
   bool cell_ended = false;  ///< and it has ended
-  bool must_yield = false;  ///< the slice ends after the running handler; see `fairness`
+  /// Unless null, the slice ends after the running handler; see `fairness`. Only for comparison.
+  const cell* yields_to = nullptr;
+  std::uint64_t paced_receiver = 0;  ///< its `number`, if that handler then awaits its `room`
   after_slice* after = nullptr;  ///< what is to be done when the slice has ended
   tick after_since = 0;  ///< the time of the first of these
 

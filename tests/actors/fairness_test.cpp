@@ -224,6 +224,17 @@ TEST_CASE("an actor that always has work gets no extra slices once its backlog i
   CHECK_FALSE(r.is_active());
 }
 
+TEST_CASE("a sender that awaits room needs no extra slices, but the next sender does") {
+  rule r;
+  r.on_backlog(1, 1U, {}, 0ms);
+  r.on_paced(1);
+  r.begin_round(0ms);
+  CHECK_FALSE(r.next());
+  CHECK(r.on_backlog(1, 1U, {}, 0ms));
+  r.begin_round(0ms);
+  CHECK(r.next());
+}
+
 TEST_CASE("a worker tracks a bounded number of receivers, and releases them when it is idle") {
   const auto actor = std::make_shared<int>();
   coppice::detail::fairness<std::shared_ptr<int>> r;
