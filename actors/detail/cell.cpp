@@ -298,18 +298,19 @@ lane::outcome cell::push_at_gate(node* x) noexcept {
     type_->redirect(*this, x);
     return lane::outcome::put;
   }
-  const std::uint32_t most = limit(), waiting = lane_.depth(), backlog = backlog_depth();
-  const bool is_burst = waiting >= backlog && this_worker.yields_to == this;
-  if (waiting >= backlog) report_backlog();
+  // Only the first message of a burst reports the backlog.
+  const bool is_reported = this_worker.yields_to == this;
+  const std::uint32_t most = limit(), backlog = backlog_depth();
+  const std::uint32_t waiting = is_reported ? backlog : lane_.depth();
+  if (waiting >= backlog && !is_reported) report_backlog();
   if (is_shedding()) return push_or_shed(x);
   const bool is_timed = gate_.load(std::memory_order_relaxed) < backlog;
   if (is_timed) gate_.store(std::min(backlog, 4 * (waiting + 1)), std::memory_order_relaxed);
-  // This sender will yield, so its next messages can pass. `run` lowers the gate again.
-  if (is_burst) gate_.store(std::min(most, waiting + backlog / 32), std::memory_order_relaxed);
   // What a proxy has waits for an actor on another node.
   node* const arrival =
       is_timed && waiting < most && !type_->proxy ? new arrival_node{home().time()} : nullptr;
-  const auto outcome = arrival ? lane_.push_behind(arrival, x, most) : lane_.push(x, true, most);
+  const auto outcome =
+      arrival ? lane_.push_behind(arrival, x, most) : lane_.push_with_backoff(x, most);
   if (outcome == lane::outcome::wake) {
     schedule_for_event();
     return lane::outcome::put;
@@ -335,11 +336,6 @@ void cell::mark(cell* running) noexcept {
   // inspector could read a freed cell. C++ does not order a release store before a later `seq_cst`
   // load. On arm64 `stlr` and `ldar` do, and on x86-64 the locked decrement between them does.
   slice->running.store(running, std::memory_order_release);
-}
-
-inline void cell::lower_gate() noexcept {
-  if (gate_.load(std::memory_order_relaxed) > backlog_depth()) [[unlikely]]
-    gate_.store(backlog_depth(), std::memory_order_relaxed);
 }
 
 bool cell::run(std::uint32_t budget, slice_work& work) {
@@ -368,7 +364,6 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
       return true;
     }
     if (work.steps >= budget || this_worker.yields_to) {
-      lower_gate();
       mark(nullptr);
       return true;
     }
@@ -388,7 +383,6 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
     } else {
       // Only one that has not ended at once needs a deadline.
       if (extras_ && extras_->stop_until) want_wake(extras_->stop_until);
-      lower_gate();
       mark(nullptr);
       if (work.is_borrowed || lane_.suspend()) return false;
       mark(this);
@@ -396,7 +390,6 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
     }
     if (!x && !has_stepped) {
       had_backlog_ = false;
-      lower_gate();
       if (is_shedding()) [[unlikely]]
         note_idle();
       mark(nullptr);
@@ -429,8 +422,8 @@ node* cell::next_event() noexcept {
   }
   node* x = held_first_;
   held_first_ = x->next;
-  __builtin_prefetch(held_first_);
-  if (!held_first_) held_last_ = nullptr;
+  if (held_first_) __builtin_prefetch(held_first_);
+  else held_last_ = nullptr;
   return x;
 }
 

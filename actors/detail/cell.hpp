@@ -544,7 +544,6 @@ class cell {
     return weight_.load(std::memory_order_relaxed) > weight_limit_ / 4;
   }
   void report_backlog() noexcept;
-  inline void lower_gate() noexcept;
   lane::outcome push_at_gate(node* x) noexcept;
   /// Apart, so that a light event's way stays short enough to be inlined.
   lane::outcome push_weighed(node* x) noexcept;

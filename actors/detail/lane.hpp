@@ -66,6 +66,12 @@ class lane {
     return push_chain(before, x, true, limit);
   }
 
+  /// The same for a counted `x`. It pauses whenever another thread was faster, because senders that
+  /// keep colliding are faster together if each has the lane for a while.
+  outcome push_with_backoff(node* x, std::uint32_t limit) noexcept {
+    return push_chain<true>(x, x, true, limit);
+  }
+
   /// Says that the system list has something. True: the caller must schedule the actor.
   bool signal() noexcept {
     std::uint64_t seen = word_.load(std::memory_order_relaxed);
@@ -178,10 +184,14 @@ class lane {
     require((bits & ~head_bits) == 0, "a mailbox node is misaligned or beyond 48 bits");
     return bits;
   }
+  template <bool BacksOff = false>
   outcome push_chain(node* oldest, node* newest, bool counted, std::uint32_t limit) noexcept {
     std::uint64_t seen = word_.load(std::memory_order_relaxed);
-    std::uint64_t wanted;
+    std::uint64_t wanted = 0;
     do {
+      if constexpr (BacksOff) {
+        if (wanted != 0) seen = back_off();
+      }
       if (seen & refusing) [[unlikely]]
         return refusal(seen);
       if (counted && (seen >> count_shift) + held_.load(std::memory_order_relaxed) >= limit)
@@ -194,6 +204,8 @@ class lane {
                                           std::memory_order_relaxed));
     return seen & parked ? outcome::wake : outcome::put;
   }
+  /// Returns the word after the pause.
+  std::uint64_t back_off() const noexcept;
   static outcome refusal(std::uint64_t word) noexcept {
     if (word & closed) return outcome::gone;
     if (!(word & stopped_bit)) return outcome::restarting;
@@ -232,6 +244,10 @@ class system_list {
     node* newest = head_.exchange(ended(), std::memory_order_acq_rel);
     return newest == ended() ? nullptr : lane::reversed(newest);
   }
+  /// A hint.
+  bool is_open() const noexcept { return head_.load(std::memory_order_relaxed) != ended(); }
+  /// Undoes `take_and_end`.
+  void reopen() noexcept { head_.store(nullptr, std::memory_order_release); }
 
  private:
   static node* ended() noexcept { return reinterpret_cast<node*>(std::uintptr_t{1}); }

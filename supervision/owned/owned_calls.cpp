@@ -114,7 +114,7 @@ child_list owned_children::list() {
 }
 
 cell_ptr owned_children::awaited_child() {
-  const access locked{*this};
+  const access locked{*this, false};
   if (!current_ || current_->rules.up()) return {};
   const decision& rules = current_->rules;
   for (child_index c = rules.first(); c != no_child; c = rules.next(c))

@@ -28,7 +28,7 @@ owned_children::generation::generation(const supervisor_spec& spec, std::uint64_
             chance) {}
 
 /// The mutex is held for much less time than a thread needs to sleep and wake.
-owned_children::access::access(owned_children& to) : mutex_(to.mutex_) {
+owned_children::access::access(owned_children& to, bool ends_batch) : mutex_(to.mutex_) {
   constexpr int max_pauses = 256;
   for (int pauses = 4; !mutex_.try_lock(); pauses *= 2) {
     if (pauses > max_pauses) {
@@ -39,14 +39,19 @@ owned_children::access::access(owned_children& to) : mutex_(to.mutex_) {
   }
   if (to.current_ && to.scope_)
     to.current_->rules.note_changes(to.scope_->followed.load(std::memory_order_relaxed));
+  if (!ends_batch || !to.is_batching_.load(std::memory_order_relaxed)) return;
+  to.is_batching_.store(false, std::memory_order_relaxed);
+  to.apply_batch(to.batched_.take_and_end(), *this);
 }
 
 owned_children::access::~access() {
   mutex_.unlock();
+  while (applied) destroy(std::exchange(applied, applied->next));
   for (std::stop_source& each : stops) each.request_stop();
 }
 
 owned_children::owned_children(cell& owner) : owner_(owner), may_block_(owner.has_own_thread()) {
+  batched_.take_and_end();
   if (owner.is_owned()) {
     const owned_children& above = *of(*owner.parent());
     scope_ = above.scope_;
@@ -101,7 +106,7 @@ result<cell_ptr> owned_children::spawn(const child_spec& spec, bool is_named,
     return no_thread.error();
   }
 
-  access locked{*this};
+  access locked{*this, false};
   if (!current_) open();
   generation& g = *current_;
   const bool has_predecessor =
@@ -113,6 +118,7 @@ result<cell_ptr> owned_children::spawn(const child_spec& spec, bool is_named,
   if (has_predecessor) ++g.successors;
   else g.rules.start_added(at, no_call, g.actions, true);
   apply(locked);
+  if (!is_named && last_number_ % spawns_per_batch == 0) next_batch(locked);
   return made;
 }
 
@@ -156,22 +162,30 @@ bool owned_children::end_children(bool kills) noexcept {
 // ---- the children's calls -----------------------------------------------------------------------
 
 bool owned_children::on_report(cell& child, report_kind kind, exit_reason why) noexcept {
-  const child_index at = child.index();
-  if (at == no_child) return false;  // the agent, or a successor that has not started
+  if (child.index() == no_child) return false;  // the agent, or a successor that has not started
+  const bool is_routine = kind == report_kind::started ||
+                          (kind == report_kind::ended && child.ends_with_incarnation() &&
+                           why.what() == exit_reason::kind::normal);
+  if (is_routine && batched_.is_open()) {
+    auto* const c = new control_node{control::report};
+    c->report = kind;
+    c->incarnation = child.incarnation();
+    c->from = cell_ptr{&child};
+    c->reason = why;
+    if (batched_.push(c)) return false;
+    destroy(c);
+  }
   access locked{*this};
-  if (!current_ || at >= current_->cells.size() || current_->cells[at].get() != &child)
-    return false;
-  locked.reporter = &child;
-  pass_report(current_->rules, kind, at, &child, child.incarnation(), std::move(why), now(),
-              current_->actions);
-  apply(locked);
+  apply_report(child, kind, child.incarnation(), std::move(why), locked);
   return locked.is_reporter_removed;
 }
 
 void owned_children::on_wake(tick now) noexcept {
-  if (const tick due = wake_at_.load(std::memory_order_relaxed); due == 0 || due > now) return;
+  if (const tick due = wake_at_.load(std::memory_order_relaxed);
+      (due == 0 || due > now) && !is_batching_.load(std::memory_order_relaxed))
+    return;
   access locked{*this};
-  if (!current_) return;
+  if (!current_ || wake_at_.load(std::memory_order_relaxed) > now) return;
   wake_at_.store(0, std::memory_order_relaxed);
   generation& g = *current_;
   const std::chrono::milliseconds time = this->now();
@@ -245,6 +259,35 @@ void owned_children::stop_at(child_index child, access& locked) {
   if (is_successor(child)) g.rules.delete_child(child, no_call, g.actions);
   else g.rules.terminate_child(child, no_call, g.actions);
   apply(locked);
+}
+
+void owned_children::apply_report(cell& child, report_kind kind, std::uint32_t incarnation,
+                                  exit_reason&& why, access& locked) {
+  const child_index at = child.index();
+  locked.is_reporter_removed = false;
+  if (!current_ || at >= current_->cells.size() || current_->cells[at].get() != &child) return;
+  locked.reporter = &child;
+  pass_report(current_->rules, kind, at, &child, incarnation, std::move(why), now(),
+              current_->actions);
+  apply(locked);
+  locked.reporter = nullptr;
+}
+
+void owned_children::apply_batch(node* first, access& locked) {
+  locked.applied = first;
+  for (node* x = first; x; x = x->next) {
+    auto& c = *static_cast<control_node*>(x);
+    apply_report(*c.from, c.report, c.incarnation, std::move(c.reason), locked);
+  }
+}
+
+/// Reports are batched only while no caller and no successor waits for one.
+void owned_children::next_batch(access& locked) {
+  if (is_batching_.load(std::memory_order_relaxed)) return apply_batch(batched_.take(), locked);
+  if (may_block_ || current_->successors > 0 || !current_->terminations.empty()) return;
+  is_batching_.store(true, std::memory_order_relaxed);
+  batched_.reopen();
+  owner_.tell(control::wake);  // which ends the batch once the handler returns or suspends
 }
 
 void owned_children::apply(access& locked) {

@@ -58,6 +58,8 @@ class owned_children final : public ownership {
  private:
   class agent_actor;
 
+  static constexpr std::uint64_t spawns_per_batch = 64;
+
   /// The children of one incarnation of the owner.
   struct generation {
     generation(const supervisor_spec& spec, std::uint64_t chance);
@@ -73,10 +75,11 @@ class owned_children final : public ownership {
     cell_ptr agent;
   };
 
-  /// Holds the mutex, and raises stop tokens once it has released it.
+  /// Holds the mutex, and raises stop tokens once it has released it. With `ends_batch` it first
+  /// applies the `batched_` reports, so that the caller cannot tell that they have waited.
   class access {
    public:
-    explicit access(owned_children& to);
+    explicit access(owned_children& to, bool ends_batch = true);
     ~access();
     access(const access&) = delete;
     access& operator=(const access&) = delete;
@@ -84,6 +87,7 @@ class owned_children final : public ownership {
     std::vector<std::stop_source> stops;
     const cell* reporter = nullptr;  ///< the child that is reporting
     bool is_reporter_removed = false;
+    node* applied = nullptr;  ///< reports, which may hold the last references to their children
 
    private:
     std::mutex& mutex_;
@@ -98,6 +102,10 @@ class owned_children final : public ownership {
   bool is_leaving(child_index child) const;
   bool is_successor(child_index child) const;
   void stop_at(child_index child, access& locked);
+  void apply_report(cell& child, report_kind kind, std::uint32_t incarnation, exit_reason&& why,
+                    access& locked);
+  void apply_batch(node* first, access& locked);
+  void next_batch(access& locked);
   void apply(access& locked);
   void carry_out(action& a, access& locked);
   void remove(const action& a, access& locked);
@@ -108,6 +116,9 @@ class owned_children final : public ownership {
   child_reporter reporter() const { return {current_->rules, owner_, scope_}; }
   std::chrono::milliseconds now() const noexcept { return std::chrono::milliseconds{owner_.now()}; }
 
+  /// While a handler spawns many children, their starts and normal ends wait here for the owner,
+  /// which is faster than competing for the mutex. At all other times the list is closed.
+  system_list batched_;
   cell& owner_;
   const bool may_block_;  ///< the owner has its own thread
   supervision_scope* scope_ = nullptr;  ///< the root's cell keeps it; null outside a tree
@@ -117,6 +128,7 @@ class owned_children final : public ownership {
   std::uint64_t last_number_ = 0;
   bool has_named_number_ = false;  ///< the owner has chosen a number as an id itself
 
+  std::atomic<bool> is_batching_{false};  ///< written under the mutex
   std::atomic<tick> wake_at_{0};  ///< zero: no wake is scheduled
   std::mutex mutex_;
   std::unique_ptr<generation> current_;  ///< null unless `is_open`

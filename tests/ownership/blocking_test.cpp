@@ -102,3 +102,29 @@ TEST_CASE("all children that a handler has spawned start while it blocks its wor
   REQUIRE(f.out.ask(second, spawn_and_block, 5min));
   CHECK(have_started);
 }
+
+TEST_CASE(
+    "children that end or crash while their parent spawns many more are removed or restarted") {
+  threaded_family f;
+  const auto owner = f.spawn(f.parent, {});
+  std::atomic<int> ran{0};
+  const auto spawn_short_lived = [&](puppet& me) {
+    ran = 0;
+    for (int i = 0; i < 1'000; ++i)
+      me.send(spawn_child<puppet>(me, {}).value(), act{[&](puppet& child) {
+                child.stop();
+                ++ran;
+              }});
+    return tools::eventually([&] { return ran == 1'000; });
+  };
+  const act spawn_in_bursts{[&](puppet& me) {
+    CHECK(spawn_short_lived(me));
+    const auto lasting = spawn_child<puppet>(me, {.restart = permanent}).value();
+    me.send(lasting, act{boom});
+    CHECK(tools::eventually([&] { return detail_ref::get(lasting)->incarnation() == 2; }));
+    CHECK(spawn_short_lived(me));
+  }};
+  REQUIRE(f.out.ask(owner, spawn_in_bursts, 5min));
+  CHECK(tools::eventually([&] { return detail_ref::get(owner)->owned_count() == 1; }));
+  CHECK(f.tree.stop(1min));
+}
