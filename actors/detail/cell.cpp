@@ -371,7 +371,7 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
     bool has_stepped = false;
     const bool listens = state() == cell_state::running && !stop_wanted_ && !suspended_;
     if (listens && !turns_ && listening_ == listening::to_all) [[likely]] {
-      x = next_event();
+      x = next_event_inlined();
     } else if (listens && listening_ == listening::postponing &&
                (!turns_ || type_->is_interleaved)) {
       has_stepped = step_postponing();
@@ -406,7 +406,9 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
   }
 }
 
-node* cell::next_event() noexcept {
+node* cell::next_event() noexcept { return next_event_inlined(); }
+
+inline node* cell::next_event_inlined() noexcept {
   if (extras_) {
     if (extras_->interleaved.first) [[unlikely]] {
       extras_->partitioned = false;

@@ -654,6 +654,7 @@ class cell {
   void on_wake(tick at);
   void on_signal(control_node& c);
   node* next_event() noexcept;
+  [[gnu::always_inline]] inline node* next_event_inlined() noexcept;
   node* event_behind(node* arrival) noexcept;
   node* next_interleaved() noexcept;
   std::uint32_t open_turns() const noexcept;
