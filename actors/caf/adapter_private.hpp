@@ -34,6 +34,8 @@ class cell;
 class backlog_listener {
  public:
   virtual void on_backlog(cell& receiver) = 0;
+  /// See `report_earlier_work`.
+  virtual void on_earlier_work(std::chrono::milliseconds) {}
 
  protected:
   ~backlog_listener() = default;

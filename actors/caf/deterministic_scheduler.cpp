@@ -36,6 +36,7 @@ bool deterministic_scheduler::step() {
   const thread_context outside = std::exchange(this_worker, thread_context{});
   this_worker.home = &home_;
   this_worker.unit = &unit_;
+  this_worker.slice_began = home_.clock.now();
   is_in_round_ = is_in_round_ && extra_.run_next();
   if (!is_in_round_) run_regular_slice();
   if (this_worker.after) end_of_slice();

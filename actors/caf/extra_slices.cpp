@@ -6,27 +6,30 @@
 namespace coppice::detail {
 
 bool extra_slices::on_backlog(cell& receiver) {
-  timed_.reset();
-  const cell* const sender = this_worker.running;
-  const backlog_state mailbox{.is_ready = receiver.claim().can_borrow(),
-                              .eighths = receiver.eighths_full(),
-                              .may_slow_sender = sender && sender->is_of_application() &&
-                                                 receiver.policy() == overflow::reject};
-  if (!mailbox.is_ready && !mailbox.is_at_risk() && !is_in_extra_slice()) return false;
+  has_fed_backlog_ = true;
+  const bool is_ready = receiver.claim().can_borrow();
+  if (!is_ready && !is_in_extra_slice()) return false;
   // A handler that sends a burst reads the clock only once.
   const auto now = due_since_ ? *due_since_ : thread_.run_time();
-  const bool yields = rule_.on_backlog(receiver.number(), &receiver, mailbox, now);
+  const bool yields = rule_.on_backlog(receiver.number(), &receiver, is_ready, now);
   if (yields) due_since_ = now;
   return yields;
 }
 
+void extra_slices::on_earlier_work(std::chrono::nanoseconds took) {
+  if (!is_active() || !has_fed_backlog_) return;
+  rule_.on_earlier_work(took);
+  if (!due_since_) due_since_ = thread_.run_time();
+}
+
 void extra_slices::before_regular_slice(caf::resumable& job) {
+  has_fed_backlog_ = false;
   if (const shell* const actor = shell::from(job); actor && actor->has_backlog())
     timed_ = {actor->number(), thread_.run_time()};
 }
 
 bool extra_slices::after_regular_slice(caf::resumable* unfinished, tick now) {
-  if (const auto timed = std::exchange(timed_, std::nullopt))
+  if (const auto timed = std::exchange(timed_, std::nullopt); timed && !has_fed_backlog_)
     rule_.on_backlog_slice(timed->actor, thread_.run_time() - timed->begin);
   if (this_worker.paced_receiver != 0) rule_.on_paced(std::exchange(this_worker.paced_receiver, 0));
   const bool has_yielded = std::exchange(this_worker.yields_to, nullptr) != nullptr;
@@ -46,9 +49,13 @@ bool extra_slices::run_next() {
   shell& actor = shell::of(*slice->actor);
   const std::uint32_t depth = actor.depth();
   bool has_work = true;
+  std::optional<std::uint32_t> handled;
+  has_fed_backlog_ = false;
   this_worker.handled = 0;
+  this_worker.slice_began = actor.now();
   if (actor.claim().borrow()) {
     has_work = actor.run_borrowed(slice->messages);
+    handled = this_worker.handled;
     if (!actor.claim().give_back()) thread_.requeue(&actor);
   }
   this_worker.yields_to = nullptr;
@@ -57,8 +64,7 @@ bool extra_slices::run_next() {
   const remaining_work left = actor.has_backlog()     ? remaining_work::backlog
                               : actor.depth() < depth ? remaining_work::shrinking
                                                       : remaining_work::steady;
-  rule_.on_slice_end(this_worker.handled, has_work ? left : remaining_work::none,
-                     thread_.run_time());
+  rule_.on_slice_end(handled, has_work ? left : remaining_work::none, thread_.run_time());
   return true;
 }
 

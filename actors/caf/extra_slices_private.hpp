@@ -33,6 +33,7 @@ class extra_slices {
 
   /// Returns whether the sender must yield.
   bool on_backlog(cell& receiver);
+  void on_earlier_work(std::chrono::nanoseconds took);
   void before_regular_slice(caf::resumable& job);
   /// `unfinished`: the job, if it has work left. Returns whether a round begins. The caller then
   /// requeues that job, and calls `run_next` until it fails.
@@ -49,7 +50,8 @@ class extra_slices {
 
   runner& thread_;
   fairness<cell_ptr> rule_;
-  std::optional<backlog_slice> timed_;  ///< the running regular slice, until it feeds a backlog
+  std::optional<backlog_slice> timed_;  ///< the running regular slice
+  bool has_fed_backlog_ = false;  ///< in the running slice
   std::optional<std::chrono::nanoseconds> due_since_;  ///< set once the running slice must end
   tick last_round_ = 0;
 };

@@ -20,22 +20,11 @@ enum class remaining_work : std::uint8_t {
   backlog,
 };
 
-/// A mailbox with a backlog, as a sender finds it.
-struct backlog_state {
-  bool is_ready = true;  ///< its actor waits for a worker
-  std::uint32_t eighths = 2;  ///< how full it is
-  /// False if the mailbox may drop messages, or if the sender routes the messages of others.
-  bool may_slow_sender = true;
-
-  /// Whether a slower sender may prevent an overflow. Near the limit it is too late for that.
-  bool is_at_risk() const noexcept { return may_slow_sender && eighths >= 4 && eighths < 7; }
-};
-
 /// Decides when one worker gives extra slices to receivers with a backlog. Pure.
 ///
 /// A run queue gives each actor one slice per pass, however many others send to it. So a sender
 /// that finds a backlog yields after its handler, and a *round* of extra slices follows. Then the
-/// sender gets the rest of its slice, unless the mailbox is at risk and its actor cannot run.
+/// sender gets the rest of its slice, so that a slow receiver does not hold up its other work.
 ///
 /// Each receiver earns as much time for extra slices as the worker spends on regular ones. One that
 /// is cheaper than its senders therefore keeps up, and a slower one takes only half of the worker.
@@ -55,8 +44,6 @@ class fairness {
   static constexpr int max_extra_ratio = 15;
   static constexpr duration extra_slice_time = std::chrono::microseconds{100};
   static constexpr std::uint32_t max_slice_messages = 64;
-  /// A sender that keeps yielding loses the rest of its slice after this time.
-  static constexpr duration max_resume_time = std::chrono::milliseconds{2};
   static constexpr std::size_t max_receivers = 1'024;
 
   struct slice {
@@ -68,8 +55,9 @@ class fairness {
   bool is_active() const noexcept { return !receivers_.empty(); }
   bool is_in_extra_slice() const noexcept { return running_ != nullptr; }
 
-  /// A message goes to a mailbox with a backlog. Returns whether the sender must yield.
-  bool on_backlog(std::uint64_t id, const auto& actor, backlog_state mailbox, duration now) {
+  /// A message goes to a mailbox with a backlog. `is_ready`: its receiver waits for a worker.
+  /// Returns whether the sender must yield.
+  bool on_backlog(std::uint64_t id, const auto& actor, bool is_ready, duration now) {
     if (receivers_.size() == max_receivers && !receivers_.contains(id)) return false;
     if (!is_active()) {
       total_credit_ = cheap_credit_ = initial_credit;
@@ -78,9 +66,9 @@ class fairness {
     const duration earned = running_ ? duration{} : now - since_;
     receiver& r = receivers_.try_emplace(id, id, actor).first->second;
     if (!std::exchange(r.is_behind, true)) r.credit = std::min(r.credit, initial_credit - earned);
-    const bool can_run = mailbox.is_ready && may_run(r, earned);
-    if (!can_run && !running_ && !mailbox.is_at_risk()) return false;
-    if (running_ && !std::exchange(r.is_fed, true)) fed_.push_back(&r);
+    const bool can_run = is_ready && may_run(r, earned);
+    if (!running_) return can_run;
+    if (!std::exchange(r.is_fed, true)) fed_.push_back(&r);
     is_blocked_ = is_blocked_ || !can_run;
     return true;
   }
@@ -90,6 +78,9 @@ class fairness {
   void on_backlog_slice(std::uint64_t id, duration took) {
     if (receivers_.contains(id)) unearned_ += took;
   }
+
+  /// A backlog has got messages that were produced earlier, and then held back for a commit.
+  void on_earlier_work(duration took) noexcept { unearned_ -= took; }
 
   /// The sender waits until the backlog is gone, so only another sender needs extra slices for it.
   void on_paced(std::uint64_t id) {
@@ -101,7 +92,6 @@ class fairness {
   /// Then run each slice that `next` returns.
   void begin_round(duration now, slice rest = {}) {
     sender_ = std::move(rest);
-    resume_until_.reset();
     plan_round(now);
   }
 
@@ -112,18 +102,16 @@ class fairness {
         running_ = &r;
         return slice{r.actor, r.slice_messages};
       }
-    is_blocked_ = false;
-    if (!resume_until_) resume_until_ = since_ + max_resume_time;
-    if (sender_.messages > 0 && since_ < *resume_until_) return sender_;
+    if (sender_.messages > 0) return sender_;
     sender_ = {};
     return std::nullopt;
   }
 
-  /// Ends the slice that `next` has returned. `handled` is 0 if the actor could not run.
-  void on_slice_end(std::uint32_t handled, remaining_work left, duration now) {
+  /// Ends the slice that `next` has returned. `handled` is empty if the actor could not run.
+  void on_slice_end(std::optional<std::uint32_t> handled, remaining_work left, duration now) {
     if (running_) return end_extra_slice(*std::exchange(running_, nullptr), handled, left, now);
-    const bool goes_on = handled > 0 && handled < sender_.messages && left != remaining_work::none;
-    sender_.messages = goes_on ? sender_.messages - handled : 0;
+    const bool goes_on = handled && *handled < sender_.messages && left != remaining_work::none;
+    sender_.messages = goes_on ? sender_.messages - *handled : 0;
     plan_round(now);
   }
 
@@ -160,7 +148,7 @@ class fairness {
     for (duration* const shared : {&total_credit_, &cheap_credit_})
       *shared = std::min(*shared, initial_credit) + max_extra_ratio * earned +
                 (regular - earned) / max_extra_ratio;
-    if (std::exchange(is_blocked_, false)) sender_.messages = 0;
+    is_blocked_ = false;
     std::vector<Actor> released;
     round_.clear();
     for (auto at = receivers_.begin(); at != receivers_.end();) {
@@ -174,7 +162,9 @@ class fairness {
     sort_cheapest_last(round_);
   }
 
-  void end_extra_slice(receiver& r, std::uint32_t handled, remaining_work left, duration now) {
+  void end_extra_slice(receiver& r, std::optional<std::uint32_t> ran, remaining_work left,
+                       duration now) {
+    const std::uint32_t handled = ran.value_or(0);
     const duration took = now - std::exchange(since_, now);
     total_credit_ -= took;
     r.credit -= std::max(took - handled * free_per_message, duration{});
@@ -185,10 +175,10 @@ class fairness {
     }
     if (r.is_cheap()) cheap_credit_ -= took;
     // A stage of a pipeline keeps its last messages if a later stage cannot take them now.
-    const bool is_blocked = (is_blocked_ && !fed_.empty()) || handled == 0;
+    const bool is_blocked = (is_blocked_ && !fed_.empty()) || !ran;
     r.is_behind =
         left == remaining_work::backlog || (left == remaining_work::shrinking && !is_blocked);
-    if (!r.is_behind || handled == 0) round_.pop_back();
+    if (!r.is_behind || !ran) round_.pop_back();
     if (fed_.empty()) return;
     // The next stages run first, and earn the time that it took to produce their messages.
     std::erase_if(round_, [](const receiver* each) { return each->is_fed; });
@@ -211,9 +201,8 @@ class fairness {
   std::vector<receiver*> round_;  ///< the last one runs first
   receiver* running_ = nullptr;  ///< in an extra slice
   std::vector<receiver*> fed_;  ///< the backlogs to which that slice has added
-  bool is_blocked_ = false;  ///< in this round or regular slice, a fed receiver could not run
+  bool is_blocked_ = false;  ///< in this round, a fed receiver could not run
   slice sender_;
-  std::optional<duration> resume_until_;
   duration since_{};  ///< when the credits were last updated
   duration unearned_{};  ///< of the time since then
   duration total_credit_{};  ///< of all receivers together

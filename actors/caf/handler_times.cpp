@@ -7,6 +7,7 @@ namespace coppice::detail {
 
 caf::resumable::resume_result handler_times::timed(caf::resumable& job, execution_unit& unit,
                                                    std::size_t budget) {
+  this_worker.slice_began = last_;
   if (this_worker.mark) home_.count_messages(*this_worker.mark);
   auto* const x = shell::from(job);
   if (!x) return job.resume(&unit, budget);

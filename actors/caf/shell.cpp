@@ -201,6 +201,10 @@ void cell::report_backlog() noexcept {
   else if (claim_.can_borrow()) home_->scheduler->on_backlog(*this);
 }
 
+void report_earlier_work(tick worked) noexcept {
+  if (this_worker.unit) this_worker.unit->on_earlier_work(std::chrono::milliseconds{worked});
+}
+
 void cell::cleanup_foreign(const exit_reason& why) noexcept {
   shell::of(*this).clean_up(to_caf(why));
 }

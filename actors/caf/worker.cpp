@@ -96,9 +96,7 @@ void scheduler::worker::on_backlog(cell& receiver) {
       exec_later(job);
     }
   }
-  if (!extra_.on_backlog(receiver) || !this_worker.running) return;
-  this_worker.yields_to = &receiver;
-  streak_ = slot_streak;
+  if (extra_.on_backlog(receiver) && this_worker.running) this_worker.yields_to = &receiver;
 }
 
 [[gnu::noinline]] void scheduler::worker::take_backlogs() {

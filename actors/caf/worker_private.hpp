@@ -21,6 +21,7 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   /// Called by the running job: the new job runs next, and the one it displaces goes to the ring.
   void exec_later(caf::resumable* job) override;
   void on_backlog(cell& receiver) override;
+  void on_earlier_work(std::chrono::milliseconds took) override { extra_.on_earlier_work(took); }
   std::thread& thread() { return thread_; }
 
   run_queue<caf::resumable> queue;

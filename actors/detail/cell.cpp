@@ -284,12 +284,6 @@ std::uint32_t cell::limit() const noexcept {
   return policy_ == overflow::drop_oldest ? std::min(2 * capacity_, lane::max_capacity) : capacity_;
 }
 
-std::uint32_t cell::eighths_full() const noexcept {
-  const std::uint64_t weight = weight_.load(std::memory_order_relaxed);
-  return std::max(8 * depth() / std::max(capacity_, 1U),
-                  static_cast<std::uint32_t>(8 * weight / weight_limit_));
-}
-
 /// In a burst the first event waits for the shortest time. So further ones are timed, each with
 /// several times as many before it.
 lane::outcome cell::push_at_gate(node* x) noexcept {
@@ -354,9 +348,11 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
   mark(this);
   for (;;) {
     if (lane_.take_signal()) [[unlikely]] {
-      handle_system();
-      ++work.steps;
-      ++work.system_passes;
+      // A pass is one step however often it yields, so no stop waits behind it for another slice.
+      if (handle_system()) {
+        ++work.steps;
+        ++work.system_passes;
+      }
       if (state() == cell_state::ended) return leave();
       if (!yields_ && work.steps < budget && !this_worker.yields_to) continue;
       yields_ = false;

@@ -215,6 +215,7 @@ struct control_node : node {
 static_assert(sizeof(control_node) <= block_step, "a restart takes three of them");
 
 /// A `control::stop` with a deadline; supervisors, who send most, keep theirs to themselves.
+/// Also a `control::wake` that has yielded, with its time.
 struct stop_node : control_node {
   explicit stop_node(tick deadline) noexcept : control_node{control::stop}, until(deadline) {
     type = &type_record;
@@ -359,7 +360,6 @@ class cell {
   std::uint32_t depth() const noexcept { return lane_.depth(); }
   /// The mailbox is at least a quarter full, in messages or in bytes. A momentary figure.
   bool has_backlog() const noexcept { return depth() >= backlog_depth() || has_heavy_backlog(); }
-  std::uint32_t eighths_full() const noexcept;
   queue_claim& claim() noexcept { return claim_; }
   /// Before CAF gets a handle of it: from now on CAF is told of its end.
   void show_to_caf() noexcept;
@@ -648,7 +648,8 @@ class cell {
   void time_blocked_message(const node* interleaved);
   void warn_of_blocked_message();
 
-  void handle_system();
+  /// False: it has yielded, and the next call goes on with the same pass.
+  bool handle_system();
   void on_control(control_node& c);
   void on_reply(request* r);
   void on_wake(tick at);

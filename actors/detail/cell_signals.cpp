@@ -15,7 +15,7 @@ namespace coppice::detail {
 
 // ---- system events ------------------------------------------------------------------------
 
-void cell::handle_system() {
+bool cell::handle_system() {
   const bool resumes = extras_ && extras_->unhandled_system;
   if (resumes) lane_.signal();  // for the list itself
   for (node* x = resumes ? std::exchange(extras_->unhandled_system, nullptr) : system_list_.take();
@@ -39,12 +39,15 @@ void cell::handle_system() {
     }
     x = next;
     // Each of many replies may run a continuation that sends.
-    if (x && this_worker.yields_to && state() == cell_state::running) [[unlikely]] {
-      more().unhandled_system = x;
+    if (this_worker.yields_to && state() == cell_state::running) [[unlikely]] {
+      node* const wake = extras_ ? extras_->unhandled_system : nullptr;  // see `on_wake`
+      if (!wake && !x) break;
+      (wake ? wake->next : more().unhandled_system) = x;
       lane_.signal();
-      return;
+      return false;
     }
   }
+  return true;
 }
 
 void cell::on_control(control_node& c) {
@@ -128,7 +131,9 @@ void cell::on_control(control_node& c) {
     case control::escalate:
       if (alive && !closing_ && c.incarnation == incarnation()) crash(std::move(c.reason));
       break;
-    case control::wake: on_wake(now()); break;
+    case control::wake:
+      on_wake(stop_node::deadline_of(c) ? stop_node::deadline_of(c) : now());
+      break;
     case control::suspend: suspended_ = true; break;
     case control::resume: suspended_ = false; break;
     case control::watch:

@@ -340,8 +340,8 @@ bool inherit_chain(request& x, const request& r) {
 error chain_too_long(const cell& where) {
   return exceeded(lasting_limit::service,
                   "the chain of asks is too long: more than " + std::to_string(max_call_chain) +
-                      " callers are waiting for one reply; pass the request on with `delegate`, "
-                      "or ask with `then` from a handler that is not a coroutine",
+                      " callers are waiting for one reply; let one actor ask the others in a loop, "
+                      "or pass the request on with `delegate` if the actor is not durable",
                   where.path());
 }
 
@@ -497,6 +497,13 @@ void cell::on_wake(tick at) {
     again = false;
     for (waiting* w = waiting_; w; w = w->next) {
       if (!w->until || w->until > at) continue;
+      if (this_worker.yields_to && state() == cell_state::running) [[unlikely]] {
+        // It keeps its time, because replies to later deadlines may arrive meanwhile.
+        auto* const rest = new stop_node{at};
+        rest->what = control::wake;
+        more().unhandled_system = rest;
+        return;
+      }
       again = true;  // what runs now may change the list: look from its head
       complete(*w);
       break;

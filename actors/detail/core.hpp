@@ -91,6 +91,7 @@ struct thread_context {
   /// Unless null, the slice ends after the running handler; see `fairness`. Only for comparison.
   const cell* yields_to = nullptr;
   std::uint64_t paced_receiver = 0;  ///< its `number`, if that handler then awaits its `room`
+  tick slice_began = 0;
   after_slice* after = nullptr;  ///< what is to be done when the slice has ended
   tick after_since = 0;  ///< the time of the first of these
 
@@ -103,6 +104,9 @@ extern thread_local constinit thread_context this_worker;
 
 /// Does what the slice has put off. To be called after each slice, by the thread that ran it.
 void end_of_slice() noexcept;
+
+/// The running actor has just sent messages that took `worked` to produce in an earlier slice.
+void report_earlier_work(tick worked) noexcept;
 
 /// Time for a whole system: the tick, and the timing wheels, one per worker. The thread that drives
 /// it (a clock thread, or a test) sets the tick and fires what fell due.

@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/overflow_advice_private.hpp>
 
+#include <coppice/actors/detail/core.hpp>
+
 namespace coppice::detail {
 
 std::string_view overflow_advice(const cell& to, lane::outcome why) noexcept {
   if (why != lane::outcome::full && why != lane::outcome::heavy) return {};
   if (to.pushes_back()) return quarantine_overflow_advice;
   if (to.type().proxy)
-    return "the mailbox is full of messages that wait to be sent to another process; let the "
-           "sender "
-           "await `room` between batches; for a node, check its link and limits.send_buffer_bytes";
+    return "the mailbox is full of messages that wait to be sent to another process; for a node, "
+           "let the senders await `room` before they have sent 10,000 messages or "
+           "actors.mailbox_bytes in all, and check its link";
   if (why == lane::outcome::heavy)
     return "the mailbox is full: its `mailbox_bytes` limit is reached; let the sender await `room` "
            "between batches, or raise the limit in the actor's spec, or for all actors in "
@@ -18,8 +20,18 @@ std::string_view overflow_advice(const cell& to, lane::outcome why) noexcept {
   if (to.capacity_ == lane::max_capacity)
     return "the mailbox is full: its `capacity` is reached, and cannot be raised; let the sender "
            "await `room` between batches, or await replies";
-  return "the mailbox is full: its `capacity` is reached; let the sender await `room` between "
-         "batches, or raise the receiver's `capacity`";
+  const cell* const sender = this_worker.running;
+  if (to.parent() && to.parent()->type().forwards)
+    return "the mailbox is full: its `capacity` is reached; `room` does not see through a group, "
+           "so "
+           "let the sender await replies, or raise the group's `child.capacity` (at most 60000)";
+  if (sender && sender->is_durable())
+    return "the mailbox is full: its `capacity` is reached; let the durable sender await `commit` "
+           "and "
+           "then `room` between batches, or raise the receiver's `capacity` (at most 60000)";
+  return "the mailbox is full: its `capacity` is reached; let its direct sender await `room` "
+         "between "
+         "batches, or raise the receiver's `capacity` (at most 60000)";
 }
 
 }  // namespace coppice::detail

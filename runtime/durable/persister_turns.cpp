@@ -33,6 +33,16 @@ bool is_logged_delivery(request_kind kind) noexcept {
   return kind == request_kind::queue || kind == request_kind::inbox;
 }
 
+/// Follows the sends of a turn, so that their receivers get the turn's time when they need it.
+class deferred_time final : public deferred_output {
+ public:
+  explicit deferred_time(tick worked) noexcept : worked_(worked) {}
+  void release() noexcept override { report_earlier_work(worked_); }
+
+ private:
+  tick worked_;
+};
+
 }  // namespace
 
 // ---- before the handler -------------------------------------------------------------------------
@@ -253,6 +263,11 @@ void persister::end(deferred_output* x) {
     return roll_back(x ? x->take_back() : nullptr, turn_, *refusal_);
   remember_outcome(x);
   if (turn_.by == trigger::start) sent_at_start_ = !turn_output_.empty();
+  // Whole ticks are right on average. A coroutine's waits lie before its last slice.
+  if (!turn_output_.empty())
+    if (const tick worked = here_.now() - std::max(turn_began_at_, this_worker.slice_began);
+        worked > 0)
+      turn_output_.add(new deferred_time{worked});
   const bool is_from_inbox = x && x->asked() && stored_message_in(*x->asked());
   const node* const message = x ? x->event() : nullptr;
   const std::uint32_t kib = message ? weight_of(*message) : 0;

@@ -28,7 +28,7 @@ struct juggler : coppice::actor<ball> {
 }  // namespace
 
 TEST_CASE("seeded senders and pipelines lose no record, and keep the order of each sender") {
-  const seeds all{24, 2'000};
+  const seeds all{30, 2'000};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     CAPTURE(seed);
     std::mt19937_64 random{seed};
@@ -37,7 +37,7 @@ TEST_CASE("seeded senders and pipelines lose no record, and keep the order of ea
     };
     ledger book;
     executor run{seed};
-    source_plan plan{.by = static_cast<driver>(seed % 4), .burst = up_to(8)};
+    source_plan plan{.by = static_cast<driver>(seed % 5), .burst = up_to(8)};
     for (std::uint32_t stages = up_to(5); stages > 0; --stages)
       plan.to = run.system().spawn<stage>({.id = "stage",
                                            .capacity = 4 * plan.burst * up_to(20),

@@ -46,6 +46,15 @@ struct blocker : coppice::actor<hold> {
   coppice::ref<produce> to;
 };
 
+struct looping : coppice::actor<next_step> {
+  explicit looping(ledger* progress) : book(progress) { send(self(), next_step{}); }
+  void on(next_step) {
+    ++book->handled;
+    send(self(), next_step{});
+  }
+  ledger* book;
+};
+
 }  // namespace
 
 TEST_CASE("on one worker, a cheap pipeline keeps up with one, 200 or 20,000 senders") {
@@ -112,6 +121,25 @@ TEST_CASE("a slow receiver's backlog lets timers fire, and its own stop goes fir
   home.stop(hang);
 }
 
+TEST_CASE("a sender that yields goes on before the run queue, until its replies are handled") {
+  ledger book, other;
+  std::uint64_t first = 0, last = 0, sent = 0;  // of the other actor's progress
+  coppice::system home{{.workers = 1, .spare_workers = 0}};
+  home.spawn<looping>({.id = "other"}, &other);
+  const auto note_progress = [&] {
+    last = other.handled;
+    if (sent++ == 0) first = last;
+  };
+  start_sources(home, 1,
+                {.to = home.spawn<stage>({.id = "sink", .capacity = 4}, &book),
+                 .by = driver::continuations,
+                 .steps = 60,
+                 .burst = 2,
+                 .work = note_progress});
+  REQUIRE(is_settled(home, book, 120));
+  CHECK(last - first <= 64);
+}
+
 TEST_CASE("four workers that borrow small mailboxes handle each record once, and in order") {
   for (std::uint32_t round = 0; round < 12; ++round) {
     ledger book;
@@ -123,7 +151,7 @@ TEST_CASE("four workers that borrow small mailboxes handle each record once, and
                                                 }});
     for (int i = 0; i < 3; ++i) to = home.spawn<stage>({.id = "stage", .capacity = 16}, &book, to);
     const std::uint64_t sent = start_sources(
-        home, 2 + 5 * round, {.to = to, .by = static_cast<driver>(round % 4), .burst = 2});
+        home, 2 + 5 * round, {.to = to, .by = static_cast<driver>(round % 5), .burst = 2});
     CHECK(is_settled(home, book, sent));
     CHECK(book.out_of_order == 0);
   }

@@ -101,8 +101,7 @@ class model_worker {
     model_actor& a = actors[to];
     if (is_fair && has_backlog(a)) {
       has_fed_backlog_ = true;
-      must_yield_ =
-          rule_.on_backlog(to, to, {.eighths = 8 * a.depth / capacity}, now_) || must_yield_;
+      must_yield_ = rule_.on_backlog(to, to, true, now_) || must_yield_;
     }
     if (a.depth == capacity) ++a.lost;
     else ++a.depth;
@@ -171,7 +170,9 @@ TEST_CASE("many slow receivers hardly delay other actors, and a cheap one among 
     return w;
   };
   model_worker fair = shape(true), unfair = shape(false);
-  CHECK(fair.after_passes(10) < unfair.after_passes(10) * 1.2);
+  // Their own regular slices take 99 % of a pass, and earn them almost nothing.
+  const rule::duration usual = unfair.after_passes(10), of_sources = 50 * 100 * 64 * 100ns;
+  CHECK(fair.after_passes(10) <= usual + usual / 15 + 15 * of_sources);
   CHECK(fair.actors[0].lost == 0);
 }
 
@@ -185,21 +186,11 @@ TEST_CASE("a cheap receiver keeps up with a sender that is itself overloaded") {
   CHECK(w.actors[cheap].lost == 0);
 }
 
-TEST_CASE("a sender keeps its whole slices if the mailbox overflows anyway") {
+TEST_CASE("the sender of a slow receiver keeps its whole slices") {
   model_worker w;
-  w.add_sources(1, 200ns, std::vector<std::size_t>(100, w.add({.cost = 100us})));
-  w.add_sources(2, 200ns, {0});
-  w.actors[0].depth = w.capacity;
+  w.add_sources(2, 1ms, {w.add({.cost = 10ms})});
   w.after_passes(100);
-  CHECK(w.actors[3].handled == 100 * 64);
-}
-
-TEST_CASE("a few senders slow down for a slower receiver, but run in each pass") {
-  model_worker w;
-  w.add_sources(8, 1us, {w.add({.cost = 100us})});
-  w.after_passes(100);
-  CHECK(w.lost() == 0);
-  for (const model_actor& each : w.actors) CHECK(each.handled >= 100);
+  CHECK(w.actors[1].handled == 100 * 64);
 }
 
 TEST_CASE("backlogs that feed each other leave a sixteenth of the time to the run queue") {
@@ -215,7 +206,7 @@ TEST_CASE("backlogs that feed each other leave a sixteenth of the time to the ru
 
 TEST_CASE("an actor that always has work gets no extra slices once its backlog is gone") {
   rule r;
-  REQUIRE(r.on_backlog(1, 1U, {}, 0ms));
+  REQUIRE(r.on_backlog(1, 1U, true, 0ms));
   r.begin_round(0ms);
   REQUIRE(r.next());
   r.on_slice_end(1, remaining_work::steady, 1us);
@@ -226,11 +217,11 @@ TEST_CASE("an actor that always has work gets no extra slices once its backlog i
 
 TEST_CASE("a sender that awaits room needs no extra slices, but the next sender does") {
   rule r;
-  r.on_backlog(1, 1U, {}, 0ms);
+  r.on_backlog(1, 1U, true, 0ms);
   r.on_paced(1);
   r.begin_round(0ms);
   CHECK_FALSE(r.next());
-  CHECK(r.on_backlog(1, 1U, {}, 0ms));
+  CHECK(r.on_backlog(1, 1U, true, 0ms));
   r.begin_round(0ms);
   CHECK(r.next());
 }
@@ -238,9 +229,9 @@ TEST_CASE("a sender that awaits room needs no extra slices, but the next sender 
 TEST_CASE("a worker tracks a bounded number of receivers, and releases them when it is idle") {
   const auto actor = std::make_shared<int>();
   coppice::detail::fairness<std::shared_ptr<int>> r;
-  for (std::uint64_t id = 0; id < rule::max_receivers; ++id) r.on_backlog(id, actor, {}, 0ms);
-  CHECK(r.on_backlog(0, actor, {}, 0ms));
-  CHECK_FALSE(r.on_backlog(rule::max_receivers, actor, {}, 0ms));
+  for (std::uint64_t id = 0; id < rule::max_receivers; ++id) r.on_backlog(id, actor, true, 0ms);
+  CHECK(r.on_backlog(0, actor, true, 0ms));
+  CHECK_FALSE(r.on_backlog(rule::max_receivers, actor, true, 0ms));
   r.clear();
   CHECK(actor.use_count() == 1);
 }

@@ -8,6 +8,8 @@
 
 #include <doctest/doctest.h>
 
+#include <atomic>
+
 using namespace std::chrono_literals;
 
 namespace {
@@ -34,7 +36,7 @@ class page : public coppice::durable<total, visit> {
 struct house {
   coppice::system home;
   coppice::store::address store = home.spawn<coppice::store::memory_engine>({.id = "store"});
-  house() {
+  explicit house(coppice::system_options options = {}) : home(options) {
     coppice::detail::durable_registry::of(coppice::detail::core_of(home)).open_store = [this] {
       return coppice::store::address{store};
     };
@@ -72,4 +74,46 @@ TEST_CASE("a handler that throws has changed nothing, and the next event finds t
   CHECK(here.ask(pages, visit{"/home", 1}, 5s).error().code() == coppice::errc::crashed);
   CHECK(here.ask(pages, visit{"/home"}, 5s)->visits == 2);
   site.stop(5s);
+}
+
+namespace {
+
+struct record_line {};
+
+void compute(int steps) {
+  for (std::atomic<int> i{0}; i < steps;) ++i;
+}
+
+class audited_page : public coppice::durable<total, visit> {
+ public:
+  explicit audited_page(coppice::ref<record_line> audit) : audit_(std::move(audit)) {}
+  total on(const visit&) {
+    compute(1'000'000);
+    for (int i = 0; i < 200; ++i) send(audit_, record_line{});
+    return {++change().visits};
+  }
+
+ private:
+  coppice::ref<record_line> audit_;
+};
+
+struct auditor : coppice::actor<record_line> {
+  void on(record_line) { compute(1'000); }
+};
+
+}  // namespace
+
+TEST_CASE("a cheaper receiver keeps up when the sends of many turns are released together") {
+  house h{{.workers = 1, .spare_workers = 0}};
+  coppice::ref<visit> pages;
+  coppice::supervised_tree site{h.home, "site", [&](coppice::children& all) {
+                                  pages =
+                                      all.keyed<audited_page>("pages", all.add<auditor>("auditor"));
+                                }};
+  REQUIRE(site.wait_until_up(1min));
+  coppice::outside here{h.home};
+  for (int i = 0; i < 100; ++i) here.send(pages, visit{std::to_string(i)});
+  for (int i = 0; i < 100; ++i) REQUIRE(here.ask(pages, visit{std::to_string(i)}, 2min));
+  CHECK(h.home.dead_letters() == coppice::dead_letter_counts{});
+  REQUIRE(site.stop(1min));
 }

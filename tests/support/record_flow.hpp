@@ -55,7 +55,7 @@ class stage : public coppice::actor<record, produce> {
 };
 
 /// What runs the steps of a source.
-enum class driver : std::uint8_t { own_messages, awaited_replies, continuations, timers };
+enum class driver : std::uint8_t { own_messages, awaited_replies, continuations, timers, timeouts };
 
 struct source_plan {
   coppice::ref<record> to{};
@@ -65,8 +65,11 @@ struct source_plan {
 };
 
 struct next_step {};
+struct unanswered {
+  using reply = produced;
+};
 
-class source : public coppice::actor<produce, next_step> {
+class source : public coppice::actor<produce, next_step, unanswered> {
  public:
   source(std::uint32_t index, source_plan plan, coppice::ref<produce> service)
       : index_(index), plan_(std::move(plan)), service_(std::move(service)) {}
@@ -80,6 +83,10 @@ class source : public coppice::actor<produce, next_step> {
         ask(service_, produce{}, 10min).then([this](const coppice::result<produced>&) {
           on(next_step{});
         });
+      if (plan_.by == driver::timeouts)
+        ask(self(), unanswered{}, 1ms).then([this](const coppice::result<produced>&) {
+          on(next_step{});
+        });
       if (plan_.by != driver::awaited_replies) continue;
       auto asked = ask(service_, produce{}, 10min);
       const auto reply = co_await asked;
@@ -88,6 +95,7 @@ class source : public coppice::actor<produce, next_step> {
     }
     co_return produced{};
   }
+  void on(unanswered, coppice::reply_slot<produced> slot) { slots_.push_back(std::move(slot)); }
   void on(next_step) {
     for (std::uint32_t i = 0; i < plan_.burst; ++i) {
       if (plan_.work) plan_.work();
@@ -100,6 +108,7 @@ class source : public coppice::actor<produce, next_step> {
  private:
   std::uint32_t index_, sent_ = 0;
   source_plan plan_;
+  std::vector<coppice::reply_slot<produced>> slots_;
   coppice::ref<produce> service_;
 };
 

@@ -130,6 +130,7 @@ class persister {
   void begin(bool is_coroutine, trigger by = trigger::other,
              const call_mark* mark = nullptr) noexcept {
     mark_ = mark;
+    turn_began_at_ = here_.now();
     turn_ = {is_coroutine ? turn_state::phase::suspendable : turn_state::phase::synchronous, by};
   }
   trigger turn_trigger() const noexcept { return turn_.by; }
@@ -364,6 +365,7 @@ class persister {
   std::unique_ptr<outbox_buffer> outbox_;  ///< null until it is needed
   std::unique_ptr<key_lookahead> lookahead_;  ///< likewise
   std::unique_ptr<actor_rows> own_rows_;  ///< likewise
+  tick turn_began_at_ = 0;
   tick run_began_at_ = 0;  ///< of the last delivery that followed no other
 
   // The next commit, and the one in flight.
