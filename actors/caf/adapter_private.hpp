@@ -35,7 +35,8 @@ class backlog_listener {
  public:
   virtual void on_backlog(cell& receiver) = 0;
   /// See `report_earlier_work`.
-  virtual void on_earlier_work(std::chrono::milliseconds) {}
+  virtual void on_earlier_work(std::chrono::milliseconds /*took*/,
+                               std::chrono::milliseconds /*ago*/) {}
 
  protected:
   ~backlog_listener() = default;

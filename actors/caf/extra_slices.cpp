@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/caf/extra_slices_private.hpp>
 
+#include <algorithm>
 #include <utility>
 
 namespace coppice::detail {
@@ -16,10 +17,10 @@ bool extra_slices::on_backlog(cell& receiver) {
   return yields;
 }
 
-void extra_slices::on_earlier_work(std::chrono::nanoseconds took) {
+void extra_slices::on_earlier_work(std::chrono::nanoseconds took, std::chrono::nanoseconds ago) {
   if (!is_active() || !has_fed_backlog_) return;
-  rule_.on_earlier_work(took);
   if (!due_since_) due_since_ = thread_.run_time();
+  rule_.on_earlier_work(took, *due_since_ - ago);
 }
 
 void extra_slices::before_regular_slice(caf::resumable& job) {
@@ -55,7 +56,8 @@ bool extra_slices::run_next() {
   this_worker.slice_began = actor.now();
   if (actor.claim().borrow()) {
     has_work = actor.run_borrowed(slice->messages);
-    handled = this_worker.handled;
+    const bool is_over = !is_in_extra_slice() && !this_worker.yields_to;
+    handled = is_over ? slice->messages : std::min(this_worker.handled, slice->messages);
     if (!actor.claim().give_back()) thread_.requeue(&actor);
   }
   this_worker.yields_to = nullptr;

@@ -33,7 +33,7 @@ class extra_slices {
 
   /// Returns whether the sender must yield.
   bool on_backlog(cell& receiver);
-  void on_earlier_work(std::chrono::nanoseconds took);
+  void on_earlier_work(std::chrono::nanoseconds took, std::chrono::nanoseconds ago);
   void before_regular_slice(caf::resumable& job);
   /// `unfinished`: the job, if it has work left. Returns whether a round begins. The caller then
   /// requeues that job, and calls `run_next` until it fails.

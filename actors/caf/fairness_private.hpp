@@ -65,7 +65,10 @@ class fairness {
     }
     const duration earned = running_ ? duration{} : now - since_;
     receiver& r = receivers_.try_emplace(id, id, actor).first->second;
-    if (!std::exchange(r.is_behind, true)) r.credit = std::min(r.credit, initial_credit - earned);
+    if (!std::exchange(r.is_behind, true)) {
+      r.credit = std::min(r.credit, initial_credit - earned);
+      r.behind_since = now;
+    }
     const bool can_run = is_ready && may_run(r, earned);
     if (!running_) return can_run;
     if (!std::exchange(r.is_fed, true)) fed_.push_back(&r);
@@ -80,7 +83,11 @@ class fairness {
   }
 
   /// A backlog has got messages that were produced earlier, and then held back for a commit.
-  void on_earlier_work(duration took) noexcept { unearned_ -= took; }
+  /// A receiver that was already behind at that time has earned it then.
+  void on_earlier_work(duration took, duration began) noexcept {
+    earlier_work_ += took;
+    earlier_work_began_ = began;
+  }
 
   /// The sender waits until the backlog is gone, so only another sender needs extra slices for it.
   void on_paced(std::uint64_t id) {
@@ -118,7 +125,7 @@ class fairness {
   /// The worker has no other work, so no receiver waits for it.
   void clear() {
     round_.clear();
-    unearned_ = {};
+    unearned_ = earlier_work_ = {};
     const slice sender = std::exchange(sender_, {});
     const auto released = std::exchange(receivers_, {});
   }
@@ -131,6 +138,7 @@ class fairness {
     std::uint64_t id;
     Actor actor;
     duration credit = initial_credit;  ///< at `since_`
+    duration behind_since{};
     duration message_cost{};  ///< in its last extra slice
     std::uint32_t slice_messages = 1;
     bool is_behind = false;  ///< false: it has caught up, and is listed until its credit is back
@@ -145,8 +153,9 @@ class fairness {
   void plan_round(duration now) {
     const duration regular = now - std::exchange(since_, now);
     const duration earned = regular - std::exchange(unearned_, {});
+    const duration earlier = std::exchange(earlier_work_, {});
     for (duration* const shared : {&total_credit_, &cheap_credit_})
-      *shared = std::min(*shared, initial_credit) + max_extra_ratio * earned +
+      *shared = std::min(*shared, initial_credit) + max_extra_ratio * (earned + earlier) +
                 (regular - earned) / max_extra_ratio;
     is_blocked_ = false;
     std::vector<Actor> released;
@@ -154,6 +163,7 @@ class fairness {
     for (auto at = receivers_.begin(); at != receivers_.end();) {
       receiver& r = at->second;
       r.credit = std::min(r.credit, initial_credit) + earned;
+      if (r.behind_since > earlier_work_began_) r.credit += earlier;
       if (r.is_behind && may_run(r)) round_.push_back(&r);
       const bool stays = r.is_behind || r.credit < initial_credit;
       if (!stays) released.push_back(std::move(r.actor));
@@ -205,6 +215,7 @@ class fairness {
   slice sender_;
   duration since_{};  ///< when the credits were last updated
   duration unearned_{};  ///< of the time since then
+  duration earlier_work_{}, earlier_work_began_{};  ///< reported since then
   duration total_credit_{};  ///< of all receivers together
   duration cheap_credit_{};  ///< the same without long handlers, whose debts take long to repay
 };

@@ -201,8 +201,11 @@ void cell::report_backlog() noexcept {
   else if (claim_.can_borrow()) home_->scheduler->on_backlog(*this);
 }
 
-void report_earlier_work(tick worked) noexcept {
-  if (this_worker.unit) this_worker.unit->on_earlier_work(std::chrono::milliseconds{worked});
+void report_earlier_work(tick from, tick to) noexcept {
+  using std::chrono::milliseconds;
+  if (this_worker.unit)
+    this_worker.unit->on_earlier_work(milliseconds{to - from},
+                                      milliseconds{this_worker.home->clock.now() - from});
 }
 
 void cell::cleanup_foreign(const exit_reason& why) noexcept {

@@ -21,7 +21,9 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   /// Called by the running job: the new job runs next, and the one it displaces goes to the ring.
   void exec_later(caf::resumable* job) override;
   void on_backlog(cell& receiver) override;
-  void on_earlier_work(std::chrono::milliseconds took) override { extra_.on_earlier_work(took); }
+  void on_earlier_work(std::chrono::milliseconds took, std::chrono::milliseconds ago) override {
+    extra_.on_earlier_work(took, ago);
+  }
   std::thread& thread() { return thread_; }
 
   run_queue<caf::resumable> queue;

@@ -348,11 +348,7 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
   mark(this);
   for (;;) {
     if (lane_.take_signal()) [[unlikely]] {
-      // A pass is one step however often it yields, so no stop waits behind it for another slice.
-      if (handle_system()) {
-        ++work.steps;
-        ++work.system_passes;
-      }
+      handle_system(work);
       if (state() == cell_state::ended) return leave();
       if (!yields_ && work.steps < budget && !this_worker.yields_to) continue;
       yields_ = false;

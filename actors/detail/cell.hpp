@@ -648,8 +648,12 @@ class cell {
   void time_blocked_message(const node* interleaved);
   void warn_of_blocked_message();
 
-  /// False: it has yielded, and the next call goes on with the same pass.
-  bool handle_system();
+  // The system list: cell_passes.cpp.
+  void handle_system(slice_work& work);
+  [[gnu::always_inline]] inline node* handle_system_message(node* x);
+  void count_overdue() noexcept;
+  bool handle_overdue();
+
   void on_control(control_node& c);
   void on_reply(request* r);
   void on_wake(tick at);

@@ -177,6 +177,7 @@ void cell::finish_incarnation(exit_reason why) noexcept {
   const bool was_starting = state() == cell_state::starting;
   begin_closing();
   leave_turns();
+  if (extras_) extras_->passes.overdue = 0;
   if (stop_marks_.exchange(0, std::memory_order_relaxed) & token_taken) {
     std::stop_source source{std::nostopstate};
     {

@@ -29,7 +29,8 @@
 /// waits), cell_life.cpp (start to end of incarnation and address), cell_signals.cpp (control
 /// events, timers, watches, links), cell_shedding.cpp (load shedding), cell_screening.cpp and
 /// cell_holding.cpp (the quarantine), cell_tailing.cpp (`coppice tail`), cell_owning.cpp (owned
-/// children), cell_postponing.cpp and cell_starvation.cpp (messages that wait).
+/// children), cell_postponing.cpp and cell_starvation.cpp (messages that wait), and
+/// cell_passes.cpp (the system list).
 namespace coppice::detail {
 
 inline constexpr std::uint32_t max_turns = 1'000;  // of an actor with interleaved events, at a time
@@ -120,6 +121,15 @@ struct blocked_message {
   std::uint64_t handled = 0;  ///< the actor's count when the timing began
 };
 
+/// Consecutive passes through the system list. All zero once the list has been empty.
+struct system_passes {
+  node* rest = nullptr;  ///< of a pass that has yielded
+  std::uint32_t before_yield = 0;  ///< the messages that this pass has handled; 0: none has yielded
+  std::uint32_t streak = 0;  ///< system messages that have gone ahead of the mailbox
+  std::uint32_t overdue = 0;  ///< the oldest messages of the mailbox, which go before the next pass
+  tick overdue_until = 0;
+};
+
 /// What few cells need; made on first use.
 struct extras {
   timer_queue timers;
@@ -130,7 +140,7 @@ struct extras {
   /// Of destroyed turns, settled when the object is gone. Before the first start, the signals of
   /// `defer_until_start`.
   node* envelopes = nullptr;
-  node* unhandled_system = nullptr;  ///< what was left of the system list when the cell yielded
+  system_passes passes;
   node_queue interleaved;  ///< held events that may be handled while a turn waits
   bool partitioned = false;  ///< the held events have been looked through for such
   bool was_start_refused = false;  ///< the last start, by the quarantine
@@ -217,6 +227,7 @@ void cell::remove_messages(Take take) noexcept {
   };
   if (!lane_.empty()) append(lane_.take());
   if (extras_) extras_->interleaved = filter(extras_->interleaved.first);
+  if (extras_) extras_->passes.overdue = 0;
   const node_queue held = filter(held_first_);
   held_first_ = held.first;
   held_last_ = held.last;

@@ -15,41 +15,6 @@ namespace coppice::detail {
 
 // ---- system events ------------------------------------------------------------------------
 
-bool cell::handle_system() {
-  const bool resumes = extras_ && extras_->unhandled_system;
-  if (resumes) lane_.signal();  // for the list itself
-  for (node* x = resumes ? std::exchange(extras_->unhandled_system, nullptr) : system_list_.take();
-       x;) {
-    node* next = x->next;
-    if (this_worker.mark) this_worker.mark->next_signal();
-    if (x->type->kind == node_kind::reply) {
-      on_reply(static_cast<request*>(x));
-    } else if (x->type->kind == node_kind::credit && type_->proxy && object_) {
-      x->next = nullptr;
-      type_->dispatch(object_, x, *this);
-    } else if (x->type->kind == node_kind::credit) {
-      x->type = &credit_node::as_reply;
-      answer(static_cast<request*>(x));
-    } else if (auto& c = *static_cast<control_node*>(x); !is_owned_ || incarnation() > 0 ||
-                                                         state() != cell_state::down ||
-                                                         !defer_until_start(c)) {
-      next = c.next;
-      on_control(c);
-      destroy(x);
-    }
-    x = next;
-    // Each of many replies may run a continuation that sends.
-    if (this_worker.yields_to && state() == cell_state::running) [[unlikely]] {
-      node* const wake = extras_ ? extras_->unhandled_system : nullptr;  // see `on_wake`
-      if (!wake && !x) break;
-      (wake ? wake->next : more().unhandled_system) = x;
-      lane_.signal();
-      return false;
-    }
-  }
-  return true;
-}
-
 void cell::on_control(control_node& c) {
   const cell_state s = state();
   const bool alive =

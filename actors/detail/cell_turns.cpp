@@ -497,11 +497,11 @@ void cell::on_wake(tick at) {
     again = false;
     for (waiting* w = waiting_; w; w = w->next) {
       if (!w->until || w->until > at) continue;
-      if (this_worker.yields_to && state() == cell_state::running) [[unlikely]] {
+      if (this_worker.yields_to && object_) [[unlikely]] {
         // It keeps its time, because replies to later deadlines may arrive meanwhile.
         auto* const rest = new stop_node{at};
         rest->what = control::wake;
-        more().unhandled_system = rest;
+        more().passes.rest = rest;
         return;
       }
       again = true;  // what runs now may change the list: look from its head

@@ -105,8 +105,8 @@ extern thread_local constinit thread_context this_worker;
 /// Does what the slice has put off. To be called after each slice, by the thread that ran it.
 void end_of_slice() noexcept;
 
-/// The running actor has just sent messages that took `worked` to produce in an earlier slice.
-void report_earlier_work(tick worked) noexcept;
+/// The running actor has just sent messages that it produced earlier, between these times.
+void report_earlier_work(tick from, tick to) noexcept;
 
 /// Time for a whole system: the tick, and the timing wheels, one per worker. The thread that drives
 /// it (a clock thread, or a test) sets the tick and fires what fell due.

@@ -244,6 +244,8 @@ class system_list {
     node* newest = head_.exchange(ended(), std::memory_order_acq_rel);
     return newest == ended() ? nullptr : lane::reversed(newest);
   }
+  /// Consumer: what `take` would return, newest first. The list must be open.
+  const node* newest() const noexcept { return head_.load(std::memory_order_acquire); }
   /// A hint.
   bool is_open() const noexcept { return head_.load(std::memory_order_relaxed) != ended(); }
   /// Undoes `take_and_end`.

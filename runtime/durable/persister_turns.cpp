@@ -36,11 +36,11 @@ bool is_logged_delivery(request_kind kind) noexcept {
 /// Follows the sends of a turn, so that their receivers get the turn's time when they need it.
 class deferred_time final : public deferred_output {
  public:
-  explicit deferred_time(tick worked) noexcept : worked_(worked) {}
-  void release() noexcept override { report_earlier_work(worked_); }
+  deferred_time(tick from, tick to) noexcept : from_(from), to_(to) {}
+  void release() noexcept override { report_earlier_work(from_, to_); }
 
  private:
-  tick worked_;
+  tick from_, to_;
 };
 
 }  // namespace
@@ -264,10 +264,9 @@ void persister::end(deferred_output* x) {
   remember_outcome(x);
   if (turn_.by == trigger::start) sent_at_start_ = !turn_output_.empty();
   // Whole ticks are right on average. A coroutine's waits lie before its last slice.
-  if (!turn_output_.empty())
-    if (const tick worked = here_.now() - std::max(turn_began_at_, this_worker.slice_began);
-        worked > 0)
-      turn_output_.add(new deferred_time{worked});
+  const tick began = std::max(turn_began_at_, this_worker.slice_began);
+  if (!turn_output_.empty() && here_.now() > began)
+    turn_output_.add(new deferred_time{began, here_.now()});
   const bool is_from_inbox = x && x->asked() && stored_message_in(*x->asked());
   const node* const message = x ? x->event() : nullptr;
   const std::uint32_t kib = message ? weight_of(*message) : 0;

@@ -8,6 +8,7 @@
 #include <memory>
 #include <random>
 #include <stdexcept>
+#include <utility>
 
 #include "record_flow.hpp"
 #include "seeds.hpp"
@@ -25,7 +26,55 @@ struct juggler : coppice::actor<ball> {
   void on(const ball& b) { send(b.back, ball{self()}); }
 };
 
+struct query {
+  using reply = record;
+};
+/// Follows each reply with a message of the same number.
+struct numbering : coppice::actor<query> {
+  explicit numbering(const coppice::ref<record>* to) : client(to) {}
+  void on(query, coppice::reply_slot<record> slot) {
+    slot.answer(record{.number = ++last});
+    if (last % 100 == 0) send(*client, record{.number = last});
+  }
+  const coppice::ref<record>* client;
+  std::uint32_t last = 0;
+};
+/// Keeps a window of requests open until it has handled 50 messages.
+struct windowed : coppice::actor<record> {
+  windowed(coppice::ref<query> to, int window, ledger* counts)
+      : server(std::move(to)), book(counts) {
+    for (int i = 0; i < window; ++i) ask_again();
+  }
+  void ask_again() {
+    ask(server, query{}, 1h).then([this](const coppice::result<record>& reply) {
+      last = reply.value().number;
+      if (book->handled < 50) ask_again();
+    });
+  }
+  void on(const record& r) {
+    ++book->handled;
+    if (r.number > last) ++book->out_of_order;
+  }
+  coppice::ref<query> server;
+  ledger* book;
+  std::uint32_t last = 0;
+};
+
 }  // namespace
+
+TEST_CASE("endless replies do not starve the mailbox, and no message overtakes an earlier reply") {
+  for (const int window : {26, 27, 32, 52, 90}) {
+    CAPTURE(window);
+    ledger book;
+    executor run;
+    coppice::ref<record> client;
+    const auto server = run.system().spawn<numbering>({.id = "server", .capacity = 100}, &client);
+    client = run.system().spawn<windowed>({.id = "client"}, server, window, &book);
+    CHECK(run.run_until_idle(20'000));
+    CHECK(book.handled >= 50);
+    CHECK(book.out_of_order == 0);
+  }
+}
 
 TEST_CASE("seeded senders and pipelines lose no record, and keep the order of each sender") {
   const seeds all{30, 2'000};

@@ -138,7 +138,7 @@ model_worker seeded_pipeline(std::uint64_t seed) {
 }  // namespace
 
 TEST_CASE("stages that are cheaper than their sources lose nothing, in seeded pipelines") {
-  const seeds all{30, 5'000};
+  const seeds all{12, 5'000};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     CAPTURE(seed);
     model_worker fair = seeded_pipeline(seed), unfair = seeded_pipeline(seed);
@@ -224,6 +224,17 @@ TEST_CASE("a sender that awaits room needs no extra slices, but the next sender 
   CHECK(r.on_backlog(1, 1U, true, 0ms));
   r.begin_round(0ms);
   CHECK(r.next());
+}
+
+TEST_CASE("earlier work counts only for a receiver that has fallen behind since") {
+  for (const rule::duration began : {0ms, 200ms}) {
+    rule r;
+    r.on_backlog(1, 1U, true, 100ms);
+    r.on_earlier_work(50ms, began);
+    rule::duration now = 300ms;
+    for (r.begin_round(now); r.next();) r.on_slice_end(1, remaining_work::backlog, now += 1ms);
+    CHECK(now - 300ms == (began == 0ms ? 253ms : 203ms));
+  }
 }
 
 TEST_CASE("a worker tracks a bounded number of receivers, and releases them when it is idle") {

@@ -37,6 +37,8 @@ TEST_CASE("a collector behind a group or guard keeps up with 300 senders, on eac
     for (const auto& target : nodes.at[node]) {
       CAPTURE(node);
       CAPTURE(target.first);
+      nodes.send(node, target.second, record{});  // a new proxy first waits for a lookup
+      nodes.run.advance(1s);
       handled = 0;
       std::uint64_t sent = 0;
       nodes.run.run_on(node, [&](testing::simulated_node& n) {
