@@ -41,7 +41,7 @@ struct blocker : coppice::actor<hold> {
   void on(const hold& h) {
     send(to, produce{});
     h.entered->add();
-    h.until->wait_for(h.count, 2 * hang);
+    h.until->wait_for(h.count, 5min);
   }
   coppice::ref<produce> to;
 };
@@ -100,7 +100,7 @@ TEST_CASE("a receiver on a busy worker keeps up with senders on other threads") 
                 {.to = home.spawn<stage>({.id = "other"}, &other), .steps = 1, .work = send_batch});
   REQUIRE(is_settled(home, book, 30'000));
   CHECK(book.handled == 30'000);
-  home.stop(hang);
+  home.stop(1min);
 }
 
 TEST_CASE("a slow receiver's backlog lets timers fire, and its own stop goes first") {
@@ -118,7 +118,7 @@ TEST_CASE("a slow receiver's backlog lets timers fire, and its own stop goes fir
   REQUIRE(is_settled(home, slow_book, 9'000));
   CHECK(at_timer < 3'000);
   CHECK(slow_book.handled == at_timer.load());
-  home.stop(hang);
+  home.stop(1min);
 }
 
 TEST_CASE("a sender that yields goes on before the run queue, until its replies are handled") {

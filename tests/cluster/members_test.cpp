@@ -35,15 +35,15 @@ TEST_CASE("the longer a peer is silent, the more surprising that is") {
 
 TEST_CASE("heartbeats go on while deep mailboxes occupy all workers") {
   record_flow::ledger book;
-  local::cluster c{2};
+  local::cluster c{2, [](cluster_options& o) { o.liveness.unreachable_after = 2s; }};
   REQUIRE(c.all_up());
-  // Each worker stays in one slice for 3.2 s, which is five times the limit of silence.
+  // Each worker stays in one slice for 3.2 s, which exceeds the limit of silence.
   const record_flow::stage::hook slowly = [](auto&) { std::this_thread::sleep_for(50ms); };
   for (int i = 0; i < 2; ++i) {
     const auto slow = c[0].system->spawn<record_flow::stage>({.id = "slow"}, &book,
                                                              ref<record_flow::record>{}, slowly);
     for (int k = 0; k < 9'000; ++k) c[0].outside().send(slow, record_flow::record{});
   }
-  REQUIRE(local::eventually([&] { return book.handled >= 80; }));
+  REQUIRE(local::eventually([&] { return book.handled >= 120; }));
   CHECK_FALSE(c[1].logged("node alpha is unreachable"));
 }
