@@ -35,10 +35,10 @@ TEST_CASE("the longer a peer is silent, the more surprising that is") {
 
 TEST_CASE("heartbeats go on while deep mailboxes occupy all workers") {
   record_flow::ledger book;
-  local::cluster c{2, [](cluster_options& o) { o.liveness.unreachable_after = 2s; }};
+  local::cluster c{2, [](cluster_options& o) { o.liveness = {}; }};
   REQUIRE(c.all_up());
-  // Each worker stays in one slice for 3.2 s, which exceeds the limit of silence.
-  const record_flow::stage::hook slowly = [](auto&) { std::this_thread::sleep_for(50ms); };
+  // Each worker stays in one slice for 6.4 s, which exceeds the default limit of silence.
+  const record_flow::stage::hook slowly = [](auto&) { std::this_thread::sleep_for(100ms); };
   for (int i = 0; i < 2; ++i) {
     const auto slow = c[0].system->spawn<record_flow::stage>({.id = "slow"}, &book,
                                                              ref<record_flow::record>{}, slowly);
