@@ -20,8 +20,7 @@
 /// The Coppice rows, and the actors that several of their files use.
 namespace savina {
 
-using coppice::actor, coppice::children, coppice::done, coppice::outside, coppice::ref,
-    coppice::task;
+using coppice::actor, coppice::children, coppice::done, coppice::ref, coppice::task;
 
 /// Both objects outlive all actors.
 struct environment {

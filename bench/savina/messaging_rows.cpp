@@ -65,7 +65,7 @@ class ring_member : public actor<token, follow, go> {
 void ring(children& c, environment env) {
   const auto all = add_many<ring_member>(c, "member", ring_size, env.results);
   for (std::uint32_t i = 0; i < ring_size; ++i)
-    outside{c}.send(all[i], follow{all[(i + 1) % ring_size]});
+    coppice::outside{c}.send(all[i], follow{all[(i + 1) % ring_size]});
   start(c, {all[0]});
 }
 
@@ -202,7 +202,7 @@ class pinger : public actor<ping, pong, neighbours, go> {
 
 void big(children& c, environment env) {
   const auto all = add_many<pinger>(c, "pinger", big_size, env.results);
-  for (const auto& each : all) outside{c}.send(each, neighbours{{all.begin(), all.end()}});
+  for (const auto& each : all) coppice::outside{c}.send(each, neighbours{{all.begin(), all.end()}});
   start(c, {all.begin(), all.end()});
 }
 
@@ -320,7 +320,7 @@ class solver : public actor<board> {
 
 void nqueens(children& c, environment env) {
   const auto to = c.add<master>("master", env.results);
-  outside{c}.send(to, solver_list{add_many<solver>(c, "solver", solvers, to)});
+  coppice::outside{c}.send(to, solver_list{add_many<solver>(c, "solver", solvers, to)});
   start(c, {to});
 }
 
