@@ -5,6 +5,8 @@
 #include <array>
 #include <cstdio>
 #include <exception>
+#include <memory>
+#include <new>
 #include <optional>
 
 namespace coppice::detail {
@@ -155,11 +157,14 @@ std::size_t largest_form_size(std::span<const std::byte> value) {
 }
 
 const char* conversion_failure(const char* function, std::uint32_t version) noexcept {
-  thread_local std::array<char, 256> text{};
+  // On the heap, because thread-local data is scarce: see cmake/static_tls.cpp.
+  using buffer = std::array<char, 256>;
+  thread_local const std::unique_ptr<buffer> text{new (std::nothrow) buffer{}};
+  if (!text) return "a conversion between versions has thrown";
   const auto describe = [&](const char* what) {
-    std::snprintf(text.data(), text.size(), "`%s` of version %u has thrown: %s", function, version,
-                  what);
-    return text.data();
+    std::snprintf(text->data(), text->size(), "`%s` of version %u has thrown: %s", function,
+                  version, what);
+    return text->data();
   };
   try {
     throw;
