@@ -13,9 +13,11 @@ namespace coppice::detail {
 inline constexpr std::size_t max_counted_fields = 200;
 
 // The conversions are never called. They are defined for fields whose types have no linkage.
-struct copied_field {
+/// It prefers a new value to a copy, because `std::vector` claims to be copyable whatever its
+/// elements are. With g++, it cannot initialise an rvalue reference.
+struct moved_or_referenced_field {
   template <class T>
-  operator T&() const&& noexcept {
+  operator T() const&& noexcept {
     __builtin_trap();
   }
   template <class T>
@@ -38,9 +40,9 @@ constexpr bool takes_each(std::index_sequence<Index...>) {
 }
 /// Holds from the last field that cannot be omitted up to the last field.
 template <class T, std::size_t Count>
-inline constexpr bool takes_values =
-    takes_each<T, std::conditional_t<std::is_copy_constructible_v<T>, copied_field, moved_field>>(
-        std::make_index_sequence<Count>{});
+inline constexpr bool takes_values = takes_each<
+    T, std::conditional_t<std::is_copy_constructible_v<T>, moved_or_referenced_field, moved_field>>(
+    std::make_index_sequence<Count>{});
 
 /// `T` takes `Taken` values, and the result is below `Limit`. It bisects, but tries small counts
 /// first, because they are common and cheap.

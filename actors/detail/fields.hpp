@@ -113,15 +113,21 @@ template <class E, std::size_t... Before, std::size_t... After>
 constexpr bool takes_pair(std::index_sequence<Before...>, std::index_sequence<After...>) {
   return requires { E{any_at<Before>{}..., {any_value{}, any_value{}}, any_at<After>{}...}; };
 }
+template <class E, std::size_t... Before, std::size_t... After>
+constexpr bool starts_array(std::index_sequence<Before...> before,
+                            std::index_sequence<After...> after) {
+  // Empty braces come first, because a container would copy a pair from its initialiser list.
+  if constexpr (requires { E{any_at<Before>{}..., {}, any_at<After>{}...}; }) return false;
+  else return takes_pair<E>(before, std::index_sequence<>{}) && !takes_pair<E>(before, after);
+}
 template <class E, std::size_t... Index>
 constexpr bool no_arrays(std::index_sequence<Index...>) {
   // Values in parentheses never initialise the elements of an array. This one test settles most
   // types, on compilers that accept parentheses for aggregates.
   if constexpr (requires { E(any_at<Index>{}...); }) return true;
   else
-    return (!(takes_pair<E>(std::make_index_sequence<Index>{}, std::index_sequence<>{}) &&
-              !takes_pair<E>(std::make_index_sequence<Index>{},
-                             std::make_index_sequence<sizeof...(Index) - Index - 1>{})) &&
+    return (!starts_array<E>(std::make_index_sequence<Index>{},
+                             std::make_index_sequence<sizeof...(Index) - Index - 1>{}) &&
             ...);
 }
 

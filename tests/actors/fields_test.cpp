@@ -77,6 +77,14 @@ struct with_reference {
   int& target;
   int after;
 };
+struct with_rvalue_reference {
+  int&& target;
+  int after;
+};
+struct with_owning_vector {
+  int before;
+  std::vector<std::unique_ptr<int>> owned;
+};
 
 template <class T>
 void check_fields_in_order(std::size_t count) {
@@ -112,4 +120,11 @@ TEST_CASE("fields are counted without regard to the size of their aggregate") {
   static_assert(comes_apart<required_last>() && encodable<huge_and_wide>);
   static_assert(!comes_apart<huge_c_array>() && !encodable<huge_c_array>);
   static_assert(!comes_apart<required_after_c_array>());
+}
+
+TEST_CASE("counting fields copies none of them") {
+  using namespace coppice::detail;
+  CHECK(field_count<with_owning_vector> == 2);
+  CHECK(field_count<with_rvalue_reference> == 2);
+  static_assert(checked_event<with_owning_vector>() && comes_apart<with_owning_vector>());
 }
