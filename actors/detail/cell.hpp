@@ -10,6 +10,8 @@
 #include <string_view>
 #include <utility>
 
+#include <coppice/actors/detail/actor_type.hpp>
+#include <coppice/actors/detail/control_node.hpp>
 #include <coppice/actors/detail/envelope.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/actors/detail/queue_claim.hpp>
@@ -41,7 +43,6 @@ struct mailbox_shedding;
 struct timer_key;
 struct turn;
 struct waiting;
-struct control_node;
 
 /// What was thrown, in words: its type, its text, cut where it is long, and what is nested in it.
 cause_ptr cause_of(const std::exception_ptr& thrown, std::string where = {},
@@ -54,85 +55,6 @@ inline cause_ptr cause_of_thrown(std::string where = {}, std::uint32_t incarnati
 /// Thrown by a supervisor's start, so that its failure has that very reason.
 struct start_failure {
   exit_reason why;
-};
-
-/// What a dispatch did with the envelope.
-enum class dispatch_result : std::uint8_t { done, kept, unknown };
-
-/// What is different of a cell that represents an actor on another node: it handles every envelope
-/// itself, end notices, exit signals and credits among them, and passes them on.
-struct proxy_type {
-  std::string (*path)(const void* factory);
-  /// `watch`, `unwatch`, `link`, `unlink` and `signal`, which are meant for the other actor.
-  void (*control)(void* object, control_node& c);
-};
-
-struct process_usage {
-  std::uint32_t pid = 0;  ///< 0: no process is running
-  std::uint64_t memory_bytes = 0;
-};
-
-/// One constant per actor class.
-struct actor_type {
-  std::string_view name;
-  std::size_t size;
-  std::size_t align;
-  void (*destroy)(void* object) noexcept;
-  dispatch_result (*dispatch)(void* object, node* x, cell& here);
-  std::span<const event_type* const> events;  ///< that it accepts
-  bool (*is_interleaved)(const event_type* event) noexcept;  ///< null: none is
-  void (*started)(void* object, cell& here);                 ///< null: nothing to do
-  void (*stopping)(void* object, cell& here, const exit_reason& why);  ///< null likewise
-  /// A supervisor's: one of its children has started, failed to, or ended. Null for others.
-  void (*child_report)(void* object, control_node& report);
-  /// A supervisor's: it is killed while it stops. Otherwise `stopping` is told `killed`, so that
-  /// a supervisor never leaves a child behind.
-  void (*killed)(void* object);
-  const proxy_type* proxy;  ///< null: it is the actor itself
-  bool forwards;  ///< a group or a guard: taking a request is not the start of its handler
-  bool durable;  ///< a group of durable actors, a queue or a topic
-  bool keyed;  ///< a group with an actor for each key, which can fail independently
-  bool guards_keys;  ///< a guard in front of such a group
-  bool routes_keys;  ///< a keyed group of any kind, also that of a singleton or a queue
-  /// Whether the actor asks the `message_screen` itself, right before the handler. Null: never.
-  bool (*screens_itself)(const event_type* event) noexcept;
-  process_usage (*process)(const cell& here);  ///< any thread; null: the actor owns no process
-  /// The messages that count as work for a backoff. Null: all that were handled.
-  std::uint64_t (*served)(const cell& here);
-  /// Takes each counted message on its sender's thread, if the cell's capacity is 0. May be null.
-  void (*redirect)(const cell& here, node* x);
-  /// Takes each timer that fires, instead of the mailbox. May be null.
-  void (*redirect_timer)(const cell& here, timer_key key, const event_type* event);
-  bool is_isolated;  ///< another cell represents it, and reports its crashes
-  const type_id* id;  ///< of the class with the handlers, also for its keyed group; may be null
-  /// Passes a new label on to the cell that represents this one. May be null.
-  void (*redirect_label)(const cell& here, std::string_view text);
-
-  bool is_same_class(const actor_type& other) const noexcept {
-    return this == &other || (id && other.id && id != other.id &&
-                              routes_keys == other.routes_keys && is_same_type(*id, *other.id));
-  }
-};
-
-/// One constant per actor class and constructor signature: how an incarnation is made, afresh
-/// each time, from arguments kept in the cell.
-struct factory_type {
-  std::size_t size;
-  std::size_t align;
-  void (*construct)(const void* factory, void* where);
-  void (*move)(void* from, void* to) noexcept;  ///< move-construct
-  void (*destroy)(void* factory) noexcept;
-  /// The same as `construct`, for an address with one incarnation. Null: there is no other way.
-  void (*construct_once)(void* factory, void* where) = nullptr;
-  /// No incarnation will follow soon: puts the events that were kept for one back into the mailbox,
-  /// which is about to be dropped. `final`: the address ends. Null: nothing is kept.
-  void (*return_events)(const void* factory, cell& here, bool final) noexcept = nullptr;
-};
-
-/// Which factory, and where it is now; the cell that is made of it moves it.
-struct factory_ref {
-  const factory_type* type;
-  void* object;
 };
 
 enum class cell_state : std::uint8_t { down, starting, running, stopping, ended };
@@ -151,39 +73,6 @@ struct cell_options {
   bool is_owned = false;  ///< it reports to its parent's `ownership`
 };
 
-/// Control events: the runtime's own, in the system list.
-enum class control : std::uint8_t {
-  start,  ///< make a new incarnation
-  stop,  ///< let it finish, run `stopping`
-  kill,  ///< destroy it at the next slice boundary
-  end,  ///< the address ends permanently
-  hold,  ///< it stays stopped: refuse events with `stopped`
-  wake,  ///< a deadline of the cell may have passed
-  suspend,  ///< handle no events until `resume`
-  resume,
-  watch,
-  unwatch,
-  link,
-  unlink,
-  signal,  ///< an exit signal, explicit or through a link
-  report,  ///< to a parent: what became of a child
-  park,  ///< as `hold`, with `parked`
-  clear,  ///< drop what came for incarnations that are over; the next start drops nothing more
-  give_back,  ///< what waits will wait for long: who can ask others has its requests back
-  refuse_cycles,  ///< a group has passed on a request that this actor's own handler waits for
-  call,  ///< see posted_call.hpp
-  tail,  ///< see actor_tail_private.hpp
-  escalate,  ///< an owned child has used up its restarts
-};
-
-enum class report_kind : std::uint8_t {
-  started,
-  ignored,
-  start_failed,
-  ended,
-  go_on,  ///< from a supervisor to itself: it had more to do than others can wait for
-};
-
 /// Tells a parent that wants to know it where in its mailbox a child's end lies.
 struct child_ended {
   using runtime_only = void;
@@ -195,42 +84,6 @@ struct child_ended {
 inline constexpr std::uint8_t caf_shown = 1, caf_ended = 2;  // of `caf_marks_`
 
 enum class listening : std::uint8_t { to_all, to_interleaved, to_none, postponing };
-
-struct control_node : node {
-  explicit control_node(control w) noexcept : node{nullptr, &type_record}, what(w) {}
-  static void* operator new(std::size_t n) { return allocate(n); }
-  static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
-  static void discard(node* x) noexcept { delete static_cast<control_node*>(x); }
-  static constexpr node_type type_record{&discard, nullptr, node_kind::control};
-
-  control what;
-  report_kind report = report_kind::go_on;
-  /// start: drop the mailbox; stop and kill: the address ends too; signal: it came through a link
-  bool flag = false;
-  std::uint32_t index = 0;
-  std::uint32_t incarnation = 0;
-  cell_ptr from;
-  exit_reason reason;
-};
-static_assert(sizeof(control_node) <= block_step, "a restart takes three of them");
-
-/// A `control::stop` with a deadline; supervisors, who send most, keep theirs to themselves.
-/// Also a `control::wake` that has yielded, with its time.
-struct stop_node : control_node {
-  explicit stop_node(tick deadline) noexcept : control_node{control::stop}, until(deadline) {
-    type = &type_record;
-  }
-  /// Zero: none.
-  static tick deadline_of(const control_node& c) noexcept {
-    return c.type == &type_record ? static_cast<const stop_node&>(c).until : 0;
-  }
-  static void* operator new(std::size_t n) { return allocate(n); }
-  static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
-  static void discard(node* x) noexcept { delete static_cast<stop_node*>(x); }
-  static constexpr node_type type_record{&discard, nullptr, node_kind::control};
-
-  tick until;
-};
 
 enum class turn_kind : std::uint8_t { event, started, stopping };
 

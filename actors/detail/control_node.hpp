@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include <coppice/actors/detail/envelope.hpp>
+#include <coppice/actors/exit_reason.hpp>
+
+/// The messages with which the runtime starts, stops and watches actors.
+namespace coppice::detail {
+
+/// Control events: the runtime's own, in the system list.
+enum class control : std::uint8_t {
+  start,  ///< make a new incarnation
+  stop,  ///< let it finish, run `stopping`
+  kill,  ///< destroy it at the next slice boundary
+  end,  ///< the address ends permanently
+  hold,  ///< it stays stopped: refuse events with `stopped`
+  wake,  ///< a deadline of the cell may have passed
+  suspend,  ///< handle no events until `resume`
+  resume,
+  watch,
+  unwatch,
+  link,
+  unlink,
+  signal,  ///< an exit signal, explicit or through a link
+  report,  ///< to a parent: what became of a child
+  park,  ///< as `hold`, with `parked`
+  clear,  ///< drop what came for incarnations that are over; the next start drops nothing more
+  give_back,  ///< what waits will wait for long: who can ask others has its requests back
+  refuse_cycles,  ///< a group has passed on a request that this actor's own handler waits for
+  call,  ///< see posted_call.hpp
+  tail,  ///< see actor_tail_private.hpp
+  escalate,  ///< an owned child has used up its restarts
+};
+
+enum class report_kind : std::uint8_t {
+  started,
+  ignored,
+  start_failed,
+  ended,
+  go_on,  ///< from a supervisor to itself: it had more to do than others can wait for
+};
+
+struct control_node : node {
+  explicit control_node(control w) noexcept : node{nullptr, &type_record}, what(w) {}
+  static void* operator new(std::size_t n) { return allocate(n); }
+  static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
+  static void discard(node* x) noexcept { delete static_cast<control_node*>(x); }
+  static constexpr node_type type_record{&discard, nullptr, node_kind::control};
+
+  control what;
+  report_kind report = report_kind::go_on;
+  /// start: drop the mailbox; stop and kill: the address ends too; signal: it came through a link
+  bool flag = false;
+  std::uint32_t index = 0;
+  std::uint32_t incarnation = 0;
+  cell_ptr from;
+  exit_reason reason;
+};
+static_assert(sizeof(control_node) <= block_step, "a restart takes three of them");
+
+/// A `control::stop` with a deadline; supervisors, who send most, keep theirs to themselves.
+/// Also a `control::wake` that has yielded, with its time.
+struct stop_node : control_node {
+  explicit stop_node(tick deadline) noexcept : control_node{control::stop}, until(deadline) {
+    type = &type_record;
+  }
+  /// Zero: none.
+  static tick deadline_of(const control_node& c) noexcept {
+    return c.type == &type_record ? static_cast<const stop_node&>(c).until : 0;
+  }
+  static void* operator new(std::size_t n) { return allocate(n); }
+  static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
+  static void discard(node* x) noexcept { delete static_cast<stop_node*>(x); }
+  static constexpr node_type type_record{&discard, nullptr, node_kind::control};
+
+  tick until;
+};
+
+}  // namespace coppice::detail
