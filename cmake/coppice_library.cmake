@@ -20,12 +20,24 @@ if(NOT CMAKE_CROSSCOMPILING OR CMAKE_CROSSCOMPILING_EMULATOR)
   set_target_properties(coppice_hide_symbols PROPERTIES LINK_OPTIONS "" UNITY_BUILD OFF)
 endif()
 
+# A linker ignores the ELF symbol table of an LTO object, so the tool could not hide its symbols.
+# Two features of clang need LTO for all of a program's code.
+function(coppice_disable_lto)
+  get_directory_property(options COMPILE_OPTIONS)
+  string(TOUPPER "${CMAKE_BUILD_TYPE}" type)
+  if(NOT "${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_${type}} ${options}" MATCHES
+     "-fwhole-program-vtables|-fsanitize=[^ ;]*cfi")
+    add_compile_options(-fno-lto)
+  endif()
+endfunction()
+
 # Opens the directory of a layer, whose objects go into both the static and the shared libraries.
 macro(coppice_layer)
   set(CMAKE_CXX_VISIBILITY_PRESET default)
   # g++ would not inline exported functions otherwise. clang does.
   add_compile_options($<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
   coppice_use_private_namespaces()
+  coppice_disable_lto()
 endmacro()
 
 # Makes coppice_COMPONENT available as coppice::COMPONENT, in the tree and installed.

@@ -22,13 +22,31 @@ function(coppice_shared_library component)
   coppice_export(${component})
 endfunction()
 
-add_library(coppice_static_tls OBJECT ${CMAKE_CURRENT_LIST_DIR}/static_tls.cpp)
-target_link_libraries(coppice_static_tls PRIVATE coppice_actors)
-target_compile_options(coppice_static_tls PRIVATE -ftls-model=initial-exec -fvisibility=default)
+# Sets `result` to whether GNU ld links the shared libraries.
+function(coppice_uses_gnu_ld result)
+  get_directory_property(options LINK_OPTIONS)
+  string(TOUPPER "${CMAKE_BUILD_TYPE}" type)
+  string(REGEX MATCHALL "(-fuse-ld|--ld-path)=[^ ;>]+" choice
+         "${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_${type}} ${CMAKE_SHARED_LINKER_FLAGS}"
+         " ${CMAKE_SHARED_LINKER_FLAGS_${type}} ${options}"
+         " ${CMAKE_CXX_USING_LINKER_${CMAKE_LINKER_TYPE}}")
+  separate_arguments(arguments UNIX_COMMAND "${CMAKE_CXX_COMPILER_ARG1}")
+  execute_process(COMMAND ${CMAKE_CXX_COMPILER} ${arguments} ${choice} -Wl,--version
+                  OUTPUT_VARIABLE version ERROR_QUIET)
+  string(REGEX MATCH "^GNU ld" found "${version}")
+  set(${result} "${found}" PARENT_SCOPE)
+endfunction()
 
 get_target_property(runtime_parts coppice_runtime COPPICE_PARTS)
-coppice_shared_library(shared coppice_actors coppice_supervision coppice_runtime ${runtime_parts}
-                       coppice_static_tls)
+# With another linker, static_tls.cpp would restrict `dlopen` and gain nothing.
+coppice_uses_gnu_ld(has_gnu_ld)
+if(has_gnu_ld)
+  add_library(coppice_static_tls OBJECT ${CMAKE_CURRENT_LIST_DIR}/static_tls.cpp)
+  target_link_libraries(coppice_static_tls PRIVATE coppice_actors)
+  target_compile_options(coppice_static_tls PRIVATE -ftls-model=initial-exec -fvisibility=default)
+  list(APPEND runtime_parts coppice_static_tls)
+endif()
+coppice_shared_library(shared coppice_actors coppice_supervision coppice_runtime ${runtime_parts})
 get_target_property(public_dependencies coppice_actors INTERFACE_LINK_LIBRARIES)
 get_target_property(private_dependencies coppice_runtime LINK_LIBRARIES)
 list(FILTER private_dependencies EXCLUDE REGEX "coppice_|spdlog")

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
 # part.sh CMAKE COMPILER SOURCE_DIR BUILD: in a project that Coppice is part of, only what is linked
-# would be built, and nothing of it installed; unless COPPICE_INSTALL is on. Compiles nothing.
+# would be built, and nothing of it installed; unless COPPICE_INSTALL is on. The project's LTO and
+# its choice of a linker do no harm. Compiles only one file of the library.
 set -u
 cmake=$1 build=$4
 configure() {
@@ -29,7 +30,10 @@ in_batches() {  # in_batches TARGET
 check "Coppice is compiled in batches" yes "$(in_batches coppice_durable)"
 check "the project is compiled in batches" no "$(in_batches part)"
 
-configure "$@" -DCMAKE_UNITY_BUILD=OFF
+has_static_tls() { grep -c -m 1 static_tls "$build/build.ninja"; }
+
+configure "$@" -DCMAKE_UNITY_BUILD=OFF -DCMAKE_SHARED_LINKER_FLAGS=-fuse-ld=lld
+check "static TLS with lld" 0 "$(has_static_tls)"
 check "Coppice is compiled in batches that are turned off" no "$(in_batches coppice_durable)"
 
 configure "$@" -DCOPPICE_INSTALL=ON
@@ -39,4 +43,19 @@ check "what is built with COPPICE_INSTALL" "$(printf 'libcoppice_%s.a ' \
   sed 's/ $//')" "$(libraries)"
 check "what would be installed with COPPICE_INSTALL" 1 \
   "$(grep -c coppice-build "$build/cmake_install.cmake")"
+
+configure "$@" -DCMAKE_INTERPROCEDURAL_OPTIMIZATION=ON -DCMAKE_CXX_FLAGS=-flto \
+  -DCMAKE_SHARED_LINKER_FLAGS=-fuse-ld=bfd
+check "static TLS with GNU ld" 1 "$(has_static_tls)"
+object=_deps/coppice-build/actors/CMakeFiles/coppice_actors.dir/detail/throw_stack.cpp.o
+set -e
+cd "$build"
+ninja coppice_hide_symbols "$object"
+rm -f one.a
+ar rcs one.a "$object"
+_deps/coppice-build/coppice_hide_symbols one.a
+"$2" -flto -shared -Wl,--whole-archive one.a -Wl,--no-whole-archive -o plugin.so
+exported=$(nm -D --defined-only plugin.so)
+check "the throw hook in a plugin with LTO" 1 "$(grep -c __cxa_init_primary <<<"$exported")"
+check "exported symbols of a plugin with LTO" 0 "$(grep -c coppice <<<"$exported")"
 exit $failed
