@@ -137,12 +137,15 @@ void pending_replies::sort_completed() {
   while (in_order && in_order->behind && in_order->index < in_order->behind->index)
     in_order = in_order->behind;
   if (in_order == completed_.last) return;
-  std::vector<std::pair<std::size_t, entry*>> all;
-  all.reserve(size_);
-  for (entry* e = completed_.first; e; e = e->behind) all.emplace_back(e->index, e);
-  std::sort(all.begin(), all.end());
+  // Unless most replies have been taken already, an entry's index is its position.
+  const bool is_dense = next_index_ / 4 <= size_;
+  std::vector<entry*> all(is_dense ? next_index_ : 0);
+  for (entry* e = completed_.first; e; e = e->behind)
+    (is_dense ? all[e->index] : all.emplace_back()) = e;
+  if (!is_dense) std::ranges::sort(all, {}, &entry::index);
   completed_ = {};
-  for (const auto& [index, e] : all) completed_.append(*e);
+  for (entry* e : all)
+    if (e) completed_.append(*e);
 }
 
 pending_replies::entry* pending_replies::take_completed() noexcept {

@@ -87,6 +87,23 @@ TEST_CASE("all returns the remaining entries by index, and a wait that passes ca
   CHECK(g.taken == lines{"0", "1", "2"});
 }
 
+TEST_CASE("all keeps the order of entries, however many the set has returned before") {
+  gathering g;
+  g.run.begin(g.asker, [&](puppet& me) -> task<> {
+    reply_set<number> replies{me};
+    for (int round = 0; round < 8; ++round) {
+      const callback first = replies.callback(1s), second = replies.callback(1s);
+      second(number{2});
+      first(number{1});
+      auto waiting = replies.all();
+      const auto all = co_await waiting;
+      std::string& order = g.taken.emplace_back();
+      for (const result<number>& each : all) order += std::to_string(each.value().n);
+    }
+  });
+  CHECK(g.taken == lines(8, "12"));
+}
+
 TEST_CASE("requests beyond max_in_flight wait, and their deadlines begin when they are sent") {
   gathering g{{.pending_asks = 1}};
   g.begin_asks(1, 3);
