@@ -39,6 +39,7 @@ result<ip_list> look_up_host(const std::string& name) {
 void host_resolver::entry::collect() {
   if (!running.valid() || running.wait_for(clock::duration{}) != std::future_status::ready) return;
   auto found = running.get();
+  is_missing = !found && found.error().code() == errc::not_found;
   if (found) {
     known = std::move(*found);
     problem.clear();
@@ -46,8 +47,16 @@ void host_resolver::entry::collect() {
     return;
   }
   problem = found.error().why()->what;
-  // The address of a removed name may belong to another server by now.
-  if (found.error().code() == errc::not_found) known.clear();
+}
+
+std::optional<bool> host_resolver::resolves_any_name() {
+  std::optional<bool> answer = false;
+  for (auto& [name, host] : names_) {
+    host.collect();
+    if (!host.running.valid() && host.problem.empty()) return true;
+    if (host.running.valid() && clock::now() - host.began < refresh_timeout) answer.reset();
+  }
+  return answer;
 }
 
 void host_resolver::refresh(const std::string& name) {
@@ -76,8 +85,13 @@ std::optional<result<ip_list>> host_resolver::addresses(const std::string& name,
       return std::nullopt;
     host.problem = "no answer in time";
   }
+  // The address of a removed name may belong to another server by now. However, glibc also reports
+  // an outage as a missing name if another source follows `dns` in nsswitch.conf.
+  const std::optional<bool> is_removed = host.is_missing ? resolves_any_name() : false;
+  if (!is_removed.has_value()) return std::nullopt;
   const std::string text = "the DNS lookup of the host \"" + name + "\" failed: " + host.problem;
-  if (host.known.empty()) return result<ip_list>{error{errc::unreachable, text}};
+  if (host.known.empty() || (host.is_missing && *is_removed))
+    return result<ip_list>{error{errc::unreachable, text}};
   if (!host.problem.empty() && warn && !std::exchange(host.has_warned, true))
     warn("PostgreSQL: " + text + "; using its last known addresses");
   return result<ip_list>{host.known};

@@ -17,7 +17,7 @@ namespace coppice::store::pg {
 
 using ip_list = std::vector<std::string>;
 
-/// Blocks. Errors: `not_found`, the name does not exist; `unreachable`, there is no answer.
+/// Blocks. Errors: `not_found`, the name seems not to exist; `unreachable`, there is no answer.
 result<ip_list> look_up_host(const std::string& name);
 
 /// Resolves host names without blocking, and remembers their addresses for an outage of DNS.
@@ -35,7 +35,8 @@ class host_resolver {
   /// Begins a lookup, unless one is running.
   void refresh(const std::string& name);
   /// Follows `refresh`. Returns nothing while the lookup is worth waiting for. If it gets no
-  /// answer, returns the last known addresses, and tells `warn` once per outage.
+  /// answer, returns the last known addresses, and tells `warn` once per outage. A missing name
+  /// counts as an outage unless another name resolves.
   std::optional<result<ip_list>> addresses(const std::string& name, const logger& warn);
 
  private:
@@ -50,7 +51,11 @@ class host_resolver {
     ip_list known;
     std::string problem;  ///< of the last lookup
     bool has_warned = false;
+    bool is_missing = false;  ///< the last lookup has failed with `not_found`
   };
+
+  /// Returns nothing while a lookup is worth waiting for. The caller holds `mutex_`.
+  std::optional<bool> resolves_any_name();
 
   const lookup ask_;
   std::mutex mutex_;
