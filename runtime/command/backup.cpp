@@ -10,6 +10,7 @@
 #include <coppice/runtime/command/running_nodes.hpp>
 #include <coppice/runtime/command/store_access_private.hpp>
 #include <coppice/runtime/command/store_check.hpp>
+#include <coppice/runtime/command/store_usage_private.hpp>
 #include <coppice/runtime/command/store_users_private.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/store/membership_private.hpp>
@@ -179,8 +180,9 @@ result<void> make_backup(const store_location& source, const std::string& path,
 
 /// Repeats `attempt` while it fails with `running`: `coppice stop` returns before the node exits.
 template <class Attempt>
-auto retry_while_running(const Attempt& attempt) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{10};
+auto retry_while_running(const Attempt& attempt,
+                         std::chrono::seconds patience = std::chrono::seconds{10}) {
+  const auto deadline = std::chrono::steady_clock::now() + patience;
   for (;;) {
     auto done = attempt();
     if (done || done.error().code() != errc::running || std::chrono::steady_clock::now() > deadline)
@@ -191,8 +193,9 @@ auto retry_while_running(const Attempt& attempt) {
 
 class restore_job {
  public:
-  restore_job(const store_location& target, const std::string& path, progress_line& progress)
-      : target_(target), path_(path), progress_(progress) {}
+  restore_job(const store_location& target, const std::string& path, bool is_confirmed,
+              progress_line& progress)
+      : target_(target), path_(path), is_confirmed_(is_confirmed), progress_(progress) {}
 
   /// Returns the path of the replaced file, if one was kept.
   result<std::string> run() {
@@ -229,6 +232,13 @@ class restore_job {
     return require_stopped_nodes(*target_.cluster, target_.config_path);
   }
 
+  /// It is not repeated after the copy, during which the restore's lock keeps all writers out.
+  result<void> check_target(const store::server_options& servers) const {
+    constexpr std::chrono::seconds patience{4};  // short, because each attempt delays the nodes
+    return retry_while_running([&] { return require_unused_store(servers, is_confirmed_); },
+                               patience);
+  }
+
   result<std::string> restore_file() {
     const auto begun = retry_while_running(
         [this] { return store::sqlite_replacement::begin(target_.file, path_); });
@@ -249,6 +259,7 @@ class restore_job {
     servers->warn = [this](const std::string& text) { progress_.warn(text); };
     const auto engine = store_engine(servers->url);
     if (!engine) return engine.error();
+    if (auto unused = check_target(*servers); !unused) return unused;
     if ((*engine)->restore_replaces_records)
       if (auto read = read_old_store(**engine, *servers); !read) return read;
     if (!servers->shards.empty()) return restore_shards(*servers);
@@ -314,6 +325,7 @@ class restore_job {
 
   const store_location& target_;
   const std::string& path_;
+  const bool is_confirmed_;
   progress_line& progress_;
   std::unique_ptr<store::sqlite_reader> backup_;
   restored_leases leases_;
@@ -336,11 +348,12 @@ int back_up(const store_location& source, const std::string& path, const termina
   return 0;
 }
 
-int restore(const store_location& target, const std::string& path, const terminal& to) {
+int restore(const store_location& target, const std::string& path, bool is_confirmed,
+            const terminal& to) {
   progress_line progress{to.err};
   const bool new_directory =
       !target.file.empty() && ::access(directory_of(resolve_links(target.file)).c_str(), F_OK) != 0;
-  const auto kept = restore_job{target, path, progress}.run();
+  const auto kept = restore_job{target, path, is_confirmed, progress}.run();
   progress.clear();
   if (!kept) {
     to.err << sentence(kept.error()) << '\n';

@@ -17,6 +17,8 @@ struct store_location {
 /// Writes a consistent snapshot to a new file at `path`. The store may be in use.
 int back_up(const store_location& source, const std::string& path, const terminal& to);
 /// Replaces the store's records with those of the backup at `path`. The nodes must be stopped.
-int restore(const store_location& target, const std::string& path, const terminal& to);
+/// `is_confirmed` accepts connections to the target that may be dead or of another cluster.
+int restore(const store_location& target, const std::string& path, bool is_confirmed,
+            const terminal& to);
 
 }  // namespace coppice::command

@@ -52,9 +52,12 @@ class store_flags : public std::enable_shared_from_this<store_flags> {
     takes_backup(add("backup", "Backs up the store, which may be in use.",
                      [this](const store_location& at) { return back_up(at, backup_, to_); }),
                  "to", "backup file to create; must not exist");
-    takes_backup(add("restore", "Restores the store from a backup; the cluster must be stopped.",
-                     [this](const store_location& at) { return restore(at, backup_, to_); }),
-                 "from", "backup file written by `coppice store backup`");
+    CLI::App* const restoring =
+        add("restore", "Restores the store from a backup; the cluster must be stopped.",
+            [this](const store_location& at) { return restore(at, backup_, accepts_loss_, to_); });
+    takes_backup(restoring, "from", "backup file written by `coppice store backup`");
+    restoring->add_flag("--yes", accepts_loss_,
+                        "ignore connections that may be dead or of another cluster");
   }
 
   void add_format_changes() {

@@ -6,10 +6,12 @@
 #include <coppice/runtime/command/clone_check_private.hpp>
 #include <coppice/runtime/command/progress_line_private.hpp>
 #include <coppice/runtime/command/store_access_private.hpp>
+#include <coppice/runtime/command/store_usage_private.hpp>
 #include <coppice/runtime/command/store_users_private.hpp>
 #include <coppice/runtime/config/formats.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/store/shards/engine_servers_private.hpp>
+#include <coppice/runtime/store/shards/shard_list_private.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -40,6 +42,22 @@ result<void> check_move_target(const store_config& config, const std::string& ur
   return {};
 }
 
+/// Whether the target of the shard's unfinished move reports a node. Warns of what it reports. A
+/// target that does not answer is no obstacle, because that is a reason to cancel.
+result<bool> is_move_target_in_use(const store::server_options& options, std::size_t shard) {
+  store::engine_servers servers{options};
+  const auto list = store::read_shard_list(servers, options.shards);
+  if (!list) return list.error();
+  if (shard >= list->shards.size() || list->shards[shard].target.empty()) return false;
+  const auto found = ask_servers_for_users(options, {&list->shards[shard].target, 1});
+  if (!found) options.warn("the target cannot be asked who uses it: " + sentence(found.error()));
+  else if (!found->certain.empty())
+    options.warn("the target is in use:" + list_findings(found->certain));
+  else if (!found->possible.empty())
+    options.warn("the target may be in use:" + list_findings(found->possible));
+  return found && !found->certain.empty();
+}
+
 result<store::move_outcome> run_move(const cluster_config& config, const std::string& config_path,
                                      store::move_request request, progress_line& progress) {
   if (config.store.shards.size() < 2)
@@ -64,6 +82,11 @@ result<store::move_outcome> run_move(const cluster_config& config, const std::st
   auto options = local_store_servers(config);
   if (!options) return options.error();
   options->warn = [&](const std::string& text) { progress.warn(text); };
+  if (request.accepts_loss) {
+    const auto is_used = is_move_target_in_use(*options, request.shard);
+    if (!is_used) return is_used.error();
+    request.accepts_loss = !*is_used;
+  }
   request.progress = [&](std::uint64_t records) {
     progress.show("copied " + std::to_string(records) + " records");
   };

@@ -189,7 +189,7 @@ TEST_CASE("a change that may not be with PostgreSQL's standby is not answered") 
   servers::wait_until("an end of its wait", [&] {  // as somebody may command
     return both.sql(
                "SELECT pg_cancel_backend(pid) FROM pg_stat_activity "
-               "WHERE wait_event = 'SyncRep' AND application_name = 'coppice'") == "t";
+               "WHERE wait_event = 'SyncRep' AND application_name = 'coppice/shop'") == "t";
   });
   const auto refused = written.get();
   REQUIRE_FALSE(refused);

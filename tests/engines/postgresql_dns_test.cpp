@@ -19,7 +19,7 @@ namespace {
 /// Resolves every name to 127.0.0.1 while it works.
 class fake_dns {
  public:
-  enum class mode : std::uint8_t { working, silent, failing, without_names };
+  enum class mode : std::uint8_t { working, silent, failing, without_names, without_first_name };
 
   ~fake_dns() { set(mode::failing); }
 
@@ -32,16 +32,17 @@ class fake_dns {
   server_options attach(server_options to, int port) const {
     to.url = "postgresql://shop@/postgres?host=a.invalid,b.invalid&port=" + std::to_string(port);
     to.resolver = std::make_shared<pg::host_resolver>(
-        [shared = state_](const std::string&) { return shared->answer(); });
+        [shared = state_](const std::string& name) { return shared->answer(name); });
     return to;
   }
 
  private:
   struct state {
-    coppice::result<pg::ip_list> answer() {
+    coppice::result<pg::ip_list> answer(const std::string& name) {
       if (now == mode::silent) ++unanswered;
       now.wait(mode::silent);
-      if (now == mode::working) return pg::ip_list{"127.0.0.1"};
+      if (now == mode::working || (now == mode::without_first_name && name != "a.invalid"))
+        return pg::ip_list{"127.0.0.1"};
       if (now == mode::failing) return coppice::error{coppice::errc::unreachable, "try again"};
       return coppice::error{coppice::errc::not_found, "no such name"};
     }
@@ -67,7 +68,7 @@ TEST_CASE("a silent name server delays no reply and prevents no reconnection") {
   std::future<coppice::result<record>> late;
   {
     const frozen backend{
-        one.sql("SELECT pid FROM pg_stat_activity WHERE application_name = 'coppice'")};
+        one.sql("SELECT pid FROM pg_stat_activity WHERE application_name = 'coppice/shop'")};
     late = std::async(std::launch::async, [&] { return node->read({"a"}); });
     servers::wait_until("a search for a newer primary", [&] { return dns.unanswered() == 2; });
   }
@@ -81,15 +82,25 @@ TEST_CASE("a silent name server delays no reply and prevents no reconnection") {
   CHECK(log[0].find("DNS lookup") != std::string::npos);
 }
 
-TEST_CASE("the addresses of a name that no longer exists are forgotten") {
+TEST_CASE("a node reconnects only to its own store while all names seem not to exist") {
   const servers::postgresql one;
   fake_dns dns;
   server_options to = dns.attach(options_of(one), one.port());
   opened(to);
   dns.set(fake_dns::mode::without_names);
+  opened(to);
+  restore(options_of(one), {});
+  CHECK_FALSE(open_servers(to));
+}
+
+TEST_CASE("the addresses of a missing name are not used while another name resolves") {
+  const servers::postgresql one;
+  fake_dns dns;
+  server_options to = dns.attach(options_of(one), one.port());
+  to.url += ',' + std::to_string(test_ports::free_port());  // only the first name has a server
+  opened(to);
+  dns.set(fake_dns::mode::without_first_name);
   check_fails(open_servers(to), R"("a.invalid" failed: no such name)");
-  dns.set(fake_dns::mode::failing);
-  check_fails(open_servers(to), R"("b.invalid" failed: try again)");
   dns.set(fake_dns::mode::working);
   opened(to);
 }

@@ -153,7 +153,7 @@ TEST_CASE("a PostgreSQL restore that the standby has not confirmed is an error")
     servers::wait_until("a commit that waits", [&] {
       return both.sql(
                  "SELECT pg_cancel_backend(pid) FROM pg_stat_activity "
-                 "WHERE wait_event = 'SyncRep' AND application_name = 'coppice'") == "t";
+                 "WHERE wait_event = 'SyncRep' AND application_name = 'coppice/shop'") == "t";
     });
   };
   const auto writer = must(write_postgresql_snapshot(to));

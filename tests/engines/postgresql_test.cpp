@@ -48,7 +48,7 @@ TEST_CASE("nodes that restart while PostgreSQL's standby is down do not accumula
     check_fails(open_servers(to = route.options()), "synchronous standby");
 
   servers::wait_until("only the write and the first connection attempt", [&] {
-    return backends(both, "application_name = 'coppice' AND state <> 'idle'") <= 2;
+    return backends(both, "application_name = 'coppice/shop' AND state <> 'idle'") <= 2;
   });
   CHECK_MESSAGE(both.sql("SELECT count(*) FROM coppice_records") == "0", "it is not replicated");
   both.standby().start();

@@ -7,6 +7,7 @@ import os
 import shutil
 import signal
 import subprocess
+import tempfile
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -22,11 +23,11 @@ def store_table(urls: Sequence[str]) -> str:
 
 
 class Programs:
-    def __init__(self, build: Path) -> None:
-        pattern = "usr/lib/postgresql/*/bin/postgres"
+    def __init__(self, build: Path, package: str = "postgresql",
+                 pattern: str = "usr/lib/postgresql/*/bin/postgres") -> None:
         root = subprocess.check_output(
             [Path(__file__).resolve().parents[2] / "cmake/unpacked.sh", build / "servers",
-             f"/{pattern}", "postgresql"], text=True).strip()
+             f"/{pattern}", package], text=True).strip()
         self.folder = max(Path(root or "/").glob(pattern)).parent
         self.prefix = ["env", f"LD_LIBRARY_PATH={root}/libraries"] if root else []
         if os.getuid() == 0:  # PostgreSQL refuses to run as root
@@ -108,3 +109,30 @@ def postgresql_servers(build: Path, folder: Path, count: int,
             stack.callback(server.crash)
             server.start()
         yield servers
+
+
+@contextlib.contextmanager
+def pgbouncer(build: Path, server: Server, roles: Sequence[str],
+              settings: str = "") -> Iterator[int]:
+    """Pools the transactions of all the server's databases. Yields the port."""
+    port = free_ports(1)[0]
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        (folder / "users").write_text("".join(f'"{role}" ""\n' for role in roles))
+        (folder / "pgbouncer.ini").write_text(f"""[databases]
+* = host=127.0.0.1 port={server.port}
+[pgbouncer]
+pool_mode = transaction
+listen_addr = 127.0.0.1
+listen_port = {port}
+unix_socket_dir =
+auth_type = trust
+auth_file = users
+{settings}
+""")
+        programs = Programs(build, "pgbouncer", "usr/sbin/pgbouncer")
+        with contextlib.closing(Process("pgbouncer", folder)) as process:
+            process.start(*programs.command("pgbouncer", "pgbouncer.ini"))
+            url = f"postgresql://{roles[0]}@127.0.0.1:{port}/postgres"
+            eventually(lambda: server.query(url, "SELECT"))
+            yield port

@@ -57,6 +57,7 @@ class connection {
   /// follows.
   result<void> open(const server_options& to, purpose use = purpose::write);
   bool is_open() const noexcept { return handle_ != nullptr; }
+  bool is_pooled() const noexcept { return pooled_; }
   /// Disconnects. Returns `why`, and so do all later requests.
   error close(error why);
 

@@ -18,6 +18,7 @@ namespace coppice::store::pg {
 namespace {
 
 constexpr std::chrono::seconds default_connect_timeout{3};
+constexpr std::size_t max_application_name = 63;
 
 using option_list = std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)>;
 
@@ -61,8 +62,10 @@ result<libpq_connection> start_dialling(const server_options& to, const server_a
   };
   const std::string timeout_ms = std::to_string(reply_timeout.count()),
                     connect_seconds = std::to_string(default_connect_timeout.count());
+  // `list_users` recognises earlier releases by the plain name "coppice".
+  const std::string application = ("coppice/" + to.cluster).substr(0, max_application_name);
   // The URL overrides the options before `dbname`, and is overridden by those after it.
-  set("application_name", "coppice");
+  set("application_name", application.c_str());
   set("connect_timeout", connect_seconds.c_str());
   set("tcp_user_timeout", timeout_ms.c_str());
   set("keepalives_idle", connect_seconds.c_str());

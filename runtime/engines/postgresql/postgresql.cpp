@@ -5,6 +5,7 @@
 #include <coppice/runtime/engines/postgresql/store_location_private.hpp>
 #include <coppice/runtime/engines/postgresql/store_private.hpp>
 #include <coppice/runtime/engines/postgresql/timeline_private.hpp>
+#include <coppice/runtime/engines/postgresql/usage_statements_private.hpp>
 #include <coppice/runtime/engines/postgresql/write_batch_private.hpp>
 
 #include <algorithm>
@@ -47,6 +48,7 @@ class postgresql final : public database {
  private:
   result<store_mark> find_or_create();
   result<void> check_identity();
+  query identity_query() const { return {find_store_as_reader, {cluster_.lock, cluster_.name}}; }
   error replaced();
 
   server_options& options_;
@@ -68,6 +70,9 @@ result<void> postgresql::open() {
   if (auto current = check_timeline(server_, options_); !current) return current;
   if (auto upgraded = upgrade_tables(server_); !upgraded) return upgraded;
   id_ = mark->id;
+  if (!server_.is_pooled())
+    if (auto announced = server_.transact({{announce_session, {cluster_.lock}}}); !announced)
+      return announced.error();
   if (auto readable = check_identity(); !readable) return readable.error();
   // A commit whose wait for the standby was cancelled is visible, but would be lost in a failover.
   // This commit waits until the standby has all earlier ones. Meanwhile its backend keeps the
@@ -98,8 +103,7 @@ result<store_mark> postgresql::find_or_create() {
 /// Also fails if the records cannot be read.
 result<void> postgresql::check_identity() {
   const array no_keys{element::bytea, 0};
-  const auto found =
-      server_.transact({{read_records, {no_keys.bytes()}}, {find_store, {cluster_.name}}});
+  const auto found = server_.transact({{read_records, {no_keys.bytes()}}, identity_query()});
   if (!found) return found.error();
   if (mark_in(found->back()).id != id_) return replaced();
   return {};
@@ -123,7 +127,7 @@ result<batch_outcome> postgresql::write_and_read(std::span<const change> changes
   if (!changes.empty()) queries = {{lock_for_write, {cluster_.lock}}, writes.as_query(id_)};
   const std::size_t first_read = queries.size();
   reads.add_queries(queries);
-  if (changes.empty()) queries.push_back({find_store, {cluster_.name}});
+  if (changes.empty()) queries.push_back(identity_query());
   const bool only_reads = std::ranges::all_of(changes, &change::confirms);
   const auto results =
       server_.transact(std::move(queries), only_reads ? confirm::reads : confirm::commit);

@@ -73,6 +73,7 @@ result<void> relabel_database(server_options& to, const std::string& next) {
 const shard_api postgresql_shards{.inspect = &pg::inspect_database,
                                   .relabel = &pg::relabel_database,
                                   .prepare_hold = &prepare_postgresql_hold,
-                                  .write = &write_postgresql_shard};
+                                  .write = &write_postgresql_shard,
+                                  .find_users = &find_postgresql_users};
 
 }  // namespace coppice::store

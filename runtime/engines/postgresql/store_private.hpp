@@ -17,6 +17,7 @@ result<std::unique_ptr<snapshot_writer>> write_postgresql_snapshot(server_option
 result<std::unique_ptr<snapshot_hold>> prepare_postgresql_hold(server_options& to);
 result<std::unique_ptr<snapshot_writer>> write_postgresql_shard(server_options& to,
                                                                 const std::string& next);
+result<usage> find_postgresql_users(const server_options& to);
 extern const shard_api postgresql_shards;
 
 }  // namespace coppice::store

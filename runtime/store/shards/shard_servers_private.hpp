@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/store/servers_private.hpp>
+#include <coppice/runtime/store/usage_private.hpp>
 
 #include <chrono>
 #include <cstddef>
@@ -85,6 +86,8 @@ struct shard_api {
   result<void> (*relabel)(server_options& to, const std::string& next);
   result<std::unique_ptr<snapshot_hold>> (*prepare_hold)(server_options& to);
   result<std::unique_ptr<snapshot_writer>> (*write)(server_options& to, const std::string& next);
+  /// Accepts any identity, and a store without shards. Null: the server cannot tell.
+  result<usage> (*find_users)(const server_options& to) = nullptr;
 };
 
 /// The error of `relabel` and `write` for an unexpected identity.
