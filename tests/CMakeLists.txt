@@ -228,6 +228,12 @@ if(COPPICE_EXAMPLES)
   set_tests_properties(smoke.command_results examples.command_results PROPERTIES
                        TIMEOUT 900 COST 100 LABELS servers)
   set_property(TEST smoke.command_results APPEND PROPERTY LABELS smoke)
+  set(script python3 -B -u ${CMAKE_CURRENT_SOURCE_DIR}/examples/restore_guard.py ${PROJECT_BINARY_DIR})
+  add_test(NAME smoke.restore_guard COMMAND ${script} --match forgotten_shard)
+  add_test(NAME examples.restore_guard COMMAND ${script} --match "^(?!forgotten_shard)")
+  set_tests_properties(smoke.restore_guard examples.restore_guard PROPERTIES
+                       TIMEOUT 900 LABELS servers)
+  set_property(TEST smoke.restore_guard APPEND PROPERTY LABELS smoke)
 endif()
 
 if(COPPICE_EXAMPLES)
