@@ -18,6 +18,11 @@ class attachment {
   attachment& operator=(const attachment&) = delete;
   virtual ~attachment() = default;
 
+  /// The first attachment is asked before each wait completes. If it refuses, the wait stays
+  /// pending for good, so the attachment must have the actor killed.
+  virtual bool may_resume() noexcept { return true; }
+  bool is_last() const noexcept { return !next_; }
+
   /// The current incarnation's attachment of the class `T`, which is constructed at the first call.
   /// Only on the thread that runs the actor.
   template <class T, class... Arguments>

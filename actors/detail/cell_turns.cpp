@@ -436,6 +436,10 @@ void cell::on_reply(request* r) {
 }
 
 void cell::complete(waiting& w) {
+  if (extras_ && extras_->attachments && !extras_->attachments->may_resume()) [[unlikely]] {
+    w.until = 0;
+    return drop_answer(w);
+  }
   w.forget();
   w.complete = true;
   if (w.waiter) {

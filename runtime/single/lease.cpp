@@ -25,7 +25,8 @@ std::optional<lease::question> lease::next(lease_time now) {
 
 void lease::has_read(std::uint64_t version, const lease_record& found, lease_time now) {
   const bool is_mine = version != 0 && found.holder == me_;
-  if (!is_mine) until_ = 0;
+  if (is_mine) own_version_ = version;
+  else until_ = 0;
   if (version != version_ || unchanged_since_ == 0) unchanged_since_ = now;
   version_ = version;
   record_ = found;
@@ -48,12 +49,12 @@ void lease::has_written(std::uint64_t version, lease_time now) {
     next_at_ = now;
     return;
   }
-  version_ = version;
+  version_ = own_version_ = version;
   part_ = part::holds;
   until_ = std::max(until_, asked_at_ + lasts_ * tenths / 10);
   next_at_ = asked_at_ + lasts_ / renewals;
 }
 
-lease::question lease::give_back() { return {true, version_, {{}, record_.term, lasts_}}; }
+lease::question lease::give_back() { return {true, own_version_, {{}, record_.term, lasts_}}; }
 
 }  // namespace coppice::detail

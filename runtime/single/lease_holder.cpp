@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/single/detail/lease_holder.hpp>
 
+#include <coppice/actors/detail/attachment_private.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/time.hpp>
@@ -19,6 +20,16 @@ namespace coppice::detail {
 namespace {
 
 constexpr std::chrono::milliseconds term_retry_delay{100};
+
+/// Keeps coroutines and continuations from resuming after the lease.
+class lease_gate final : public attachment {
+ public:
+  explicit lease_gate(lease_ptr held) : held_(std::move(held)) {}
+  bool may_resume() noexcept override { return held_->enter(); }
+
+ private:
+  lease_ptr held_;
+};
 
 /// At least `term`, and above the previous result.
 std::uint64_t next_in_process(std::atomic<std::uint64_t>& last, std::uint64_t term) {
@@ -54,8 +65,9 @@ task<std::uint64_t> lease_holder::acquire(bool needs_term) {
     auto asked = ask(manager_, acquire_lease{path(), cell_ptr{cell_}, term}, longest_wait);
     auto held = co_await asked;
     held_ = held.value();
-    if (has_expired())
-      throw std::runtime_error{"the singleton's lease expired before it could start"};
+    require(!cell_->attachments(), "a singleton's lease must be its first attachment");
+    attachment::of<lease_gate>(*cell_, held_);
+    if (!enter()) throw std::runtime_error{"the singleton's lease expired before it could start"};
     term = held_->term;
   } else if (at) {
     auto recorded = record_term(at, term);

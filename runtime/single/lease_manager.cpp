@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/attachment_private.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/actors/system.hpp>
 #include <coppice/runtime/base/detail/process_id.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
@@ -24,6 +26,18 @@ constexpr auto store_time = 1h;
 /// Without a renewal, the singleton is killed 1/`last_part` of the lease duration before expiry.
 constexpr lease_time last_part = 10;
 
+/// Owned children and attachments other than the lease work without `held_lease::enter`, so a
+/// singleton stays busy while it has any. Only its own thread can tell, between two handlers.
+void check_if_idle(cell& singleton, const lease_ptr& held) {
+  if (held->use != held_lease::usage::busy || held->has_idle_check.exchange(true)) return;
+  incarnation_ref{singleton}.post([&singleton, held] {
+    held->has_idle_check = false;
+    if (singleton.state() == cell_state::running && singleton.owned_count() == 0 &&
+        singleton.attachments() && singleton.attachments()->is_last())
+      held->mark_idle();
+  });
+}
+
 }  // namespace
 
 lease_time boot_time() {
@@ -32,8 +46,22 @@ lease_time boot_time() {
   return lease_time{t.tv_sec} * 1'000 + t.tv_nsec / 1'000'000;
 }
 
-bool held_lease::is_valid() const noexcept {
-  return now() < until.load(std::memory_order_acquire) || !enforced;
+bool held_lease::enter() noexcept {
+  if (now() >= until.load(std::memory_order_acquire) && enforced) has_refused = true;
+  if (has_refused) return false;
+  usage seen = use;
+  return seen == usage::busy ||
+         (seen == usage::idle && use.compare_exchange_strong(seen, usage::busy));
+}
+
+void held_lease::mark_idle() noexcept {
+  usage seen = usage::busy;
+  use.compare_exchange_strong(seen, usage::idle);
+}
+
+bool held_lease::revoke() noexcept {
+  usage seen = usage::idle;
+  return use.compare_exchange_strong(seen, usage::revoked) || seen == usage::revoked;
 }
 
 lease_manager::lease_manager(store::address at, lease_time lasts, lease_clock now,
@@ -121,7 +149,9 @@ void lease_manager::apply_lease_state(single& s) {
   const lease_time until = s.state.until();
   if (s.held) {
     s.held->until.store(until, std::memory_order_release);
-    if (now_() >= until - lasts_ / last_part && !std::exchange(s.ends, true))
+    if (watch_) check_if_idle(*s.wanted.actor, s.held);
+    const bool is_lost = s.held->has_refused || s.held->use == held_lease::usage::revoked;
+    if ((is_lost || now_() >= until - lasts_ / last_part) && !std::exchange(s.ends, true))
       s.wanted.actor->kill(exit_reason{
           exit_reason::kind::renewed,
           make_cause("the singleton's lease of " + std::to_string(lasts_) +

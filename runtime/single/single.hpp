@@ -81,6 +81,7 @@ class leased_actor final : public lease_holder {
  public:
   explicit leased_actor(const As&... as) : arguments_(as...) {}
   ~leased_actor() {
+    enter();  // a destructor that begins within the lease must also end within it
     if (made_) actor_type_of<T>.destroy(&place_);
   }
 
@@ -91,7 +92,7 @@ class leased_actor final : public lease_holder {
     t.destroy = [](void* object) noexcept { static_cast<leased_actor*>(object)->~leased_actor(); };
     t.dispatch = [](void* object, node* x, cell& here) {
       auto& self = *static_cast<leased_actor*>(object);
-      if (self.has_expired()) return refuse_late(x, here);
+      if (!self.enter()) return refuse_late(x, here);
       return actor_type_of<T>.dispatch(&self.place_, x, here);
     };
     t.started = [](void* object, cell& here) {
@@ -102,7 +103,7 @@ class leased_actor final : public lease_holder {
     if constexpr (is_stopped_by_hook)
       t.stopping = [](void* object, cell& here, const exit_reason& why) {
         auto& self = *static_cast<leased_actor*>(object);
-        if (self.made_) actor_type_of<T>.stopping(&self.place_, here, why);
+        if (self.made_ && self.enter()) actor_type_of<T>.stopping(&self.place_, here, why);
       };
     return t;
   }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A single on three real nodes: killed, and stopped in the middle of its work.
 #include <coppice/runtime/single/single.hpp>
+#include <coppice/supervision/spawn_child.hpp>
 
 #include <doctest/doctest.h>
 
@@ -101,7 +102,81 @@ struct works : site {
   }
 };
 
+enum class pending { nothing, coroutine, child, blocking_destructor };
+
+/// Reports an instance once its node has had many turns in which to find it idle.
+class reporter : public coppice::actor<tick> {
+ public:
+  coppice::task<> on(tick) {
+    for (int i = 0; i < 10; ++i) {
+      auto step = pause(50ms);
+      co_await step;
+    }
+    ::dprintf(STDOUT_FILENO, "instance %d\n", ++instances_);
+  }
+
+ private:
+  int instances_ = 0;
+};
+
+class resting : public coppice::single_actor<tick> {
+ public:
+  resting(pending what, coppice::ref<tick> to) : what_(what), reporter_(std::move(to)) {}
+  ~resting() {
+    // An owner that ended before the watchdog woke up would spare its node.
+    if (what_ == pending::blocking_destructor || what_ == pending::child)
+      std::this_thread::sleep_for(600s);
+  }
+  void started() { send_after(1ms, tick{}); }
+  coppice::task<> on(tick) {
+    if (what_ == pending::child) coppice::spawn_child<reporter>(*this, {}).value();
+    auto rest = pause(what_ == pending::coroutine ? 1h : 0h);
+    send(reporter_, tick{});
+    co_await rest;
+  }
+
+ private:
+  const pending what_;
+  const coppice::ref<tick> reporter_;
+};
+
+/// Only one of its nodes runs.
+struct resting_site : site {
+  explicit resting_site(pending what)
+      : node{[this, what] {
+          coppice::node here{options("alpha"), [what](coppice::children& all) {
+                               all.single<resting>("resting", what, all.add<reporter>("reporter"));
+                             }};
+          if (!here.start()) return 1;
+          std::this_thread::sleep_for(600s);
+          return 0;
+        }} {}
+
+  std::unique_ptr<tools::process> store = start_store();
+  tools::process node;
+};
+
 }  // namespace
+
+TEST_CASE(
+    "after a pause beyond its lease an idle singleton restarts, and any other ends its node") {
+  resting_site idle{pending::nothing}, blocked{pending::blocking_destructor};
+  resting_site awaits{pending::coroutine}, owns{pending::child};
+  const auto all = {&idle, &blocked, &awaits, &owns};
+  for (resting_site* each : all) {
+    REQUIRE(each->node.printed("instance 1"));
+    each->node.signal(SIGSTOP);
+  }
+  std::this_thread::sleep_for(5s);
+  for (resting_site* each : all) each->node.signal(SIGCONT);
+
+  CHECK(owns.node.exit_code() == 70);
+  CHECK(owns.node.printed("was not idle when its lease expired"));
+  CHECK(blocked.node.exit_code() == 70);
+  CHECK(blocked.node.printed("was not destroyed within 2 s"));
+  for (resting_site* each : {&idle, &awaits})
+    CHECK_MESSAGE(each->node.printed("instance 2"), each->node.output());
+}
 
 TEST_CASE("a single that stood still in a handler ends with its process when it wakes") {
   works w;
@@ -120,7 +195,8 @@ TEST_CASE("a single that stood still in a handler ends with its process when it 
   const auto woken = std::chrono::steady_clock::now();
   CHECK(old.exit_code() == 70);
   MESSAGE("gone after " << (std::chrono::steady_clock::now() - woken) / 1ms << " ms");
-  CHECK(old.output().find("/site/worker/0 is still in a handler") != std::string::npos);
+  CHECK(old.output().find("/site/worker/0 was not idle when its lease expired") !=
+        std::string::npos);
   bool is_over = false;
   for (const line& l : w.lines()) {
     is_over = is_over || l.term == second.term;

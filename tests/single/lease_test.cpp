@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Of all processes that want to run a single one may at a time, whatever their clocks show.
 #include <coppice/runtime/single/detail/lease.hpp>
+#include <coppice/runtime/single/detail/lease_manager.hpp>
+#include <coppice/runtime/single/lease_format_private.hpp>
 
 #include <doctest/doctest.h>
 
@@ -10,6 +12,8 @@
 #include <random>
 #include <string>
 #include <vector>
+
+#include "golden_rows.hpp"
 
 using namespace coppice::detail;
 
@@ -143,4 +147,49 @@ TEST_CASE("a single that is given back is taken at once") {
   REQUIRE(takes);
   CHECK(takes->record.holder == "b");
   CHECK(takes->record.term == 2);
+}
+
+TEST_CASE("a process that resumes after a takeover does not release its successor's lease") {
+  lease old{"old", lasts};
+  old.has_read(0, {}, 1);
+  old.has_written(7, 1);
+  SUBCASE("a successor has written") {
+    old.has_read(8, {"new", 2, lasts}, 9'000);
+    CHECK(old.give_back().seen == 7);
+  }
+  SUBCASE("only the reply to its own renewal was lost") {
+    old.has_read(8, {"old", 1, lasts}, 2'000);
+    CHECK(old.give_back().seen == 8);
+  }
+}
+
+TEST_CASE("only an idle singleton's lease is revoked, and no late renewal lets it run again") {
+  lease_time now = 0;
+  held_lease held{"/shop/nightly/0", 1, [&now] { return now; }, true, 100};
+  CHECK(held.enter());
+  CHECK_FALSE(held.revoke());
+  held.mark_idle();
+  now = 100;
+  SUBCASE("the singleton notices the expiry") { CHECK_FALSE(held.enter()); }
+  SUBCASE("the watchdog notices it") { CHECK(held.revoke()); }
+  held.until = 200;
+  held.mark_idle();
+  CHECK_FALSE(held.enter());
+}
+
+TEST_CASE("a lease keeps the key and the bytes that releases 0.2 to 0.6 wrote") {
+  coppice::store::table rows;
+  golden_rows::load(rows, "lease-rows.txt");
+  const auto reads = [&rows](const std::string& path, const lease_record& expected) {
+    std::string value = rows.read({lease_key(path)}).value;
+    const lease_record found = decode_lease(value);
+    CHECK(found.holder == expected.holder);
+    CHECK(found.term == expected.term);
+    CHECK(found.lasts == expected.lasts);
+    return value;
+  };
+  const lease_record held{"alpha#42", 1'790'000'000'000'000, 5'000}, released{"", 7, 5'000};
+  CHECK(reads("/shop/held/0", held) == encode_lease(held));
+  CHECK(reads("/shop/released/0", released) == encode_lease(released));
+  reads("/shop/early/0", {"alpha#42", 3, 0});  // builds before 0.2 stored no duration
 }

@@ -79,6 +79,24 @@ class reader : public coppice::durable<progress, how_far, tick> {
   void on(const tick&) {}
 };
 
+struct begin_waits {};
+class resuming : public coppice::actor<begin_waits> {
+ public:
+  explicit resuming(int* resumed) : resumed_(resumed) {}
+  void started() { send_after(1ms, begin_waits{}); }
+  coppice::task<> on(begin_waits) {
+    if (std::exchange(*resumed_, 0) < 0) throw std::runtime_error{"the first instance fails"};
+    for (;;) {
+      auto moment = pause(1ms);
+      co_await moment;
+      ++*resumed_;
+    }
+  }
+
+ private:
+  int* resumed_;
+};
+
 }  // namespace
 
 TEST_CASE("a single runs unasked, and what it asks knows its term") {
@@ -147,4 +165,27 @@ TEST_CASE("nodes on several machines need a store that all of them reach") {
   c.store.url.clear();
   for (coppice::node_config& n : c.nodes) n.address = "127.0.0.1:7101";
   CHECK(coppice::store_objection(c).empty());
+}
+
+TEST_CASE("a suspended handler does not resume after the lease, even before its node notices") {
+  namespace internal = coppice::detail;
+  internal::lease_time now = 1;
+  int resumed = -1;
+  stage here;
+  here.store.write_always();
+  internal::core& home = internal::core_of(here.run.system());
+  here.run.system().spawn<internal::lease_manager>(
+      {.id = internal::lease_manager::id}, internal::durable_registry::of(home).open_store(), 5'000,
+      internal::lease_clock{[&now] { return now; }}, nullptr);
+  here.plant([&](coppice::children& top) { top.singleton<resuming>("job", &resumed); });
+  // A group that starts with peers would wait for them, so only the second instance has a lease.
+  internal::context_of(home).nodes = 2;
+  here.run.advance(1'025ms);
+  REQUIRE(std::exchange(resumed, 0) > 0);
+
+  now += 6'000;
+  here.run.advance(4ms);
+  CHECK(resumed == 0);
+  here.run.advance(1s);
+  CHECK(resumed > 0);  // its successor
 }

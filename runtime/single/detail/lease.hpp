@@ -50,7 +50,7 @@ class lease {
   lease_time until() const noexcept { return until_; }
   std::uint64_t term() const noexcept { return record_.term; }
   /// The write that releases the lease after the singleton has ended, so that other nodes need not
-  /// wait for it to expire.
+  /// wait for it to expire. The store rejects it if another process has taken over.
   question give_back();
 
  private:
@@ -61,6 +61,7 @@ class lease {
   std::uint64_t min_term_;
   part part_ = part::looks;
   std::uint64_t version_ = 0;  ///< of the record as last seen or written
+  std::uint64_t own_version_ = 0;  ///< the last one that named this process
   lease_record record_{};
   lease_time unchanged_since_ = 0;
   lease_time asked_at_ = 0, next_at_ = 0, until_ = 0;

@@ -27,7 +27,8 @@ class lease_holder : public actor<> {
   /// Waits until the singleton may run, and returns its term. A node without peers takes no lease,
   /// and uses the store only if the singleton `needs_term`.
   task<std::uint64_t> acquire(bool needs_term);
-  bool has_expired() const noexcept { return held_ && !held_->is_valid(); }
+  /// Call it before the program's code runs. False: the lease has expired.
+  bool enter() noexcept { return !held_ || held_->enter(); }
 
  private:
   task<std::uint64_t> min_term(store::address at);

@@ -22,14 +22,25 @@ using lease_clock = std::function<lease_time()>;
 
 /// A singleton's lease while this node holds it. Thread-safe.
 struct held_lease {
+  ///     revoked <--revoke-- idle --enter--> busy --mark_idle--> idle
+  enum class usage : std::uint8_t { idle, busy, revoked };
+
   const std::string path;
   const std::uint64_t term;
   const lease_clock now;
   const bool enforced;  ///< see `fault_switches`
   std::atomic<lease_time> until;
   std::atomic<bool> over{false};  ///< the singleton has been destroyed
+  std::atomic<usage> use{usage::idle};
+  std::atomic<bool> has_refused{false};  ///< `enter` has found it expired; no renewal undoes that
+  std::atomic<bool> has_idle_check{false};  ///< one is waiting for the singleton's thread
 
-  bool is_valid() const noexcept;
+  /// On the singleton's thread, before it runs the program's code. False: that code must not run.
+  bool enter() noexcept;
+  /// On the singleton's thread, when no handler can start or continue without `enter`.
+  void mark_idle() noexcept;
+  /// Makes every later `enter` fail. False: the singleton is busy, and nothing has changed.
+  bool revoke() noexcept;
 };
 using lease_ptr = std::shared_ptr<held_lease>;
 
@@ -46,12 +57,13 @@ struct release_lease {
   std::string path;
 };
 
-/// Terminates the process if a singleton still exists when its lease expires. Another node may
-/// start the singleton at that moment, and there is no other way to stop a thread inside a handler.
+/// Terminates the process if a singleton is busy when its lease expires. Another node may start the
+/// singleton at that moment, and there is no other way to stop a thread inside a handler. An idle
+/// singleton loses its lease instead, and gets a short time to be destroyed.
 class lease_watchdog {
  public:
-  /// `end` does not return, except in tests.
-  explicit lease_watchdog(void (*end)(const std::string& path)) : end_(end) {}
+  /// `end` gets a sentence for the log. It does not return, except in tests.
+  explicit lease_watchdog(void (*end)(const std::string& why)) : end_(end) {}
   ~lease_watchdog();
   lease_watchdog(const lease_watchdog&) = delete;
   lease_watchdog& operator=(const lease_watchdog&) = delete;
@@ -59,11 +71,19 @@ class lease_watchdog {
   void add(lease_ptr x);
 
  private:
-  void run();
+  struct watched {
+    lease_ptr held;
+    int late_checks = 0;  ///< since it was revoked
+    lease_time check_at = 0;  ///< the next of those
+  };
 
-  void (*const end_)(const std::string& path);
+  void run();
+  /// Returns the time of the next check; 0: there is none.
+  lease_time check(watched& x) const;
+
+  void (*const end_)(const std::string& why);
   std::mutex mutex_;
-  std::vector<lease_ptr> all_;
+  std::vector<watched> all_;
   int changed_ = -1;  ///< a descriptor that wakes the thread
   std::atomic<bool> over_{false};
   std::thread thread_;
