@@ -9,6 +9,7 @@
 #include <coppice/runtime/config/app_table_private.hpp>
 #include <coppice/runtime/config/settings_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
+#include <coppice/runtime/node/program_arguments_private.hpp>
 #include <coppice/runtime/node/service_manager_private.hpp>
 #include <coppice/runtime/node/signals_private.hpp>
 
@@ -152,7 +153,8 @@ struct program::implementation {
   CLI::Option* add_bound(std::string flag, const detail::option_binding& to, std::string help) {
     const auto assign = [this, to, index = bound_flags.size()](CLI::results_t texts) {
       const CLI::Option& option = *bound_flags[index];
-      if (to.is_list && texts == CLI::results_t{""}) texts.clear();
+      if (to.is_list)
+        texts = detail::list_entries(texts, std::holds_alternative<std::string>(to.least));
       if (const auto bad = detail::assign_option({key_of_flag(option), to}, texts))
         throw CLI::ValidationError{option.get_name(),
                                    "'" + texts[*bad] + "' is not " + detail::expected_value(to)};
@@ -162,8 +164,24 @@ struct program::implementation {
         app.add_option(std::move(flag), CLI::callback_t{assign}, std::move(help))
             ->type_name(std::string{detail::option_type_name(to)})
             ->default_str(detail::option_default(to));
-    if (to.is_list) option->expected(1, -1)->allow_extra_args()->delimiter(',');
+    if (to.is_list) option->expected(1, -1)->allow_extra_args();
     return bound_flags.emplace_back(option);
+  }
+
+  /// Undoes `escaped_arguments`. An empty `--data=` is refused, as it would select another store.
+  void unescape_values() {
+    for (CLI::Option* const option : app.get_options()) {
+      if (option->get_allow_extra_args()) continue;  // see `list_entries`
+      option->transform([this, option](const std::string& escaped) {
+        std::string value = detail::unescaped_value(escaped);
+        if (value == escaped) return value;
+        if (option->get_items_expected_max() == 0)
+          throw CLI::ValidationError{"'" + value + "' is not true or false"};
+        if (value.empty() && !own_flags.contains(option))
+          throw CLI::ValidationError{"the value after '=' is missing"};
+        return value;
+      });
+    }
   }
 
   /// Lets `[app]` supply the value of one of the program's own options.
@@ -213,8 +231,9 @@ struct program::implementation {
   /// Nothing: go on. Else the exit code.
   std::optional<int> parse(int argc, char** argv) {
     add_flags();
+    unescape_values();
     try {
-      app.parse(argc, argv);
+      app.parse(detail::escaped_arguments(argc, argv));
     } catch (const CLI::CallForHelp&) {
       std::fputs(app.help().c_str(), stdout);
       return 0;
@@ -471,9 +490,7 @@ void program::option(std::string flag, std::uint64_t& value, std::string help, s
   bound_option(std::move(flag), detail::bind_option(value, least, most), std::move(help));
 }
 void program::option(std::string flag, std::vector<std::string>& values, std::string help) {
-  CLI::Option* const added = impl_->app.add_option(std::move(flag), values, std::move(help));
-  const detail::option_binding binding = detail::bind_option(values);
-  impl_->declare(added->delimiter(',')->default_str(detail::option_default(binding)), binding);
+  bound_option(std::move(flag), detail::bind_option(values), std::move(help));
 }
 void program::bound_option(std::string flag, detail::option_binding binding, std::string help) {
   const CLI::Option* const added = impl_->add_bound(std::move(flag), binding, std::move(help));

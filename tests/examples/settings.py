@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """settings.py BUILD [SCENARIO]: a program's options, from flags and from [app]."""
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -66,6 +67,21 @@ def mistakes() -> None:
     started("", "--port", "1", "--port", "2", code=2)
 
 
+def literal_values() -> None:
+    shows(started("", "--greeting=", "--zones=", "--retry-delays=", "--verbose"),
+          "verbose=1 caches=1 greeting= .* delays= zones=;\n")
+    shows(started("", "--zones", "[]", "--retry-delays", ",", "--verbose", "-g", "--port="),
+          "verbose=1 caches=1 greeting=--port= .* delays= zones=\n")
+    shows(started("", "-g[x]", "--retry-delays", "[1ms,2ms]", "[3ms]", "--zones=[::1],[::2]",
+                  "[0-9]+-[a-z]", "[::3]", "[a,b]", "[[::4],c]", "{}", "YQ=="),
+          re.escape("greeting=[x] "),
+          re.escape("delays=1;2;3; zones=[::1];[::2];[0-9]+-[a-z];[::3];a;b;[::4];c;{};YQ==;\n"))
+    for flag in "--verbose=", "--verbose={}", "--no-cache=", "--accept-unreadable=":
+        shows(started("", flag, code=2), flag.split("=")[0] + ": '.*' is not true or false")
+    shows(started("", "--port=", "--verbose", code=2), "--port: '' is not a whole number")
+    shows(started("", "--data=", "--verbose", code=2), "--data: the value after '=' is missing")
+
+
 def deployment() -> None:
     with Launched(BUILD, PROGRAM, (2, 2), settings="[app]\ngreeting = 'sesame-1'") as cluster:
         file = cluster.folder / "cluster.toml"
@@ -107,5 +123,5 @@ def deployment() -> None:
         require("sesame" not in cluster.log(), "the log shows a value")
 
 
-sys.exit(run_scenarios({f.__name__: f for f in (precedence, mistakes, deployment)},
+sys.exit(run_scenarios({f.__name__: f for f in (precedence, mistakes, literal_values, deployment)},
                        sys.argv[2] if len(sys.argv) > 2 else None))

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <string>
+#include <vector>
+
+/// Keeps CLI11 from interpreting the values on a program's command line. It takes `--name=` and
+/// `--name={}` for `--name`, and strips the brackets from anything like `[...]` in a list. Such
+/// arguments therefore get a final NUL, which no real argument contains.
+namespace coppice::detail {
+
+/// In reverse order, as CLI11 expects them.
+std::vector<std::string> escaped_arguments(int argc, const char* const* argv);
+/// Restores a value from such an argument.
+std::string unescaped_value(std::string value);
+
+/// Splits the escaped values of a list at commas. Brackets around a whole value are dropped, but a
+/// single string such as `[::1]` keeps them.
+std::vector<std::string> list_entries(const std::vector<std::string>& values, bool are_strings);
+
+}  // namespace coppice::detail
