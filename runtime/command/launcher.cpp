@@ -26,7 +26,7 @@ const char* meaning_of(int code) {
   switch (code) {
     case 1: return "it could not start, its tree gave up, or it lacked memory";
     case 2: return "its command line or configuration is invalid";
-    case 70: return "an actor did not return from its handler";
+    case 70: return "an actor did not return from its handler, or outlived its lease";
     case exit_restart: return "it asked to be restarted";
     case 130: return "Ctrl-C while it was stopping";
     default: return nullptr;
@@ -192,6 +192,8 @@ void launcher::replace(std::size_t at, time_point now) {
 }
 
 void launcher::interrupt(time_point now) {
+  if (interrupted_.is_duplicate(SIGINT, now)) return;
+  interrupted_ = {SIGINT, now};
   if (phase_ == phase::up) return stop_all(now);
   if (phase_ == phase::killing) return;
   hurried_ = true;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/command/stop_signals.hpp>
+
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -37,7 +39,7 @@ struct process_end {
   int code = 0;  ///< exit code, unless there is a signal
   int signal = 0;  ///< that killed it; 0: it exited by itself
 };
-/// E.g. `exit code 70: an actor did not return from its handler`, `killed by SIGKILL`.
+/// E.g. `exit code 130: Ctrl-C while it was stopping`, `killed by SIGKILL`.
 std::string to_string(const process_end& how);
 
 struct launch_action {
@@ -82,7 +84,7 @@ class launcher {
   /// Stops all nodes, the last one first, however often it is called. Each has a moment to end
   /// before the next one is told: a node that asks others stands behind them in the file.
   void stop_all(time_point now);
-  /// Ctrl-C: the same; once all are stopping it kills them.
+  /// Ctrl-C: the same; once all are stopping it kills them, unless it is a duplicate.
   void interrupt(time_point now);
   void time(time_point now);
 
@@ -143,6 +145,7 @@ class launcher {
   time_point deadline_{};  ///< while stopping or killing
   std::optional<time_point>
       next_stop_{};  ///< when the next one is told, whatever the last one does
+  first_signal interrupted_;
   bool hurried_ = false;  ///< an interrupt has killed
   bool badly_ = false;  ///< one had to be killed, or ended badly while it stopped
   bool refused_ = false;

@@ -3,6 +3,7 @@
 #include <coppice/runtime/command/cluster.hpp>
 #include <coppice/runtime/command/output.hpp>
 #include <coppice/runtime/command/pids.hpp>
+#include <coppice/runtime/command/process_group.hpp>
 #include <coppice/runtime/command/pulse_private.hpp>
 #include <coppice/runtime/command/up.hpp>
 #include <coppice/runtime/command/up_config.hpp>
@@ -108,7 +109,9 @@ bool for_good(int why) {
 struct child {
   explicit child(output_lines with) : lines(std::move(with)) {}
 
-  pid_t number = 0;  ///< 0: does not run
+  pid_t number() const { return group ? group->main_process() : 0; }
+
+  std::unique_ptr<process_group> group{};  ///< null: does not run
   descriptor output;
   output_lines lines;
   std::unique_ptr<pulse> heart{};  ///< of one that others wait for
@@ -131,6 +134,8 @@ class shell {
   bool add(const std::string& name);
   void add_child(const std::string& name);
   void reap();
+  void poll_groups();
+  void on_ended(std::size_t at, process_end how);
   void take_signals();
   void take_wishes();
   bool read_output(std::size_t at);
@@ -140,6 +145,7 @@ class shell {
   int wait_at_most() const;
 
   std::vector<up_process> processes_;
+  launch_options options_;
   pid_file* pids_;
   up_config* config_;
   std::size_t width_ = 2;  ///< of the names in the output
@@ -161,6 +167,7 @@ std::vector<std::string> names_of(const std::vector<up_process>& processes) {
 shell::shell(const std::vector<up_process>& processes, const launch_options& options,
              pid_file* pids, up_config* config)
     : processes_(processes),
+      options_(options),
       pids_(pids),
       config_(config),
       launcher_(names_of(processes), options,
@@ -227,6 +234,7 @@ int shell::run() {
       pids_->touch();
       touch_at = now + touch_every;
     }
+    poll_groups();
     feel_pulses(now);
     launcher_.time(now);
     carry_out();
@@ -246,20 +254,24 @@ int shell::run() {
 int shell::wait_at_most() const {
   const auto next = launcher_.next();
   auto left = next ? std::chrono::ceil<milliseconds>(*next - clock::now()) : touch_every;
-  for (const child& c : children_)
-    if (c.heart && c.number > 0) left = std::min(left, pulse::poll_interval);
+  for (const child& c : children_) {
+    if (!c.group) continue;
+    if (c.heart) left = std::min(left, pulse::poll_interval);
+    if (const auto at = c.group->next_poll())
+      left = std::min(left, std::chrono::ceil<milliseconds>(*at - clock::now()));
+  }
   return static_cast<int>(std::clamp(left, milliseconds{0}, touch_every).count());
 }
 
 void shell::feel_pulses(clock::time_point now) {
   for (std::size_t i = 0; i < children_.size(); ++i) {
     child& c = children_[i];
-    if (!c.heart || c.number == 0 || now < c.look_at) continue;
+    if (!c.heart || !c.group || now < c.look_at) continue;
     c.look_at = now + pulse::poll_interval;
     if (c.heart->beats(now)) continue;
     out_.put(c.lines.line(c.heart->is_frozen() ? "has been frozen for 2 s; killing it"
                                                : "has not answered for 10 s; killing it"));
-    ::kill(c.number, SIGKILL);
+    c.group->kill(now);
     c.heart->begin(now);
   }
 }
@@ -273,8 +285,11 @@ void shell::carry_out() {
       switch (a.what) {
         case launch_action::kind::start: start(a.node); break;
         case launch_action::kind::signal:
-          // The number is the child's until it has been waited for.
-          if (children_[a.node].number > 0) ::kill(children_[a.node].number, a.signal);
+          if (const auto& group = children_[a.node].group) {
+            if (a.signal == SIGKILL) group->kill(clock::now());
+            else group->stop(clock::now());
+            write_pids();  // `stop` may have found the node
+          }
           break;
         case launch_action::kind::say:
           out_.put(a.about_all ? about_all_.line(a.text) : children_[a.node].lines.line(a.text));
@@ -357,7 +372,7 @@ void shell::start(std::size_t at) {
   }
   if (config_ && p.is_node()) config_->keep_build(p);
   c.requested = false;
-  c.number = number;
+  c.group = std::make_unique<process_group>(number, p.is_node(), options_, clock::now());
   c.output = std::move(output->read);
   ::fcntl(c.output.get(), F_SETFL, O_NONBLOCK);
   if (c.heart) c.heart->begin(clock::now());
@@ -372,7 +387,7 @@ void shell::take_signals() {
       case SIGCHLD: reap(); break;
       case pulse::heartbeat_signal:
         for (child& c : children_)
-          if (c.heart && c.number == static_cast<pid_t>(info.ssi_pid)) c.heart->on_heartbeat();
+          if (c.heart && c.number() == static_cast<pid_t>(info.ssi_pid)) c.heart->on_heartbeat();
         break;
       case SIGINT: launcher_.interrupt(clock::now()); break;
       // They hurry nobody, however often they come: that a terminal has been closed is told by the
@@ -392,27 +407,41 @@ void shell::take_signals() {
 void shell::reap() {
   int status = 0;
   for (pid_t ended = 0; (ended = ::waitpid(-1, &status, WNOHANG)) > 0;) {
-    const auto found = std::find_if(children_.begin(), children_.end(),
-                                    [&](const child& c) { return c.number == ended; });
-    if (found == children_.end()) continue;
-    const auto i = static_cast<std::size_t>(found - children_.begin());
-    child& c = *found;
-    // What it said last is there already. What its own children go on saying goes nowhere.
-    for (int more = 4; more > 0 && read_output(i);) --more;
-    out_.put(c.lines.rest());
-    c.output.reset();
-    c.number = 0;
     const process_end how = WIFSIGNALED(status) ? process_end{.signal = WTERMSIG(status)}
                                                 : process_end{.code = WEXITSTATUS(status)};
-    c.state.last_end = to_string(how);
-    c.state.is_clean_end = how.signal == 0 && how.code == 0;
-    if (how.code == exit_restart) c.requested = true;
-    // No command starts a member, so it is started again however it has ended.
-    if (processes_[i].is_member && !launcher_.is_stopping(i))
-      launcher_.retry(i, c.state.last_end, clock::now());
-    else launcher_.ended(i, how, clock::now());
-    write_pids();
+    for (child& c : children_)
+      if (c.group) c.group->on_reaped(ended, how, clock::now());
   }
+  poll_groups();
+}
+
+void shell::poll_groups() {
+  for (std::size_t i = 0; i < children_.size(); ++i) {
+    child& c = children_[i];
+    if (!c.group) continue;
+    const pid_t before = c.number();
+    if (const std::string text = c.group->poll(clock::now()); !text.empty())
+      out_.put(c.lines.line(text));
+    if (const auto how = c.group->outcome()) on_ended(i, *how);
+    else if (c.number() != before) write_pids();
+  }
+}
+
+void shell::on_ended(std::size_t at, process_end how) {
+  child& c = children_[at];
+  // Its last output is there already. That of processes outside its group is dropped from now on.
+  for (int more = 4; more > 0 && read_output(at);) --more;
+  out_.put(c.lines.rest());
+  c.output.reset();
+  c.group.reset();
+  c.state.last_end = to_string(how);
+  c.state.is_clean_end = how.signal == 0 && how.code == 0;
+  if (how.code == exit_restart) c.requested = true;
+  // No command starts a member, so it is started again however it has ended.
+  if (processes_[at].is_member && !launcher_.is_stopping(at))
+    launcher_.retry(at, c.state.last_end, clock::now());
+  else launcher_.ended(at, how, clock::now());
+  write_pids();
 }
 
 void shell::take_wishes() {
@@ -434,7 +463,7 @@ void shell::take_wishes() {
     }
     child& c = children_[at];
     ++c.state.start_requests;
-    if (c.number == 0 || launcher_.is_stopping(at)) c.requested = true;
+    if (!c.group || launcher_.is_stopping(at)) c.requested = true;
     launcher_.start_again(at, clock::now());
   }
   write_pids();
@@ -468,7 +497,7 @@ void shell::write_pids() {
   std::map<std::string, process_id> now;
   for (std::size_t i = 0; i < children_.size(); ++i)
     if (launcher_.keeps(i) && processes_[i].is_node())
-      now.emplace(processes_[i].name, identify(children_[i].number).value_or(process_id{}));
+      now.emplace(processes_[i].name, identify(children_[i].number()).value_or(process_id{}));
   if (const auto written = pids_->write(now); !written)
     out_.put(about_all_.line(written.error().message()));
   if (config_) write_state();
@@ -479,12 +508,12 @@ void shell::write_state() {
   for (std::size_t i = 0; i < children_.size(); ++i) {
     if (processes_[i].is_member) continue;
     if (processes_[i].listening >= 0) {
-      all.store = identify(children_[i].number);
+      all.store = identify(children_[i].number());
       continue;
     }
     process_state& node = all.nodes[processes_[i].name] = children_[i].state;
     node.kept = launcher_.keeps(i);
-    node.running = children_[i].number > 0;
+    node.running = children_[i].group != nullptr;
     node.stopping = launcher_.is_stopping(i);
     node.config_text = config_->text_of(processes_[i].name);
     node.can_revert = config_->can_revert(processes_[i].name);

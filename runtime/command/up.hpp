@@ -33,6 +33,7 @@ struct up_process {
 /// once all are stopping. A terminal cannot suspend the caller. The processes die with the calling
 /// thread, however it ends. Meanwhile every child of this process is waited for here, and so is
 /// what the processes leave behind. Returns the exit code. `pids` may be null.
+/// A process counts as running until its `process_group` is empty.
 /// With `config`, later starts use the current cluster file, and nodes can be added.
 int run_processes(const std::vector<up_process>& processes, const launch_options& options,
                   pid_file* pids, up_config* config = nullptr);

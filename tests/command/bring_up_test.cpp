@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/pids.hpp>
+
 #include <doctest/doctest.h>
 
 #include <signal.h>
@@ -86,7 +88,8 @@ TEST_CASE("a node that is stopped stays down, even if it ends badly, or waits fo
   }
   CHECK(p.exit_code() == 1);
   CHECK(contains(p.output(),
-                 "alpha | has ended: exit code 70: an actor did not return from its handler\n"));
+                 "alpha | has ended: exit code 70: an actor did not return from its handler, or "
+                 "outlived its lease\n"));
   CHECK(contains(p.output(), "beta  | is to stop; it is not started again\n"));
   CHECK(contains(p.output(), "up    | no node is left\n"));
 }
@@ -105,20 +108,19 @@ TEST_CASE("one cluster is up once") {
 
 TEST_CASE("a node that has outlived its killed `up` is stopped before the next one starts") {
   const tools::folder f;
-  // As a program that has rights of its own, it does not die with who has started it.
-  const std::string file =
-      cluster(f,
-              "exec setpriv --pdeathsig clear sh -c 'trap \"touch " + f.path +
-                  "/closed; exit 0\" TERM; echo ready; while :; do sleep 0.05; done'",
-              orderly);
-  auto killed = up({file, "--node", "alpha"});
-  REQUIRE(killed.printed("alpha | ready"));
-  killed.signal(SIGKILL);
-  CHECK(killed.exit_code() == -2);
+  const std::string file = cluster(f, orderly, orderly);
+  // What a program leaves that its `up` had no right to kill.
+  tools::process left{[&] {
+    namespace command = coppice::command;
+    command::pid_file pids{command::runtime_folder().value(), "shop", file};
+    if (!pids.take() || !pids.write({{"alpha", command::identify(::getpid()).value()}})) return 1;
+    return ::execlp("sh", "sh", "-c", orderly.c_str(), "ready", nullptr);
+  }};
+  REQUIRE(left.printed("ready"));
   auto next = up({file, "--node", "alpha"});
   REQUIRE(next.printed(" is left over from an `up` that was killed; stopping it first\n"));
-  REQUIRE(next.printed("alpha | ready"));
-  CHECK(std::filesystem::exists(f.path + "/closed"));
+  REQUIRE(next.printed("alpha | --config"));
+  CHECK(left.exit_code() == 0);
   next.signal(SIGTERM);
   CHECK(next.exit_code() == 0);
 }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/group_stop.hpp>
 #include <coppice/runtime/command/launcher.hpp>
 
 #include <doctest/doctest.h>
@@ -163,7 +164,8 @@ TEST_CASE_FIXTURE(scene, "a node that is stopped stays down, however it ends") {
   l.stop(beta, now);
   CHECK(look() == "beta: is to stop; it is not started again\nbeta: signal 15\n");
   CHECK(ends(beta, {.code = 70}) ==
-        "beta: has ended: exit code 70: an actor did not return from its handler\n");
+        "beta: has ended: exit code 70: an actor did not return from its handler, or outlived its "
+        "lease\n");
   CHECK(!l.next());
   CHECK(!l.keeps(beta));
   l.stop(beta, now);
@@ -338,7 +340,11 @@ TEST_CASE_FIXTURE(scene, "a second interrupt kills, a third does nothing more") 
   begin();
   interrupt();
   ends(alpha, {.code = 0});
+  now += 499ms;
+  CHECK(interrupt().empty());  // the first one again, from a parent
+  now += 1ms;
   CHECK(interrupt() == "killing beta, gamma\ngamma: signal 9\nbeta: signal 9\n");
+  now += 1s;
   CHECK(interrupt().empty());
   ends(beta, killed);
   ends(gamma, killed);
@@ -359,7 +365,8 @@ TEST_CASE_FIXTURE(scene, "a node that ends badly while it stops makes the whole 
   begin();
   interrupt();
   CHECK(ends(alpha, {.code = 70}) ==
-        "alpha: has ended: exit code 70: an actor did not return from its handler\n");
+        "alpha: has ended: exit code 70: an actor did not return from its handler, or outlived its "
+        "lease\n");
   ends(beta, {.code = 0});
   ends(gamma, {.code = 0});
   CHECK(l.exit_code() == 1);
@@ -529,4 +536,30 @@ TEST_CASE_FIXTURE(scene,
   ends(alpha, {});
   CHECK(l.finished());
   CHECK(l.exit_code() == 2);
+}
+
+TEST_CASE("SIGTERM reaches a node's helpers only after the node, and each process once") {
+  using ids = std::vector<pid_t>;
+  constexpr pid_t up = 1, outer = 50, inner = 40, service = 30, helper = 20, tee = 10;
+  group_stop order;
+  SUBCASE("without a wrapper") {
+    CHECK(order.next({{service, up}, {helper, service}, {tee, up}}, service, service) ==
+          ids{service});
+  }
+  SUBCASE("behind two wrappers") {
+    CHECK(
+        order.next({{outer, up}, {inner, outer}, {service, inner}, {helper, service}, {tee, outer}},
+                   outer, service) == ids{outer, inner, service});
+    CHECK(order.next({{service, up}, {helper, service}, {tee, up}}, 0, service).empty());
+  }
+  SUBCASE("behind a wrapper that starts it during the stop") {
+    CHECK(order.next({{outer, up}}, outer, 0) == ids{outer});
+    CHECK(order.next({{outer, up}, {service, outer}}, outer, service) == ids{service});
+  }
+  SUBCASE("if it is not recognised") {
+    CHECK(order.next({{outer, up}, {service, outer}, {helper, service}}, outer, 0) == ids{outer});
+    CHECK(order.next({{service, up}, {helper, service}}, 0, 0) == ids{service});
+  }
+  CHECK(order.next({{helper, up}, {tee, up}}, 0, 0) == ids{helper, tee});
+  CHECK(order.next({{helper, up}}, 0, 0).empty());
 }

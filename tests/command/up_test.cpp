@@ -8,6 +8,7 @@
 
 #include <filesystem>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "eventually.hpp"
@@ -152,8 +153,59 @@ TEST_CASE("a second interrupt kills at once") {
   REQUIRE(p.printed("alpha | ready"));
   p.signal(SIGINT);
   REQUIRE(p.printed("stopping alpha"));
+  std::this_thread::sleep_for(500ms);  // an earlier one is a duplicate
   p.signal(SIGINT);
   CHECK(p.exit_code() == 130);
+}
+
+TEST_CASE("a command outlives the duplicate of a signal, but not a second request") {
+  tools::process p{[] {
+    const auto begun = std::chrono::steady_clock::now();
+    const stop_signals signals{SIGINT};
+    ::raise(SIGINT);
+    if (std::chrono::steady_clock::now() - begun < 100ms) ::raise(SIGINT);
+    ::dprintf(STDOUT_FILENO, "received %d", stop_signals::received());
+    std::this_thread::sleep_for(500ms);
+    return ::raise(SIGINT);
+  }};
+  CHECK(p.exit_code() == -2);
+  CHECK(p.output() == "received 2");
+}
+
+TEST_CASE("a program behind a wrapper stops gracefully before its stop is reported") {
+  auto p = up({script("alpha", "(" + orderly + "); true")});
+  REQUIRE(p.printed("alpha | ready"));
+  p.signal(SIGINT);
+  CHECK(p.exit_code() == 0);
+  CHECK_MESSAGE(contains(p.output(), "alpha | closing\nalpha | has stopped\n"), p.output());
+}
+
+TEST_CASE("no process of a node's group survives, even if it ignores SIGTERM") {
+  auto p =
+      up({script("alpha",
+                 "trap '' TERM; sleep 200 & trap - TERM; echo wrapper $$ child $! ready; wait")},
+         {.stop_deadline = 200ms});
+  REQUIRE(p.printed("ready"));
+  const pid_t wrapper = number_after(p.output(), "wrapper ");
+  const pid_t child = number_after(p.output(), "child ");
+  SUBCASE("at the stop deadline") {
+    p.signal(SIGTERM);
+    CHECK(p.exit_code() == 1);
+    CHECK(contains(p.output(), "alpha | has ended: killed by SIGKILL"));
+  }
+  SUBCASE("when the wrapper is killed") {
+    ::kill(wrapper, SIGKILL);
+    CHECK(p.printed("killed by SIGKILL; again"));
+  }
+  SUBCASE("when the wrapper crashes") {
+    ::kill(wrapper, SIGUSR1);
+    CHECK(p.printed("killing them\nalpha | killed by SIGUSR1; again"));
+  }
+  SUBCASE("when up is killed") {
+    p.signal(SIGKILL);
+    CHECK(eventually([&] { return !identify(child); }));
+  }
+  CHECK_FALSE(identify(child));
 }
 
 TEST_CASE("nodes die with the one who started them, whatever it dies of") {

@@ -6,12 +6,11 @@
 #include <coppice/runtime/command/chaos/chaos_probe.hpp>
 #include <coppice/runtime/command/replicas/replicas.hpp>
 #include <coppice/runtime/command/shell_command.hpp>
+#include <coppice/runtime/command/stop_signals.hpp>
 
 #include <signal.h>
 
 #include <algorithm>
-#include <array>
-#include <atomic>
 #include <iomanip>
 #include <list>
 #include <ostream>
@@ -23,28 +22,6 @@ namespace {
 
 using std::chrono::milliseconds;
 using std::chrono::steady_clock;
-
-std::atomic<int> stop_signal{0};
-
-/// Records the first request to end in `stop_signal`. A second one ends the process.
-class stop_signals {
- public:
-  stop_signals() {
-    stop_signal = 0;
-    struct sigaction once {};
-    once.sa_handler = [](int number) { stop_signal = number; };
-    once.sa_flags = static_cast<int>(SA_RESETHAND | SA_RESTART);
-    for (auto& [number, before] : previous_) ::sigaction(number, &once, &before);
-  }
-  ~stop_signals() {
-    for (const auto& [number, before] : previous_) ::sigaction(number, &before, nullptr);
-  }
-  stop_signals(const stop_signals&) = delete;
-  stop_signals& operator=(const stop_signals&) = delete;
-
- private:
-  std::array<std::pair<int, struct sigaction>, 2> previous_{{{SIGINT, {}}, {SIGTERM, {}}}};
-};
 
 std::string time_since(steady_clock::time_point then) {
   return duration_text(std::chrono::duration_cast<milliseconds>(steady_clock::now() - then));
@@ -85,7 +62,7 @@ void chaos_run::timeline(steady_clock::time_point at, const std::string& text) c
 }
 
 std::string chaos_run::why_abort() const {
-  if (stop_signal != 0) return "interrupted";
+  if (stop_signals::received() != 0) return "interrupted";
   if (!probe_ || !has_begun_) return {};
   const probe_loop::reading now = probe_->read();
   if (now.outages.longest() <= options_.gap) return {};
@@ -172,7 +149,7 @@ std::string chaos_run::run_check() const {
   const std::string failure =
       run_in_shell({options_.check, options_.check_timeout,
                     [this](std::string_view text) { to_.out << text << std::flush; },
-                    [] { return stop_signal != 0; }});
+                    [] { return stop_signals::received() != 0; }});
   timeline(at, failure.empty() ? "the check has passed" : "the check has failed: " + failure);
   return failure.empty() ? failure : "the check has failed (" + failure + ')';
 }
@@ -200,7 +177,7 @@ std::string chaos_run::play() {
 
 int execute(const cluster_config& config, up_client& up, const run_options& options,
             const terminal& to) {
-  const stop_signals signals;
+  const stop_signals signals{SIGINT, SIGTERM};
   chaos_run run{config, up, options, to};
   const std::string why = run.play();
   const std::string faults =
@@ -209,10 +186,11 @@ int execute(const cluster_config& config, up_client& up, const run_options& opti
     to.out << "PASSED: recovered from " << faults << ", seed " << options.plan.seed << std::endl;
     return 0;
   }
-  if (stop_signal != 0) to.err << "Interrupted after " << faults << "; none is still in effect.\n";
+  if (stop_signals::received() != 0)
+    to.err << "Interrupted after " << faults << "; none is still in effect.\n";
   else to.err << "FAILED after " << faults << ": " << why << '\n';
   to.err << "To repeat the run: " << options.repeat << std::endl;
-  return stop_signal != 0 ? 128 + stop_signal : exit_failed;
+  return stop_signals::received() != 0 ? 128 + stop_signals::received() : exit_failed;
 }
 
 }  // namespace coppice::command::chaos
