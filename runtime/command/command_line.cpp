@@ -694,6 +694,13 @@ int command_line::run(int argc, const char* const* argv) {
     return std::pair{sub, depth};
   };
   try {
+    // CLI11 takes `--name=` for `--name`, so `--yes=$UNSET` would confirm.
+    for (int i = 1; i < argc && std::string_view{argv[i]} != "--"; ++i)
+      if (const std::string word = argv[i];
+          word.starts_with("--") && word.find('=') == word.size() - 1) {
+        to_.err << "coppice: " << word << ": the value after '=' is missing\n";
+        return exit_usage;
+      }
     app_.parse(argc, argv);
   } catch (const CLI::CallForHelp&) {
     to_.out << app_.help();

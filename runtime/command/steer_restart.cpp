@@ -5,6 +5,7 @@
 #include <coppice/runtime/command/deploy/rollback_private.hpp>
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/steer_private.hpp>
+#include <coppice/runtime/command/stop_signals.hpp>
 #include <coppice/runtime/command/store_check.hpp>
 #include <coppice/runtime/command/up_client.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
@@ -12,7 +13,6 @@
 #include <signal.h>
 
 #include <algorithm>
-#include <atomic>
 #include <chrono>
 #include <filesystem>
 #include <ostream>
@@ -25,7 +25,6 @@ namespace coppice::command {
 namespace {
 
 constexpr int exit_interrupted = 130;
-std::atomic<bool> interrupted{false};
 
 /// A service manager has its own PATH and user, so only a path that does not exist is an error. It
 /// may also have its own file system or command line, so --yes overrides this check.
@@ -220,12 +219,9 @@ int restart_command::run(const build_check& check, const restart_request& reques
   using kind = rolling::step::kind;
   rolling steps{tasks_};
   // A second Ctrl-C ends this command as usual; the current node then restarts unobserved.
-  struct sigaction once {};
-  once.sa_handler = [](int) { interrupted = true; };
-  once.sa_flags = static_cast<int>(SA_RESETHAND);
-  ::sigaction(SIGINT, &once, nullptr);
+  const stop_signals signals{SIGINT};
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds{100})) {
-    if (interrupted.exchange(false)) steps.stop_after_this();
+    if (stop_signals::received() != 0) steps.stop_after_this();
     const std::vector<node_row> rows = up_.survey().rows;
     up_.refresh();
     const rolling::step next = steps.look(rows, std::chrono::steady_clock::now(), up_.processes());

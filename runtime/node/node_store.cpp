@@ -35,10 +35,8 @@ namespace {
 /// How long to wait for an exiting process to release the file.
 constexpr std::chrono::milliseconds lock_wait{10'000};
 
-void exit_after_lease_expiry(const std::string& path) {
-  last_words(path +
-             " is still in a handler, and its lease has expired: another node takes over, so this "
-             "process exits\n");
+void exit_after_lease_expiry(const std::string& why) {
+  last_words(why + ": another node may take over, so this process exits\n");
   std::_Exit(exit_stuck);
 }
 

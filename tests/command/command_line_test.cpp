@@ -22,6 +22,14 @@ address = "127.0.0.1:7102"
 
 }  // namespace
 
+TEST_CASE("an empty value after = neither confirms nor takes the next argument") {
+  for (const std::string flag : {"--yes=", "--config="}) {
+    const auto refused = tools::coppice({"drain", flag, "alpha"});
+    CHECK(refused.code == 2);
+    CHECK(contains(refused.err, flag + ": the value after '=' is missing"));
+  }
+}
+
 TEST_CASE("--help lists the commands, and each explains itself") {
   const auto all = tools::coppice({"--help"});
   CHECK(all.code == 0);

@@ -5,6 +5,7 @@
 #include <coppice/runtime/command/load/load_report.hpp>
 #include <coppice/runtime/command/load/load_retries.hpp>
 #include <coppice/runtime/command/load/load_wakeups_private.hpp>
+#include <coppice/runtime/command/stop_signals.hpp>
 
 #include <sys/resource.h>
 
@@ -62,12 +63,14 @@ class load_run {
 
   void handle_signals() {
     while (const int number = wakeups_.take_signal()) {
-      if (signal_ != 0) {
+      const auto now = std::chrono::steady_clock::now();
+      if (signal_.is_duplicate(number, now)) continue;
+      if (signal_.number != 0) {
         is_abandoned_ = true;
         for (const completion& ended : client_.abandon()) record(ended);
         continue;
       }
-      signal_ = number;
+      signal_ = {number, now};
       total_.record_cancelled(schedule_.cancel());
       if (client_.in_flight() > 0 || retries_.next_time())
         to_.err << "coppice load: waiting for the requests in flight; a second signal abandons "
@@ -134,10 +137,10 @@ class load_run {
     }
     if (options_.retry) print(format_retries(retried_, options_.json));
     print(format_summary(total_, took, options_.json));
-    if (!total_.has_response() && signal_ == 0)
+    if (!total_.has_response() && signal_.number == 0)
       fail_run("no request got a response; check the URL and the server");
     if (failed_) return exit_failed;
-    return signal_ != 0 ? 128 + signal_ : 0;
+    return signal_.number != 0 ? 128 + signal_.number : 0;
   }
 
   void print(const std::string& lines) {
@@ -168,7 +171,7 @@ class load_run {
   statistics second_, total_;
   std::chrono::steady_clock::time_point start_ = std::chrono::steady_clock::now();
   std::chrono::seconds next_report_{1};
-  int signal_ = 0;
+  first_signal signal_;
   bool is_abandoned_ = false;  ///< by a second signal; until then, retries go on
   bool failed_ = false;
 };
