@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/node/program_arguments_private.hpp>
 
+#include <arpa/inet.h>
+
 #include <sstream>
 #include <string_view>
 
@@ -17,6 +19,11 @@ bool is_bracketed(std::string_view text) {
     if (text[i] == ']' && --depth == 0) return i + 1 == text.size();
   }
   return false;
+}
+
+bool is_ipv6_address(const std::string& text) {
+  in6_addr address{};
+  return ::inet_pton(AF_INET6, text.c_str(), &address) == 1;
 }
 
 }  // namespace
@@ -40,7 +47,7 @@ std::vector<std::string> list_entries(const std::vector<std::string>& values, bo
   for (const std::string& value : values) {
     std::string text = unescaped_value(value);
     if (text.empty() && (are_strings || values.size() > 1)) entries.emplace_back();
-    if (is_bracketed(text) && (!are_strings || text == "[]" || text.find(',') != std::string::npos))
+    if (is_bracketed(text) && !is_ipv6_address(text.substr(1, text.size() - 2)))
       text = text.substr(1, text.size() - 2);
     std::istringstream parts{text};
     for (std::string part; std::getline(parts, part, ',');)

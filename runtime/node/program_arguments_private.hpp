@@ -14,8 +14,8 @@ std::vector<std::string> escaped_arguments(int argc, const char* const* argv);
 /// Restores a value from such an argument.
 std::string unescaped_value(std::string value);
 
-/// Splits the escaped values of a list at commas. Brackets around a whole value are dropped, but a
-/// single string such as `[::1]` keeps them.
+/// Splits the escaped values of a list at commas. Brackets around a whole value are dropped, but an
+/// IPv6 address such as `[::1]` keeps them.
 std::vector<std::string> list_entries(const std::vector<std::string>& values, bool are_strings);
 
 }  // namespace coppice::detail
