@@ -5,9 +5,12 @@
 
 namespace coppice::detail {
 
+/// The room is filled with zeros, and `close` gives it back. Without a limit, each of many short
+/// runs could cost as much as the whole buffer. The vector's capacity still grows geometrically.
 std::byte* writer::grow(std::byte* at, std::size_t n) {
+  constexpr std::size_t max_room = 1'024;
   const auto used = static_cast<std::size_t>(at - out_.data());
-  out_.resize(used + std::max(n, used));
+  out_.resize(used + std::max(n, std::min(used, max_room)));
   end_ = out_.data() + out_.size();
   return out_.data() + used;
 }

@@ -135,6 +135,31 @@ TEST_CASE("a run of values is written as it would be one by one, however long it
   CHECK(one == all);
 }
 
+TEST_CASE("the room that a short run fills with zeros does not grow with the buffer") {
+  bytes out(100'000);
+  writer to{out};
+  for (std::size_t length = 0; length < 130; ++length) {
+    CAPTURE(length);
+    const std::size_t before = out.size();
+    const std::byte* const end = to.integer(to.text(to.open(), std::string(length, 'k')), 1);
+    CHECK(out.size() - before <= 2'048);
+    to.close(end);
+  }
+}
+
+TEST_CASE("a long run moves the buffer only a few times") {
+  bytes out;
+  writer to{out};
+  int moves = 0;
+  std::byte* at = to.open();
+  for (int i = 0; i < 30'000; ++i) {
+    const std::size_t capacity = out.capacity();
+    at = to.real(at, 0.5);
+    if (out.capacity() != capacity) ++moves;
+  }
+  CHECK(moves <= 30);
+}
+
 TEST_CASE("a count that MessagePack cannot tell is noticed") {
   bytes out;
   writer to{out};
