@@ -142,15 +142,16 @@ void idempotent_turn::look_ahead(key_lookahead& ahead, key_reader key_of) {
   ahead.retain([&](const std::string& prefix) { return std::ranges::count(prefixes, prefix) > 0; });
   for (const std::string& prefix : prefixes)
     if (store::look rows = rows_with(prefix);
-        ahead.has_room(here) && persister_.uncommitted_rows(rows.from, rows.to).empty())
+        ahead.has_room(here) && persister_.uncommitted_rows({rows.from, rows.to}).empty())
       ahead.start(here, persister_.store_address(), prefix, std::move(rows));
 }
 
 void idempotent_turn::look_up(std::string prefix) {
   reading_ = std::move(prefix);
   const store::look rows = *question();
-  for (const store::piece* const row : persister_.uncommitted_rows(rows.from, rows.to))
-    if (!is_of_other_use(*row)) return take_row(row);
+  const auto found = persister_.uncommitted_rows({rows.from, rows.to});
+  for (auto row = found.rbegin(); row != found.rend(); ++row)
+    if (!is_of_other_use(**row)) return take_row(*row);
 }
 
 std::optional<store::look> idempotent_turn::question() const {

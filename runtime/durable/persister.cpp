@@ -10,7 +10,6 @@
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
-#include <iterator>
 #include <memory>
 #include <utility>
 
@@ -140,9 +139,7 @@ void persister::will_store_message(std::string_view id, stored_schema of) {
 }
 
 void persister::add_catalog_row(const catalog_entry& entry) {
-  store::piece row = entry.as_row();
-  if (std::ranges::find(rows_, row.key, &store::piece::key) == rows_.end())
-    rows_.push_back(std::move(row));
+  rows_.add_to_commit_once(entry.as_row());
 }
 
 void persister::start_commit(bool writes) {
@@ -162,7 +159,7 @@ void persister::start_commit(bool writes) {
     phase = next.value.empty() ? commit_state::phase::deleting : commit_state::phase::writing;
     record_has_replies_ = dedup_.has_answers();
     if (state_.allows_stale_reads) in_flight_value_ = next.value;
-    if (!rows_.empty()) next.pieces = sent_rows_ = std::exchange(rows_, {});
+    if (rows_.has_staged_rows()) next.pieces = rows_.start_commit();
     if (place_->rows && !commits_.is_cleaning_up() && context_.rules.mark_writes)
       marks_.on_write(*place_->rows, {here_.now(), shared_, place_->shard}, next);
   }
@@ -222,11 +219,11 @@ void persister::on_store_reply() {
   if (outcome == commit_state::outcome::written) {
     std::swap(committed_, in_flight_value_);
     dedup_.commits.confirm();
-    for (const store::piece& row : sent_rows_)
+    for (const store::piece& row : rows_.in_flight())
       registry_.registered.on_committed(row, place_->shard);
   }
   sent_turns_ = {};
-  sent_rows_.clear();
+  rows_.on_committed();
   update_input();
   output_list done = std::move(sent_);
   done.release_all();
@@ -236,9 +233,7 @@ void persister::on_store_reply() {
 /// The disk is full, so the next commit includes this one. The output of a write stays in `sent_`,
 /// because an earlier attempt of the store's client may have succeeded.
 void persister::retry_later() {
-  sent_rows_.insert(sent_rows_.end(), std::make_move_iterator(rows_.begin()),
-                    std::make_move_iterator(rows_.end()));
-  rows_ = std::exchange(sent_rows_, {});
+  rows_.on_commit_postponed();
   if (commits_.current() == commit_state::phase::checking) {
     sent_.add(std::move(unsent_));
     unsent_ = std::move(sent_);

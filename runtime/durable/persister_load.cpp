@@ -135,7 +135,8 @@ result<std::string> persister::encoded() {
                          .encoded_state = current ? nullptr : &state_before_turn_};
   if (current ? erased_ : state_before_turn_.empty()) {
     // The commit of an erase leaves a tombstone, which shows that it was written.
-    if (rows_.empty() && is_deletable() && (commits_.is_cleaning_up() || !identifies_commits()))
+    if (!rows_.has_staged_rows() && is_deletable() &&
+        (commits_.is_cleaning_up() || !identifies_commits()))
       return std::string{};
     // A tombstone expires after a day, and with it the knowledge of what has been applied.
     const bool may_expire = place_->scope == consumer_scope::one_key &&

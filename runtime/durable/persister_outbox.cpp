@@ -65,7 +65,7 @@ void persister::stage_outbox() {
 void persister::add_outbox_to_commit() {
   if (!outbox_->has_staged_rows()) return;
   outbox_buffer::commit next = outbox_->take(counter_floor());
-  for (store::piece& row : next.rows) rows_.push_back(std::move(row));
+  for (store::piece& row : next.rows) rows_.add_to_commit(std::move(row));
   const durable_registry& registry = durable_registry::of(here_.home());
   for (rows_written& notice : next.notices) {
     if (notice.messages > 0) notice.to->count_sent(notice.messages);
@@ -73,17 +73,9 @@ void persister::add_outbox_to_commit() {
   }
 }
 
-std::vector<const store::piece*> persister::uncommitted_rows(std::string_view from,
-                                                             std::string_view to,
-                                                             bool with_turn) const {
-  std::vector<const store::piece*> found;
-  if (!context_.rules.see_uncommitted_keys) return found;
-  for (const std::vector<store::piece>* const list : {&turn_rows_, &rows_, &sent_rows_}) {
-    if (list == &turn_rows_ && !with_turn) continue;
-    for (auto row = list->rbegin(); row != list->rend(); ++row)
-      if (row->key >= from && row->key < to) found.push_back(&*row);
-  }
-  return found;
+std::vector<const store::piece*> persister::uncommitted_rows(const pending_rows::query& wanted) {
+  if (!context_.rules.see_uncommitted_keys) return {};
+  return rows_.find(wanted);
 }
 
 void persister::hint_at_deliver(const cell& to) {

@@ -58,8 +58,8 @@ void persister::stage_rows() {
   for (std::size_t i = 0; i < own.index_keys.size(); ++i) {
     std::string now = erased_ ? "" : own.declared.indexes[i].row_key(state_.state, key());
     if (now == own.index_keys[i]) continue;
-    if (!own.index_keys[i].empty()) turn_rows_.push_back({std::move(own.index_keys[i]), {}});
-    if (!now.empty()) turn_rows_.push_back({now, key()});
+    if (!own.index_keys[i].empty()) rows_.add_to_turn({std::move(own.index_keys[i]), {}});
+    if (!now.empty()) rows_.add_to_turn({now, key()});
     own.index_keys[i] = std::move(now);
   }
 }

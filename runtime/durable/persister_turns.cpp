@@ -332,11 +332,7 @@ void persister::stage_turn(deferred_output* x) {
   }
   if (outbox_) stage_outbox();
   unsent_.add(std::move(turn_output_));
-  for (store::piece& row : turn_rows_) {
-    turns_.row_bytes += row.key.size() + row.value.size();
-    rows_.push_back(std::move(row));
-  }
-  turn_rows_.clear();
+  turns_.row_bytes += rows_.stage_turn();
   if (turns_.row_bytes > context_.limits.staged_outbox_bytes) commits_.on_commit_full();
 }
 

@@ -143,7 +143,7 @@ TEST_CASE("appends hold no further rows once their turn is refused") {
   std::vector<std::size_t> held;
   const step counts = [&held](locker& self) {
     held.push_back(
-        detail::durable_turns::persister_of(self).uncommitted_rows("m/", "m0", true).size());
+        detail::durable_turns::persister_of(self).uncommitted_rows({"m/", "m0", true}).size());
   };
   const step floods = appends("x", 10'001, recent);
   CHECK(has(s.turn("a", {floods, counts, floods, counts}), "10000 rows"));

@@ -6,6 +6,7 @@
 #include <coppice/runtime/durable/detail/dedup_table.hpp>
 #include <coppice/runtime/durable/detail/keyed_request.hpp>
 #include <coppice/runtime/durable/detail/output_gate.hpp>
+#include <coppice/runtime/durable/detail/pending_rows.hpp>
 #include <coppice/runtime/durable/detail/record_format.hpp>
 #include <coppice/runtime/durable/detail/stored_turns.hpp>
 #include <coppice/runtime/durable/detail/write_marks.hpp>
@@ -164,7 +165,10 @@ class persister {
   void defer(deferred_output* x) noexcept { turn_output_.add(x); }
   /// Written with the current turn, which has to change the state; outside a turn, with the next
   /// commit.
-  void add_row(store::piece x) { (in_turn() ? turn_rows_ : rows_).push_back(std::move(x)); }
+  void add_row(store::piece x) {
+    if (in_turn()) rows_.add_to_turn(std::move(x));
+    else rows_.add_to_commit(std::move(x));
+  }
   /// Ends the turn; `x` is its reply or its event, and may be null.
   void end(deferred_output* x);
   /// As `cell::ask`; the request leaves when all earlier turns are committed.
@@ -187,9 +191,8 @@ class persister {
   outbox_buffer& outbox();
   /// See `outbox_buffer::next_counter`.
   std::uint64_t unique_number();
-  /// The rows from `from` to before `to` whose commit is not acknowledged, newest first.
-  std::vector<const store::piece*> uncommitted_rows(std::string_view from, std::string_view to,
-                                                    bool with_turn = false) const;
+  /// See `pending_rows::find`.
+  std::vector<const store::piece*> uncommitted_rows(const pending_rows::query& wanted);
   /// Null while there is no record, whose version would reveal the rows of another process.
   key_lookahead* lookahead();
 
@@ -210,7 +213,7 @@ class persister {
   /// For an inbox, whose replies arrive in batches: see `gather_or_advance`.
   void always_gather() noexcept { always_gathers_ = true; }
   // These two join the next commit, regardless of the current turn's outcome.
-  void add_row_to_commit(store::piece x) { rows_.push_back(std::move(x)); }
+  void add_row_to_commit(store::piece x) { rows_.add_to_commit(std::move(x)); }
   void defer_to_commit(deferred_output* x) noexcept { unsent_.add(x); }
   /// Adds the schema's catalog row to the next commit, unless this process has committed it before.
   void will_store(std::string_view id, const schema_use& use);
@@ -355,7 +358,6 @@ class persister {
   keyed_request keyed_;
   bool replays_read_ = false;  ///< its request was executed before, and changed nothing
   output_list turn_output_;
-  std::vector<store::piece> turn_rows_;
   std::vector<std::byte> watched_;  ///< the state at `watch_state`; empty: it is not watched
   source source_ = source::current;
   std::vector<std::byte> state_before_turn_;  ///< empty: erased
@@ -371,7 +373,7 @@ class persister {
   // The next commit, and the one in flight.
   commit_hook* hook_ = nullptr;
   output_list unsent_, sent_;
-  std::vector<store::piece> rows_, sent_rows_;
+  pending_rows rows_;  ///< also those of the current turn
   std::uint64_t last_catalog_row_ =
       0;  ///< its identity; spares a burst the work of adding it again
   turn_batch turns_, sent_turns_;

@@ -134,7 +134,7 @@ task<row_scan> collection_access::fetch(std::function<row_scan(const collection_
     own.read_from = pages.from();
     own.read_to = pages.to();
     own.is_read_outdated = false;
-    pages.overlay(actor_.uncommitted_rows(pages.from(), pages.to(), true));
+    pages.overlay(actor_.uncommitted_rows(pages.overlay_query()));
     auto reading = session.complete(pages);
     co_await reading;
     auto checked = actor_.check_version();

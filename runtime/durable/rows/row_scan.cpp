@@ -74,13 +74,16 @@ row_scan row_scan::merged(std::vector<row_scan> parts) {
 }
 
 void row_scan::overlay(const std::vector<const store::piece*>& uncommitted) {
-  for (const store::piece* const row : uncommitted) overlay_.try_emplace(row->key, row->value);
+  for (const store::piece* const row : uncommitted) {
+    overlay_.emplace_hint(overlay_.end(), row->key, row->value);
+    if (row->value.empty()) ++deletions_;
+  }
 }
 
 /// One row beyond the page shows that there are more, and the overlay may erase some.
 std::uint32_t row_scan::rows_to_ask() const noexcept {
   return static_cast<std::uint32_t>(limit_ + 1 - rows_.size() +
-                                    std::min<std::size_t>(overlay_.size(), max_limit));
+                                    std::min<std::size_t>(deletions_, max_limit));
 }
 
 std::optional<store::look> row_scan::question() const {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/durable/detail/collection_access.hpp>
+#include <coppice/runtime/durable/detail/pending_rows.hpp>
 
 #include <map>
 #include <optional>
@@ -25,7 +26,11 @@ class row_scan {
 
   const std::string& from() const noexcept { return from_; }
   const std::string& to() const noexcept { return to_; }
-  /// Before the first question: rows of the range that replace the stored ones, newest first.
+  /// The uncommitted rows that can affect the page. One beyond it shows that there are more.
+  pending_rows::query overlay_query() const noexcept {
+    return {.from = from_, .to = to_, .with_turn = true, .max_values = std::size_t{limit_} + 1};
+  }
+  /// Before the first question: the result of that query, which replaces the stored rows.
   void overlay(const std::vector<const store::piece*>& uncommitted);
 
   bool is_complete() const noexcept { return has_more_ || from_ >= to_; }
@@ -47,6 +52,7 @@ class row_scan {
   std::uint32_t limit_;
   std::uint64_t newest_ = 0;  ///< the entry that the page must end with; 0: any
   std::map<std::string, std::string> overlay_;
+  std::size_t deletions_ = 0;  ///< in `overlay_`
   std::vector<store::piece> rows_;
   std::size_t bytes_ = 0;
   bool has_more_ = false;
