@@ -31,7 +31,7 @@ add_executable(bench_coppice_remote_rows coppice_remote_rows.cpp coppice_trouble
                                          coppice_load.cpp coppice_overload_rows.cpp
                                          coppice_pool_rows.cpp coppice_outbox_rows.cpp
                                          coppice_reminder_rows.cpp coppice_monitoring_rows.cpp
-                                         coppice_process_rows.cpp)
+                                         coppice_process_rows.cpp coppice_bulk_rows.cpp)
 target_link_libraries(bench_coppice_remote_rows PRIVATE coppice_runtime SQLite3::SQLite3 CURL::libcurl)
 set_source_files_properties(coppice_http_rows.cpp PROPERTIES
                             COMPILE_DEFINITIONS "BENCH_SOURCES=\"${CMAKE_CURRENT_SOURCE_DIR}\"")

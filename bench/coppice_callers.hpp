@@ -66,11 +66,12 @@ class caller : public actor<go_on> {
   std::atomic<std::uint64_t>* answers_;
 };
 
-inline auto file_engine(const std::string& file) {
-  return [file](coppice::system& home) {
+inline auto file_engine(const std::string& file, const store::log_limits& limits = {}) {
+  return [file, limits](coppice::system& home) {
     return home.spawn<store::batcher>(
         {.id = "store", .capacity = 60'000, .own_thread = true},
-        std::shared_ptr<store::sqlite_file>{std::move(store::sqlite_file::open(file, 0ms).value())},
+        std::shared_ptr<store::sqlite_file>{
+            std::move(store::sqlite_file::open(file, 0ms, {}, {}, limits).value())},
         std::make_shared<store::health>());
   };
 }

@@ -101,8 +101,11 @@ double reads_per_second(subject what, std::uint64_t size) {
   ref<grow> group;
   ref<read_journal<increment>> reader;
   ref<find_keys, count_keys> by_count;
+  // Pages bypass the store's log, which would keep all of the small size in memory.
+  const auto limits =
+      what == subject::rows ? store::log_limits{} : store::log_limits{.max_bytes = 0};
   const auto engine = [&](coppice::system& in) {
-    return file_engine(folder.file())(*(home = &in));
+    return file_engine(folder.file(), limits)(*(home = &in));
   };
   const auto build = [&](children& all, std::atomic<std::uint64_t>* starts) {
     group = all.keyed<hoarder>("hoarders", starts);
