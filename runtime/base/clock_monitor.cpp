@@ -108,6 +108,12 @@ clock_trust clock_monitor::trust() {
   return rules_.trust();
 }
 
+std::int64_t clock_monitor::oldest_deletable() {
+  const std::lock_guard lock{mutex_};
+  observe();
+  return rules_.oldest_deletable(home_ ? context_of(*home_).limits.background_interval_ms : 0);
+}
+
 std::int64_t clock_monitor::lag() {
   const std::lock_guard lock{mutex_};
   observe();

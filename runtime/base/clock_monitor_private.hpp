@@ -30,6 +30,7 @@ class clock_monitor {
   clock_answer answer(const clock_question& asked);
   void compare(std::size_t peer, const clock_answer& theirs);
   clock_trust trust();
+  std::int64_t oldest_deletable();
   std::int64_t lag();
   std::vector<std::string> warnings();
 
@@ -48,6 +49,10 @@ class clock_monitor {
 inline clock_trust check_clock(core& home) { return clock_monitor::of(home).trust(); }
 /// Whether the node may delete or ignore stored data because of its age by the wall clock.
 inline bool may_expire(core& home) { return check_clock(home) == clock_trust::trusted; }
+/// In milliseconds since 1970; see `clock_rules::oldest_deletable`. Check `may_expire` as well.
+inline std::int64_t oldest_deletable(core& home) {
+  return clock_monitor::of(home).oldest_deletable();
+}
 /// The milliseconds to add to an expiry time that this node writes, because its clock is behind.
 inline std::int64_t clock_lag_ms(core& home) { return clock_monitor::of(home).lag(); }
 

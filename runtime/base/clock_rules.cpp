@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <limits>
 
 namespace coppice::detail {
 
@@ -79,6 +80,12 @@ void clock_rules::decide() {
   if (is_suspect && !was_suspect) reports_.push_back({true, describe_suspicion()});
   if (was_suspect && !is_suspect)
     reports_.push_back({false, own_clock_ + " is trusted again, so stored data expires"});
+}
+
+std::int64_t clock_rules::oldest_deletable(std::int64_t longest_wait) const noexcept {
+  const bool is_settling =
+      started_at_ && now_.monotonic - *started_at_ < std::min(settling_time, longest_wait);
+  return is_settling ? now_.wall - plausible_age : std::numeric_limits<std::int64_t>::min();
 }
 
 std::int64_t clock_rules::lag() const noexcept {

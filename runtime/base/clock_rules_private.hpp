@@ -53,6 +53,10 @@ class clock_rules {
   static constexpr std::int64_t first_comparison = 10'000;
   /// How long a jump counts, and the last comparison with a peer that no longer answers.
   static constexpr std::int64_t memory = 3'600'000;
+  /// A machine may boot with its clock ahead. This is the time that NTP gets to correct it.
+  static constexpr std::int64_t settling_time = 300'000;
+  /// Until then, a greater age of stored data may be the clock's error.
+  static constexpr std::int64_t plausible_age = 600'000;
 
   struct report {
     bool is_warning;
@@ -72,6 +76,10 @@ class clock_rules {
   void compare(std::size_t peer, const clock_answer& theirs);
 
   clock_trust trust() const noexcept { return trust_; }
+  /// Data that was written before this wall time must not be deleted for its age yet. That protects
+  /// all earlier data from a clock that was ahead by over `plausible_age` at the start. The limit
+  /// ends after `settling_time`, or after `longest_wait` if that is shorter.
+  std::int64_t oldest_deletable(std::int64_t longest_wait) const noexcept;
   /// How far the latest clock that disagrees is ahead of this one, counting this one before a jump.
   std::int64_t lag() const noexcept;
   /// The largest absolute difference from a peer.

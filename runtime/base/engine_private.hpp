@@ -62,6 +62,8 @@ struct engine {
   std::size_t max_value_bytes = 0;  ///< of a store's row; 0: any that the runtime writes
   const store::member_api* members = nullptr;  ///< null: it cannot serve `replicas` in [store]
   const store::shard_api* shards = nullptr;  ///< null for a broker
+  /// A change with more rows takes the store several transactions. 0: none does.
+  std::size_t rows_per_transaction = 0;
 };
 
 using engine_list = std::span<const engine* const>;

@@ -60,10 +60,22 @@ std::chrono::milliseconds paced_job::overdue() const noexcept {
   return std::chrono::milliseconds{now - std::min(due_.load(), now)};
 }
 
+std::size_t paced_job::rows_per_change() const noexcept {
+  const std::size_t limit = all_->rows_per_change_[shard_];
+  return limit == 0 ? std::numeric_limits<std::size_t>::max() : limit;
+}
+
+std::uint32_t paced_job::jobs_of_task() const {
+  if (task_.empty()) return 1;
+  const std::lock_guard lock{all_->mutex_};
+  return static_cast<std::uint32_t>(
+      std::ranges::count(all_->jobs_[task_], shard_, &paced_job::shard_));
+}
+
 std::uint32_t paced_job::begin_page(page_kind kind) noexcept {
   kind_ = kind;
   began_ = home_.time();
-  return sizes_[kind].rows();
+  return page_rows(kind);
 }
 
 std::chrono::milliseconds paced_job::end_page(std::size_t rows) {

@@ -32,6 +32,8 @@ class background_work {
     if (last_request_.load(std::memory_order_relaxed) != now)
       last_request_.store(now, std::memory_order_relaxed);
   }
+  /// See `engine::rows_per_transaction`.
+  void limit_changes(std::size_t shard, std::size_t rows) { rows_per_change_.at(shard) = rows; }
   /// Sets `coppice_background_overdue_seconds`. The reader of the metrics calls this, so that the
   /// age also rises while a job is stuck.
   void update_gauges(core& home);
@@ -44,6 +46,7 @@ class background_work {
   store::pacing::demand demand(core& home) const;
 
   std::atomic<tick> last_request_{std::numeric_limits<tick>::min()};
+  std::array<std::atomic<std::size_t>, store::max_shards> rows_per_change_{};
   std::mutex mutex_;
   std::array<store::pacing::time_share, store::max_shards> shares_;
   std::map<std::string_view, std::set<const paced_job*>> jobs_;  ///< by task
@@ -70,7 +73,14 @@ class paced_job {
   void nothing_due() noexcept { due_ = never; }
   bool has_work() const noexcept { return due_ != never; }
 
-  /// Returns the most rows that the page may have.
+  /// The most rows that the next page may have.
+  std::uint32_t page_rows(page_kind kind) const noexcept { return sizes_[kind].rows(); }
+  /// The most rows for one of a page's changes. Only etcd has such a limit.
+  std::size_t rows_per_change() const noexcept;
+  /// The number of this process's jobs with the same task and shard, including this one.
+  std::uint32_t jobs_of_task() const;
+
+  /// Returns `page_rows`.
   std::uint32_t begin_page(page_kind kind) noexcept;
   /// Returns the pause before the next page. A job with pages of a fixed size omits `rows`.
   std::chrono::milliseconds end_page(std::size_t rows = 0);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/key_sweep_private.hpp>
 
+#include <coppice/runtime/base/clock_rules_private.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
 
 #include <algorithm>
@@ -49,7 +50,8 @@ store::look key_sweep::question(const conditions& at, std::uint32_t max_keys) {
     cursor_ = expiry_root;
     restart_at_ = at.now + std::min(restart_interval_ms, max_interval_);
   }
-  if (clock_settles_at_ == 0) clock_settles_at_ = at.now + max_interval_;
+  if (clock_settles_at_ == 0)
+    clock_settles_at_ = at.now + std::min(clock_rules::settling_time, max_interval_);
   asked_at_ = at;
   max_keys_ = max_keys;
   horizon_ = at.wall + (had_expired_keys_ ? short_horizon_ms : longest_interval_ms);
@@ -63,8 +65,7 @@ void key_sweep::choose_role(const std::string& oldest, bool has_expired, const c
   const bool is_losing_ground = lag > std::max(std::exchange(lag_, lag), tolerated_lag_ms);
   if ((has_rival && !is_losing_ground) || !has_expired) take_over_at_ = 0;
   // A machine that boots with its clock ahead sees a long backlog until NTP corrects the clock.
-  constexpr std::int64_t plausible_lag_ms = 600'000;
-  const bool is_plausible = lag <= plausible_lag_ms || at.now >= clock_settles_at_;
+  const bool is_plausible = lag <= clock_rules::plausible_age || at.now >= clock_settles_at_;
   // The clock is checked after it was read, and by then it may have been corrected.
   const bool may_delete = at.is_clock_trusted && is_plausible && at.wall >= asked_at_.wall;
   const bool has_turn = is_sweeping_ ? !has_rival : take_over_at_ != 0 && at.now >= take_over_at_;

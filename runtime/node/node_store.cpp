@@ -6,6 +6,7 @@
 #include <coppice/runtime/base/pinned_path_private.hpp>
 #include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/config/formats.hpp>
+#include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/node/node_log_private.hpp>
 #include <coppice/runtime/node/node_shards_private.hpp>
@@ -64,9 +65,12 @@ node_store::node_store(coppice::system& home, std::string file,
   if (urls.empty()) urls.push_back(servers_->url);
   else shards_ = std::make_shared<node_shards>(*servers_, engines_, health_, log_);
   std::set<std::size_t> limits;
-  for (const std::string& url : urls)  // a wrong URL is reported when the store is opened
-    if (const auto found = store_engine(url, engines_); found && (*found)->max_value_bytes)
-      limits.insert((*found)->max_value_bytes);
+  for (std::size_t shard = 0; shard < std::min(urls.size(), store::max_shards); ++shard) {
+    const auto found = store_engine(urls[shard], engines_);
+    if (!found) continue;  // a wrong URL is reported when the store is opened
+    if ((*found)->max_value_bytes) limits.insert((*found)->max_value_bytes);
+    registry.background->limit_changes(shard, (*found)->rows_per_transaction);
+  }
   if (!limits.empty()) registry.max_value_bytes = *limits.begin();
 }
 

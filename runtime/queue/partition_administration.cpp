@@ -239,6 +239,7 @@ void partition::expire_letters() {
   if (letters_.empty()) letter_expiry_.reset();
   if (here_.now() < letters_.next_expiry()) return;
   const std::int64_t oldest = wall_now() - limiter_->spec.life.count();
+  const std::int64_t deletable_from = oldest_deletable(here_.home());
   if (!may_expire(here_.home()) && context_of(here_).rules.check_clock_for_letters)
     return letters_.postpone_expiry(here_.now());
   if (!letter_expiry_) {
@@ -249,9 +250,19 @@ void partition::expire_letters() {
     letter_expiry_->due_at(here_.now() + time_for_search_ms);
   }
   // The partitions of a queue tend to expire their letters at the same time.
-  const std::uint32_t page = letter_expiry_->begin_page(paced_job::writes),
-                      most = (page - 1) / queue_lanes + 1;
+  constexpr std::size_t rows_per_letter = 2;
+  const std::uint32_t page = letter_expiry_->begin_page(paced_job::writes);
+  const std::size_t most =
+      std::min<std::size_t>((page - 1) / letter_expiry_->jobs_of_task() + 1,
+                            letter_expiry_->rows_per_change() / rows_per_letter);
   const std::vector<std::uint64_t> expired = letters_.select_expired(oldest, here_.now(), most);
+  const auto must_wait = [&](std::uint64_t number) {
+    return ms_of(letters_.all().at(number)) < deletable_from;
+  };
+  if (std::ranges::any_of(expired, must_wait)) {
+    letter_expiry_.reset();
+    return letters_.postpone_expiry(here_.now());
+  }
   for (const std::uint64_t number : expired)
     delete_letter(number, "the dead letter is older than the queue's time to live");
   if (expired.size() == most) hold(new expired_page{*this, page});

@@ -41,9 +41,11 @@ struct swept_store {
   /// Calls `between` after each request.
   void sweep(
       std::uint64_t max_entries, const std::function<void()>& between = [] {}) {
-    detail::row_sweep pass{{"m/", "m0", [=](const detail::row_place&) {
-                              return detail::row_sweep::limits{max_entries};
-                            }}};
+    detail::row_sweep pass{
+        {"m/", "m0",
+         [=](const detail::row_place&) { return detail::row_sweep::limits{max_entries}; }, false,
+         first_rows}};
+    pass.limit_pages(page_rows);
     while (const auto question = pass.question()) {
       std::vector<store::piece> page = records.read(*question).rows;
       rows_read += page.size();
@@ -59,6 +61,7 @@ struct swept_store {
   }
 
   store::table records;
+  std::uint32_t first_rows = 1'000, page_rows = 10'000;
   std::size_t requests = 0, rows_read = 0;
 };
 
@@ -66,6 +69,7 @@ struct swept_store {
 
 TEST_CASE("a sweep keeps the rows that are committed beside a generation which it deletes") {
   swept_store s;
+  s.page_rows = 100;
   s.add("m", 5, 250);
   s.add("m", 9, 130);
   std::uint64_t added = 0;
@@ -84,6 +88,7 @@ TEST_CASE("a sweep keeps a generation that begins while it deletes the previous 
   for (const std::uint64_t next : {4U, 6U})
     for (std::size_t at = 1; at < 8; ++at) {
       swept_store s;
+      s.page_rows = 100;
       s.add("m", 5, 250);
       s.records.write({"s/g/m", s.records.read({"s/g/m"}).version, {}});
       s.sweep(0, [&] {
@@ -153,7 +158,7 @@ TEST_CASE("a pass for old entries continues at its stored cursor, and the next b
   first.store.connect(later);
   const supervised_tree tree{later.system(), "fleet",
                              [&](children& top) { top.keyed<locker>("lockers", &first.turns); }};
-  later.advance(15s);
+  later.advance(5min + 15s);
   CHECK(first.rows("m/lockers%2Frecent/a/") == 1);
   CHECK(first.rows("m/lockers%2Frecent/c/") == 0);
   later.advance(15min);
@@ -161,15 +166,42 @@ TEST_CASE("a pass for old entries continues at its stored cursor, and the next b
 }
 
 TEST_CASE("a page of deletions has one change of each sequence, and keeps the order of its rows") {
-  detail::deletion_pages all;
-  all.add(
-      {{"p", 0, {}, false, {{"a", {}}, {"b", {}}, {"c", {}}}}, {"p", 0, {}, false, {{"d", {}}}}});
-  all.add({{"q", 0, {}, false, {{"x", {}}, {"y", {}}}}});
-  std::string pages;
-  for (; all.rows() > 0; pages += '|')
-    for (const store::change& deletion : all.take(2))
-      for (const store::piece& row : deletion.pieces) pages += row.key;
-  CHECK(pages == "ab|cx|dy|");
+  const auto pages_of = [](std::size_t page_rows, std::size_t rows_per_change) {
+    detail::deletion_pages all{rows_per_change};
+    all.add({{"p", 0, {}, false, {{"a", {}}, {"b", {}}}}, {"q", 0, {}, false, {{"x", {}}}}});
+    all.add({{"p", 0, {}, false, {{"c", {}}, {"d", {}}}}, {"r", 0, {}, false, {{"y", {}}}}});
+    std::string pages;
+    for (; !all.empty(); pages.back() = '|')
+      for (const store::change& deletion : all.take(page_rows)) {
+        for (const store::piece& row : deletion.pieces) pages += row.key;
+        pages += ' ';
+      }
+    return pages;
+  };
+  CHECK(pages_of(3, SIZE_MAX) == "abc|dxy|");
+  CHECK(pages_of(9, SIZE_MAX) == "abcdxy|");
+  CHECK(pages_of(9, 2) == "ab xy|cd|");
+}
+
+TEST_CASE("deletions that cannot fill a page are collected only up to a limit") {
+  detail::deletion_pages all{100};
+  const store::change megabyte{"p", 0, {}, false, {1'024, {std::string(1'024, 'k'), {}}}};
+  all.add({megabyte});
+  CHECK_FALSE(all.wants_more(100));
+  CHECK(all.wants_more(101));
+  all.add({megabyte, megabyte, megabyte});
+  CHECK_FALSE(all.wants_more(101));
+  all.take(100);
+  CHECK(all.wants_more(101));
+}
+
+TEST_CASE("a sweep that trims long journals reads little more than it deletes") {
+  swept_store s;
+  for (int key = 0; key < 2; ++key) s.add(std::to_string(key), 1, 3'000);
+  s.first_rows = 1;
+  s.sweep(2'990);
+  CHECK(s.rows("0", 1) + s.rows("1", 1) == 2 * 2'990);
+  CHECK(s.rows_read < 3'100);  // the second page lists all of the second journal
 }
 
 TEST_CASE(

@@ -2,6 +2,7 @@
 // Wall clocks that differ or jump: what the nodes report, what they keep, and singletons' terms.
 #include <coppice/actors/metrics.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
+#include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/single/lease_format_private.hpp>
 #include <coppice/runtime/single/single.hpp>
@@ -47,6 +48,22 @@ class failing_worker : public actor<hopeless_job> {
  public:
   result<done> on(const hopeless_job&) { return error{errc::failed, "it never works"}; }
 };
+
+/// All have the same key, and so the same partition.
+struct hopeless_order {
+  static constexpr std::string_view name = "clocks.hopeless_order";
+  int customer = 0;
+  static constexpr auto key = &hopeless_order::customer;
+  using reply = done;
+};
+class failing_clerk : public actor<hopeless_order> {
+ public:
+  result<done> on(const hopeless_order&) { return error{errc::failed, "it never works"}; }
+};
+ref<hopeless_order> hopeless_orders(children& top) {
+  const auto clerk = top.add<failing_clerk>({.id = "clerk"});
+  return top.queue<hopeless_order>({.id = "orders", .retry = {.tries = 1}, .life = 1h}, clerk);
+}
 
 struct token {
   std::uint64_t term = 0;
@@ -264,6 +281,52 @@ TEST_CASE("dead letters that expire together are deleted in small commits") {
   CHECK(metrics::value(shop.run.system(), "coppice_queue_letters_deleted_total",
                        {{"queue", "jobs"}}) == 1'600);
   CHECK(most_rows < 70);  // a letter has two
+}
+
+TEST_CASE("the only partition with expired letters gets whole pages, within etcd's limit") {
+  for (const std::size_t row_limit : {0U, 100U}) {
+    testing::memory_store store;
+    lone_node<ref<hopeless_order>> shop{&store, hopeless_orders};
+    detail::background_work::of(detail::core_of(shop.run.system())).limit_changes(0, row_limit);
+    for (int i = 0; i < 400; ++i) shop.run.ask(shop.to, hopeless_order{}).value();
+    shop.run.advance(59min);
+    std::size_t most_rows = 0;
+    store.records().before_write = [&most_rows](const store::change& c) {
+      most_rows = std::max(most_rows, c.pieces.size());
+    };
+    shop.run.advance(1h);
+    store.records().before_write = nullptr;
+    CHECK(metrics::value(shop.run.system(), "coppice_queue_letters_deleted_total",
+                         {{"queue", "orders"}}) == 400);
+    if (row_limit == 0) CHECK(most_rows > 200);
+    else CHECK(most_rows == row_limit);
+  }
+}
+
+TEST_CASE("a node that starts with its clock ahead deletes no dead letter for five minutes") {
+  testing::memory_store store;
+  {
+    lone_node<ref<hopeless_order>> earlier{&store, hopeless_orders};
+    earlier.run.ask(earlier.to, hopeless_order{}).value();
+    earlier.run.advance(1s);
+  }
+  constexpr auto clock_error = 8 * 24h;
+  lone_node<ref<hopeless_order>> shop{&store, hopeless_orders, clock_error};
+  const auto deleted = [&shop] {
+    return metrics::value(shop.run.system(), "coppice_queue_letters_deleted_total",
+                          {{"queue", "orders"}});
+  };
+  shop.run.advance(295s);
+  CHECK(deleted() == 0);
+  SUBCASE("and keeps it if the clock is corrected") {
+    shop.jump(-clock_error);
+    shop.run.advance(30min);
+    CHECK(deleted() == 0);
+  }
+  SUBCASE("and then believes its clock") {
+    shop.run.advance(20s);
+    CHECK(deleted() == 1);
+  }
 }
 
 TEST_CASE("dead letters outlast a clock that is ahead for a while") {

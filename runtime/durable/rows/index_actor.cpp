@@ -365,8 +365,7 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
     auto opening = read_removed_fields(session);
     removed_fields removed = co_await opening;
     const node_context& node = context_of(*cell_);
-    index_fill work{index_, std::move(removed), node.limits.background_rows,
-                    node.rules.recheck_filled_rows};
+    index_fill work{index_, std::move(removed), node.rules.recheck_filled_rows};
     paced_job job{cell_->home(), part.shard};
     try {
       while (!work.is_done()) {
@@ -388,13 +387,11 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
   task<> advance(const store_session& session, index_part& part, index_fill& work, paced_job& job,
                  index_status status) {
     const tick since = cell_->now();
-    auto question = work.question();
     job.due_at(cell_->now() - milliseconds{store::pacing::far_behind}.count());  // queries wait
-    const std::uint32_t most =
-        job.begin_page(work.is_repairing() ? paced_job::writes : paced_job::reads);
+    work.limit_pages(job.begin_page(work.is_repairing() ? paced_job::writes : paced_job::reads));
+    auto question = work.question();
     std::size_t rows_read = 0;
     if (question) {
-      question->most = std::min(question->most, most);
       auto reading = session.read(std::move(*question));
       const auto page = co_await reading;
       work.take(page.rows);
@@ -405,7 +402,7 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
     std::vector<store::piece> rows = work.take_writes();
     while (!rows.empty() || cell_->now() - part.written_at >= index_rules::heartbeat_ms) {
       const auto first =
-          rows.end() - std::min<std::ptrdiff_t>(std::ssize(rows), rows_per_background_write);
+          rows.end() - static_cast<std::ptrdiff_t>(std::min(rows.size(), job.rows_per_change()));
       std::vector<store::piece> some(std::move_iterator{first}, std::move_iterator{rows.end()});
       rows.erase(first, rows.end());
       auto writing = write_status(session, part, status, std::move(some));

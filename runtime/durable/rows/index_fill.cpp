@@ -9,12 +9,10 @@
 
 namespace coppice::detail {
 
-index_fill::index_fill(const declared_index& of, removed_fields removed, std::uint32_t page_rows,
-                       bool rechecks)
+index_fill::index_fill(const declared_index& of, removed_fields removed, bool rechecks)
     : index_(of),
       removed_(std::move(removed)),
       records_(actor_record_key(of.group, {})),
-      page_rows_(page_rows),
       rechecks_(rechecks),
       cursor_(records_) {}
 
@@ -33,11 +31,7 @@ std::string index_fill::row_for(std::string actor, const std::string& record) {
 
 std::optional<store::look> index_fill::question() const {
   if (step_ == step::done || !doubts_.empty()) return std::nullopt;
-  return store::look{
-      {},
-      step_ == step::remove_rows ? std::min(page_rows_, rows_per_background_write) : page_rows_,
-      cursor_,
-      end_of_prefix(scanned_prefix())};
+  return store::look{{}, page_rows_, cursor_, end_of_prefix(scanned_prefix())};
 }
 
 void index_fill::take(const std::vector<store::piece>& rows) {

@@ -18,8 +18,10 @@ namespace coppice::detail {
 class index_fill {
  public:
   /// `rechecks`: see `fault_switches::recheck_filled_rows`.
-  index_fill(const declared_index& of, removed_fields removed, std::uint32_t page_rows = 1'000,
-             bool rechecks = true);
+  index_fill(const declared_index& of, removed_fields removed, bool rechecks = true);
+
+  /// Applies to the following scans.
+  void limit_pages(std::uint32_t rows) noexcept { page_rows_ = rows; }
 
   // Repeat these steps in this order.
   /// The next scan. Nothing: there are rows to check first, or the fill is done.
@@ -57,7 +59,7 @@ class index_fill {
   const declared_index& index_;
   const removed_fields removed_;
   const std::string records_;  ///< their prefix
-  const std::uint32_t page_rows_;
+  std::uint32_t page_rows_ = 1;
   const bool rechecks_;
   step step_ = step::sum_records;
   std::string cursor_, last_actor_;

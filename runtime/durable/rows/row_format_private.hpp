@@ -11,8 +11,6 @@ namespace coppice::detail {
 inline constexpr std::string_view collection_root = "m/";
 /// Half of a reply of the store, so that a short reply shows the end of a range.
 inline constexpr std::size_t max_collection_row_bytes = store::max_row_bytes / 2;
-/// Background work writes this many rows at once, which etcd takes in one transaction.
-inline constexpr std::uint32_t rows_per_background_write = 100;
 
 inline bool is_collection_id(std::string_view id) { return id.find('/') != std::string_view::npos; }
 /// The group of a journal, table or index. Any other id is returned as it is.

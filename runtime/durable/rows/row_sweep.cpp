@@ -9,36 +9,39 @@
 
 namespace coppice::detail {
 
-row_sweep::row_sweep(options how)
-    : how_(std::move(how)), cursor_(how_.from), page_rows_(how_.page_rows) {}
+row_sweep::row_sweep(options how) : how_(std::move(how)), cursor_(how_.from) {}
 
 std::optional<store::look> row_sweep::question() const {
+  const auto up_to = [this](std::size_t rows) {
+    return static_cast<std::uint32_t>(std::min<std::size_t>(rows, max_rows_));
+  };
   if (is_deleting()) {
+    // Most of a journal may be live, so the reads grow with the expired rows that they find.
+    constexpr std::size_t usual_rows = 100;
     const generation& x = unfinished_.front();
+    const std::size_t rows = std::max(
+        {std::min<std::size_t>(usual_rows, how_.page_rows), 4 * x.last_expired, 2 * last_expired_});
     const bool needs_times = how_.reads_ages && x.head.generation == x.place.generation;
-    return store::look{
-        {}, rows_per_background_write, x.next, end_of_prefix(x.place.prefix), !needs_times};
+    return store::look{{}, up_to(rows), x.next, end_of_prefix(x.place.prefix), !needs_times};
   }
   if (is_batch_complete_)
     return store::look{{},
-                       std::min(how_.page_rows, max_rows_),
+                       up_to(std::max<std::size_t>(how_.page_rows, batch_.size())),
                        batch_.front().record,
                        batch_.back().record + '\0'};
   if (cursor_ >= how_.to) return std::nullopt;
-  return store::look{{},
-                     single_reads_left_ > 0 ? 1 : std::min(page_rows_, max_rows_),
-                     cursor_,
-                     how_.to,
-                     !how_.reads_ages};
+  const std::uint32_t rows = cursor_ == how_.from ? up_to(how_.page_rows) : max_rows_;
+  return store::look{{}, single_reads_left_ > 0 ? 1 : rows, cursor_, how_.to, !how_.reads_ages};
 }
 
 void row_sweep::take(std::vector<store::piece> rows, std::int64_t now) {
   if (!is_deleting())
-    return is_batch_complete_ ? take_records(rows, now) : take_page(std::move(rows));
+    return is_batch_complete_ ? take_records(rows, now) : take_page(std::move(rows), now);
   generation x = std::move(unfinished_.front());
   unfinished_.pop_front();
   x.next = rows.empty() ? std::string{} : rows.back().key + '\0';
   for (store::piece& row : rows) x.rows.push_back(listed(std::move(row)));
+  if (!rows.empty()) last_expired_ = count_expired(x, now);
   judge(std::move(x), now);
 }
 
@@ -57,14 +60,13 @@ row_sweep::listed_row row_sweep::listed(store::piece row) const {
   return {std::move(row.key), has_time ? header.appended_at : never};
 }
 
-void row_sweep::take_page(std::vector<store::piece> rows) {
+void row_sweep::take_page(std::vector<store::piece> rows, std::int64_t now) {
   constexpr std::size_t max_batch_bytes = std::size_t{4} << 20;
   const std::size_t before = batch_.size();
   if (rows.empty()) cursor_ = how_.to;
   for (store::piece& row : rows) {
     if (batch_.size() == before || !row.key.starts_with(batch_.back().place.prefix)) {
-      if (batch_.size() > before && batch_.back().rows.size() < rows_per_background_write)
-        batch_.back().next.clear();  // the page had all its rows
+      if (batch_.size() > before) batch_.back().next.clear();  // the page had all its rows
       std::optional<row_place> place = row_place::of(row.key);
       if (!place) {
         cursor_ = row.key + '\0';
@@ -75,31 +77,38 @@ void row_sweep::take_page(std::vector<store::piece> rows) {
       batch_.push_back({std::move(*place), std::move(record), {}, std::move(from)});
     }
     generation& x = batch_.back();
-    if (x.rows.size() == rows_per_background_write) continue;
     x.next.assign(row.key) += '\0';
     batch_bytes_ += row.key.size();
     x.rows.push_back(listed(std::move(row)));
   }
-  choose_page_size(rows.size(), batch_.size() - before);
+  choose_page_size(was_wasteful(rows.size(), batch_.size() - before, now));
   is_batch_complete_ = !batch_.empty() && (cursor_ >= how_.to || batch_.size() >= how_.page_rows ||
                                            batch_bytes_ >= max_batch_bytes);
   // The key `a` sorts before `a-1` among records, but after it among rows.
   if (is_batch_complete_) std::ranges::stable_sort(batch_, {}, &generation::record);
 }
 
+/// Whether the page with the batch's last `generations` has found few of them, and few old entries.
+bool row_sweep::was_wasteful(std::size_t rows, std::size_t generations, std::int64_t now) const {
+  constexpr std::size_t rows_worth_a_read = 500, rows_worth_a_deletion = 10;
+  if (generations >= std::clamp<std::size_t>(max_rows_ / rows_worth_a_read, 2, 20)) return false;
+  std::size_t old = 0;
+  for (std::size_t i = batch_.size() - generations; i < batch_.size(); ++i) {
+    const limits own = how_.limits_of(batch_[i].place);
+    for (const listed_row& row : batch_[i].rows) old += is_too_old(row, own, now) ? 1 : 0;
+  }
+  return old * rows_worth_a_deletion < rows;
+}
+
 /// The next page begins after the last generation of this one, however many rows that has.
-void row_sweep::choose_page_size(std::size_t rows, std::size_t generations) {
-  constexpr std::uint32_t long_page_factor = 10, max_single_reads = 256;
-  constexpr std::size_t few_rows_each = 4, rows_worth_a_read = 500;
-  const auto few_generations = std::clamp<std::size_t>(max_rows_ / rows_worth_a_read, 2, 20);
+void row_sweep::choose_page_size(bool after_wasteful_page) {
+  constexpr std::uint32_t max_single_reads = 256;
   if (single_reads_left_ > 0) {
     --single_reads_left_;
     return;
   }
-  page_rows_ = how_.page_rows * (rows > few_rows_each * generations ? long_page_factor : 1);
-  const bool was_wasteful = generations < few_generations;
-  single_reads_left_ = was_wasteful ? single_reads_ : 0;
-  single_reads_ = was_wasteful ? std::min(4 * single_reads_ + 3, max_single_reads) : 0;
+  single_reads_left_ = after_wasteful_page ? single_reads_ : 0;
+  single_reads_ = after_wasteful_page ? std::min(4 * single_reads_ + 3, max_single_reads) : 0;
 }
 
 // ---- deciding -----------------------------------------------------------------------------------
@@ -128,17 +137,16 @@ void row_sweep::take_records(const std::vector<store::piece>& records, std::int6
 
 void row_sweep::judge(generation which, std::int64_t now) {
   const std::size_t expired = count_expired(which, now);
-  for (std::size_t i = 0; i < expired; ++i) {
-    // No record has a generation's prefix as its key, so the change only deletes its rows.
-    if (deletions_.empty() || deletions_.back().pieces.size() == rows_per_background_write)
-      deletions_.push_back({which.place.prefix, 0, {}});
+  // No record has a generation's prefix as its key, so the change only deletes its rows.
+  if (expired > 0) deletions_.push_back({which.place.prefix, 0, {}});
+  for (std::size_t i = 0; i < expired; ++i)
     deletions_.back().pieces.push_back({std::move(which.rows[i].key), {}});
-  }
   if (expired < which.rows.size()) {
     oldest_kept_ = std::min(oldest_kept_, which.rows[expired].time);
   } else if (!which.next.empty()) {
-    which.rows.clear();
-    unfinished_.push_front(std::move(which));
+    which.rows = std::vector<listed_row>{};  // also frees the capacity
+    which.last_expired = expired;
+    unfinished_.push_back(std::move(which));  // a busy journal must not hold up the others
   }
 }
 
@@ -151,10 +159,15 @@ std::size_t row_sweep::count_expired(const generation& of, std::int64_t now) con
   if (own.max_entries > 0 && of.head.last > own.max_entries)
     first = std::max(first, of.head.last - own.max_entries + 1);
   const auto is_expired = [&](const listed_row& row) {
-    return ordered_bits(row.key) < first ||
-           (own.max_age_ms > 0 && now > 0 && row.time < now - own.max_age_ms);
+    return ordered_bits(row.key) < first || is_too_old(row, own, now);
   };
   return static_cast<std::size_t>(std::ranges::find_if_not(of.rows, is_expired) - of.rows.begin());
+}
+
+bool row_sweep::is_too_old(const listed_row& row, const limits& own,
+                           std::int64_t now) const noexcept {
+  return own.max_age_ms > 0 && now > 0 && row.time < now - own.max_age_ms &&
+         row.time >= how_.oldest_deletable;
 }
 
 }  // namespace coppice::detail

@@ -30,8 +30,11 @@ class row_sweep {
     std::string from, to;
     std::function<limits(const row_place&)> limits_of;
     bool reads_ages = false;  ///< without it, only keys are listed, and nothing expires by age
+    /// Of the first read. A batch is complete once it has this many generations.
     std::uint32_t page_rows = 1'000;
     bool stays_in_generation = true;  ///< `fault_switches::sweep_one_generation`
+    /// Earlier entries do not expire by age; see `clock_rules::oldest_deletable`.
+    std::int64_t oldest_deletable = std::numeric_limits<std::int64_t>::min();
   };
   explicit row_sweep(options how);
 
@@ -43,7 +46,8 @@ class row_sweep {
   std::optional<store::look> question() const;
   /// `now` is in milliseconds since 1970; 0: nothing expires by age.
   void take(std::vector<store::piece> rows, std::int64_t now);
-  /// To be written in this order, so that a journal never has a gap.
+  /// Each has the rows of one generation, and that generation's prefix as its key. Write them in
+  /// this order, so that a journal never has a gap.
   std::vector<store::change> take_deletions();
 
   /// All rows before this key are swept. Nothing: a batch is in progress.
@@ -63,20 +67,24 @@ class row_sweep {
     std::string listed_from;  ///< the end of the generation before it
     std::vector<listed_row> rows{};
     collection_head head{};
+    std::size_t last_expired = 0;  ///< in its last read
   };
 
   /// Whether `question` asks for more rows of a generation that is being deleted.
   bool is_deleting() const noexcept { return !unfinished_.empty(); }
   listed_row listed(store::piece row) const;
-  void take_page(std::vector<store::piece> rows);
-  void choose_page_size(std::size_t rows, std::size_t generations);
+  void take_page(std::vector<store::piece> rows, std::int64_t now);
+  bool was_wasteful(std::size_t rows, std::size_t generations, std::int64_t now) const;
+  void choose_page_size(bool after_wasteful_page);
   void take_records(const std::vector<store::piece>& records, std::int64_t now);
   void judge(generation which, std::int64_t now);
   std::size_t count_expired(const generation& of, std::int64_t now) const;
+  bool is_too_old(const listed_row& row, const limits& own, std::int64_t now) const noexcept;
 
   const options how_;
   std::string cursor_;
-  std::uint32_t page_rows_, max_rows_ = std::numeric_limits<std::uint32_t>::max();
+  std::uint32_t max_rows_ = 10'000;
+  std::size_t last_expired_ = 0;  ///< in the last read within any generation
   /// Where generations are so large that a page holds only a few, single rows are read instead.
   std::uint32_t single_reads_left_ = 0, single_reads_ = 0;
   std::deque<generation> batch_;  ///< sorted by record once it is complete

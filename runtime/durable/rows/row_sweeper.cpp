@@ -69,16 +69,14 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
         erasure_.due_at(erased_.front().due);
         auto sweeping = sweep_oldest_erased();
         co_await sweeping;
+        erased_at_once_ = std::min(2 * erased_at_once_, max_erased_at_once);
       }
-      erases_singly_ = false;
       erasure_.nothing_due();
     } catch (const bad_result& failure) {
       // Rows that cannot be read must not hold up the others. The pass over all rows retries them.
       const errc code = failure.error().code();
-      if (code == errc::invalid || code == errc::failed) {
-        if (erases_singly_) erased_.pop_front();
-        erases_singly_ = !erases_singly_;
-      }
+      const bool may_recur = code == errc::invalid || code == errc::failed;
+      if (may_recur && std::exchange(erased_at_once_, 1) == 1) erased_.pop_front();
       send_after(capped(shortest_interval), erased_rows_due{});  // the store reports its failures
     }
   }
@@ -101,6 +99,11 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
 
   task<> on(const age_pass_due& due) {
     aging_journal& journal = aging_.at(due.journal);
+    // A pass that may delete nothing would only keep other nodes from running theirs.
+    if (oldest_deletable(cell_->home()) >= wall_ms() - journal.max_age.count()) {
+      send_after(capped(shortest_interval), age_pass_due{due.journal});
+      co_return;
+    }
     milliseconds delay = std::clamp(journal.max_age / 4, shortest_interval, longest_interval);
     begin_pass(journal.pass, delay);
     try {
@@ -123,7 +126,9 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
   static constexpr milliseconds shortest_interval{10'000}, longest_interval{3'600'000};
   static constexpr milliseconds time_for_erasure{60'000};
   static constexpr tick heartbeat_ms = 1'000;
-  static constexpr std::size_t max_hints = 100'000, max_concurrent_sweeps = 32;
+  static constexpr std::size_t max_hints = 100'000, max_erased_at_once = 2'000;
+  /// Most erased generations have few rows, and the first reads of many share a page.
+  static constexpr std::uint32_t first_rows_of_erased = 8;
 
   /// A pass stores its position, so that restarts continue it and nodes do not repeat it.
   struct periodic_pass {
@@ -158,23 +163,27 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
     return std::min(interval, milliseconds{context_.limits.background_interval_ms});
   }
 
+  std::int64_t wall_ms() const { return wall_time(*this).time_since_epoch() / milliseconds{1}; }
+
   /// 0 while the clock is not trusted, which it must be before and after it is read.
   std::int64_t trusted_time() const {
     const bool was_trusted = may_expire(cell_->home());
-    const std::int64_t now = wall_time(*this).time_since_epoch() / milliseconds{1};
+    const std::int64_t now = wall_ms();
     const bool is_trusted = was_trusted && may_expire(cell_->home());
     return is_trusted || !context_.rules.check_clock_for_entries ? now : 0;
   }
 
   /// Covers the rows that begin with `prefix`, from the key `from` on.
-  row_sweep sweep_of(const std::string& prefix, const std::string& from, bool reads_ages) const {
+  row_sweep sweep_of(const std::string& prefix, const std::string& from, bool reads_ages,
+                     std::uint32_t first_rows) const {
     const auto limits_of = [this](const row_place& place) {
       const auto declared = registry_.rows_of(place.group);
       const collection_spec* const x = declared ? declared->collection(place.name) : nullptr;
       return x ? row_sweep::limits{x->max_entries, x->max_age.count()} : row_sweep::limits{};
     };
     return row_sweep{{std::max(prefix, from), end_of_prefix(prefix), limits_of, reads_ages,
-                      context_.limits.background_rows, context_.rules.sweep_one_generation}};
+                      first_rows, context_.rules.sweep_one_generation,
+                      oldest_deletable(cell_->home())}};
   }
 
   /// A pass is overdue when it has not ended within its interval, counted from its first attempt.
@@ -189,24 +198,26 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
     co_await resting;
   }
 
-  /// Most generations have few rows, so several share their round trips.
   task<> sweep_oldest_erased() {
-    const std::size_t count = erases_singly_ ? 1 : std::min(erased_.size(), max_concurrent_sweeps);
+    const std::size_t count = std::min(erased_.size(), erased_at_once_);
     std::list<row_sweep> sweeps;
     for (std::size_t i = 0; i < count; ++i)
-      sweeps.push_back(sweep_of(erased_[i].prefix, {}, false));
-    for (deletion_pages deletions; !sweeps.empty() || deletions.rows() > 0;) {
-      auto stepping = step(erasure_, sweeps, deletions);
+      sweeps.push_back(sweep_of(erased_[i].prefix, {}, false, first_rows_of_erased));
+    deletion_pages deletions{erasure_.rows_per_change()};
+    while (!sweeps.empty() || !deletions.empty()) {
+      auto stepping = step(erasure_, sweeps, deletions, !sweeps.empty());
       co_await stepping;
-      sweeps.remove_if([](const row_sweep& x) { return !x.question(); });
+      while (!sweeps.empty() && !sweeps.front().question()) sweeps.pop_front();
+      if (!sweeps.empty()) erasure_.due_at(erased_[count - sweeps.size()].due);
     }
     erased_.erase(erased_.begin(), erased_.begin() + static_cast<std::ptrdiff_t>(count));
   }
 
-  /// One page and its pause. The sweeps read on once all their deletions are written.
-  task<> step(paced_job& job, std::list<row_sweep>& sweeps, deletion_pages& deletions) {
-    auto working =
-        deletions.rows() > 0 ? delete_page(job, deletions) : read_page(job, sweeps, deletions);
+  /// One page and its pause. With `may_read`, the sweeps read until their deletions fill a page.
+  task<> step(paced_job& job, std::list<row_sweep>& sweeps, deletion_pages& deletions,
+              bool may_read) {
+    const bool reads = may_read && deletions.wants_more(job.page_rows(paced_job::writes));
+    auto working = reads ? read_page(job, sweeps, deletions) : delete_page(job, deletions);
     const std::size_t rows = co_await working;
     auto resting = end_page(job, rows);
     co_await resting;
@@ -214,32 +225,41 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
 
   task<std::size_t> delete_page(paced_job& job, deletion_pages& deletions) const {
     const store_session session = connect();
-    const std::size_t before = deletions.rows();
-    auto deleting = session.write_all(deletions.take(job.begin_page(paced_job::writes)));
+    std::vector<store::change> page = deletions.take(job.begin_page(paced_job::writes));
+    std::size_t rows = 0;
+    for (const store::change& deletion : page) rows += deletion.pieces.size();
+    auto deleting = session.write_all(std::move(page));
     co_await deleting;
-    co_return before - deletions.rows();
+    co_return rows;
   }
 
+  /// Serves as many of the first sweeps as fit into the page.
   task<std::size_t> read_page(paced_job& job, std::list<row_sweep>& sweeps,
                               deletion_pages& deletions) const {
     const store_session session = connect();
-    const auto rows_each =
-        static_cast<std::uint32_t>((job.begin_page(paced_job::reads) - 1) / sweeps.size() + 1);
+    const std::uint32_t page_rows = job.begin_page(paced_job::reads);
+    std::uint32_t rows_asked = 0;
+    std::vector<row_sweep*> asking;
     std::vector<store::look> questions;
-    for (row_sweep& sweep : sweeps) {
-      sweep.limit_pages(rows_each);
-      if (auto question = sweep.question()) questions.push_back(std::move(*question));
+    for (auto sweep = sweeps.begin(); sweep != sweeps.end() && rows_asked < page_rows; ++sweep) {
+      sweep->limit_pages(page_rows - rows_asked);
+      auto question = sweep->question();
+      if (!question) continue;
+      rows_asked += question->most;
+      asking.push_back(&*sweep);
+      questions.push_back(std::move(*question));
     }
     auto reading = session.read_all(std::move(questions));
-    auto pages = co_await reading;
-    deletions = {};
+    auto replies = co_await reading;
+    const std::int64_t now = trusted_time();
     std::size_t rows = 0;
-    for (auto sweep = sweeps.begin(); store::record & page : pages) {
-      rows += page.rows.size();
-      sweep->take(std::move(page.rows), trusted_time());
-      deletions.add(sweep++->take_deletions());
+    for (std::size_t i = 0; i < replies.size(); ++i) {
+      rows += replies[i].rows.size();
+      asking[i]->take(std::move(replies[i].rows), now);
+      deletions.add(asking[i]->take_deletions());
     }
-    co_return rows;
+    // Many scans fill a page even if they find few rows, and only full pages grow.
+    co_return asking.size() > 1 ? rows_asked : rows;
   }
 
   /// Leaves the pass to another node if that has moved the cursor since the last call. Returns
@@ -253,16 +273,19 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
         seen != 0 && seen != stored.version)
       co_return 0;
     std::list<row_sweep> sweeps;
-    const row_sweep& sweep = sweeps.emplace_back(sweep_of(prefix, stored.value, reads_ages));
-    deletion_pages deletions;
+    const row_sweep& sweep = sweeps.emplace_back(
+        sweep_of(prefix, stored.value, reads_ages, context_.limits.background_rows));
+    deletion_pages deletions{pass.job.rows_per_change()};
     std::string position = std::max(prefix, stored.value);
     tick saved_at = cell_->now();
     for (bool is_done = false; !is_done;) {
-      if (sweep.question() || deletions.rows() > 0) {
-        auto stepping = step(pass.job, sweeps, deletions);
+      if (sweep.question() || !deletions.empty()) {
+        // The cursor can only move past a batch whose deletions are all written.
+        const bool may_read = deletions.empty() || !sweep.resume_point();
+        auto stepping = step(pass.job, sweeps, deletions, may_read);
         co_await stepping;
       }
-      const auto next = deletions.rows() == 0 ? sweep.resume_point() : std::nullopt;
+      const auto next = deletions.empty() ? sweep.resume_point() : std::nullopt;
       is_done = next && !sweep.question();
       if (next) position = is_done ? prefix : *next;
       // A short pass is not worth sharing. A long batch saves the same position again, so that
@@ -307,8 +330,8 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
     std::string from = index_prefix(group, identity);
     const std::string to = end_of_prefix(from);
     for (std::uint64_t version = record.version;;) {
-      const std::uint32_t page_rows =
-          std::min(rows_per_background_write, all_rows_.job.begin_page(paced_job::writes));
+      const auto page_rows = static_cast<std::uint32_t>(std::min<std::size_t>(
+          all_rows_.job.begin_page(paced_job::writes), all_rows_.job.rows_per_change()));
       auto reading = session.read({{}, page_rows, from, to, true});
       auto page = co_await reading;
       if (page.rows.empty()) co_return;
@@ -328,7 +351,8 @@ class row_sweeper final : public actor<interleaved<rows_declared>, interleaved<e
   const node_context& context_ = context_of(*cell_);
   const durable_registry& registry_ = durable_registry::of(cell_->home());
   std::deque<erased_generation> erased_;
-  bool erases_singly_ = false;  ///< to find the generation that has failed a batch
+  /// Begins again at 1 after a failure, to find the generation that has caused it.
+  std::size_t erased_at_once_ = max_erased_at_once;
   paced_job erasure_{cell_->home(), shard_, "erased_rows"};
   periodic_pass all_rows_{{cell_->home(), shard_, "unused_rows"}};
   std::map<std::string, aging_journal> aging_;  ///< by id

@@ -15,7 +15,8 @@ const detail::engine* etcd() noexcept {
                                              .write_snapshot = &store::write_etcd_snapshot,
                                              .max_value_bytes = 1'200'000,
                                              .members = &store::etcd_members,
-                                             .shards = &store::etcd_shards};
+                                             .shards = &store::etcd_shards,
+                                             .rows_per_transaction = 100};
   return &descriptor;
 }
 
