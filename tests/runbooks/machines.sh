@@ -59,6 +59,7 @@ END
 cat >"$folder/bin/systemctl" <<'END'
 #!/bin/bash
 verb=$1 unit=${!#} instance=''
+[ "$*" != 'enable systemd-time-wait-sync' ] || exit 0  # it only affects the next boot
 [[ $unit != *@* ]] || { instance=${unit#*@} unit=${unit%@*}@; }
 file=/usr/local/units/$unit.service runs=/var/lib/$unit$instance.pid
 if [ "$verb" != start ] && [ -f "$runs" ]; then
