@@ -89,12 +89,13 @@ class PostgresqlStore:
     name = "postgresql"
     nodes = 3
 
-    def __init__(self, folder: Path, build: Path, stack: contextlib.ExitStack) -> None:
+    def __init__(self, folder: Path, build: Path, stack: contextlib.ExitStack,
+                 *settings: str) -> None:
         self.folder = folder
         programs, data = Programs(build), folder / "postgresql"
         if not data.exists():
             programs.run("initdb", "-D", data, "-A", "trust", "-U", "shop", "--locale=C")
-        self.server = Server(programs, data, ())
+        self.server = Server(programs, data, settings)
         stack.callback(self.server.crash)
         self.server.start()
         stack.callback(self.server.process.stop, signal.SIGINT)  # a crash would reset statistics

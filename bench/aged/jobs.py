@@ -75,11 +75,15 @@ def fill_journal(service: Deployment, journal: str, entries: int) -> Callable[[]
                             lambda actor: int(actor) * ENTRIES_PER_APPEND)
 
 
+def expiring_entries(service: Deployment) -> int:
+    prefix = "m/devices%2Fexpiring/"
+    return service.size(prefix, prefix + "~")[0]
+
+
 def journals(service: Deployment, entries: int) -> Job:
     """A pass does not delete in the order of keys."""
-    prefix = "m/devices%2Fexpiring/"
     return Job("journal entries trimmed", entries, fill_journal(service, "expiring", entries),
-               count_done=lambda: entries - service.size(prefix, prefix + "~")[0])
+               count_done=lambda: entries - expiring_entries(service))
 
 
 def erased(service: Deployment, entries: int) -> Job:

@@ -15,7 +15,7 @@ from rows import Rows
 RELEASE = "e50c3cf91"  # 0.5
 STORES = ("file", "postgresql")
 ROWS = ("expiry", "release", "pgbench", "keys", "overdue", "journals", "erased", "backlog",
-        "tombstones", "index", "together", "level", "new")
+        "tombstones", "index", "together", "level", "appends", "new")
 SIZING_ROWS = ("sizes", "rising")
 
 

@@ -5,10 +5,14 @@ import contextlib
 import functools
 import json
 import statistics
+import tempfile
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from pathlib import Path
 
+import appends
 import jobs
 import pgbench
 from aged_stores import DAY, FileStore, Keys, PostgresqlStore, Store
@@ -252,6 +256,29 @@ class Rows:
             self.judge(f"level: {name}, later periods / second", max(peaks[2:]) / peaks[1],
                        most=LEVEL)
 
+    def serve_slowly(self, flush_delay_ms: int, stack: contextlib.ExitStack) -> Deployment:
+        """On a new store. PostgreSQL's databases share their flushes, so it gets a new server."""
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=self.store.folder)))
+        store = FileStore(folder) if isinstance(self.store, FileStore) else PostgresqlStore(
+            folder, self.options.build, stack, f"commit_delay={flush_delay_ms * 1000}",
+            "commit_siblings=0")
+        store.create("busy")
+        return stack.enter_context(
+            Rows(store, self.options).serve("busy", f"--flush-delay={flush_delay_ms}"))
+
+    def appends(self) -> None:
+        """The stores mostly wait, so they run side by side."""
+        delays = appends.FLUSH_DELAYS_MS
+        with contextlib.ExitStack() as stack, ThreadPoolExecutor(len(delays)) as pool:
+            services = [self.serve_slowly(delay, stack) for delay in delays]
+            results = list(pool.map(appends.measure, services, delays))
+        for delay, growth in zip(delays, results):
+            show(f"flushes {delay} ms slower", growth)
+            self.judge(f"appends, +{delay} ms: rate / {appends.RATE:,}",
+                       growth.rate / appends.RATE, least=0.98)
+            self.judge(f"appends, +{delay} ms: second peak / first",
+                       growth.peaks[1] / growth.peaks[0], most=appends.LEVEL)
+
     def new(self) -> None:
         with (self.database(aged=False) as one, self.serve(one) as ours,
               self.database("other", aged=False) as two, self.serve(two, release=True) as theirs):
@@ -294,7 +321,7 @@ class Rows:
     def by_name(self) -> dict[str, Callable[[], None]]:
         rows: dict[str, Callable[[], None]] = {row.__name__: row for row in (
             self.expiry, self.release, self.keys, self.overdue, self.together, self.level, self.new,
-            self.index, self.rising, self.sizes)}
+            self.index, self.appends, self.rising, self.sizes)}
         for make in (jobs.journals, jobs.erased, jobs.backlog):
             rows[make.__name__] = functools.partial(self.single, make)
         if isinstance(self.store, FileStore):

@@ -19,12 +19,16 @@
 #include <coppice/runtime/store/detail/store.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
+#include <sys/syscall.h>
+#include <unistd.h>
+
 #include <chrono>
 #include <cstdint>
 #include <memory>
 #include <random>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <tuple>
 #include <type_traits>
 #include <utility>
@@ -225,7 +229,16 @@ struct placeholder : coppice::actor<done> {
   void on(const done&) {}
 };
 
+/// Is set before any thread starts.
+std::uint64_t flush_delay_ms = 0;
+
 }  // namespace aged
+
+/// Replaces the C library's function, with which SQLite flushes a commit.
+extern "C" int fdatasync(int fildes) {
+  std::this_thread::sleep_for(std::chrono::milliseconds{aged::flush_delay_ms});
+  return static_cast<int>(::syscall(SYS_fdatasync, fildes));
+}
 
 int main(int argc, char** argv) {
   using namespace aged;
@@ -238,6 +251,7 @@ int main(int argc, char** argv) {
   service.option("--door", listener.address, "the address of the HTTP listener");
   service.option("--ttl", ttl_seconds, "the lifetime of idempotency keys, in seconds");
   service.option("--interval", interval_seconds, "the longest pause of a job, in seconds");
+  service.option("--flush-delay", flush_delay_ms, "slows each flush of a file, in milliseconds");
   return service.run(argc, argv, [&](coppice::children& top) {
     const auto first = top.add<placeholder>("placeholder");
     if (interval_seconds != 0)
