@@ -263,7 +263,7 @@ TEST_CASE("a node without peers keeps idempotency keys for an hour after its clo
   CHECK(stored_replies(store) == 0);
 }
 
-TEST_CASE("dead letters that expire together are deleted in small commits") {
+TEST_CASE("partitions whose dead letters expire together divide the pages") {
   testing::memory_store store{{.max_latency = 2ms, .batching = testing::store_batching{}}};
   lone_node<ref<hopeless_job>> shop{
       &store, [](children& top) {
@@ -272,15 +272,18 @@ TEST_CASE("dead letters that expire together are deleted in small commits") {
       }};
   for (int i = 0; i < 1'600; ++i) shop.run.ask(shop.to, hopeless_job{}).value();
   shop.run.advance(1min);
-  std::size_t most_rows = 0;
-  store.records().before_write = [&most_rows](const store::change& c) {
-    most_rows = std::max(most_rows, c.pieces.size());
+  std::vector<std::size_t> rows;  // of each commit
+  store.records().before_write = [&rows](const store::change& c) {
+    rows.push_back(c.pieces.size());
   };
   shop.run.advance(10min);
   store.records().before_write = nullptr;
   CHECK(metrics::value(shop.run.system(), "coppice_queue_letters_deleted_total",
                        {{"queue", "jobs"}}) == 1'600);
-  CHECK(most_rows < 70);  // a letter has two
+  // The last partition has the pages to itself, so only the first three quarters count.
+  rows.resize(rows.size() * 3 / 4);
+  REQUIRE(rows.size() > 50);
+  CHECK(std::ranges::max(rows) < 70);  // a letter has two
 }
 
 TEST_CASE("the only partition with expired letters gets whole pages, within etcd's limit") {
