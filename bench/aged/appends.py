@@ -13,8 +13,7 @@ RATE = 1_000  # entries a second
 ACTORS = 4
 FLUSH_DELAYS_MS = (0, 20, 100)
 HALF_SECONDS = 40  # longer than a pass and the pause after it
-# Of the peaks. Sampling alone moves one by a tenth, and steady growth nearly doubles it.
-LEVEL = 1.25
+LEVEL = 1.1  # of the peaks; steady growth nearly doubles them
 
 
 @dataclass(frozen=True)
@@ -44,7 +43,7 @@ def append(service: Deployment, flush_delay_ms: int) -> float:
 def peak_entries(service: Deployment) -> int:
     peak, end = 0, time.monotonic() + HALF_SECONDS
     while time.monotonic() < end:
-        time.sleep(1)
+        time.sleep(0.25)
         peak = max(peak, expiring_entries(service))
     return peak
 
