@@ -96,7 +96,7 @@ batch(outbox backlog calendar deferral deliver fairness idempotency record remin
 batch(outbox changed_build changed_key migration activity activity_worker store_monitor
       adoption_notes numbering shard_outage)
 
-batch(collections format index journal pending_rows shards sweep table write_marks)
+batch(collections format index journal pending_rows shards sweep table write_marks expiry)
 
 batch(routes json routes callers sockets presence groups signed_body)
 batch(routes from_json enum_names enum_builds with_state openapi)
