@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/channel_private.hpp>
 #include <coppice/runtime/http/client.hpp>
+#include <coppice/runtime/http/client_session_private.hpp>
 #include <coppice/runtime/http/message_private.hpp>
 #include <coppice/runtime/http/target_private.hpp>
 
@@ -22,23 +23,39 @@ using boost::system::error_code;
 using clock = std::chrono::steady_clock;
 using std::chrono::milliseconds;
 
+struct client_session::transport {
+  asio::io_context context{1};
+  const std::shared_ptr<channel> link = std::make_shared<channel>(tcp::socket{context});
+};
+
 namespace {
 
 constexpr std::size_t most_header = std::size_t{64} * 1024;
 constexpr std::size_t read_at_once = std::size_t{64} * 1024;
 
-/// One exchange on a connection of its own: each step blocks until it is done or out of time.
+/// One request and its response: each step blocks until it is done or out of time.
 class exchange {
  public:
-  explicit exchange(const call& c) : call_(c), until_(clock::now() + c.deadline) {
+  using transport = client_session::transport;
+
+  /// `open`: the connection of an earlier exchange, or null.
+  exchange(const call& c, std::unique_ptr<transport> open)
+      : call_(c),
+        until_(clock::now() + c.deadline),
+        transport_(open ? std::move(open) : std::make_unique<transport>()) {
     parser_.eager(true);
     parser_.header_limit(most_header);
     parser_.body_limit(c.body_bytes);
   }
 
-  result<void> send(std::string_view method, std::string_view body);
+  result<void> send(std::string_view method, std::string_view body, bool keeps_open = false);
   /// Reads on. False: the response is complete.
   result<bool> read();
+  result<response> read_all();
+  /// After the whole response. Null if the server does not keep the connection.
+  std::unique_ptr<transport> release() {
+    return parser_.keep_alive() ? std::move(transport_) : nullptr;
+  }
 
   bhttp::response_parser<bhttp::string_body>& parser() noexcept { return parser_; }
   /// The caller takes the body away piece by piece.
@@ -67,8 +84,9 @@ class exchange {
 
   const call& call_;
   clock::time_point until_;
-  asio::io_context context_{1};
-  const std::shared_ptr<channel> channel_ = std::make_shared<channel>(tcp::socket{context_});
+  std::unique_ptr<transport> transport_;
+  asio::io_context& context_ = transport_->context;
+  channel* const channel_ = transport_->link.get();
   beast::flat_buffer buffer_{most_header + read_at_once};
   bhttp::response_parser<bhttp::string_body> parser_;
 };
@@ -104,15 +122,18 @@ result<void> exchange::secure() {
   return {};
 }
 
-result<void> exchange::send(std::string_view method, std::string_view body) {
+result<void> exchange::send(std::string_view method, std::string_view body, bool keeps_open) {
   if (breaks_line(call_.address + call_.path + call_.token.value_or("")))
     return wrong(errc::invalid, "the address, path or token contains a line break or a zero byte");
-  if (auto there = connect(); !there) return there;
-  if (call_.tls)
-    if (auto safe = secure(); !safe) return safe;
+  if (!channel_->socket().is_open()) {
+    if (auto there = connect(); !there) return there;
+    if (call_.tls)
+      if (auto safe = secure(); !safe) return safe;
+  }
 
   std::string text{method};
-  text += ' ' + call_.path + " HTTP/1.1\r\nHost: " + call_.address + "\r\nConnection: close\r\n";
+  text += ' ' + call_.path + " HTTP/1.1\r\nHost: " + call_.address + "\r\n";
+  if (!keeps_open) text += "Connection: close\r\n";
   text += "User-Agent: coppice/" COPPICE_VERSION "\r\n";
   if (call_.token) text += "Authorization: Bearer " + *call_.token + "\r\n";
   if (method == "POST")
@@ -162,24 +183,43 @@ response taken(bhttp::response_parser<bhttp::string_body>& parser) {
           .body = std::move(message.body())};
 }
 
-result<response> whole(const call& c, std::string_view method, std::string_view body) {
-  exchange e{c};
-  if (const auto sent = e.send(method, body); !sent) return sent.error();
+result<response> exchange::read_all() {
   for (;;) {
-    const auto more = e.read();
+    const auto more = read();
     if (!more) return more.error();
-    if (!*more) return taken(e.parser());
+    if (!*more) return taken(parser_);
   }
 }
 
 }  // namespace
 
-result<response> get(const call& c) { return whole(c, "GET", {}); }
-result<response> post(const call& c, std::string_view json) { return whole(c, "POST", json); }
+client_session::client_session() = default;
+client_session::~client_session() = default;
 
-result<response> follow(const call& c, const std::function<bool(std::string_view)>& on_line,
-                        milliseconds silence) {
-  exchange e{c};
+result<response> client_session::get_and_keep_open(const call& c) {
+  exchange e{c, std::move(open_)};
+  if (const auto sent = e.send("GET", {}, true); !sent) return sent.error();
+  auto answer = e.read_all();
+  if (answer) open_ = e.release();
+  return answer;
+}
+
+result<response> client_session::get(const call& c) {
+  exchange e{c, std::move(open_)};
+  if (const auto sent = e.send("GET", {}); !sent) return sent.error();
+  return e.read_all();
+}
+
+result<response> client_session::post(const call& c, std::string_view json) {
+  exchange e{c, std::move(open_)};
+  if (const auto sent = e.send("POST", json); !sent) return sent.error();
+  return e.read_all();
+}
+
+result<response> client_session::follow(const call& c,
+                                        const std::function<bool(std::string_view)>& on_line,
+                                        milliseconds silence) {
+  exchange e{c, std::move(open_)};
   e.expect_stream();
   if (const auto sent = e.send("GET", {}); !sent) return sent.error();
   for (;;) {
@@ -200,6 +240,16 @@ result<response> follow(const call& c, const std::function<bool(std::string_view
       return error{errc::limit, c.address + ": a line of the answer is too large"};
     if (!*more) return taken(e.parser());
   }
+}
+
+result<response> get(const call& c) { return client_session{}.get(c); }
+result<response> post(const call& c, std::string_view json) {
+  return client_session{}.post(c, json);
+}
+
+result<response> follow(const call& c, const std::function<bool(std::string_view)>& on_line,
+                        milliseconds silence) {
+  return client_session{}.follow(c, on_line, silence);
 }
 
 std::string encoded(std::string_view text) {
