@@ -14,6 +14,7 @@
 #include <coppice/runtime/command/help/manual_location.hpp>
 #include <coppice/runtime/command/load/load_flags.hpp>
 #include <coppice/runtime/command/modes.hpp>
+#include <coppice/runtime/command/named_files.hpp>
 #include <coppice/runtime/command/queues.hpp>
 #include <coppice/runtime/command/replicas/replicas.hpp>
 #include <coppice/runtime/command/state.hpp>
@@ -753,8 +754,8 @@ int command_line::check() {
         std::ranges::any_of(config.nodes, [](const node_config& x) { return !x.app.empty(); }))
       to_.out << "not checked: whether the program accepts the keys and values of [app]; "
                  "`coppice restart --check --program PROGRAM` asks it\n";
-    for (const std::string& warning : config_warnings(config))
-      to_.err << "warning: " << warning << '\n';
+    for (const auto& warnings : {config_warnings(config), named_file_warnings(config)})
+      for (const std::string& warning : warnings) to_.err << "warning: " << warning << '\n';
     return 0;
   });
 }
