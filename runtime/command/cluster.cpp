@@ -90,7 +90,7 @@ result<http::certificates> own_certificates(const cluster_config& config) {
 
 }  // namespace
 
-result<http::call> reach(const cluster_config& config, const node_config& node, std::string path) {
+result<node_call> reach(const cluster_config& config, const node_config& node, std::string path) {
   if (node.http.empty())
     return error{errc::invalid,
                  "has no HTTP address: add the line http = \"127.0.0.1:8101\" in the "
@@ -116,7 +116,7 @@ result<http::call> reach(const cluster_config& config, const node_config& node, 
     c.tls = std::move(*own);
     c.node = node.name;
   }
-  return c;
+  return node_call{std::move(c), config.cluster.name};
 }
 
 result<std::string> answer_of(const cluster_config& config, const node_config& node,
@@ -124,7 +124,7 @@ result<std::string> answer_of(const cluster_config& config, const node_config& n
   auto call = reach(config, node, path);
   if (!call) return call.error();
   call->deadline = timeout;
-  auto got = http::get(*call);
+  auto got = call->get();
   if (!got) return got.error();
   if (got->status != 200) return error{errc::failed, refusal_in(*got)};
   return std::move(got->body);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/command/node_call.hpp>
 #include <coppice/runtime/config/config.hpp>
 #include <coppice/runtime/http/client.hpp>
 
@@ -40,7 +41,7 @@ bool is_client(const node_config& node);
 
 /// Where a node's HTTP can be reached, and with what: its token, and with http_tls a certificate
 /// whose key can be read here, that of an admin first. The error says what is lacking.
-result<http::call> reach(const cluster_config& config, const node_config& node, std::string path);
+result<node_call> reach(const cluster_config& config, const node_config& node, std::string path);
 
 /// What a node answers to a GET, if that is a 200; else the error is a sentence.
 result<std::string> answer_of(const cluster_config& config, const node_config& node,

@@ -29,7 +29,7 @@ result<std::string> call_crash_api(const cluster_config& config, const node_conf
                                    const std::string& body) {
   const auto call = reach(config, node, body.empty() ? "/api/crashes" : "/api/quarantine");
   if (!call) return call.error();
-  const auto got = body.empty() ? http::get(*call) : http::post(*call, body);
+  const auto got = body.empty() ? call->get() : call->post(body);
   if (!got) return got.error();
   if (got->status == 200) return got->body;
   if (lacks_route(*got))

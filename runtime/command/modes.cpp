@@ -70,7 +70,7 @@ override_delivery deliver_override(const cluster_config& config, const node_conf
   if (!row.modes) return {older_release};
   const auto call = reach(config, node, "/api/mode");
   if (!call) return {not_reached, sentence(call.error())};
-  const auto got = http::post(*call, body);
+  const auto got = call->post(body);
   if (!got) return {not_reached, sentence(got.error())};
   if (got->status != 200) return {got->status == 409 ? superseded : not_reached, refusal_in(*got)};
   try {

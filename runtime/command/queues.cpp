@@ -37,6 +37,8 @@ std::string rate_text(double per_second) {
   return text;
 }
 
+bool shows_nothing(const std::string& cell) { return cell == "0" || cell == "0.0" || cell == "-"; }
+
 error malformed_queue_response(const std::exception& e) {
   return error{errc::failed, std::string{"the response is not from a Coppice node: "} + e.what()};
 }
@@ -50,8 +52,8 @@ result<http::response> first_answer(const cluster_config& config, const std::str
     // The node waits up to 20 s for a change, and spends about 3 s on a listing.
     if (call) call->deadline = std::chrono::seconds{body.empty() ? 5 : 25};
     const auto got = !call          ? result<http::response>{call.error()}
-                     : body.empty() ? http::get(*call)
-                                    : http::post(*call, body);
+                     : body.empty() ? call->get()
+                                    : call->post(body);
     if (got && got->status != 404 && got->status != 503) return *got;
     why += (why.empty() ? "" : "\n") + node.name + ": " +
            (got ? refusal_in(*got) : sentence(got.error()));
@@ -183,13 +185,19 @@ result<std::string> queues_table(std::string_view text) {
       cells.push_back({name, count_in(q, "waiting"), count_in(q, "aside"), count_in(q, "in_hand"),
                        count_in(q, "dead"), oldest.count() ? duration_text(oldest) : "-",
                        rate_text(q.at("per_second").to_number<double>())});
+      const auto missing = q.at("missing_lanes").to_number<std::uint32_t>();
+      // The partitions that have answered give a lower bound, and zero would read as "empty".
+      if (missing > 0)
+        std::replace_if(cells.back().begin() + 1, cells.back().end(), &shows_nothing, "?");
       if (has_lag) cells.back().push_back(lag_text(q));
       if (q.at("paused").as_bool()) below += paused_note(name);
       const bool has_count = q.as_object().contains("partitions");  // an older node sends none
-      if (const auto missing = q.at("missing_lanes").to_number<std::uint32_t>())
+      if (missing > 0)
         below += name + ": " + std::to_string(missing) + " of its " +
                  (has_count ? count_in(q, "partitions") : "32") +
                  " partitions did not answer and are not counted\n";
+      if (const auto* role = q.as_object().if_contains("missing_role"))
+        below += name + ": no running node has its role '" + as_text(*role) + "'; start one\n";
     }
     if (const auto* warnings = body.as_object().if_contains("warnings"))
       for (const json::value& warning : warnings->as_array())

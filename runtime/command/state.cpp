@@ -33,8 +33,8 @@ class state_reader {
       const node_config& node = config_.nodes[next_ % config_.nodes.size()];
       auto call = reach(config_, node, path);
       if (call) call->deadline = std::chrono::seconds{20};
-      auto got = call ? http::post(*call, boost::json::serialize(body))
-                      : result<http::response>{call.error()};
+      auto got =
+          call ? call->post(boost::json::serialize(body)) : result<http::response>{call.error()};
       has_response_ = has_response_ || (got && got->status <= 500);
       if (got && got->status == 200) return std::move(got->body);
       std::string& nodes = nodes_by_reason[got ? refusal_in(*got) : sentence(got.error())];
@@ -109,11 +109,8 @@ bool is_seen_running(const std::vector<node_row>& rows, const std::string& node)
 /// The build of a node that is not listed cannot be compared.
 result<void> check_lists_running_nodes(const cluster_config& config) {
   const cluster_survey survey = up_client{config, {}}.survey();
-  for (std::size_t i = 0; i < survey.rows.size(); ++i) {
-    const node_row& row = survey.rows[i];
-    if (row.trouble.empty() && survey.settings[i].cluster != config.cluster.name)
-      return error{errc::failed, row.name + " belongs to the cluster '" +
-                                     survey.settings[i].cluster + "': check the cluster file"};
+  for (const node_row& row : survey.rows) {
+    if (row.is_foreign) return error{errc::failed, row.name + ": " + row.trouble};
     for (const auto& member : row.opinions)
       if (!node_named(config, member.first) && is_seen_running(survey.rows, member.first))
         return error{errc::failed, member.first +
@@ -355,7 +352,7 @@ int erase_state(const cluster_config& config, const std::string& group, const st
   body["action"] = "reload";
   for (const node_config& node : config.nodes)
     if (const auto call = reach(config, node, "/api/state/erase"); call && config.nodes.size() > 1)
-      (void)http::post(*call, boost::json::serialize(body));
+      (void)call->post(boost::json::serialize(body));
   if (!answer) return state_failure(sentence(answer.error()), to);
   to.out << group << ": " << key_argument(key) << " is erased\n";
   return flush_state(to);

@@ -37,6 +37,7 @@ answer ask(const cluster_config& config, const node_config& node) {
   auto row = got ? read_members(*got) : result<node_row>{got.error()};
   if (!row) {
     a.row.trouble = sentence(row.error());
+    a.row.is_foreign = is_other_cluster(row.error());
   } else if (row->name != node.name) {  // two nodes with swapped addresses
     a.row.trouble = node.http + " is the node '" + row->name + "'";
   } else {
@@ -275,7 +276,11 @@ std::string status_table(const std::vector<node_row>& rows) {
   for (const node_row& r : rows) {
     const bool is_lost = r.optional && is_seen_as(rows, r.name, "unreachable");
     if (!r.trouble.empty())
-      cells.push_back({r.name, is_lost ? "lost" : "no answer", "", "", "", "", "", ""});
+      cells.push_back({r.name,
+                       r.is_foreign ? "other cluster"
+                       : is_lost    ? "lost"
+                                    : "no answer",
+                       "", "", "", "", "", ""});
     else
       cells.push_back({r.name,
                        !r.ready             ? "not ready"
@@ -341,7 +346,8 @@ int show_status(const cluster_config& config, const std::vector<std::string>& na
     rows.push_back(std::move(got.row));
   }
   if (!as_json) to.out << status_table(rows) << (names.empty() ? range_lines(*nodes, rows) : "");
-  if (std::all_of(rows.begin(), rows.end(), [](const node_row& r) { return !r.trouble.empty(); }))
+  if (std::all_of(rows.begin(), rows.end(),
+                  [](const node_row& r) { return !r.trouble.empty() && !r.is_foreign; }))
     to.err << "No node answers. If none runs: `coppice up` starts them.\n";
   const bool all = std::all_of(rows.begin(), rows.end(), [&how](const node_row& r) {
     return r.ready && !(how.is_strict && r.has_problems);

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
-#include <coppice/runtime/base/older_errors_private.hpp>
 #include <coppice/runtime/command/groups.hpp>
 #include <coppice/runtime/command/pids.hpp>
 #include <coppice/runtime/command/steer.hpp>
@@ -11,6 +10,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <filesystem>
 #include <optional>
 #include <ostream>
 #include <thread>
@@ -21,29 +21,38 @@ namespace coppice::command {
 
 namespace {
 
-/// Of `coppice up` for this cluster, if any runs here.
+/// The name under which a local `coppice up` runs this cluster file. It differs from `current` if
+/// the cluster has been renamed in the file since.
+std::string name_under_up(const std::string& folder, const std::string& current,
+                          const std::string& config_path) {
+  if (pid_file{folder, current, config_path}.is_taken()) return current;
+  std::error_code unreadable;
+  for (std::filesystem::directory_iterator each{folder, unreadable}, end; each != end;
+       each.increment(unreadable)) {
+    if (each->path().extension() != ".pids") continue;
+    const std::string stem = each->path().stem();
+    std::string name = stem.substr(0, stem.rfind('-'));
+    if (pid_file{folder, name, config_path}.is_taken()) return name;
+  }
+  return current;
+}
+
+/// Of `coppice up` for this cluster file, if any runs here.
 std::optional<pid_file> pids_here(const cluster_config& config, const std::string& config_path) {
   const auto folder = runtime_folder();
   if (!folder) return std::nullopt;
-  return std::optional<pid_file>{std::in_place, *folder, config.cluster.name, config_path};
+  return std::optional<pid_file>{std::in_place, *folder,
+                                 name_under_up(*folder, config.cluster.name, config_path),
+                                 config_path};
 }
+
+}  // namespace
 
 std::string how_to_start(const error& e) {
   return e.code() == errc::disconnected
              ? "; if it does not run, `coppice up` starts all nodes, `coppice start` one of them"
              : "";
 }
-
-int undrain(const cluster_config& config, const node_config& node, const terminal& to) {
-  // The API accepts the request during a shutdown too, and peers would route to the node again.
-  if (const auto row = row_of(config, node))
-    for (const std::string& reason : row->reasons)
-      if (row->stopping.value_or(detail::older_errors::says_stopping(reason)))
-        return failed(to, node.name, "is stopping, and cannot be undrained");
-  return post(config, node, "/api/undrain", "node", node.name, "receives requests again", to);
-}
-
-}  // namespace
 
 int failed(const terminal& to, const std::string& node, const std::string& why) {
   to.err << node << ": " << why << '\n';
@@ -54,7 +63,7 @@ int post(const cluster_config& config, const node_config& node, const std::strin
          const char* key, const std::string& value, const std::string& done, const terminal& to) {
   const auto call = reach(config, node, path);
   if (!call) return failed(to, node.name, sentence(call.error()));
-  const auto got = http::post(*call, boost::json::serialize(boost::json::object{{key, value}}));
+  const auto got = call->post(boost::json::serialize(boost::json::object{{key, value}}));
   if (!got) return failed(to, node.name, sentence(got.error()) + how_to_start(got.error()));
   if (got->status >= 300) return failed(to, node.name, refusal_in(*got));
   to.out << node.name << ": " << done << std::endl;
@@ -134,7 +143,7 @@ int kill(const cluster_config& config, const std::string& config_path, const std
       // The API writes the audit record. The signal also ends a node that does not answer.
       if (auto call = reach(config, *node, "/api/kill")) {
         call->deadline = std::chrono::milliseconds{500};
-        static_cast<void>(http::post(*call, R"({"node":")" + whom->node + "\"}"));
+        static_cast<void>(call->post(R"({"node":")" + whom->node + "\"}"));
       }
       if (const auto sent = send_signal(found->second, SIGKILL);
           !sent && !has_ended(found->second, std::chrono::seconds{1}))
@@ -165,40 +174,6 @@ int stop(const cluster_config& config, const std::string& config_path, const std
     return exit_usage;
   }
   return post(config, *node, "/api/stop", "node", name, "is stopping", to);
-}
-
-int drain(const cluster_config& config, const std::string& name, bool on, bool last_too,
-          const terminal& to) {
-  constexpr std::chrono::seconds longest{60};
-  constexpr std::chrono::milliseconds look_again{50};
-  const auto node = node_named(config, name);
-  if (!node) {
-    to.err << sentence(node.error()) << '\n';
-    return exit_usage;
-  }
-  if (!on) return undrain(config, *node, to);
-  if (!last_too) {
-    const auto now = await_peer_groups(config, *node);
-    if (!now) return failed(to, name, sentence(now.error()) + how_to_start(now.error()));
-    if (const std::string paths = only_here(*now); !paths.empty() && !now->report.draining)
-      return failed(to, name,
-                    "is the last node that serves " + paths +
-                        ": start another node for them first, or confirm with --yes");
-  }
-  if (const int code = post(config, *node, "/api/drain", "node", name, "is being drained", to))
-    return code;
-  for (const auto until = std::chrono::steady_clock::now() + longest;;) {
-    const auto now = groups_of(config, *node);
-    if (!now) return failed(to, name, sentence(now.error()));
-    if (now->report.left) break;
-    if (std::chrono::steady_clock::now() > until)
-      return failed(to, name,
-                    "TCP connections are still open, or other nodes still wait for its replies "
-                    "after 60 s; it receives no new requests");
-    std::this_thread::sleep_for(look_again);
-  }
-  to.out << name << ": is drained\n";
-  return 0;
 }
 
 }  // namespace coppice::command

@@ -14,6 +14,9 @@ namespace coppice::command {
 /// Prints `node: why` and returns the exit code of a failure.
 int failed(const terminal& to, const std::string& node, const std::string& why);
 
+/// Advice to append to the error of a call if the node may not be running; otherwise empty.
+std::string how_to_start(const error& e);
+
 /// Posts `{key: value}` to the node's API, prints `done` or the error, and returns the exit code.
 int post(const cluster_config& config, const node_config& node, const std::string& path,
          const char* key, const std::string& value, const std::string& done, const terminal& to);

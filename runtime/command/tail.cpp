@@ -28,7 +28,7 @@ result<node_config> only_node_with(const cluster_config& config, const std::stri
   std::string addresses, failures;
   for (const node_config& node : config.nodes) {
     const auto call = reach(config, node, "/api/tree?path=" + http::encoded(path));
-    const auto got = call ? http::get(*call) : result<http::response>{call.error()};
+    const auto got = call ? call->get() : result<http::response>{call.error()};
     if (got && got->status == 200) {
       addresses += (found.empty() ? "" : ", ") + node.name + ':' + path;
       found.push_back(node);
@@ -75,10 +75,10 @@ std::string tail_text(const boost::json::object& record, const std::string& node
   return line.str();
 }
 
-result<void> print_tail(const http::call& call, const std::string& node, bool as_json,
+result<void> print_tail(const node_call& call, const std::string& node, bool as_json,
                         std::ostream& out) {
   bool has_ended = false;
-  const auto end = http::follow(call, [&](std::string_view line) {
+  const auto end = call.follow([&](std::string_view line) {
     boost::system::error_code ignored;
     const boost::json::value record = boost::json::parse(line, ignored);
     if (!record.is_object()) return true;

@@ -33,7 +33,7 @@ result<http::response> call_topic_api(const cluster_config& config, const node_c
   auto call = reach(config, node, path);
   if (!call) return call.error();
   call->deadline = topic_call_deadline;
-  return body.empty() ? http::get(*call) : http::post(*call, body);
+  return body.empty() ? call->get() : call->post(body);
 }
 
 topic_listing topics_of_all_nodes(const cluster_config& config) {

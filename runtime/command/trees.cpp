@@ -46,7 +46,7 @@ class printer {
   std::mutex guard_;
 };
 
-/// Goes on until it is interrupted: a node that is away may come back.
+/// Returns only if another cluster has the address: a node that is away may come back.
 void follow(const cluster_config& config, const node_config& node, const std::string& path,
             bool as_json, printer& to) {
   const std::string name = node.name;
@@ -61,7 +61,7 @@ void follow(const cluster_config& config, const node_config& node, const std::st
       trouble(sentence(call.error()));
       continue;
     }
-    const auto end = http::follow(*call, [&](std::string_view line) {
+    const auto end = call->follow([&](std::string_view line) {
       told.clear();
       if (as_json) {
         to.out("{\"node\":" + json::serialize(json::string(name)) +
@@ -69,13 +69,15 @@ void follow(const cluster_config& config, const node_config& node, const std::st
       } else if (line.starts_with("{\"snapshot\":")) {
         auto whole = *call;
         whole.path = query("/api/tree", path, true);
-        const auto tree = http::get(whole);
+        const auto tree = whole.get();
         if (tree && tree->status == 200) to.out(name + ":\n" + tree->body);
       } else if (const std::string text = change_text(line); !text.empty()) {
         to.out(name + ": " + text + '\n');
       }
       return true;
     });
+    if (!end && is_other_cluster(end.error()))
+      return to.err(name + ": " + sentence(end.error()) + '\n');
     if (!end) trouble(sentence(end.error()));
     else if (end->status != 200) trouble(refusal_in(*end));
     else trouble("the node has ended");
@@ -130,6 +132,7 @@ int show_trees(const cluster_config& config, const tree_request& request, const 
     for (const node_config& node : *nodes)
       all.emplace_back([&] { follow(config, node, what.path, request.json, print); });
     for (std::thread& one : all) one.join();
+    return exit_failed;
   }
 
   // Of a path without a node most nodes need not know anything.
@@ -138,7 +141,7 @@ int show_trees(const cluster_config& config, const tree_request& request, const 
   bool found = false;
   for (const node_config& node : *nodes) {
     const auto call = reach(config, node, query("/api/tree", what.path, !request.json));
-    const auto got = call ? http::get(*call) : result<http::response>{call.error()};
+    const auto got = call ? call->get() : result<http::response>{call.error()};
     if (got && got->status == 200) {
       found = true;
       if (nodes->size() > 1 && !request.json) to.out << node.name << ":\n";

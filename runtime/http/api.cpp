@@ -27,7 +27,7 @@ constexpr std::string_view all_paths =
     "/api/topics, /api/topic, /api/state/list, /api/state/get, /api/mode, /api/cut, /api/crashes, "
     "/api/catalog, /api/accept, /api/state/migrate, /api/state/erase, "
     "/api/waiting, /api/waiting/retry, /api/state/find, /api/state/pending, "
-    "/api/quarantine, /api/tail, /api/drain and /api/undrain";
+    "/api/quarantine, /api/tail, /health/identity, /api/drain and /api/undrain";
 
 json::array as_array(const std::vector<std::string>& texts) {
   json::array all;
@@ -95,10 +95,12 @@ struct api::implementation {
   implementation(node_view& asked, audit to_tell, const api_options& options)
       : node(asked),
         tell(std::move(to_tell)),
+        cluster(options.cluster),
         streams(node, guard, options),
         tails(node, tell, options.follow_pause) {}
 
   response health(bool live);
+  response identity() const;
   response metrics();
   response tree(const request& asked);
   response follow(const request& asked);
@@ -121,6 +123,7 @@ struct api::implementation {
 
   node_view& node;
   const audit tell;
+  const std::string cluster;
   const inspection_routes stored{node, tell};
   std::mutex guard;
   followers streams;
@@ -140,6 +143,7 @@ response api::operator()(const request& asked) {
   static constexpr entry entries[] = {
       {"GET", "/health/live", true, [](auto& me, const auto&) { return me.health(true); }},
       {"GET", "/health/ready", true, [](auto& me, const auto&) { return me.health(false); }},
+      {"GET", "/health/identity", true, [](auto& me, const auto&) { return me.identity(); }},
       {"GET", "/metrics", false, [](auto& me, const auto&) { return me.metrics(); }},
       {"GET", "/api/tree", false, [](auto& me, const auto& r) { return me.tree(r); }},
       {"GET", "/api/tree/follow", false, [](auto& me, const auto& r) { return me.follow(r); }},
@@ -221,6 +225,11 @@ response api::implementation::health(bool live) {
   json::object body{{"live", h.live}};
   if (!h.stuck.empty()) body["reasons"] = as_array(h.stuck);
   return as_json(body, h.live ? 200 : 503);
+}
+
+response api::implementation::identity() const {
+  if (cluster.empty()) return refusal(404, "only /api/members names this node's cluster");
+  return as_json({{"cluster", cluster}});
 }
 
 response api::implementation::metrics() {
@@ -366,6 +375,7 @@ response api::implementation::queues() {
         {"in_hand", q.in_hand},       {"dead", q.dead},       {"oldest_ms", q.oldest.count()},
         {"per_second", q.per_second}, {"paused", q.paused},   {"missing_lanes", q.missing},
         {"partitions", q.partitions}};
+    if (!q.missing_role.empty()) row["missing_role"] = to_utf8(q.missing_role);
     if (q.on_kafka) row["lag"] = q.lag ? json::value(*q.lag) : json::value{};
     all.push_back(std::move(row));
   }

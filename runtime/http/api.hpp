@@ -26,6 +26,7 @@ class actor_tail;
 ///
 /// - `GET /health/live`: 200, or 503 with the reasons: only a new process can help.
 /// - `GET /health/ready`: 200, or 503 with the reasons why not.
+/// - `GET /health/identity`: the name of the cluster.
 /// - `GET /metrics`: for Prometheus.
 /// - `GET /api/tree?path=/shop&format=json`: the supervision tree, or a part; `format=text` for
 ///   people.
@@ -185,6 +186,7 @@ struct queue_row {
   bool on_kafka = false;
   /// Kafka's records after the committed offsets, in all partitions; none: not known to this node.
   std::optional<std::uint64_t> lag{};
+  std::string missing_role{};  ///< the queue's role, if no running node has it
 };
 /// An event that was given up.
 struct letter_row {
@@ -404,6 +406,7 @@ struct api_options {
   /// Streaming clients at the same time; one more is refused: 503.
   std::size_t followers = 16;
   std::chrono::milliseconds follow_pause{100};  ///< the most that a change may wait to be told
+  std::string cluster{};  ///< for `/health/identity`, which answers 404 if this is empty
 };
 
 /// Answers requests, on any thread: those about health at once, the others one after another. Has a

@@ -192,7 +192,9 @@ result<void> node::implementation::serve() {
   if (!dashboard_service) start_dashboard();
   if (*http) {
     view = std::make_unique<api_view>(*this);
-    api = std::make_unique<http::api>(*view, [this](const http::audit_record& a) { log.audit(a); });
+    api = std::make_unique<http::api>(
+        *view, [this](const http::audit_record& a) { log.audit(a); },
+        http::api_options{.cluster = options.config->cluster.name});
     (*http)->report = [this](const std::string& what) { log.http(what); };
     (*http)->on_refused = [this](const http::request& asked, const http::response& with) {
       if (asked.method == "POST") log.audit(http::refused_by_server(asked, with));

@@ -51,6 +51,16 @@ result<void> check_inbox_name(coppice::system& home, const std::string& queue) {
                                     "first delivered message or due reminder"};
 }
 
+/// The queue's role if no running member has it; otherwise empty.
+std::string missing_role_of(coppice::system& home, const std::string& queue,
+                            const std::vector<http::member>& members) {
+  std::string role = detail::queue_registry::of(detail::core_of(home)).role_of(queue);
+  for (const http::member& m : members)
+    if ((m.opinion == "up" || m.opinion == "suspect") && std::ranges::count(m.roles, role) > 0)
+      return {};
+  return role;
+}
+
 void add_lag(const cluster_config& config, coppice::system& home, http::queue_row& to) {
   to.on_kafka = std::any_of(config.queues.begin(), config.queues.end(), [&](const queue_config& q) {
     return q.name == to.queue && detail::is_kafka_url(q.url);
@@ -124,6 +134,7 @@ std::vector<http::queue_row> api_view::queues() {
       row.paused = r->paused;
       row.missing = queue_lanes - r->lanes;
     }
+    if (row.missing > 0) row.missing_role = missing_role_of(*of_.home, id, members());
     if (of_.options.config) add_lag(*of_.options.config, *of_.home, row);
     all.push_back(std::move(row));
   }

@@ -22,13 +22,20 @@ queue_registry::~queue_registry() {
 void queue_registry::add(const delivery_limiter& queue, cell_ptr partitions, std::uint32_t count) {
   const std::lock_guard lock{mutex_};
   queues_[queue.spec.id] = {std::move(partitions), queue.message_type(), count,
-                            queue.consumer ? queue.consumer->path() : std::string{}};
+                            queue.consumer ? queue.consumer->path() : std::string{},
+                            queue.spec.role};
 }
 
 std::string queue_registry::consumer_of(const std::string& id) const {
   const std::lock_guard lock{mutex_};
   const auto found = queues_.find(id);
   return found == queues_.end() ? std::string{} : found->second.consumer;
+}
+
+std::string queue_registry::role_of(const std::string& id) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = queues_.find(id);
+  return found == queues_.end() ? std::string{} : found->second.role;
 }
 
 queued_type queue_registry::type_of(const std::string& id) const {

@@ -150,7 +150,7 @@ TEST_CASE_FIXTURE(nodes_with_modes, "a node of an older release is named") {
                      return http::response{
                          .body = R"({"ready":true,"reasons":[],"node":"beta","incarnation":"0",)"
                                  R"("up_ms":1,"actors":1,"restarts":0,"dead_letters":0,)"
-                                 R"("members":[]})"};
+                                 R"("cluster":"shop","members":[]})"};
                    }};
   REQUIRE(old.start());
   const tools::said set = run({"mode", "basic", "on"});

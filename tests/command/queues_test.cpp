@@ -33,6 +33,17 @@ TEST_CASE("missing partitions of an inbox are counted against its own number") {
   CHECK(table.value().ends_with(": 3 of its 8 partitions did not answer and are not counted\n"));
 }
 
+TEST_CASE("a queue that no node serves is not shown as empty") {
+  const auto table = queues_table(
+      R"({"queues":[{"queue":"a","waiting":0,"aside":0,"in_hand":0,"dead":0,"oldest_ms":0,)"
+      R"("per_second":0,"paused":false,"missing_lanes":32,"missing_role":"reporter"}]})");
+  CHECK(table.value() ==
+        "QUEUE  WAITING  AWAITING RETRY  IN FLIGHT  DEAD  OLDEST  EVENTS/S\n"
+        "a      ?        ?               ?          ?     ?       ?\n"
+        "a: 32 of its 32 partitions did not answer and are not counted\n"
+        "a: no running node has its role 'reporter'; start one\n");
+}
+
 TEST_CASE("the table has a last column for the lag if a queue is on Kafka") {
   const std::string idle = R"("waiting":0,"aside":0,"in_hand":0,"dead":0,"oldest_ms":0,)"
                            R"("per_second":0,"paused":false,"missing_lanes":0})";

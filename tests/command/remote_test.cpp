@@ -64,11 +64,16 @@ class small_node final : public http::node_view {
   }
   http::group_report groups() override {
     http::group_row stock{.path = "/shop/stock", .copies = 1};
-    if (--reports_without_peer < 0) stock.places = {{.node = "other", .copies = 1, .state = "up"}};
+    if (--reports_without_peer < 0) stock.places = {{.node = "beta", .copies = 1, .state = "up"}};
+    if (drained && loses_peer_in_drain) stock.places.clear();
     return {.draining = drained, .left = drained, .groups = {stock}};
   }
   result<void> drain() override {
     drained = true;
+    return {};
+  }
+  result<void> undrain() override {
+    drained = false;
     return {};
   }
 
@@ -93,6 +98,7 @@ class small_node final : public http::node_view {
   std::atomic<bool> killed_node{false};
   std::atomic<int> reports_without_peer{0};
   std::atomic<bool> drained{false};
+  std::atomic<bool> loses_peer_in_drain{false};
   bool stopped = false;
   http::api api{*this, [](const http::audit_record&) {}};
   http::server server;
@@ -234,6 +240,19 @@ TEST_CASE_FIXTURE(two_nodes, "drain refuses the last node that serves a group") 
   CHECK(got.code == 1);
   CHECK(contains(got.err, "alpha: is the last node that serves /shop/stock"));
   CHECK_FALSE(alpha.drained.load());
+}
+
+TEST_CASE_FIXTURE(two_nodes, "a drain is undone if the group's other node drains meanwhile") {
+  SUBCASE("before the node has heard of it") { beta.drained = true; }
+  SUBCASE("which only the node reports") { alpha.loses_peer_in_drain = true; }
+  const auto got = tools::coppice({"drain", "alpha", "--config", file});
+  CHECK(got.code == 1);
+  CHECK(contains(got.err, "last node that serves /shop/stock, so the drain was undone"));
+  CHECK_FALSE(alpha.drained.load());
+
+  CHECK(tools::coppice({"drain", "alpha", "--yes", "--config", file}).code == 0);
+  CHECK(tools::coppice({"drain", "alpha", "--config", file}).code == 0);  // it was drained before
+  CHECK(alpha.drained.load());
 }
 
 TEST_CASE_FIXTURE(two_nodes, "a path is looked for on all nodes, and missed if none has it") {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/http.hpp>
 #include <coppice/runtime/node/node.hpp>
+#include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/wire/certificates.hpp>
 
 #include <doctest/doctest.h>
@@ -21,6 +22,11 @@ using tools::contains;
 namespace {
 
 struct rest {};
+struct nap {
+  static constexpr std::string_view name = "nap";
+  int minutes = 0;
+  using reply = done;
+};
 class sleeper : public actor<rest> {
  public:
   void on(const rest&) {}
@@ -96,4 +102,43 @@ TEST_CASE_FIXTURE(whole_nodes,
       contains(tools::coppice(as("beta", {"stop", "alpha"})).err, "does not have the admin role"));
   CHECK(tools::coppice(as("alpha", {"stop", "beta"})).err ==
         "beta: this node's program does not support being stopped through the API\n");
+}
+
+TEST_CASE_FIXTURE(whole_nodes, "with TLS, a node of another cluster gets no request") {
+  cluster_config blog = read_config(cluster).value();
+  blog.cluster.name = "blog";
+  CHECK_FALSE(command::answer_of(blog, blog.nodes[0], "/api/members"));
+}
+
+TEST_CASE_FIXTURE(whole_nodes, "config check warns of absent and unusable certificates") {
+  const auto warnings = [this] {
+    const auto got = tools::coppice({"config", "check", cluster});
+    CHECK(got.code == 0);
+    return got.err;
+  };
+  CHECK_FALSE(contains(warnings(), "certs/"));
+  file("certs/beta.key", "no key");
+  CHECK(contains(warnings(), "warning: node beta cannot use its TLS files"));
+  std::filesystem::remove_all(path + "/certs");
+  CHECK(contains(warnings(), "warning: tls.ca: " + path + "/certs/ca.crt cannot be read here"));
+  CHECK(contains(warnings(), "/certs/alpha.crt and 1 more cannot be read here"));
+}
+
+TEST_CASE_FIXTURE(tools::folder, "coppice queue names the role that no running node has") {
+  cluster = file("cluster.toml",
+                 "[cluster]\nname = 'shop'\n[tls]\ninsecure = true\n[[node]]\n"
+                 "name = 'alpha'\naddress = 'unix:" +
+                     path + "/alpha'\nhttp = '" + free_address() +
+                     "'\n[[node]]\nname = 'beta'\nroles = ['sleeper']\naddress = 'unix:" + path +
+                     "/beta'\n");
+  node_options options;
+  options.config = std::make_shared<const cluster_config>(read_config(cluster).value());
+  options.node = "alpha";
+  options.workers = 2;
+  options.log.level = log_level::off;
+  node alpha{options, [](children& c) { c.queue({.id = "naps", .role = "sleeper"}, ref<nap>{}); }};
+  REQUIRE(alpha.start());
+  const auto got = tools::coppice({"queue", "--config", cluster});
+  CHECK_MESSAGE(contains(got.out, "naps: no running node has its role 'sleeper'"), got.out,
+                got.err);
 }

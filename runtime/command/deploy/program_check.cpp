@@ -66,6 +66,10 @@ int check_program(const cluster_config& config, const std::string& config_path,
   }
   const up_client up{config, config_path};
   const std::vector<node_row> rows = up.survey().rows;
+  if (const auto row = std::ranges::find_if(rows, &node_row::is_foreign); row != rows.end()) {
+    to.err << row->name << ": " << row->trouble << '\n';
+    return exit_failed;
+  }
   if (const auto same = check_store(config, config_path, rows, up.running_store()); !same) {
     to.err << sentence(same.error()) << '\n';
     return exit_failed;

@@ -4,6 +4,7 @@
 #include <coppice/runtime/command/load/load.hpp>
 #include <coppice/runtime/command/load/load_flags.hpp>
 #include <coppice/runtime/command/load/load_hosts.hpp>
+#include <coppice/runtime/command/load/load_owner.hpp>
 
 #include <filesystem>
 #include <memory>
@@ -34,18 +35,23 @@ struct load_flags {
 /// A cluster file that the user named must exist; the default one is optional.
 result<void> check_urls(const load_flags& flags) {
   allowed_hosts hosts;
+  cluster_config cluster;
   const std::string cluster_file = flags.cluster_file.value_or("cluster.toml");
   if (std::error_code ignored;
       flags.cluster_file || std::filesystem::exists(cluster_file, ignored)) {
     const auto config = read_config(cluster_file);
     if (!config) return config.error();
-    hosts.add_cluster(*config);
+    cluster = *config;
   }
+  hosts.add_cluster(cluster);
   for (const std::string& host : flags.allowed)
     if (auto added = hosts.add(host); !added) return added;
   for (const std::string& url : flags.requests.urls)
     if (auto checked = hosts.check(url); !checked) return checked;
-  return {};
+  std::vector<std::string> unconfirmed = flags.requests.urls;
+  for (const std::string& host : flags.allowed)
+    std::erase_if(unconfirmed, [&host](const std::string& url) { return has_host(url, host); });
+  return check_owner(cluster, unconfirmed);
 }
 
 result<load_options> validate(const load_flags& flags) {

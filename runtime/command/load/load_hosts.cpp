@@ -110,4 +110,12 @@ result<void> allowed_hosts::check(const std::string& url) const {
                 parts->host);
 }
 
+bool has_host(const std::string& url, const std::string& host) {
+  const auto parts = parse_with_curl(url);
+  const auto bare = bare_host(host);
+  if (!parts || !bare) return false;
+  return without_root_dot(parts->host) == *bare ||
+         (is_loopback_host(parts->host) && is_loopback_host(*bare));
+}
+
 }  // namespace coppice::command::load

@@ -26,4 +26,7 @@ class allowed_hosts {
   std::set<std::string> hosts_;
 };
 
+/// Whether `url` has this name or IP address as its host. All loopback addresses count as one host.
+bool has_host(const std::string& url, const std::string& host);
+
 }  // namespace coppice::command::load

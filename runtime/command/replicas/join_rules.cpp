@@ -7,6 +7,14 @@ std::string etcd_name_of(const std::string& cluster, std::size_t number) {
   return cluster + '/' + std::to_string(number);
 }
 
+std::optional<std::string> other_cluster_in(const store::member_list& list,
+                                            const std::string& own) {
+  for (const store::member_list::entry& each : list.all)
+    if (!each.name.empty() && !each.name.starts_with(own + '/'))
+      return each.name.substr(0, each.name.find('/'));
+  return std::nullopt;
+}
+
 join_step next_join_step(const join_facts& facts) {
   using kind = join_step::kind;
   const char* const no_majority =
@@ -19,13 +27,14 @@ join_step next_join_step(const join_facts& facts) {
   }
 
   const std::string name = etcd_name_of(facts.cluster, facts.number);
-  bool is_foreign = !facts.recorded_id.empty() && facts.recorded_id != facts.list->servers_id;
+  const bool is_foreign =
+      (!facts.recorded_id.empty() && facts.recorded_id != facts.list->servers_id) ||
+      other_cluster_in(*facts.list, facts.cluster);
   const store::member_list::entry *own = nullptr, *learner = nullptr;
   std::size_t voters = 0;
   bool has_moved = false;
   for (const store::member_list::entry& each : facts.list->all) {
     const bool has_address = each.peer_address == facts.peer_address;
-    is_foreign = is_foreign || !(each.name.empty() || each.name.starts_with(facts.cluster + '/'));
     if (each.name == name || has_address) own = &each;
     if (each.is_learner) learner = &each;
     else ++voters;

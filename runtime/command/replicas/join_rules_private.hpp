@@ -20,6 +20,8 @@ namespace coppice::command {
 
 /// The name by which etcd knows a member. `number` counts from 1.
 std::string etcd_name_of(const std::string& cluster, std::size_t number);
+/// The cluster of a listed member that does not belong to `own`, if there is one.
+std::optional<std::string> other_cluster_in(const store::member_list& list, const std::string& own);
 
 struct join_facts {
   std::string cluster{};

@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/replicas/child_program_private.hpp>
+#include <coppice/runtime/command/replicas/join_rules_private.hpp>
 #include <coppice/runtime/command/replicas/store_member_private.hpp>
 #include <coppice/runtime/command/store_access_private.hpp>
 #include <coppice/runtime/node/node_store_private.hpp>
@@ -77,6 +78,20 @@ bool answers_reads(const store_member& member) {
   return store_engine(alone.url).value()->shards->inspect(alone).has_value();
 }
 
+/// Two projects on one machine have the same member ports, unless one of them sets `port`.
+result<void> check_members_are_own(const cluster_config& config,
+                                   const std::vector<store_member>& members) {
+  if (members.empty()) return {};
+  const auto servers = local_store_servers(config);
+  if (!servers) return servers.error();
+  for (const store_member& member : members)
+    if (const auto list = member_api_of(config).list(*servers, member.address()))
+      if (const auto other = other_cluster_in(*list, config.cluster.name))
+        return other_cluster_error("the store member at " + member.address(), *other,
+                                   config.cluster.name);
+  return {};
+}
+
 }  // namespace
 
 int recover_member(const cluster_config& config, std::size_t number, bool is_confirmed,
@@ -129,6 +144,7 @@ result<std::vector<up_process>> member_processes(const cluster_config& config,
 result<std::shared_ptr<void>> run_stopped_members(const cluster_config& config,
                                                   const std::string& config_path) try {
   const std::vector<store_member> members = store_member::all_of(config);
+  check_members_are_own(config, members).value();
   if (members.empty() || std::ranges::any_of(members, &store_member::is_running) ||
       !std::ranges::all_of(members, &store_member::is_local))
     return std::shared_ptr<void>{};

@@ -26,6 +26,7 @@ result<std::vector<up_process>> member_processes(const cluster_config& config,
                                                  const std::string& config_path);
 
 /// For a backup or restore: if all members are local and stopped, they run while the result exists.
+/// Fails if a member of another cluster answers at one of their addresses.
 result<std::shared_ptr<void>> run_stopped_members(const cluster_config& config,
                                                   const std::string& config_path);
 

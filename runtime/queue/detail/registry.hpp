@@ -43,6 +43,8 @@ class queue_registry {
   void add(const delivery_limiter& queue, cell_ptr partitions, std::uint32_t count = queue_lanes);
   /// The path of the consumer. Empty if there is no such queue, or this node only enqueues.
   std::string consumer_of(const std::string& id) const;
+  /// Empty if there is no such queue, or it has no role.
+  std::string role_of(const std::string& id) const;
   /// Empty if there is no such queue.
   queued_type type_of(const std::string& id) const;
   /// 0 if there is no such queue.
@@ -71,6 +73,7 @@ class queue_registry {
     queued_type type;
     std::uint32_t partition_count = 0;
     std::string consumer;
+    std::string role;
   };
 
   mutable std::mutex mutex_;

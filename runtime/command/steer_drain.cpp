@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/base/older_errors_private.hpp>
+#include <coppice/runtime/command/steer.hpp>
+#include <coppice/runtime/command/steer_private.hpp>
+
+#include <chrono>
+#include <future>
+#include <map>
+#include <ostream>
+#include <thread>
+
+/// `coppice drain` and `coppice undrain`.
+namespace coppice::command {
+
+namespace {
+
+int undrain(const cluster_config& config, const node_config& node, const terminal& to) {
+  // The API accepts the request during a shutdown too, and peers would route to the node again.
+  if (const auto row = row_of(config, node))
+    for (const std::string& reason : row->reasons)
+      if (row->stopping.value_or(detail::older_errors::says_stopping(reason)))
+        return failed(to, node.name, "is stopping, and cannot be undrained");
+  return post(config, node, "/api/undrain", "node", node.name, "receives requests again", to);
+}
+
+/// The other hosts of a node's groups that say themselves that they are draining. The node may not
+/// have heard of it yet.
+std::set<std::string> draining_peers(const cluster_config& config, const node_groups& of) {
+  std::map<std::string, std::future<bool>> answers;
+  for (const http::group_row& group : of.report.groups)
+    for (const http::group_row::place& place : group.places)
+      if (!answers.contains(place.node))
+        answers[place.node] = std::async(std::launch::async, [&config, &place] {
+          const auto peer = node_named(config, place.node);
+          if (!peer) return false;
+          const auto groups = groups_of(config, *peer);
+          return groups && groups->name == place.node && groups->report.draining;
+        });
+  std::set<std::string> draining;
+  for (auto& [name, answer] : answers)
+    if (answer.get()) draining.insert(name);
+  return draining;
+}
+
+int undo_drain(const cluster_config& config, const node_config& node, const std::string& paths,
+               const terminal& to) {
+  const bool is_undone = undrain(config, node, to) == 0;
+  return failed(
+      to, node.name,
+      "has become the last node that serves " + paths +
+          (is_undone ? ", so the drain was undone: drain one node at a time, or confirm with --yes"
+                     : ", and is still draining: run `coppice undrain " + node.name + '`'));
+}
+
+}  // namespace
+
+int drain(const cluster_config& config, const std::string& name, bool on, bool last_too,
+          const terminal& to) {
+  constexpr std::chrono::seconds longest{60};
+  constexpr std::chrono::milliseconds look_again{50};
+  const auto node = node_named(config, name);
+  if (!node) {
+    to.err << sentence(node.error()) << '\n';
+    return exit_usage;
+  }
+  if (!on) return undrain(config, *node, to);
+  bool needs_peer = false;
+  if (!last_too) {
+    const auto now = await_peer_groups(config, *node);
+    if (!now) return failed(to, name, sentence(now.error()) + how_to_start(now.error()));
+    needs_peer = !now->report.draining;
+    if (const std::string paths = only_here(*now); !paths.empty() && needs_peer)
+      return failed(to, name,
+                    "is the last node that serves " + paths +
+                        ": start another node for them first, or confirm with --yes");
+  }
+  if (const int code = post(config, *node, "/api/drain", "node", name, "is being drained", to))
+    return code;
+  bool has_asked_peers = false;
+  for (const auto until = std::chrono::steady_clock::now() + longest;;) {
+    const auto now = groups_of(config, *node);
+    if (!now) return failed(to, name, sentence(now.error()));
+    if (needs_peer) {
+      // Each of two simultaneous commands drains first and asks then, so one sees the other.
+      const auto leaving = has_asked_peers ? std::set<std::string>{} : draining_peers(config, *now);
+      has_asked_peers = true;
+      if (const std::string paths = only_here(*now, leaving); !paths.empty())
+        return undo_drain(config, *node, paths, to);
+    }
+    if (now->report.left) break;
+    if (std::chrono::steady_clock::now() > until)
+      return failed(to, name,
+                    "TCP connections are still open, or other nodes still wait for its replies "
+                    "after 60 s; it receives no new requests");
+    std::this_thread::sleep_for(look_again);
+  }
+  to.out << name << ": is drained\n";
+  return 0;
+}
+
+}  // namespace coppice::command
